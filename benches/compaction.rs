@@ -31,7 +31,7 @@ impl Bench {
         let Bench { store, rng, sequences } = self;
         let mut cx = Ctx::new(BrokerId(1), now, wall, None, rng, store, sequences, &mut out);
         let result = run(&mut cx);
-        cx.finish();
+        cx.finish_step();
         if !out.is_empty() {
             self.store.persist(self.sequences.persist, false);
         }

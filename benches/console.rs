@@ -11,7 +11,7 @@ use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{DisplayRecord, parse_line};
 use kafkarium_observer::view::{ConsoleBackend, TailUpdate};
 use kafkarium_tui::commands;
-use kafkarium_tui::draw::draw;
+use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::screens::records::{MAX_RECORDS, RecordsScreen};
@@ -38,7 +38,7 @@ fn frame_of_ten_thousand_partitions(bencher: Bencher<'_, '_>, size: (u16, u16)) 
     let mut cluster = FakeCluster::new(Scenario::Large);
     let model = model(&mut cluster, size.0, size.1);
     let mut buffer = Buffer::empty(model.area);
-    bencher.bench_local(|| draw(&model, &model.view, &model.theme, model.area, &mut buffer));
+    bencher.bench_local(|| draw_console(&model, &model.view, &model.theme, model.area, &mut buffer));
 }
 
 /// The frame with the most on it.
@@ -47,7 +47,7 @@ fn frame_of_a_failover(bencher: Bencher<'_, '_>) {
     let mut cluster = FakeCluster::new(Scenario::Failover);
     let model = model(&mut cluster, 160, 45);
     let mut buffer = Buffer::empty(model.area);
-    bencher.bench_local(|| draw(&model, &model.view, &model.theme, model.area, &mut buffer));
+    bencher.bench_local(|| draw_console(&model, &model.view, &model.theme, model.area, &mut buffer));
 }
 
 /// The Partition screen while a replica is truncated, with 10,000 partitions.
@@ -61,7 +61,7 @@ fn frame_of_a_partition(bencher: Bencher<'_, '_>, size: (u16, u16)) {
         update(&mut model, Msg::View(view));
     }
     let mut buffer = Buffer::empty(model.area);
-    bencher.bench_local(|| draw(&model, &model.view, &model.theme, model.area, &mut buffer));
+    bencher.bench_local(|| draw_console(&model, &model.view, &model.theme, model.area, &mut buffer));
 }
 
 /// Each screen of a cluster with 10,000 partitions, 500 groups and 500 topics; the Wire screen has a bench of its own.
@@ -75,7 +75,7 @@ fn frame_of_each_screen(bencher: Bencher<'_, '_>, screen: Screen) {
         update(&mut model, Msg::View(view));
     }
     let mut buffer = Buffer::empty(model.area);
-    bencher.bench_local(|| draw(&model, &model.view, &model.theme, model.area, &mut buffer));
+    bencher.bench_local(|| draw_console(&model, &model.view, &model.theme, model.area, &mut buffer));
 }
 
 /// The messages screen with as many records as it keeps.
@@ -98,7 +98,7 @@ fn frame_of_two_thousand_messages(bencher: Bencher<'_, '_>) {
     let view = cluster.view(&model.view_request());
     update(&mut model, Msg::View(view));
     let mut buffer = Buffer::empty(model.area);
-    bencher.bench_local(|| draw(&model, &model.view, &model.theme, model.area, &mut buffer));
+    bencher.bench_local(|| draw_console(&model, &model.view, &model.theme, model.area, &mut buffer));
 }
 
 /// A paused simulated cluster with a full ring of messages, and the Wire screen on it.
@@ -121,7 +121,7 @@ fn wire_fixture() -> (InteractiveSim, Model) {
 fn frame_of_a_full_ring(bencher: Bencher<'_, '_>) {
     let (_, model) = wire_fixture();
     let mut buffer = Buffer::empty(model.area);
-    bencher.bench_local(|| draw(&model, &model.view, &model.theme, model.area, &mut buffer));
+    bencher.bench_local(|| draw_console(&model, &model.view, &model.theme, model.area, &mut buffer));
 }
 
 /// The picture behind it, built again from a full ring.

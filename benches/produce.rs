@@ -115,7 +115,7 @@ fn run(frame: &Bytes, count: usize, validate: bool) -> f64 {
         let response = TopicProduceResponse::default().with_partition_responses(vec![response]);
         let response = Response::Produce(ProduceResponse::default().with_responses(vec![response]));
         std::hint::black_box(codec::encode_response(&header(), &response).expect("encodes"));
-        cx.finish();
+        cx.finish_step();
         out.clear();
         if bytes >= GROUP_COMMIT_BYTES || number + 1 == count {
             bytes = 0;

@@ -19,7 +19,7 @@ fn full_run() -> SimTimeline {
     let mut timeline = SimTimeline::new(SimRun::interactive(SEED, 3));
     let lines = ["topic create orders --partitions 6 --replicas 3", "produce orders --rate 100/s"];
     lines.iter().for_each(|line| assert!(timeline.execute(parse_line(line).expect("a command")).is_success()));
-    timeline.run_to(Instant::from_millis(LENGTH_MS));
+    timeline.run_to_time(Instant::from_millis(LENGTH_MS));
     assert!(timeline.first_violation().is_none(), "a run without faults breaks no rule");
     timeline
 }
@@ -29,7 +29,7 @@ fn full_run() -> SimTimeline {
 fn rewind_of_60_s(bencher: Bencher<'_, '_>, to_ms: u64) {
     let full = full_run();
     bencher.with_inputs(|| full.clone()).bench_local_values(|mut timeline| {
-        timeline.go_to(Instant::from_millis(to_ms));
+        timeline.go_to_time(Instant::from_millis(to_ms));
         timeline
     });
 }

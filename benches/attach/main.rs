@@ -13,7 +13,7 @@ use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluste
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::{BrokerState, ClusterView, ConsoleBackend};
 use kafkarium_tui::commands;
-use kafkarium_tui::draw::draw;
+use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::{Theme, ThemeName};
@@ -129,7 +129,7 @@ impl BenchConsole {
             .map(|_| {
                 let started = Instant::now();
                 self.refresh();
-                draw(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
+                draw_console(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
                 started.elapsed()
             })
             .collect();

@@ -51,7 +51,7 @@ pub fn run(command: &AclCommand, transport: &mut dyn Transport) -> Reply {
         }
         AclCommand::Explain { principal, operation, resource, host } => {
             let query = AccessQuery { principal, operation: *operation, resource, host: host.as_deref() };
-            explain(query, transport)
+            explain_access(query, transport)
         }
         AclCommand::Add(change) => add(change, transport),
         AclCommand::Remove(change) => remove(change, transport),
@@ -149,7 +149,7 @@ fn list(
     let rows: Vec<Vec<String>> = found.acls.iter().map(row).collect();
     let mut output = if rows.is_empty() { "no ACLs".to_owned() } else { format_table(&HEADS, &rows) };
     found.unknown_acls_note().iter().for_each(|note| output.push_str(&format!("\n{note}")));
-    Ok(Reply::done_with_data(output, found.acls.iter().map(|acl| json!(AclJson::from(acl))).collect()))
+    Ok(Reply::success_with_data(output, found.acls.iter().map(|acl| json!(AclJson::from(acl))).collect()))
 }
 
 /// The authorizer's settings that decide access besides the ACLs, as far as the cluster reports them.
@@ -250,7 +250,7 @@ fn format_verdict(decision: AclDecision<'_>) -> &'static str {
     if decision.is_allowed() { "may" } else { "may not" }
 }
 
-fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+fn explain_access(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let AccessQuery { principal, operation, resource, host } = query;
     let filter = AclResourceFilter { kind: Some(resource.kind), name: Some(resource.name.clone()) };
     let found = describe_acls(&filter, None, transport)?;
@@ -297,7 +297,7 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
     let mut data = decision_json(query, decision);
     data["other_hosts"] = others.iter().map(other).collect();
     data["not_known"] = json!(unreported);
-    Ok(Reply::done_with_data(lines.join("\n"), data))
+    Ok(Reply::success_with_data(lines.join("\n"), data))
 }
 
 /// The result as JSON.
@@ -356,7 +356,7 @@ fn changed_acls_reply(verb: &str, acls: &[Acl], kafka_command: Option<String>) -
     let data: Vec<Value> = acls.iter().map(|acl| json!(AclJson::from(acl))).collect();
     let line = kafka_command.iter().map(|line| format!("\nSame as {line}")).collect::<String>();
     let key = verb.to_lowercase();
-    Reply::done_with_data(
+    Reply::success_with_data(
         format!("{verb}:\n{}{line}", format_acls(acls)),
         json!({ key: data, "same_as": kafka_command }),
     )

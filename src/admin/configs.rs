@@ -26,7 +26,7 @@ const DEFAULT_CONFIG: i8 = 5;
 /// Its `DYNAMIC_TOPIC_CONFIG`.
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 
-fn resolve_resource(entity: &ConfigEntity) -> (i8, String, RequestTarget) {
+fn resolve_config_resource(entity: &ConfigEntity) -> (i8, String, RequestTarget) {
     match entity {
         ConfigEntity::Topic(name) => (TOPIC, name.clone(), RequestTarget::Any),
         ConfigEntity::Group(name) => (GROUP, name.clone(), RequestTarget::Any),
@@ -52,7 +52,7 @@ fn config_source_name(code: i8) -> &'static str {
 }
 
 pub(super) fn describe(entity: &ConfigEntity, all: bool, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let (kind, name, to) = resolve_resource(entity);
+    let (kind, name, to) = resolve_config_resource(entity);
     let resource = DescribeConfigsResource::default()
         .with_resource_type(kind)
         .with_resource_name(str_bytes(&name))
@@ -87,7 +87,7 @@ pub(super) fn describe(entity: &ConfigEntity, all: bool, transport: &mut dyn Tra
     if lines.is_empty() {
         lines.push(format!("{entity}: nothing but defaults (--all shows them)"));
     }
-    Ok(Reply::done_with_data(lines.join("\n"), Value::Array(data)))
+    Ok(Reply::success_with_data(lines.join("\n"), Value::Array(data)))
 }
 
 /// The settings of a topic itself, by name.
@@ -123,7 +123,7 @@ pub(super) fn alter(
     alter_entity(entity, changed, deleted, transport)?;
     let what = format_counted_noun(changed.len() + deleted.len(), "setting");
     let data = json!({"set": changed.len(), "deleted": deleted.len()});
-    Ok(Reply::done_with_data(format!("{entity}: {what} changed."), data))
+    Ok(Reply::success_with_data(format!("{entity}: {what} changed."), data))
 }
 
 /// An entity, the settings to set, and those to reset to their defaults.
@@ -142,9 +142,9 @@ pub(super) fn alter_entity(
 /// Changes settings with one request: of one entity, or of several topics.
 pub(super) fn alter_entities(changes: &[EntityConfigChange], transport: &mut dyn Transport) -> Result<(), AdminError> {
     let Some((first, ..)) = changes.first() else { return Ok(()) };
-    let (.., to) = resolve_resource(first);
+    let (.., to) = resolve_config_resource(first);
     let wire = |(entity, changed, deleted): &EntityConfigChange| {
-        let (kind, name, _) = resolve_resource(entity);
+        let (kind, name, _) = resolve_config_resource(entity);
         let set_ops = changed.iter().map(|setting| {
             let config = AlterableConfig::default().with_name(str_bytes(&setting.key)).with_config_operation(SET);
             config.with_value(Some(str_bytes(&setting.value)))
@@ -159,7 +159,7 @@ pub(super) fn alter_entities(changes: &[EntityConfigChange], transport: &mut dyn
     let response = send_request!(transport, to, IncrementalAlterConfigs, request)?;
     for result in &response.responses {
         let entity = changes.iter().map(|(entity, ..)| entity).find(|entity| {
-            let (kind, name, _) = resolve_resource(entity);
+            let (kind, name, _) = resolve_config_resource(entity);
             kind == result.resource_type && name == result.resource_name.as_str()
         });
         check_error(&entity.unwrap_or(first).to_string(), result.error_code, result.error_message.as_ref())?;

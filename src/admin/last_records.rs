@@ -17,7 +17,7 @@ const FETCH_BYTES: i32 = 1 << 20;
 ///
 /// # Errors
 /// If the leader does not return the records.
-pub(crate) fn find_start(
+pub(crate) fn find_start_offset(
     (partition, leader): (&TopicPartition, BrokerId),
     log: Range<i64>,
     count: u32,
@@ -25,7 +25,7 @@ pub(crate) fn find_start(
 ) -> Result<i64, AdminError> {
     let mut search = LastRecordsSearch::new(log, count);
     loop {
-        let offset = match search.step() {
+        let offset = match search.next_step() {
             LastRecordsSearchStep::Found(offset) => return Ok(offset),
             LastRecordsSearchStep::Fetch(offset) => offset,
         };

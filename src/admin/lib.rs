@@ -49,10 +49,10 @@ pub trait Transport {
     }
 
     /// Waits before a request is repeated. False if the command has no time left.
-    fn wait(&mut self, pause: Duration) -> bool;
+    fn wait_before_retry(&mut self, pause: Duration) -> bool;
 
     /// Whether to continue after the timeout, despite this error: it waits in that case.
-    fn retry_after_timeout(&mut self, _error: &AdminError) -> bool {
+    fn wait_past_timeout(&mut self, _error: &AdminError) -> bool {
         false
     }
 
@@ -87,9 +87,9 @@ const TIMEOUT_MS: i32 = 10_000;
 /// Pause before a request is repeated.
 const RETRY_BACKOFF: Duration = Duration::from_millis(25);
 
-/// Runs a command of those named above. `None`: it is another one. For moves that continue after the reply, see [`reassignment::start`].
+/// Runs a command of those named above. `None`: it is another one. For moves that continue after the reply, see [`reassignment::start_command`].
 pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
-    if let Some((reply, _)) = reassignment::start(command, transport) {
+    if let Some((reply, _)) = reassignment::start_command(command, transport) {
         return Some(reply);
     }
     let outcome = match command {
@@ -100,7 +100,7 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
         Command::Config(ConfigCommand::Alter { entity, set, delete }) => {
             with_retries(transport, |transport| configs::alter(entity, set, delete, transport))
         }
-        Command::Reassign(ReassignCommand::List) => with_retries(transport, reassignment::list),
+        Command::Reassign(ReassignCommand::List) => with_retries(transport, reassignment::list_ongoing_reassignments),
         Command::Elect(ElectCommand::Align) => {
             return Some(Reply::unavailable(
                 "only a simulated world's timers can be set: `kafkarium up --sim` has one",
@@ -219,9 +219,9 @@ fn with_retries<T>(
 ) -> Result<T, AdminError> {
     loop {
         match attempt(transport) {
-            Err(error) if error.is_retriable && transport.wait(RETRY_BACKOFF) => {}
+            Err(error) if error.is_retriable && transport.wait_before_retry(RETRY_BACKOFF) => {}
             Err(error)
-                if (error.is_retriable || error.no_response.is_some()) && transport.retry_after_timeout(&error) => {}
+                if (error.is_retriable || error.no_response.is_some()) && transport.wait_past_timeout(&error) => {}
             outcome => return outcome,
         }
     }
@@ -254,16 +254,16 @@ pub fn str_bytes(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
 }
 
-fn from_wire_id(id: m::BrokerId) -> BrokerId {
+fn from_wire_broker_id(id: m::BrokerId) -> BrokerId {
     BrokerId(id.0)
 }
 
-fn to_wire_id(id: BrokerId) -> m::BrokerId {
+fn to_wire_broker_id(id: BrokerId) -> m::BrokerId {
     m::BrokerId(id.0)
 }
 
 /// `1,2,3`, or `none`.
-fn format_ids(brokers: &[m::BrokerId]) -> String {
+fn format_broker_ids(brokers: &[m::BrokerId]) -> String {
     if brokers.is_empty() {
         return "none".to_owned();
     }

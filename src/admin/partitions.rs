@@ -4,7 +4,7 @@
 //!
 //! Not here: the placement of replicas and its output (`reassignment`).
 
-use super::{AdminError, TIMEOUT_MS, Transport, check_error, format_counted_noun, send_request, to_wire_id};
+use super::{AdminError, TIMEOUT_MS, Transport, check_error, format_counted_noun, send_request, to_wire_broker_id};
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
@@ -64,7 +64,7 @@ pub(super) fn alter_reassignments(
 ) -> Result<RejectedMoves, AdminError> {
     let mut topics: BTreeMap<&str, Vec<ReassignablePartition>> = BTreeMap::new();
     for (partition, to) in moves {
-        let replicas = to.map(|to| to.iter().copied().map(to_wire_id).collect());
+        let replicas = to.map(|to| to.iter().copied().map(to_wire_broker_id).collect());
         let part = ReassignablePartition::default().with_partition_index(partition.partition).with_replicas(replicas);
         topics.entry(&partition.topic).or_default().push(part);
     }
@@ -92,7 +92,7 @@ pub(super) fn alter_reassignments(
 }
 
 /// Begins moves to `to`; without it, cancels moves.
-pub(super) fn reassign(
+pub(super) fn start_or_cancel_moves(
     partitions: &[PartitionArg],
     to: Option<&Vec<BrokerId>>,
     transport: &mut dyn Transport,
@@ -108,7 +108,7 @@ pub(super) fn reassign(
         return Ok(Reply::failed(format!("{message} {rejection_summary}")));
     }
     let to = to.map(|to| to.iter().map(|id| id.0).collect::<Vec<_>>());
-    Ok(Reply::done_with_data(message, json!({"partitions": partition_names(partitions), "to": to})))
+    Ok(Reply::success_with_data(message, json!({"partitions": partition_names(partitions), "to": to})))
 }
 
 /// The moves in progress.
@@ -163,7 +163,7 @@ pub(super) fn elect_leaders(
         number if number <= 5 => format!("{}: new leader.", elected.join(", ")),
         number => format!("{} have new leaders.", format_counted_noun(number, "partition")),
     };
-    Ok(Reply::done_with_data(message, json!({"elected": elected, "unchanged": unchanged})))
+    Ok(Reply::success_with_data(message, json!({"elected": elected, "unchanged": unchanged})))
 }
 
 pub(super) fn delete_records(
@@ -190,5 +190,5 @@ pub(super) fn delete_records(
         start = part.low_watermark;
     }
     let data = json!({"partition": partition.to_string(), "log_start_offset": start});
-    Ok(Reply::done_with_data(format!("{partition} begins at offset {start} now."), data))
+    Ok(Reply::success_with_data(format!("{partition} begins at offset {start} now."), data))
 }

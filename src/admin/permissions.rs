@@ -150,11 +150,13 @@ pub fn required_acls(request: &Request) -> Vec<RequiredAcl> {
         Request::ListOffsets(body) => body.topics.iter().map(|entry| topic("Describe")(&entry.name.0)).collect(),
         Request::DescribeProducers(body) => body.topics.iter().map(|entry| topic("Read")(&entry.name.0)).collect(),
         Request::DescribeConfigs(body) => {
-            let resources = body.resources.iter().map(|body| config_resource(body.resource_type, &body.resource_name));
+            let resources =
+                body.resources.iter().map(|body| config_acl_resource(body.resource_type, &body.resource_name));
             resources.map(|resource| RequiredAcl::new("DescribeConfigs", resource)).collect()
         }
         Request::IncrementalAlterConfigs(body) => {
-            let resources = body.resources.iter().map(|body| config_resource(body.resource_type, &body.resource_name));
+            let resources =
+                body.resources.iter().map(|body| config_acl_resource(body.resource_type, &body.resource_name));
             resources.map(|resource| RequiredAcl::new("AlterConfigs", resource)).collect()
         }
         Request::DescribeGroups(body) => describe_groups(&body.groups),
@@ -215,7 +217,7 @@ fn required_cluster_operation(request: &Request) -> Option<&'static str> {
 }
 
 /// The resource of settings, by Kafka's number for its type.
-fn config_resource(kind: i8, name: &str) -> RequiredAclResource {
+fn config_acl_resource(kind: i8, name: &str) -> RequiredAclResource {
     match kind {
         super::configs::TOPIC => RequiredAclResource::Topic(name.to_owned()),
         super::configs::GROUP => RequiredAclResource::Group(name.to_owned()),

@@ -62,5 +62,5 @@ pub(super) fn describe(transport: &mut dyn Transport) -> Result<Reply, AdminErro
         "voters": list(&part.current_voters),
         "observers": list(&part.observers),
     });
-    Ok(Reply::done_with_data(text, data))
+    Ok(Reply::success_with_data(text, data))
 }

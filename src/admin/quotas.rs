@@ -58,7 +58,7 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
         [] => "no quotas".to_owned(),
         known => format_table(&["WHOSE", "QUOTA", "VALUE"], &known.iter().map(row).collect::<Vec<_>>()),
     };
-    Ok(Reply::done_with_data(text, json!(known)))
+    Ok(Reply::success_with_data(text, json!(known)))
 }
 
 /// Sets quotas, and removes those without a value.
@@ -87,5 +87,5 @@ fn alter_quotas(
     };
     let text = format!("{target}: {}.", values.iter().map(render).collect::<Vec<_>>().join(", "));
     let data = json!({ "text": text });
-    Ok(Reply::done_with_data(text, data))
+    Ok(Reply::success_with_data(text, data))
 }

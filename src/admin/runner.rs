@@ -50,7 +50,7 @@ impl Transport for AdminReplayTransport<'_> {
         Err(ClientRequestError::connection_failed("the request is not sent yet"))
     }
 
-    fn wait(&mut self, pause: Duration) -> bool {
+    fn wait_before_retry(&mut self, pause: Duration) -> bool {
         let has_waited = self.steps.next().is_some();
         if !has_waited && self.has_time {
             self.next_action.get_or_insert(NextAdminCommandStep::Pause(pause));

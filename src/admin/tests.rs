@@ -29,7 +29,7 @@ impl Transport for ScriptedTransport {
         self.responses.pop_front().ok_or_else(|| ClientRequestError::connection_failed("nobody answers"))
     }
 
-    fn wait(&mut self, _: Duration) -> bool {
+    fn wait_before_retry(&mut self, _: Duration) -> bool {
         self.waits += 1;
         self.waits < 4
     }

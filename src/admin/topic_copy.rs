@@ -9,7 +9,8 @@
 use super::permissions::is_authorization_error;
 use super::topics::{self, EARLIEST, LATEST};
 use super::{
-    AdminError, TIMEOUT_MS, Transport, check_error, fetch_metadata, from_wire_id, send_request, str_bytes, with_retries,
+    AdminError, TIMEOUT_MS, Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, str_bytes,
+    with_retries,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -127,14 +128,14 @@ fn to_cluster_info(response: m::MetadataResponse) -> TopicCopyClusterInfo {
 /// Why they are unknown.
 pub fn fetch_broker_ids(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, String> {
     let response = retry_or_explain(transport, |transport| fetch_metadata(None, transport))?;
-    Ok(response.brokers.iter().map(|broker| from_wire_id(broker.node_id)).collect())
+    Ok(response.brokers.iter().map(|broker| from_wire_broker_id(broker.node_id)).collect())
 }
 
 /// The settings of each of these topics.
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn fetch_all_configs(
+pub fn fetch_topic_configs(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<String, TopicConfigs>, String> {
@@ -231,7 +232,7 @@ pub fn list_offsets(
 ///
 /// # Errors
 /// If a leader is missing or does not return them.
-pub fn last_record_offsets(
+pub fn last_records_start_offsets(
     names: &[String],
     count: u32,
     transport: &mut dyn Transport,
@@ -245,7 +246,7 @@ pub fn last_record_offsets(
         metadata.update(&transport.send(RequestTarget::Any, request).map_err(AdminError::no_response)?);
         for (at, offset) in &mut offsets {
             let leader = metadata.leader(at).ok_or_else(|| AdminError::new_retriable(format!("{at} has no leader")))?;
-            *offset = crate::last_records::find_start((at, leader), starts[at]..*offset, count, transport)?;
+            *offset = crate::last_records::find_start_offset((at, leader), starts[at]..*offset, count, transport)?;
         }
         Ok(offsets)
     })
@@ -289,8 +290,12 @@ fn try_list_offsets(
             .with_replica_id(m::BrokerId(-1))
             .with_isolation_level(i8::from(is_committed))
             .with_topics(wanted.into_iter().map(topic).collect());
-        let response =
-            send_request!(transport, RequestTarget::Broker(from_wire_id(m::BrokerId(leader))), ListOffsets, request)?;
+        let response = send_request!(
+            transport,
+            RequestTarget::Broker(from_wire_broker_id(m::BrokerId(leader))),
+            ListOffsets,
+            request
+        )?;
         for topic in response.topics {
             for part in topic.partitions {
                 let at = TopicPartition::new(&topic.name.0, part.partition_index);
@@ -320,11 +325,11 @@ pub fn create_topic(
     };
     let (mut wanted, mut left_out): (Vec<KeyValueArg>, Vec<KeyValueArg>) =
         settings.iter().cloned().partition(is_copied);
-    let error = retry_or_explain(transport, |transport| validate_create(name, &wanted, transport))?;
+    let error = retry_or_explain(transport, |transport| validate_topic_creation(name, &wanted, transport))?;
     if error == ErrorCode::InvalidConfig {
         for setting in std::mem::take(&mut wanted) {
             let error = retry_or_explain(transport, |transport| {
-                validate_create(name, std::slice::from_ref(&setting), transport)
+                validate_topic_creation(name, std::slice::from_ref(&setting), transport)
             })?;
             (if error == ErrorCode::InvalidConfig { &mut left_out } else { &mut wanted }).push(setting);
         }
@@ -338,7 +343,7 @@ pub fn create_topic(
 }
 
 /// Validates a topic with these settings.
-fn validate_create(
+fn validate_topic_creation(
     name: &str,
     settings: &[KeyValueArg],
     transport: &mut dyn Transport,
@@ -407,7 +412,7 @@ fn fence_producer(
         .with_producer_id(ProducerId(-1))
         .with_producer_epoch(-1);
     let response =
-        send_request!(transport, RequestTarget::Broker(from_wire_id(found.node_id)), InitProducerId, request)?;
+        send_request!(transport, RequestTarget::Broker(from_wire_broker_id(found.node_id)), InitProducerId, request)?;
     match ErrorCode::from_code(response.error_code) {
         ErrorCode::ConcurrentTransactions => {
             Err(AdminError::new_retriable(format!("{transactional_id}: its open transaction is being aborted")))

@@ -6,8 +6,8 @@
 //! Not here: settings of topics (`configs`) and records (`partitions`).
 
 use super::{
-    AdminError, RETRY_BACKOFF, TIMEOUT_MS, Transport, check_error, fetch_metadata, format_counted_noun, format_ids,
-    format_table, send_request, str_bytes, to_wire_id,
+    AdminError, RETRY_BACKOFF, TIMEOUT_MS, Transport, check_error, fetch_metadata, format_broker_ids,
+    format_counted_noun, format_table, send_request, str_bytes, to_wire_broker_id,
 };
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{
@@ -57,7 +57,7 @@ pub(super) fn list(internal: bool, transport: &mut dyn Transport) -> Result<Repl
     } else {
         format_table(&["TOPIC", "PARTITIONS", "REPLICAS"], &rows)
     };
-    Ok(Reply::done_with_data(text, Value::Array(data.collect())))
+    Ok(Reply::success_with_data(text, Value::Array(data.collect())))
 }
 
 fn topic_name_of(topic: &MetadataResponseTopic) -> String {
@@ -117,10 +117,10 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         let shown = |offset: Option<i64>| offset.map_or_else(|| "–".to_owned(), |offset| offset.to_string());
         lines.push(format!(
             "{name}-{number} · leader {} · epoch {} · isr {} · replicas {} · offsets {} to {}",
-            format_ids(leader_as_list(partition).as_slice()),
+            format_broker_ids(leader_as_list(partition).as_slice()),
             partition.leader_epoch,
-            format_ids(&partition.isr_nodes),
-            format_ids(&partition.replica_nodes),
+            format_broker_ids(&partition.isr_nodes),
+            format_broker_ids(&partition.replica_nodes),
             shown(start),
             shown(end),
         ));
@@ -150,11 +150,11 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         let map = |own: Vec<KeyValueArg>| own.into_iter().map(|setting| (setting.key, Value::String(setting.value)));
         data["settings"] = own.map_or(Value::Null, |own| Value::Object(map(own).collect()));
     }
-    Ok(Reply::done_with_data(lines.join("\n"), data))
+    Ok(Reply::success_with_data(lines.join("\n"), data))
 }
 
 /// A value for each partition of these topics, without topics that do not exist.
-fn fetch_per_partition<T>(
+fn map_partition_metadata<T>(
     names: &[String],
     transport: &mut dyn Transport,
     extract: impl Fn(&MetadataResponsePartition) -> Option<T>,
@@ -177,7 +177,7 @@ pub(super) fn fetch_replicas(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<PartitionArg, Vec<BrokerId>>, AdminError> {
-    fetch_per_partition(names, transport, |part| Some(part.replica_nodes.iter().map(|id| BrokerId(id.0)).collect()))
+    map_partition_metadata(names, transport, |part| Some(part.replica_nodes.iter().map(|id| BrokerId(id.0)).collect()))
 }
 
 /// The leader of each partition of these topics.
@@ -185,7 +185,7 @@ pub(super) fn fetch_leaders(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<PartitionArg, BrokerId>, AdminError> {
-    fetch_per_partition(names, transport, |part| leader_as_list(part).first().map(|id| BrokerId(id.0)))
+    map_partition_metadata(names, transport, |part| leader_as_list(part).first().map(|id| BrokerId(id.0)))
 }
 
 fn leader_as_list(partition: &MetadataResponsePartition) -> Vec<WireBrokerId> {
@@ -241,7 +241,7 @@ pub(super) fn create(
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
     let manual = assignment.iter().flat_map(|assignment| assignment.0.iter().zip(0_i32..)).map(|(brokers, index)| {
-        let brokers = brokers.iter().copied().map(to_wire_id).collect();
+        let brokers = brokers.iter().copied().map(to_wire_broker_id).collect();
         CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(brokers)
     });
     let config = config.iter().map(|setting| {
@@ -264,7 +264,7 @@ pub(super) fn create(
         match fetch_topic_metadata(name, transport) {
             Ok(topic) if has_leaders(&topic) && !topic.partitions.is_empty() => break topic,
             // It exists: any error now only means that not every broker knows it yet.
-            _ if transport.wait(RETRY_BACKOFF) => {}
+            _ if transport.wait_before_retry(RETRY_BACKOFF) => {}
             _ => return Err(AdminError::new(format!("{name} is created, but not every partition has a leader yet"))),
         }
     };
@@ -275,7 +275,7 @@ pub(super) fn create(
         format_counted_noun(replicas, "replica")
     );
     let data = json!({"name": name, "id": topic.topic_id.to_string(), "partitions": partitions, "replicas": replicas});
-    Ok(Reply::done_with_data(output, data))
+    Ok(Reply::success_with_data(output, data))
 }
 
 /// Increases the partitions of a topic to `wanted`, or only validates this.
@@ -313,7 +313,7 @@ pub(super) fn alter(
         output.push(format!("{wanted} partitions now"));
     }
     let data = json!({"name": name, "partitions": partitions, "settings": config.len()});
-    Ok(Reply::done_with_data(format!("{name}: {}.", output.join(", ")), data))
+    Ok(Reply::success_with_data(format!("{name}: {}.", output.join(", ")), data))
 }
 
 pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
@@ -330,9 +330,9 @@ pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply,
         check_error(name, topic.error_code, topic.error_message.as_ref())?;
     }
     while fetch_topic_metadata(name, transport).is_ok() {
-        if !transport.wait(RETRY_BACKOFF) {
+        if !transport.wait_before_retry(RETRY_BACKOFF) {
             return Err(AdminError::new(format!("{name} is deleted, but not every broker knows it yet")));
         }
     }
-    Ok(Reply::done_with_data(format!("{name} is deleted."), json!({"name": name})))
+    Ok(Reply::success_with_data(format!("{name} is deleted."), json!({"name": name})))
 }

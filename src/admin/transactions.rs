@@ -7,7 +7,7 @@
 //! Not here: transactional producers.
 
 use super::{
-    AdminError, RETRY_BACKOFF, Transport, check_error, fetch_metadata, format_table, from_wire_id, send_request,
+    AdminError, RETRY_BACKOFF, Transport, check_error, fetch_metadata, format_table, from_wire_broker_id, send_request,
     str_bytes, with_retries,
 };
 use kafka_protocol::messages as m;
@@ -53,7 +53,7 @@ pub fn run(command: &TransactionCommand, transport: &mut dyn Transport) -> Reply
 fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let mut found = Vec::new();
     for broker in fetch_metadata(None, transport)?.brokers {
-        let to = RequestTarget::Broker(from_wire_id(broker.node_id));
+        let to = RequestTarget::Broker(from_wire_broker_id(broker.node_id));
         let response = send_request!(transport, to, ListTransactions, ListTransactionsRequest::default())?;
         check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
         found.extend(response.transaction_states.into_iter().map(|state| (state, broker.node_id.0)));
@@ -78,9 +78,9 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     });
     let data = Value::Array(data.collect());
     if rows.is_empty() {
-        return Ok(Reply::done_with_data("no transactional ids", data));
+        return Ok(Reply::success_with_data("no transactional ids", data));
     }
-    Ok(Reply::done_with_data(format_table(&["TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"], &rows), data))
+    Ok(Reply::success_with_data(format_table(&["TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"], &rows), data))
 }
 
 fn to_transactional_id(name: &str) -> TransactionalId {
@@ -94,7 +94,7 @@ fn find_coordinator(name: &str, transport: &mut dyn Transport) -> Result<BrokerI
     let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
     check_error(name, found.error_code, None)?;
-    Ok(from_wire_id(found.node_id))
+    Ok(from_wire_broker_id(found.node_id))
 }
 
 fn describe_transaction(
@@ -143,7 +143,7 @@ fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminErr
         "timeout_ms": state.transaction_timeout_ms, "started_at_ms": state.transaction_start_time_ms,
         "partitions": partitions,
     });
-    Ok(Reply::done_with_data(lines.join("\n"), data))
+    Ok(Reply::success_with_data(lines.join("\n"), data))
 }
 
 /// Formats a heading and a list of items, wrapped at 80 columns.
@@ -178,11 +178,11 @@ fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError>
         let response = send_request!(transport, RequestTarget::Broker(coordinator), InitProducerId, request.clone())?;
         match ErrorCode::from_code(response.error_code) {
             // The abort is in progress.
-            ErrorCode::ConcurrentTransactions if transport.wait(RETRY_BACKOFF) => {}
+            ErrorCode::ConcurrentTransactions if transport.wait_before_retry(RETRY_BACKOFF) => {}
             _ => {
                 check_error(name, response.error_code, None)?;
                 let text = format!("The transaction of {name} is aborted, and its producer fenced.");
-                return Ok(Reply::done_with_data(
+                return Ok(Reply::success_with_data(
                     text,
                     json!({"transactional_id": name, "partitions": partition_names(&state)}),
                 ));
@@ -201,7 +201,7 @@ fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Trans
     if leader.0 < 0 {
         return Err(AdminError::new_retriable(format!("{name} has no leader")));
     }
-    let to = RequestTarget::Broker(from_wire_id(leader));
+    let to = RequestTarget::Broker(from_wire_broker_id(leader));
     let topic = TopicRequest::default()
         .with_name(to_topic_name(&partition.topic))
         .with_partition_indexes(vec![partition.partition]);
@@ -228,7 +228,7 @@ fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Trans
         check_error(&name, result.error_code, None)?;
     }
     let text = format!("The transaction that begins at {start} in {name} is aborted.");
-    Ok(Reply::done_with_data(
+    Ok(Reply::success_with_data(
         text,
         json!({"partition": name, "start_offset": start, "producer_id": producer.producer_id.0}),
     ))

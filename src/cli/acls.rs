@@ -64,7 +64,7 @@ impl AclsArgs {
         {
             self.confirm_removal(change)?;
         }
-        self.cluster.execute(&kafkarium_command::Command::Acl(command.clone()), self.output)
+        self.cluster.execute_command(&kafkarium_command::Command::Acl(command.clone()), self.output)
     }
 
     /// Shows what is removed, and asks.

@@ -89,7 +89,7 @@ fn attach_with_config(
     requests_per_s: u32,
     may_change: bool,
 ) -> Result<AttachedCluster, CliError> {
-    let name = name.or(cluster.name()).unwrap_or_default().to_owned();
+    let name = name.or(cluster.cluster_name()).unwrap_or_default().to_owned();
     let options = AttachOptions { config, name, requests_per_s, may_change };
     AttachedCluster::start_observing(options).map_err(CliError::internal)
 }
@@ -101,23 +101,31 @@ impl AttachArgs {
             return Ok(self.cluster.clone());
         };
         let clusters = ClustersFile::load_default().map_err(CliError::config)?;
-        let chosen =
-            cluster_prompt::choose_cluster(&clusters, default_servers, &mut stdin().lock(), &mut escape::stderr())?;
+        let chosen = cluster_prompt::choose_cluster(
+            &clusters,
+            default_servers,
+            &mut stdin().lock(),
+            &mut escape::sanitized_stderr(),
+        )?;
         Ok(chosen.map_or_else(|| self.cluster.clone(), |name| self.cluster.with_cluster_name(&name)))
     }
 
     /// The cluster, from at most one of the options.
     fn resolve_cluster(&self, is_line_output: bool) -> Result<ConnectionArgs, CliError> {
         let Some(which) = &self.which else { return self.choose_cluster(is_line_output) };
-        if let Some(other) = self.cluster.explicit_servers().or(self.cluster.name()) {
+        if let Some(other) = self.cluster.explicit_servers().or(self.cluster.cluster_name()) {
             return Err(CliError::usage(format!("{which} or {other}: which cluster is it?")));
         }
-        ConnectionArgs::from_name_or_address(which, self.cluster.command_config_path(), self.cluster.is_insecure())
+        ConnectionArgs::from_name_or_address(
+            which,
+            self.cluster.command_config_path(),
+            self.cluster.skips_certificate_check(),
+        )
     }
 
     /// Shows the cluster until the user quits.
     pub fn run(&self) -> CliResult {
-        let is_line_output = self.console.is_plain() || self.output == OutputFormat::Json;
+        let is_line_output = self.console.is_line_mode() || self.output == OutputFormat::Json;
         let shutdown = if is_line_output { register_shutdown_flag()? } else { Arc::default() };
         let listener = self.http.bind()?;
         let which = self.resolve_cluster(is_line_output)?;
@@ -136,7 +144,9 @@ impl AttachArgs {
         }
         let mut backend = AttachedBackend::new(&cluster);
         if !is_line_output {
-            return run::run(LessonBackend::new(backend), self.console.options()).map(|_| ()).map_err(CliError::from);
+            return run::run_console(LessonBackend::new(backend), self.console.options())
+                .map(|_| ())
+                .map_err(CliError::from);
         }
         if !has_responded {
             let (_, status) = cluster.status();
@@ -145,7 +155,7 @@ impl AttachArgs {
         if let Some(url) = url {
             output::print_notice(&format!("kafkarium: HTTP at {url}"));
         }
-        self.console.run_plain(&mut backend, &shutdown, false)
+        self.console.run_line_mode(&mut backend, &shutdown, false)
     }
 }
 
@@ -159,7 +169,7 @@ pub fn reply_text(reply: &Reply) -> String {
 
 /// Prints the cluster's status, then each event, until the process is asked to end.
 fn follow_events(cluster: &AttachedCluster, http: Option<String>, shutdown: &Arc<AtomicBool>) -> CliResult {
-    let mut stdout = BackgroundOutputWriter::spawn(escape::stdout(), Arc::clone(shutdown))?;
+    let mut stdout = BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(shutdown))?;
     let (_, reply) = cluster.status();
     let status = if let Reply::Done { data, .. } = reply { data } else { Value::Null };
     let mut first = json!({ "event": "attached", "status": status });

@@ -74,8 +74,8 @@ pub fn format_cluster_lines(clusters: &clusters::ClustersFile) -> Vec<String> {
     let entries = clusters.entries();
     let width = entries.iter().map(|entry| entry.name.chars().count()).max().unwrap_or(0);
     let row = |ClustersFileEntry { name, is_read_only, .. }: &ClustersFileEntry| {
-        let servers = match clusters.settings(name) {
-            Ok(settings) => settings.servers().unwrap_or("no bootstrap.servers").to_owned(),
+        let servers = match clusters.cluster_properties(name) {
+            Ok(settings) => settings.bootstrap_servers().unwrap_or("no bootstrap.servers").to_owned(),
             Err(reason) => reason,
         };
         let read_only = if *is_read_only == Some(true) { "  read-only" } else { "" };
@@ -90,7 +90,7 @@ impl ClustersArgs {
         match &self.verb {
             ClustersSubcommand::Add(add) => add.run(),
             ClustersSubcommand::List => self.list(),
-            ClustersSubcommand::Test(test) => self.test(test),
+            ClustersSubcommand::Test(test) => self.test_connection(test),
             ClustersSubcommand::Remove { name } => {
                 let mut clusters = load_clusters()?;
                 if !clusters.remove(name) {
@@ -114,8 +114,8 @@ impl ClustersArgs {
             return format_cluster_lines(&clusters).iter().try_for_each(|row| output::print_text(row));
         }
         for ClustersFileEntry { name, config, is_read_only, .. } in &entries {
-            let settings = clusters.settings(name);
-            let servers = settings.as_ref().ok().and_then(|settings| settings.servers());
+            let settings = clusters.cluster_properties(name);
+            let servers = settings.as_ref().ok().and_then(|settings| settings.bootstrap_servers());
             let problem = settings.as_ref().err();
             output::print_json(&json!({
                 "name": name, "servers": servers, "config": config, "read_only": is_read_only, "problem": problem,
@@ -124,7 +124,7 @@ impl ClustersArgs {
         Ok(())
     }
 
-    fn test(&self, test: &ConnectionTestArgs) -> CliResult {
+    fn test_connection(&self, test: &ConnectionTestArgs) -> CliResult {
         let config = match &test.name {
             Some(name) => test.cluster.with_cluster_name(name).connection_config()?,
             None => test.cluster.connection_config()?,
@@ -140,7 +140,7 @@ impl ClustersArgs {
                         output::print_text(check.broker.as_deref().unwrap_or_default())?;
                     }
                     broker.clone_from(&check.broker);
-                    output::print_text(&format_check(check))?;
+                    output::print_text(&format_check_step(check))?;
                 }
             }
         }
@@ -151,7 +151,7 @@ impl ClustersArgs {
     }
 }
 
-fn format_check(check: &ConnectionCheckStep) -> String {
+fn format_check_step(check: &ConnectionCheckStep) -> String {
     format!("{:7}  {:6}  {}", check.step, if check.ok { "ok" } else { "FAILS" }, check.text)
 }
 
@@ -179,7 +179,7 @@ impl AddSavedClusterArgs {
         pairs.extend(
             self.cluster.explicit_servers().map(|servers| ("bootstrap.servers".to_owned(), servers.to_owned())),
         );
-        if self.cluster.is_insecure() {
+        if self.cluster.skips_certificate_check() {
             pairs.push(("enable.ssl.certificate.verification".to_owned(), "false".to_owned()));
         }
         pairs.extend(
@@ -189,7 +189,7 @@ impl AddSavedClusterArgs {
             return Err(CliError::usage("the address is missing: use -b HOST:PORT or --command-config FILE"));
         }
         clusters.add(&self.name, &pairs, self.read_only.then_some(true)).map_err(CliError::usage)?;
-        let settings = clusters.settings(&self.name).map_err(CliError::usage)?;
+        let settings = clusters.cluster_properties(&self.name).map_err(CliError::usage)?;
         save_clusters(&clusters)?;
         settings.warnings().iter().for_each(|note| output::print_notice(note));
         // A variable may be set later, and a file written: the entry stays.

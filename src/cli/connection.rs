@@ -129,7 +129,7 @@ impl ConnectionArgs {
     }
 
     /// Its name in clusters.toml, if it was selected by name.
-    pub fn name(&self) -> Option<&str> {
+    pub fn cluster_name(&self) -> Option<&str> {
         self.options.cluster.as_deref()
     }
 
@@ -144,7 +144,7 @@ impl ConnectionArgs {
     }
 
     /// Whether certificates are not checked.
-    pub fn is_insecure(&self) -> bool {
+    pub fn skips_certificate_check(&self) -> bool {
         self.options.insecure
     }
 
@@ -167,28 +167,28 @@ impl ConnectionArgs {
 
     /// Whether its entry allows changes, so that `--operate` is unnecessary.
     pub fn allows_changes(&self) -> Result<bool, CliError> {
-        Ok(self.get_or_resolve()?.allows_changes)
+        Ok(self.resolved_options()?.allows_changes)
     }
 
     /// How to connect. Warnings are printed to standard error, once.
     pub fn connection_config(&self) -> Result<ConnectionConfig, CliError> {
-        Ok(self.get_or_resolve()?.config.clone())
+        Ok(self.resolved_options()?.config.clone())
     }
 
-    fn get_or_resolve(&self) -> Result<&ResolvedConnectionOptions, CliError> {
+    fn resolved_options(&self) -> Result<&ResolvedConnectionOptions, CliError> {
         if let Some(resolved) = self.resolved.get() {
             return Ok(resolved);
         }
         let UnresolvedConnectionArgs { servers, cluster, command_config, insecure } = &self.options;
         let (settings, wrong_exit) = match (cluster, command_config) {
             (Some(name), _) => {
-                let settings = ClustersFile::load_default().map_err(CliError::config)?.settings(name);
+                let settings = ClustersFile::load_default().map_err(CliError::config)?.cluster_properties(name);
                 (settings.map_err(CliError::usage)?, ExitStatus::Config)
             }
             (None, Some(path)) if !path.exists() => {
                 return Err(CliError::new(ExitStatus::NoInput, format!("{}: there is no such file", path.display())));
             }
-            (None, Some(path)) => (ClientProperties::read(path).map_err(CliError::config)?, ExitStatus::Config),
+            (None, Some(path)) => (ClientProperties::from_file(path).map_err(CliError::config)?, ExitStatus::Config),
             (None, None) => (ClientProperties::empty(), ExitStatus::Usage),
         };
         let overrides = ClientConfigOverrides {
@@ -230,12 +230,12 @@ impl ConnectionArgs {
     }
 
     /// Executes a command of the language on the cluster, and waits for the moves that it has started.
-    pub fn execute(&self, command: &Command, format: OutputFormat) -> CliResult {
+    pub fn execute_command(&self, command: &Command, format: OutputFormat) -> CliResult {
         if !command.is_query() {
             self.check_writable()?;
         }
         let mut transport = self.connect()?;
-        let (reply, rest) = match reassignment::start(command, &mut transport) {
+        let (reply, rest) = match reassignment::start_command(command, &mut transport) {
             Some(started) => started,
             None => (kafkarium_admin::run(command, &mut transport).expect("a command for any cluster"), None),
         };
@@ -288,7 +288,8 @@ impl ConnectionArgs {
                 }
                 ErrorCode::UnknownTopicOrPartition if create && !is_creating => is_creating = true,
                 // The topic is being created: this error means that it is not known yet.
-                ErrorCode::UnknownTopicOrPartition if create && transport.wait(Duration::from_millis(50)) => {}
+                ErrorCode::UnknownTopicOrPartition
+                    if create && transport.wait_before_retry(Duration::from_millis(50)) => {}
                 ErrorCode::UnknownTopicOrPartition => {
                     return Err(CliError::failed(format!("there is no topic {topic}")));
                 }
@@ -298,7 +299,7 @@ impl ConnectionArgs {
     }
 
     /// Fails unless the cluster supports this read-only request.
-    pub fn check_supported(&self, request: Request) -> Result<(), CliError> {
+    pub fn check_request_supported(&self, request: Request) -> Result<(), CliError> {
         let response = self.open_transport()?.send(RequestTarget::Any, request);
         response.map(drop).map_err(CliError::failed)
     }
@@ -339,7 +340,7 @@ fn await_reassignment(mut reassigner: ReassignmentStateMachine, transport: &mut 
                 return Err(CliError::failed("the moves were called off"));
             }
             Some(ReassignmentOutcome::Failed(reason)) => return Err(CliError::failed(reason)),
-            None if reassigner.waits_for_others() => {
+            None if reassigner.has_other_moves() => {
                 output::print_notice(
                     "others move partitions still: `reassign list` removes throttles once they have ended",
                 );

@@ -55,7 +55,7 @@ impl ConsoleArgs {
     }
 
     /// Whether there is no terminal for the screen or for the keys.
-    pub fn is_plain(&self) -> bool {
+    pub fn is_line_mode(&self) -> bool {
         self.plain || !std::io::stdout().is_terminal() || !std::io::stdin().is_terminal()
     }
 
@@ -64,24 +64,24 @@ impl ConsoleArgs {
     ///
     /// # Errors
     /// Also if a command from a script failed, so that the exit code shows it.
-    pub fn run_plain(
+    pub fn run_line_mode(
         &self,
         backend: &mut impl ConsoleBackend,
         shutdown: &Arc<AtomicBool>,
         is_paused: bool,
     ) -> CliResult {
         let (out, record) = (
-            BufWriter::new(BackgroundOutputWriter::spawn(escape::stdout(), Arc::clone(shutdown))?),
+            BufWriter::new(BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(shutdown))?),
             self.record.as_deref(),
         );
         // After any input, its end also ends the session.
         let first: &'static [u8] = if is_paused { b"\n" } else { b"" };
         let is_interactive = std::io::stdin().is_terminal();
         let ended = if is_in_background() {
-            session::run(backend, first, out, record, fill_in_outputs, shutdown, is_interactive)
+            session::run_plain_mode(backend, first, out, record, fill_in_outputs, shutdown, is_interactive)
         } else {
             let lines = first.chain(BufReader::new(BomDecodingReader::new(std::io::stdin())));
-            session::run(backend, lines, out, record, fill_in_outputs, shutdown, is_interactive)
+            session::run_plain_mode(backend, lines, out, record, fill_in_outputs, shutdown, is_interactive)
         };
         let has_failed = ended.map_err(CliError::from)?;
         // The failure was reported already.

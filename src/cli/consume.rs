@@ -11,7 +11,7 @@ use super::exit::{CliError, CliResult};
 use super::new_runtime;
 use super::output::{self, OutputFormat};
 use super::progress::{CliProgressPrinter, CliStallNotifier, TERMINAL_INTERVAL, format_rate};
-use super::records::{PrintedRecordField, to_json, to_text};
+use super::records::{PrintedRecordField, record_to_json, record_to_text};
 use super::schemas::RegistryUrlArgs;
 use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
@@ -94,10 +94,11 @@ impl ConsumeArgs {
         match protocol {
             GroupProtocol::Consumer if group.is_some() => {
                 self.cluster
-                    .check_supported(Request::ConsumerGroupDescribe(ConsumerGroupDescribeRequest::default()))?;
+                    .check_request_supported(Request::ConsumerGroupDescribe(ConsumerGroupDescribeRequest::default()))?;
             }
             GroupProtocol::Share if group.is_some() => {
-                self.cluster.check_supported(Request::ShareGroupDescribe(ShareGroupDescribeRequest::default()))?;
+                self.cluster
+                    .check_request_supported(Request::ShareGroupDescribe(ShareGroupDescribeRequest::default()))?;
             }
             _ => {}
         }
@@ -119,7 +120,7 @@ impl ConsumeArgs {
             self.cluster.connection_config()?,
         );
         let schemas = self.schemas.build_schema_cache(&self.cluster)?;
-        let mut out = BufWriter::with_capacity(1 << 16, escape::stdout());
+        let mut out = BufWriter::with_capacity(1 << 16, escape::sanitized_stdout());
         let mut read = 0;
         let ended = self.read_loop(&mut driver, schemas.as_deref(), &mut out, &mut read).await;
         self.leave_group(&mut driver).await;
@@ -142,7 +143,7 @@ impl ConsumeArgs {
                 () = driver.step(POLL_TIMEOUT) => {}
             }
         }
-        if !driver.client.is_committed() {
+        if !driver.client.all_offsets_committed() {
             let group = self.wanted.membership.group.as_deref().unwrap_or_default();
             output::print_notice(&format!(
                 "{group}: the last offsets are not committed, so their records may be read again"
@@ -161,7 +162,7 @@ impl ConsumeArgs {
         // Records after the end do not exist yet.
         let follows = *follow || *from == ConsumeStartPosition::Latest || membership.reset == AutoOffsetReset::Latest;
         let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
-        let filter = self.wanted.filter(wall_ms()).map_err(CliError::usage)?;
+        let filter = self.wanted.parse_filter(wall_ms()).map_err(CliError::usage)?;
         let is_selected = |record: &_| filter.is_match_all() || filter.matches(&to_decoded_record(record, schemas));
         let (mut last_record, mut last_assigned) = (Instant::now(), Instant::now());
         let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
@@ -175,7 +176,7 @@ impl ConsumeArgs {
                 () = driver.step(POLL_TIMEOUT) => {}
             }
             loop {
-                let records = driver.client.take_records(self.wanted.fetch_limit(max_records - *read));
+                let records = driver.client.take_records(self.wanted.records_to_take(max_records - *read));
                 if records.is_empty() {
                     break;
                 }
@@ -188,7 +189,7 @@ impl ConsumeArgs {
             }
             out.flush()?;
             driver.client.mark_processed();
-            self.print_group_events(driver.client.take_events());
+            self.print_group_events(driver.client.take_group_events());
             if let Some(ConsumerError { message: reason, .. }) = driver.client.take_errors().into_iter().next() {
                 return Err(CliError::failed(reason));
             }
@@ -200,7 +201,7 @@ impl ConsumeArgs {
             }
             let received = driver.received_bytes();
             stall.report_if_stalled(received, || {
-                driver.client.stall_reason(&self.wanted).or(driver.last_failure().map(str::to_owned))
+                driver.client.stall_reason(&self.wanted).or(driver.last_connection_failure().map(str::to_owned))
             });
             // Over records on the same screen only while some are to come, and do not.
             let is_waiting = last_record.elapsed() > PROGRESS_DELAY && !driver.client.is_at_end();
@@ -247,10 +248,10 @@ impl ConsumeArgs {
         match self.output {
             OutputFormat::Text => {
                 schemas.map(|schemas| schemas.decode_in_place(&mut record));
-                out.write_all(&to_text(&record, &self.with, &unescape(&self.separator)))?;
+                out.write_all(&record_to_text(&record, &self.with, &unescape(&self.separator)))?;
             }
             OutputFormat::Json => {
-                serde_json::to_writer(&mut *out, &to_json(&record, schemas)).map_err(io::Error::from)?
+                serde_json::to_writer(&mut *out, &record_to_json(&record, schemas)).map_err(io::Error::from)?
             }
         }
         out.write_all(b"\n").map_err(CliError::from)

@@ -124,7 +124,7 @@ fn parse_row(
         let of_column = |reason| format_column_error(index, reason);
         let text = || kafkarium_text::decode_utf8(cell).map_err(of_column);
         match header.columns.get(index).unwrap_or(&CsvColumnRole::Unnamed) {
-            CsvColumnRole::Value => record.value = parser.nullable_bytes(cell),
+            CsvColumnRole::Value => record.value = parser.bytes_unless_null(cell),
             CsvColumnRole::Field(name) => {
                 object.push(if object.is_empty() { '{' } else { ',' });
                 object.push_str(&quote_json(name));
@@ -132,7 +132,7 @@ fn parse_row(
                 object.push_str(&cell_to_json(text()?, parser.null.as_deref()));
             }
             _ if cell.is_empty() => {}
-            CsvColumnRole::Key => record.key = parser.nullable_bytes(cell),
+            CsvColumnRole::Key => record.key = parser.bytes_unless_null(cell),
             CsvColumnRole::Headers => record.headers.extend(parse_headers_cell(text()?).map_err(of_column)?),
             CsvColumnRole::Partition => record.partition = Some(parse_partition(text()?).map_err(of_column)?),
             CsvColumnRole::Timestamp => record.timestamp_ms = parse_timestamp_cell(text()?).map_err(of_column)?,

@@ -67,7 +67,7 @@ impl CtlArgs {
         let saved = file::write_new_file(path, &recording);
         let data = json!({ "file": path.to_string_lossy(), "bytes": recording.len() });
         self.print_response(&CommandReplyJson::from(
-            saved.map_or_else(Reply::failed, |text| Reply::done_with_data(text, data)),
+            saved.map_or_else(Reply::failed, |text| Reply::success_with_data(text, data)),
         ))
     }
 
@@ -89,11 +89,11 @@ impl CtlArgs {
             return Ok(path.clone());
         }
         if let Some(folder) = &self.data {
-            return data_dir::running_socket(folder).ok_or_else(|| {
+            return data_dir::control_socket_of(folder).ok_or_else(|| {
                 CliError::new(ExitStatus::Unreachable, format!("no kafkarium runs on {}", folder.display()))
             });
         }
-        let mut running = data_dir::running_sockets();
+        let mut running = data_dir::running_control_sockets();
         match running.len() {
             1 => Ok(running.remove(0)),
             0 => Err(CliError::new(

@@ -62,7 +62,7 @@ impl DataDirCommandArgs {
         };
         match self.verb {
             DataDirSubcommand::Path => output::print_text(&folder.to_string_lossy()),
-            DataDirSubcommand::Compact => compact(&open_existing(&folder)?),
+            DataDirSubcommand::Compact => compact_databases(&open_existing(&folder)?),
             DataDirSubcommand::Reset { yes } => delete_all_data(&open_existing(&folder)?, yes),
         }
     }
@@ -95,7 +95,7 @@ fn delete_all_data(data_dir: &DataDir, yes: bool) -> CliResult {
     Ok(())
 }
 
-fn compact(data_dir: &DataDir) -> CliResult {
+fn compact_databases(data_dir: &DataDir) -> CliResult {
     let databases =
         list_files(data_dir.folder()).into_iter().filter(|(path, _)| path.extension().is_some_and(|end| end == "redb"));
     let (mut before, mut after, mut count) = (0, 0, 0_u32);

@@ -44,7 +44,7 @@ impl DemosArgs {
         }
         match (self.terms, self.output) {
             (false, output::OutputFormat::Text) => output::print_text(&format_lessons()),
-            (true, output::OutputFormat::Text) => output::print_text(&format_terms()),
+            (true, output::OutputFormat::Text) => output::print_text(&format_glossary()),
             (false, output::OutputFormat::Json) => lessons().iter().try_for_each(|lesson| {
                 output::print_json(&json!({
                     "name": lesson.name, "title": lesson.title, "teaches": lesson.teaches, "brokers": lesson.brokers, "live": lesson.is_live,
@@ -77,7 +77,7 @@ fn format_lessons() -> String {
             `kafkarium demos --course 45m`, or `3h`, prints a course for a class."
 }
 
-fn format_terms() -> String {
+fn format_glossary() -> String {
     let rows = GLOSSARY.iter().map(|term| (term.name, format!("{} [{}]", term.sentence, term.lesson)));
     let width = GLOSSARY.iter().map(|term| term.name.len()).max().unwrap_or(0);
     format!(
@@ -162,10 +162,10 @@ mod tests {
     #[test]
     fn every_line_fits_the_page_width() {
         let courses = COURSES.iter().map(format_course);
-        for text in [format_lessons(), format_terms()].into_iter().chain(courses) {
+        for text in [format_lessons(), format_glossary()].into_iter().chain(courses) {
             let longest = text.lines().max_by_key(|line| line.chars().count()).expect("a line");
             assert!(longest.chars().count() <= WIDTH, "{longest}");
         }
-        assert!(format_lessons().contains("\nwhat-kafka-is-for ") && format_terms().contains("\nISR "));
+        assert!(format_lessons().contains("\nwhat-kafka-is-for ") && format_glossary().contains("\nISR "));
     }
 }

@@ -112,7 +112,7 @@ impl GroupArgs {
         let reply = match &self.verb {
             GroupSubcommand::Language(verb) => {
                 let command = kafkarium_command::Command::Group(verb.clone());
-                return self.cluster.execute(&command, self.output);
+                return self.cluster.execute_command(&command, self.output);
             }
             GroupSubcommand::ResetFromFile { name, file, execute } => {
                 let requested = offsets_file::read(file, name)?;

@@ -104,11 +104,11 @@ fn command_summary(command: &Command, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::build_grammar;
+    use crate::cli::build_clap_command;
 
     #[test]
     fn each_command_is_in_one_group() {
-        let grammar = build_grammar();
+        let grammar = build_clap_command();
         let mut commands: Vec<&str> = grammar.get_subcommands().map(Command::get_name).collect();
         commands.push("help");
         let mut grouped: Vec<&str> = SECTIONS.iter().flat_map(|section| section.commands).copied().collect();

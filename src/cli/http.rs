@@ -93,7 +93,7 @@ fn parse_socket_address(text: &str, default_port: u16) -> Result<SocketAddr, Str
 }
 
 /// Fails if an address other than loopback has no token.
-fn check_token_required(address: SocketAddr, token: Option<&Secret>) -> Result<(), CliError> {
+fn require_token_unless_loopback(address: SocketAddr, token: Option<&Secret>) -> Result<(), CliError> {
     if token.is_some() || address.ip().is_loopback() {
         return Ok(());
     }
@@ -138,7 +138,7 @@ impl HttpArgs {
     fn bind_listener(&self, address: ListenAddress, option: &str) -> Result<HttpListener, CliError> {
         let ListenAddress { address, is_https } = address;
         let token = self.http_token.clone().filter(|token| !token.reveal().is_empty());
-        check_token_required(address, token.as_ref())?;
+        require_token_unless_loopback(address, token.as_ref())?;
         if !address.ip().is_loopback()
             && let Some(warning) = token.as_ref().and_then(short_token_warning)
         {
@@ -147,8 +147,9 @@ impl HttpArgs {
         match TcpListener::bind(address) {
             Ok(listener) => Ok(HttpListener { listener, token, is_https }),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-                let owner =
-                    ports::port_owner(address.port()).map(|process| format!(" by {process}")).unwrap_or_default();
+                let owner = ports::describe_listening_process(address.port())
+                    .map(|process| format!(" by {process}"))
+                    .unwrap_or_default();
                 let free = SocketAddr::new(address.ip(), 0);
                 let reason = format!("port {} is in use{owner}; `{option} {free}` takes a free one", address.port());
                 Err(CliError::new(ExitStatus::PortInUse, reason))
@@ -189,7 +190,7 @@ impl HttpListener {
     /// If the address begins with `https://` and the cluster has no CA, or the operating system gives no thread.
     pub fn serve_live_cluster(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
         let tls = self.resolve_tls_config(Some(cluster))?.map(|https| https.config);
-        HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.observed_api()).map_err(CliError::from)
+        HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.api_with_recording()).map_err(CliError::from)
     }
 
     /// TLS, if the address asks for it.
@@ -253,9 +254,12 @@ mod tests {
     #[test]
     fn other_machines_need_a_token_that_is_shown_nowhere() {
         let (everywhere, token) = (SocketAddr::from(([0, 0, 0, 0], 9308)), Secret::from("hunter2"));
-        assert!(matches!(check_token_required(everywhere, None), Err(CliError { status: ExitStatus::Usage, .. })));
-        assert_eq!(check_token_required(everywhere, Some(&token)), Ok(()));
-        assert_eq!(check_token_required(([127, 0, 0, 1], 9308).into(), None), Ok(()));
+        assert!(matches!(
+            require_token_unless_loopback(everywhere, None),
+            Err(CliError { status: ExitStatus::Usage, .. })
+        ));
+        assert_eq!(require_token_unless_loopback(everywhere, Some(&token)), Ok(()));
+        assert_eq!(require_token_unless_loopback(([127, 0, 0, 1], 9308).into(), None), Ok(()));
         let args =
             HttpArgs { http: Some(ListenAddress { address: everywhere, is_https: false }), http_token: Some(token) };
         assert!(!format!("{args:?}").contains("hunter2"));

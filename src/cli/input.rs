@@ -26,7 +26,7 @@ pub fn open(path: &Path) -> Result<File, CliError> {
 /// # Errors
 /// If one of the streams fails.
 pub fn confirm(question: &str) -> io::Result<bool> {
-    escape::stderr().write_all(question.as_bytes())?;
+    escape::sanitized_stderr().write_all(question.as_bytes())?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
     Ok(answer.trim() == "yes")

@@ -197,7 +197,7 @@ fn exit_codes_help() -> String {
 }
 
 /// The grammar of the whole command line, with the texts of the command language. The help of `ctl` names the commands that only a console has.
-pub fn build_grammar() -> clap::Command {
+pub fn build_clap_command() -> clap::Command {
     let hide = |verb: clap::Command| {
         let name = verb.get_name();
         let is_local =
@@ -215,7 +215,7 @@ pub fn build_grammar() -> clap::Command {
 /// Clap's own: what is wrong with it, or the help that it asks for.
 pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     let args = with_default_command(args.to_vec());
-    build_grammar().try_get_matches_from(args).and_then(|matches| Cli::from_arg_matches(&matches))
+    build_clap_command().try_get_matches_from(args).and_then(|matches| Cli::from_arg_matches(&matches))
 }
 
 /// Runs the command line of this process.
@@ -227,7 +227,7 @@ fn run_args(args: Vec<OsString>) -> ExitStatus {
     let args = with_default_command(args);
     let cli = match parse(&args) {
         Ok(cli) => cli,
-        Err(error) => return print_clap_error(&error.format(&mut build_grammar()), &args),
+        Err(error) => return print_clap_error(&error.format(&mut build_clap_command()), &args),
     };
     match cli.verb.run() {
         Ok(()) => ExitStatus::Done,
@@ -305,6 +305,6 @@ mod tests {
 
     #[test]
     fn the_grammar_is_valid() {
-        build_grammar().debug_assert();
+        build_clap_command().debug_assert();
     }
 }

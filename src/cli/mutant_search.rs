@@ -22,7 +22,7 @@ pub fn parse_mutant(name: &str) -> Result<Mutant, String> {
 }
 
 /// Every mutant with what it breaks.
-pub fn list() -> CliResult {
+pub fn list_mutants() -> CliResult {
     let width = MUTANTS.iter().map(|info| info.name.len()).max().unwrap_or(0);
     let mut text = String::new();
     for info in MUTANTS {
@@ -35,7 +35,7 @@ pub fn list() -> CliResult {
 ///
 /// # Errors
 /// If a mutant was not found, or the output is closed.
-pub fn run(
+pub fn search_mutants(
     selected: &[Mutant],
     template: SimOptions,
     seeds: &Range<u64>,
@@ -61,8 +61,8 @@ pub fn run(
 }
 
 /// Searches a failing seed for every mutant, and writes the table.
-pub fn run_all(template: SimOptions, seeds: &Range<u64>, jobs: usize, table: &Path) -> CliResult {
-    let results = run(&Mutant::all().collect::<Vec<_>>(), template, seeds, jobs)?;
+pub fn search_all_mutants(template: SimOptions, seeds: &Range<u64>, jobs: usize, table: &Path) -> CliResult {
+    let results = search_mutants(&Mutant::all().collect::<Vec<_>>(), template, seeds, jobs)?;
     std::fs::write(table, mutants::render_table(&results))
         .map_err(|error| CliError::new(ExitStatus::Io, format!("{} cannot be written: {error}", table.display())))?;
     check_all_found(&results)

@@ -42,9 +42,9 @@ impl OpenRecordingArgs {
         let recording = read_recording(&self.file)?;
         let name = self.file.file_name().unwrap_or_default().to_string_lossy();
         let mut backend = PlaybackBackend::open(recording, &name);
-        if self.console.is_plain() {
-            return self.console.run_plain(&mut backend, &register_shutdown_flag()?, true);
+        if self.console.is_line_mode() {
+            return self.console.run_line_mode(&mut backend, &register_shutdown_flag()?, true);
         }
-        run::run(LessonBackend::new(backend), self.console.options()).map(|_| ()).map_err(CliError::from)
+        run::run_console(LessonBackend::new(backend), self.console.options()).map(|_| ()).map_err(CliError::from)
     }
 }

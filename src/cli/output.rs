@@ -31,7 +31,7 @@ pub fn print_text(text: &str) -> Result<(), CliError> {
     if text.is_empty() {
         return Ok(());
     }
-    let mut out = escape::stdout();
+    let mut out = escape::sanitized_stdout();
     // One write, so that the lines of several threads do not mix.
     out.write_all(format!("{}\n", text.strip_suffix('\n').unwrap_or(text)).as_bytes())?;
     out.flush().map_err(CliError::from)
@@ -55,7 +55,7 @@ pub fn print_reply(reply: Reply, format: OutputFormat) -> CliResult {
 pub fn print_notice(message: &str) {
     clear_progress();
     // Standard error may be closed.
-    let _ = escape::stderr().write_all(format!("{message}\n").as_bytes());
+    let _ = escape::sanitized_stderr().write_all(format!("{message}\n").as_bytes());
 }
 
 /// Replaces the progress line if standard error is a terminal, and prints it as a message otherwise.

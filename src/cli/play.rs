@@ -87,9 +87,9 @@ impl PlayLessonArgs {
         }
         for lesson in demos {
             if self.update {
-                update_outputs(lesson)?;
-            } else if self.console.is_plain() {
-                self.play_plain(lesson)?;
+                update_lesson_outputs(lesson)?;
+            } else if self.console.is_line_mode() {
+                self.play_in_line_mode(lesson)?;
             } else {
                 self.play_in_console(lesson)?;
             }
@@ -99,7 +99,7 @@ impl PlayLessonArgs {
 
     /// Checks that `--http` has a cluster to serve.
     fn validate_http(&self) -> CliResult {
-        let is_over_at_once = self.check || self.update || (self.console.is_plain() && !self.live);
+        let is_over_at_once = self.check || self.update || (self.console.is_line_mode() && !self.live);
         if self.http.is_enabled() && is_over_at_once {
             let reason = "--http answers while a lesson is read: in the console, or with --live";
             return Err(CliError::usage(reason));
@@ -212,7 +212,7 @@ impl PlayLessonArgs {
             let _registry =
                 self.registry.bind(&self.http)?.map(|listener| listener.serve_registry(cluster)).transpose()?;
             let backend = LiveBackend::open(cluster)?.with_lesson(LiveLesson::open(lesson, cluster.clone())?);
-            return run::run(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from);
+            return run::run_console(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from);
         }
         // After the lesson its reader can use the cluster.
         let mut home = InteractiveSim::new(SimRun::interactive(lesson.seed, 3), lesson.seed);
@@ -224,11 +224,11 @@ impl PlayLessonArgs {
             .map(|listener| listener.serve_without_tls(lesson_backend.install_forwarding_api(api)))
             .transpose()?;
         lesson_backend.open_lesson(lesson, self.sandbox)?;
-        run::run(lesson_backend, console).map(|_| ()).map_err(CliError::from)
+        run::run_console(lesson_backend, console).map(|_| ()).map_err(CliError::from)
     }
 
     /// Prints a lesson as lines.
-    fn play_plain(&self, lesson: Lesson) -> CliResult {
+    fn play_in_line_mode(&self, lesson: Lesson) -> CliResult {
         let listener = self.http.bind()?;
         let mut hosted = self.start_cluster(&lesson)?;
         let http = listener
@@ -341,7 +341,7 @@ fn is_redirect_stub(file: &str, text: &str, old: &str, new: &str) -> bool {
 }
 
 /// Writes the cluster's output into the lesson's file.
-fn update_outputs(lesson: Lesson) -> CliResult {
+fn update_lesson_outputs(lesson: Lesson) -> CliResult {
     let file = lesson.file.clone();
     let before = lesson.source.clone();
     let mut host = initial_timeline(&lesson);
@@ -370,5 +370,5 @@ fn ask_question(passage: &ShownLessonPart) -> CliResult {
         io::stdin().lock().read_line(&mut line)?;
         chosen = lesson::parse_choice(&line, question);
     }
-    output::print_text(&lesson::format_answer(question, chosen))
+    output::print_text(&lesson::format_correct_answer(question, chosen))
 }

@@ -23,7 +23,7 @@ pub fn find_free_range(listen: IpAddr, first: u16, count: u8) -> Option<(u16, u1
 }
 
 /// The process that listens on a port, as far as this user can see it: `java (process 4121)`.
-pub fn port_owner(port: u16) -> Option<String> {
+pub fn describe_listening_process(port: u16) -> Option<String> {
     let socket = procfs::tcp_sockets().into_iter().find(|socket| socket.is_listening && socket.local.port() == port)?;
     let is_owner = |pid: &u32| procfs::sockets_of_process(*pid).any(|inode| inode == socket.inode);
     let pid = procfs::process_ids().into_iter().rev().find(is_owner)?;
@@ -50,7 +50,8 @@ mod tests {
     #[cfg(target_os = "linux")]
     fn the_owner_of_a_port_is_named() {
         let taken = TcpListener::bind((LOCALHOST, 0)).expect("bound");
-        let owner = port_owner(taken.local_addr().expect("an address").port()).expect("this process can see itself");
+        let owner = describe_listening_process(taken.local_addr().expect("an address").port())
+            .expect("this process can see itself");
         assert!(owner.ends_with(&format!("(process {})", std::process::id())), "{owner}");
     }
 }

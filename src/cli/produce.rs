@@ -13,7 +13,7 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use super::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format_rate};
-use super::records::{InputRecordParser, KeyValueSerializers, ProduceInputFormat, expand_template};
+use super::records::{InputRecordParser, KeyValueSerializers, ProduceInputFormat, substitute_record_number};
 use super::schemas::RegistryUrlArgs;
 use super::send_window::ProduceInFlightLimit;
 use super::{csv_input, input, new_runtime};
@@ -213,7 +213,7 @@ impl ProduceArgs {
         self.cluster.require_topic(&self.topic, true)?;
         let parser = self.build_record_parser(encoders, self.fetch_max_message_bytes()?);
         let runtime = new_runtime().map_err(CliError::internal)?;
-        let source = self.open_source(file, parser)?;
+        let source = self.open_input_source(file, parser)?;
         let outcome = runtime.block_on(self.produce_loop(source));
         // A thread that still waits for a line would keep an orderly end waiting.
         runtime.shutdown_background();
@@ -232,7 +232,7 @@ impl ProduceArgs {
             return Ok(None);
         }
         let settings =
-            topic_copy::fetch_all_configs(std::slice::from_ref(&self.topic), &mut self.cluster.open_transport()?);
+            topic_copy::fetch_topic_configs(std::slice::from_ref(&self.topic), &mut self.cluster.open_transport()?);
         // A producer need not have the right to read settings. Then the leader reports records that are too large.
         Ok(settings.ok().and_then(|settings| settings.get(&self.topic).map(|settings| settings.max_message_bytes)))
     }
@@ -295,7 +295,7 @@ impl ProduceArgs {
         }
     }
 
-    fn open_source(&self, file: Option<File>, parser: InputRecordParser) -> Result<ProduceInputSource, CliError> {
+    fn open_input_source(&self, file: Option<File>, parser: InputRecordParser) -> Result<ProduceInputSource, CliError> {
         if self.value.is_some() || self.tombstone || self.size.is_some() || self.count.is_some() {
             let left = self.count.or(if self.rate.is_some() { None } else { Some(1) });
             return Ok(ProduceInputSource::Generated { left, parser });
@@ -319,7 +319,7 @@ impl ProduceArgs {
 
     fn generate_record(&self, number: u64, parser: &InputRecordParser) -> Result<ProducerRecord, CliError> {
         let value = match (&self.value, self.size) {
-            (Some(value), _) => expand_template(value, number),
+            (Some(value), _) => substitute_record_number(value, number),
             (None, Some(size)) => {
                 let size = usize::try_from(size.0).unwrap_or(usize::MAX);
                 // The number comes first, so that records differ.
@@ -386,19 +386,19 @@ impl ProduceArgs {
                             next_at += rate.interval();
                         }
                         // Waiting records go into the same batches; one record per turn would fill none.
-                        self.send_buffered(&mut driver, &mut source, &mut stats);
+                        self.send_available_records(&mut driver, &mut source, &mut stats);
                     }
                     Some(Err(failure)) => ended = Some(Err(failure)),
                     None => ended = Some(Ok(())),
                 },
                 () = driver.step(Duration::from_millis(100)) => {}
             }
-            for delivery in driver.client.take_deliveries() {
+            for delivery in driver.client.take_delivery_reports() {
                 self.on_delivery(&delivery, &mut stats)?;
             }
             if stats.take_unreported_stall() {
                 let last_error = driver.client.last_error().map(|error| error.to_string());
-                self.report_stall(last_error.as_deref().or(driver.last_failure()));
+                self.report_stall(last_error.as_deref().or(driver.last_connection_failure()));
             }
             if !is_typed {
                 progress.print_if_due(|elapsed| {
@@ -411,7 +411,7 @@ impl ProduceArgs {
             driver.flush_and_close().await;
         }
         let ended = stats.input_failure.take().map_or(ended.unwrap_or(Ok(())), Err);
-        self.print_summary(&stats, started_at, driver.last_failure(), ended)
+        self.print_summary(&stats, started_at, driver.last_connection_failure(), ended)
     }
 
     fn send_record(
@@ -429,7 +429,7 @@ impl ProduceArgs {
     }
 
     /// Takes waiting records, unless the rate limit has a later time for the next one.
-    fn send_buffered(
+    fn send_available_records(
         &self,
         driver: &mut TcpClientDriver<Producer>,
         source: &mut ProduceInputSource,
@@ -593,7 +593,7 @@ fn read_lines(input: impl Read, parser: &InputRecordParser, send: &RecordChannel
         }
         let next = parser.parse_line(line, record, wall_ms()).map_err(wrong)?;
         record += 1;
-        if is_in_seconds(next.timestamp_ms) {
+        if looks_like_epoch_seconds(next.timestamp_ms) {
             early += 1;
             if early == 1 {
                 let at = next.timestamp_ms;
@@ -614,7 +614,7 @@ fn read_lines(input: impl Read, parser: &InputRecordParser, send: &RecordChannel
 }
 
 /// Whether a time looks like seconds since 1970: as milliseconds it is in the first months of that year, as seconds between 2001 and 2286.
-fn is_in_seconds(timestamp_ms: i64) -> bool {
+fn looks_like_epoch_seconds(timestamp_ms: i64) -> bool {
     (1_000_000_000..10_000_000_000).contains(&timestamp_ms)
 }
 
@@ -637,7 +637,11 @@ mod tests {
         assert_eq!(read(line(LINE_BYTES_MAX)), Ok(usize::try_from(LINE_BYTES_MAX).ok()));
         let refused = read(line(LINE_BYTES_MAX + 1)).expect_err("too long");
         assert_eq!(refused, "line 1: it has more than 67108864 bytes, and a line is a record");
-        assert!(is_in_seconds(1_767_225_600) && !is_in_seconds(1_767_225_600_000) && !is_in_seconds(5));
+        assert!(
+            looks_like_epoch_seconds(1_767_225_600)
+                && !looks_like_epoch_seconds(1_767_225_600_000)
+                && !looks_like_epoch_seconds(5)
+        );
     }
 
     #[test]

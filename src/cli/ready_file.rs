@@ -21,7 +21,7 @@ impl ReadyFile {
     /// Removes an old file, and checks that a new one can be written.
     pub fn prepare(path: &Path) -> Result<ReadyFile, CliError> {
         let file = ReadyFile { path: path.to_owned() };
-        for old in [path.to_owned(), file.secure_variant_path()] {
+        for old in [path.to_owned(), file.secure_file_path()] {
             match fs::remove_file(&old) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(file.io_error(&error)),
                 _ => {}
@@ -42,12 +42,12 @@ impl ReadyFile {
                 .map_err(|error| self.io_error(&error))
         };
         if let Some((servers, folder)) = secured {
-            put(&self.secure_variant_path(), format!("{}\n{servers}\n", folder.display()))?;
+            put(&self.secure_file_path(), format!("{}\n{servers}\n", folder.display()))?;
         }
         put(&self.path, addresses.join("\n") + "\n")
     }
 
-    fn secure_variant_path(&self) -> PathBuf {
+    fn secure_file_path(&self) -> PathBuf {
         let mut name = self.path.clone().into_os_string();
         name.push(".secure");
         name.into()
@@ -68,7 +68,7 @@ impl Drop for ReadyFile {
     fn drop(&mut self) {
         // Either may be missing.
         let _ = fs::remove_file(&self.path);
-        let _ = fs::remove_file(self.secure_variant_path());
+        let _ = fs::remove_file(self.secure_file_path());
         let _ = fs::remove_file(self.temp_path());
     }
 }

@@ -53,7 +53,7 @@ impl DrainArgs {
     pub fn run(&self) -> CliResult {
         let DrainArgs { place, who, leaders, moving } = self;
         let command = Command::Drain { who: who.clone(), leaders: *leaders, moving: moving.clone() };
-        place.cluster.execute(&command, place.output)
+        place.cluster.execute_command(&command, place.output)
     }
 }
 
@@ -61,6 +61,6 @@ impl ReassignSpreadArgs {
     /// Runs the command.
     pub fn run(&self) -> CliResult {
         let command = Command::Spread { topics: self.topics.clone(), moving: self.moving.clone() };
-        self.place.cluster.execute(&command, self.place.output)
+        self.place.cluster.execute_command(&command, self.place.output)
     }
 }

@@ -14,7 +14,7 @@ use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::values::parse_timestamp;
 use kafkarium_protocol::batch;
 use kafkarium_schemas::cache::{SchemaCache, SchemaSerializer};
-use kafkarium_text::{OrderedJsonFields, from_hex};
+use kafkarium_text::{OrderedJsonFields, decode_hex};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -85,7 +85,7 @@ impl KeyValueSerializers {
 }
 
 /// Replaces `%n` in a text by the number of its record.
-pub fn expand_template(text: &str, number: u64) -> Bytes {
+pub fn substitute_record_number(text: &str, number: u64) -> Bytes {
     Bytes::from(text.replace("%n", &number.to_string()))
 }
 
@@ -95,7 +95,7 @@ impl InputRecordParser {
         ProducerRecord {
             topic: self.topic.clone(),
             partition: self.partition,
-            key: self.key.as_deref().map(|key| expand_template(key, number)),
+            key: self.key.as_deref().map(|key| substitute_record_number(key, number)),
             value: None,
             headers: self.headers.clone(),
             timestamp_ms,
@@ -138,15 +138,15 @@ impl InputRecordParser {
         {
             let at = line.windows(separator.len()).position(|window| window == separator);
             let at = at.ok_or_else(|| "no separator between key and value".to_owned())?;
-            record.key = self.nullable_bytes(&line[..at]);
+            record.key = self.bytes_unless_null(&line[..at]);
             value = &line[at + separator.len()..];
         }
-        record.value = self.nullable_bytes(value);
+        record.value = self.bytes_unless_null(value);
         Ok(())
     }
 
     /// The bytes, unless they mean null.
-    pub fn nullable_bytes(&self, bytes: &[u8]) -> Option<Bytes> {
+    pub fn bytes_unless_null(&self, bytes: &[u8]) -> Option<Bytes> {
         let is_null = self.null.as_ref().is_some_and(|null| null.as_bytes() == bytes);
         (!is_null).then(|| Bytes::copy_from_slice(bytes))
     }
@@ -177,8 +177,8 @@ fn parse_json_line(line: &[u8], record: &mut ProducerRecord) -> Result<(), Strin
     let OrderedJsonFields(fields) = deserialize_json(input::decode_utf8(line)?)?;
     for (name, field) in fields {
         match name.as_str() {
-            "key" => record.key = json_bytes(field)?,
-            "value" => record.value = json_bytes(field)?,
+            "key" => record.key = json_value_to_bytes(field)?,
+            "value" => record.value = json_value_to_bytes(field)?,
             "key_hex" => record.key = Some(parse_hex(field)?),
             "value_hex" => record.value = Some(parse_hex(field)?),
             "headers" => record.headers.extend(parse_headers(field)?),
@@ -201,7 +201,7 @@ fn parse_json_line(line: &[u8], record: &mut ProducerRecord) -> Result<(), Strin
 }
 
 /// The bytes of a string, nothing for null, and the unchanged JSON of any other value.
-fn json_bytes(value: &RawValue) -> Result<Option<Bytes>, String> {
+fn json_value_to_bytes(value: &RawValue) -> Result<Option<Bytes>, String> {
     match value.get() {
         "null" => Ok(None),
         text if text.starts_with('"') => deserialize_json::<String>(text).map(|text| Some(Bytes::from(text))),
@@ -214,7 +214,7 @@ fn parse_headers(value: &RawValue) -> Result<Vec<(String, Option<Bytes>)>, Strin
     match value.get().as_bytes().first() {
         Some(b'{') => {
             let OrderedJsonFields(fields) = deserialize_json(value.get())?;
-            fields.into_iter().map(|(name, value)| Ok((name, json_bytes(value)?))).collect()
+            fields.into_iter().map(|(name, value)| Ok((name, json_value_to_bytes(value)?))).collect()
         }
         Some(b'[') => deserialize_json::<Vec<&RawValue>>(value.get())?.into_iter().map(parse_header).collect(),
         _ => Err("`headers` is neither an object nor a list of pairs".to_owned()),
@@ -225,7 +225,7 @@ fn parse_header(pair: &RawValue) -> Result<(String, Option<Bytes>), String> {
     let wrong = || "a header is a pair of name and value".to_owned();
     let (name, value) = serde_json::from_str::<(String, &RawValue)>(pair.get()).map_err(|_| wrong())?;
     if !value.get().starts_with('{') {
-        return Ok((name, json_bytes(value)?));
+        return Ok((name, json_value_to_bytes(value)?));
     }
     match deserialize_json::<OrderedJsonFields<'_>>(value.get())?.0.as_slice() {
         [(key, hex)] if key == "hex" => Ok((name, Some(parse_hex(hex)?))),
@@ -247,7 +247,7 @@ pub fn parse_headers_cell(cell: &str) -> Result<Vec<(String, Option<Bytes>)>, St
 
 fn parse_hex(value: &RawValue) -> Result<Bytes, String> {
     let digits = serde_json::from_str::<String>(value.get()).ok();
-    digits.and_then(|digits| from_hex(&digits)).ok_or_else(|| "not hexadecimal".to_owned())
+    digits.and_then(|digits| decode_hex(&digits)).ok_or_else(|| "not hexadecimal".to_owned())
 }
 
 /// A part of a record that `consume` shows beside the value.
@@ -266,7 +266,7 @@ pub enum PrintedRecordField {
 }
 
 /// A record as a line of text: the parts asked for, in that order, and the value. Without its newline.
-pub fn to_text(record: &ConsumerRecord, parts: &[PrintedRecordField], separator: &str) -> Vec<u8> {
+pub fn record_to_text(record: &ConsumerRecord, parts: &[PrintedRecordField], separator: &str) -> Vec<u8> {
     let mut line = Vec::new();
     for part in parts {
         match part {
@@ -291,7 +291,7 @@ pub fn to_text(record: &ConsumerRecord, parts: &[PrintedRecordField], separator:
 
 /// A record as a JSON object. With `schemas` key and value are decoded; bytes that do not fit stay, with the reason
 /// beside them.
-pub fn to_json(record: &ConsumerRecord, schemas: Option<&SchemaCache>) -> Value {
+pub fn record_to_json(record: &ConsumerRecord, schemas: Option<&SchemaCache>) -> Value {
     let mut object = json!({
         "topic": record.partition.topic, "partition": record.partition.partition, "offset": record.record.offset,
         "timestamp": record.record.timestamp, "leader_epoch": record.leader_epoch,
@@ -451,8 +451,8 @@ mod tests {
             PrintedRecordField::Key,
             PrintedRecordField::Headers,
         ];
-        assert_eq!(to_text(&record, &all, "|"), b"3|7|9|k|a=1,b=|v");
-        assert_eq!(to_text(&record, &[], "|"), b"v");
+        assert_eq!(record_to_text(&record, &all, "|"), b"3|7|9|k|a=1,b=|v");
+        assert_eq!(record_to_text(&record, &[], "|"), b"v");
     }
 
     fn any_bytes() -> impl Strategy<Value = Option<Bytes>> {
@@ -474,7 +474,7 @@ mod tests {
             let record = Record { offset: 7, timestamp, key, value, headers };
             let partition = TopicPartition::new("orders", partition);
             let written = ConsumerRecord { partition: partition.clone(), record: record.clone(), leader_epoch: 2 };
-            let line = to_json(&written, None);
+            let line = record_to_json(&written, None);
             let read = parser(ProduceInputFormat::Json).parse_line(line.to_string().as_bytes(), 0, 0).expect("a record");
             prop_assert_eq!((read.key, read.value, read.headers), (record.key, record.value, record.headers));
             prop_assert_eq!((read.partition, read.timestamp_ms), (Some(partition.partition), timestamp));

@@ -26,6 +26,6 @@ pub struct AdminCommandArgs<V: Subcommand> {
 impl<V: Subcommand + Clone> AdminCommandArgs<V> {
     /// Runs the subcommand, which `noun` makes a command of the language.
     pub fn run_as_command(&self, noun: fn(V) -> Command) -> CliResult {
-        self.cluster.execute(&noun(self.verb.clone()), self.output)
+        self.cluster.execute_command(&noun(self.verb.clone()), self.output)
     }
 }

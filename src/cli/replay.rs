@@ -11,7 +11,7 @@ use super::http::HttpListener;
 use super::output;
 use super::serve::bind_control_socket;
 use super::signals::register_shutdown_flag;
-use super::world::{SimWorldArgs, read_plan};
+use super::world::{SimWorldArgs, read_fault_plan};
 use clap::{Args, ValueEnum};
 use kafkarium_cluster::player::LessonBackend;
 use kafkarium_cluster::sim::backend::SimConsoleBackend;
@@ -59,7 +59,7 @@ impl ReplayArgs {
     pub fn run(&self) -> CliResult {
         let (options, plan, which) = match &self.plan {
             Some(path) => {
-                let file = read_plan(path)?;
+                let file = read_fault_plan(path)?;
                 (file.options, Some(file.plan), format!("--plan {}", path.display()))
             }
             None => {
@@ -94,18 +94,18 @@ pub(super) fn run_sim_console(
     http: Option<HttpListener>,
     repro_command: &str,
 ) -> CliResult {
-    let shutdown = if console.is_plain() { Some(register_shutdown_flag()?) } else { None };
+    let shutdown = if console.is_line_mode() { Some(register_shutdown_flag()?) } else { None };
     let is_paused = sim.time_to_next_event().is_none();
     let mut backend = SimConsoleBackend::open(sim)?;
     let _control = socket.map(|path| bind_control_socket(path, backend.api())).transpose()?;
     let http = http.map(|listener| listener.serve_without_tls(backend.api())).transpose()?;
-    if let Some(http) = http.as_ref().filter(|_| console.is_plain()) {
+    if let Some(http) = http.as_ref().filter(|_| console.is_line_mode()) {
         output::print_notice(&format!("kafkarium: HTTP at {}", http.url()));
     }
     let panic_slot = backend.panic_handle();
     let result = match shutdown {
-        Some(shutdown) => console.run_plain(&mut backend, &shutdown, is_paused),
-        None => run::run(LessonBackend::new(backend), console.options()).map(|_| ()).map_err(CliError::from),
+        Some(shutdown) => console.run_line_mode(&mut backend, &shutdown, is_paused),
+        None => run::run_console(LessonBackend::new(backend), console.options()).map(|_| ()).map_err(CliError::from),
     };
     match panic_slot.message() {
         None => result,

@@ -71,7 +71,7 @@ pub struct DeadLetterResendArgs {
 impl DeadLetterResendArgs {
     /// Resends the dead letters up to the current end offsets.
     pub fn run(&self) -> CliResult {
-        let filter = record_filter::parse(self.condition.as_deref().unwrap_or_default(), wall_ms(), 0);
+        let filter = record_filter::parse_record_filter(self.condition.as_deref().unwrap_or_default(), wall_ms(), 0);
         let filter = filter.map_err(CliError::usage)?;
         if !self.dry_run {
             self.cluster.check_writable()?;
@@ -104,7 +104,7 @@ impl DeadLetterResendArgs {
                 .collect(),
         };
         let mut by_topic: BTreeMap<String, u64> = BTreeMap::new();
-        let stats = self.send(&options, &mut by_topic)?;
+        let stats = self.resend_dead_letters(&options, &mut by_topic)?;
         self.print_summary(&stats, &by_topic)
     }
 
@@ -157,7 +157,7 @@ impl DeadLetterResendArgs {
         )
     }
 
-    fn send(
+    fn resend_dead_letters(
         &self,
         options: &DeadLetterResendOptions,
         by_topic: &mut BTreeMap<String, u64>,
@@ -191,7 +191,14 @@ impl DeadLetterResendArgs {
                     .map_err(CliError::failed)?;
             }
             let states = self.fetch_partition_states()?;
-            match runtime.block_on(resend::run(options, lock.as_ref(), states, &mut stats, &shutdown, &mut on_sent)) {
+            match runtime.block_on(resend::run_resend(
+                options,
+                lock.as_ref(),
+                states,
+                &mut stats,
+                &shutdown,
+                &mut on_sent,
+            )) {
                 CopyOrResendOutcome::Done => break,
                 CopyOrResendOutcome::Interrupted => {
                     let message = "interrupted: the same command sends the others".to_owned();

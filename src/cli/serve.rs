@@ -77,7 +77,7 @@ impl HostedCluster {
 
     /// Where secured clients connect, and the folder with their settings, if there are any.
     pub fn secure_endpoint(&self) -> Option<(String, PathBuf)> {
-        self.cluster.secure_servers_and_folder()
+        self.cluster.secure_bootstrap_and_config_dir()
     }
 
     /// The lines of the ready file.
@@ -93,12 +93,12 @@ impl HostedCluster {
 pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<HostedCluster, CliError> {
     let (listener, registry_listener) = (args.http.bind()?, args.registry.bind(&args.http)?);
     let mut data = DataDir::open(&options.data_location).map_err(CliError::from)?;
-    let socket = args.socket.clone().unwrap_or_else(|| data.default_socket());
+    let socket = args.socket.clone().unwrap_or_else(|| data.default_socket_path());
     // The file can be read in another folder.
     data.record_lock_owner(Some(std::path::absolute(&socket)?)).map_err(CliError::from)?;
     data.register_running();
     let cluster = LiveCluster::start(options, data).map_err(to_cli_error)?;
-    let control = bind_control_socket(&socket, cluster.control_api()).inspect_err(|_| cluster.shut_down())?;
+    let control = bind_control_socket(&socket, cluster.control_socket_api()).inspect_err(|_| cluster.shut_down())?;
     let http_server = listener
         .map(|listener| listener.serve_live_cluster(&cluster))
         .transpose()
@@ -124,7 +124,8 @@ fn to_cli_error(error: ClusterStartError) -> CliError {
             // The same ports that the console's page offers.
             let count = u8::try_from(*needed).unwrap_or(u8::MAX);
             let free = ports::find_free_range(address.ip(), port, count).map_or(*free, |(first, _)| first);
-            let owner = ports::port_owner(port).map(|process| format!(" by {process}")).unwrap_or_default();
+            let owner =
+                ports::describe_listening_process(port).map(|process| format!(" by {process}")).unwrap_or_default();
             let reason = format!("port {port} is in use{owner}; free ports begin at {free}: --port {free}");
             CliError::new(ExitStatus::PortInUse, reason)
         }
@@ -148,7 +149,7 @@ impl ServeArgs {
         let hosted = start_cluster(&self.host, options)?;
         let cluster = &hosted.cluster;
         let bootstrap = cluster.bootstrap_servers();
-        let output = BackgroundOutputWriter::spawn(escape::stdout(), Arc::clone(&shutdown))?;
+        let output = BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(&shutdown))?;
         let mut printer = EventPrinter { cluster, output, last_event: 0, encoder: JsonEventEncoder::default() };
         let ready_event = await_ready(cluster, &mut printer, &shutdown);
         if ready_event.is_err() || shutdown.load(Ordering::Acquire) {
@@ -157,7 +158,7 @@ impl ServeArgs {
         }
         cluster.wait_for_leaders();
         cluster.create_users().map_err(CliError::failed)?;
-        cluster.spawn_leader_restore();
+        cluster.spawn_preferred_leader_restore();
         let mut ready_event = json!({ "event": "ready", "bootstrap_servers": bootstrap });
         for (name, url) in [("http", hosted.http_url()), ("schema_registry", hosted.registry_url())] {
             if let Some(url) = url {
@@ -174,7 +175,7 @@ impl ServeArgs {
         printer.print_line(&ready_event);
         let mut version = 0;
         while !shutdown.load(Ordering::Acquire) {
-            printer.print_new();
+            printer.print_new_events();
             version = cluster.wait_for_change(version, POLL_INTERVAL);
         }
         cluster.shut_down();
@@ -201,7 +202,7 @@ fn await_ready(cluster: &LiveCluster, printer: &mut EventPrinter, shutdown: &Ato
         if cluster.poll_startup_progress(&mut version) {
             until = Instant::now() + READY_TIMEOUT;
         }
-        printer.print_new();
+        printer.print_new_events();
         match ready {
             Err(error) if error.has_serving_brokers() => {
                 output::print_notice(&format!("kafkarium: {error}; the others serve"));
@@ -231,7 +232,7 @@ impl EventPrinter<'_> {
     }
 
     /// Prints the new events. Without a reader they stay in the history, which drops the oldest ones.
-    fn print_new(&mut self) {
+    fn print_new_events(&mut self) {
         if !self.output.has_capacity() {
             return;
         }

@@ -58,7 +58,7 @@ pub fn register_shutdown_flag() -> io::Result<Arc<AtomicBool>> {
 /// Whether the process was started with SIGHUP ignored, as by `nohup`.
 fn ignores_hangup() -> bool {
     match std::fs::read_to_string("/proc/self/status") {
-        Ok(status) => status_ignores_hangup(&status),
+        Ok(status) => proc_status_ignores_hangup(&status),
         // Without that information: `nohup` redirects the output from the terminal.
         Err(_) => {
             use std::io::IsTerminal;
@@ -68,7 +68,7 @@ fn ignores_hangup() -> bool {
 }
 
 /// The same from Linux's status of a process.
-fn status_ignores_hangup(status: &str) -> bool {
+fn proc_status_ignores_hangup(status: &str) -> bool {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let signals = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
     signals & (1 << (SignalKind::hangup().as_raw_value() - 1)) != 0
@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn nohup_is_detected() {
-        assert!(status_ignores_hangup("Name:\tkafkarium\nSigIgn:\t0000000000001001\n"));
-        assert!(!status_ignores_hangup("Name:\tkafkarium\nSigIgn:\t0000000000001000\n"));
+        assert!(proc_status_ignores_hangup("Name:\tkafkarium\nSigIgn:\t0000000000001001\n"));
+        assert!(!proc_status_ignores_hangup("Name:\tkafkarium\nSigIgn:\t0000000000001000\n"));
     }
 }

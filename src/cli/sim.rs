@@ -3,7 +3,7 @@
 
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::progress::CliProgressPrinter;
-use crate::cli::world::{SimWorldArgs, read_plan};
+use crate::cli::world::{SimWorldArgs, read_fault_plan};
 use crate::cli::{mutant_search, output};
 use clap::Args;
 use kafkarium_cluster::sim::run::mutants::SEEDS_MAX;
@@ -80,19 +80,24 @@ impl SimArgs {
         let seed_range = self.seed.unwrap_or(1)..self.seed.unwrap_or(1).saturating_add(self.seeds.unwrap_or(SEEDS_MAX));
         match (&self.write, &self.plan, self.world.mutant) {
             (Some(table), ..) => {
-                return mutant_search::run_all(self.options_for_seed(0), &seed_range, self.thread_count(), table);
+                return mutant_search::search_all_mutants(
+                    self.options_for_seed(0),
+                    &seed_range,
+                    self.thread_count(),
+                    table,
+                );
             }
-            _ if self.mutants => return mutant_search::list(),
+            _ if self.mutants => return mutant_search::list_mutants(),
             (_, Some(file), _) => return self.run_plan(file),
             (_, _, Some(mutant)) if self.seed.is_none() => return self.search_mutant(mutant, &seed_range),
             _ => {}
         }
-        let summary = run(self)?;
+        let summary = run_seeds(self)?;
         match summary.failed.first() {
-            None if self.seeds == Some(1) || self.seed.is_some() => self.save_seed(summary.last, None),
+            None if self.seeds == Some(1) || self.seed.is_some() => self.shrink_and_save_seed(summary.last, None),
             None => Ok(()),
             Some((seed, rule)) => {
-                self.save_seed(*seed, Some(rule))?;
+                self.shrink_and_save_seed(*seed, Some(rule))?;
                 Err(CliError::failed(""))
             }
         }
@@ -108,37 +113,37 @@ impl SimArgs {
             let reason = "--twice and --hashes are for seeds that are named: add --seed";
             return Err(CliError::usage(reason));
         }
-        let results = mutant_search::run(&[mutant], self.options_for_seed(0), seeds, 1)?;
+        let results = mutant_search::search_mutants(&[mutant], self.options_for_seed(0), seeds, 1)?;
         if let Some((seed, rule)) = results.iter().find_map(|result| result.found) {
             output::print_text(&self.repro_commands(seed))?;
-            self.save_seed(seed, Some(rule))?;
+            self.shrink_and_save_seed(seed, Some(rule))?;
         }
         mutant_search::check_all_found(&results)
     }
 
     /// Runs the plan of a file.
     fn run_plan(&self, path: &Path) -> CliResult {
-        let mut file = read_plan(path)?;
+        let mut file = read_fault_plan(path)?;
         file.options = self.world.apply_to(SimOptions { prints_trace: self.log, ..file.options });
         let report = file.to_run().run_and_report();
         let mut text = format!("seed {} hash {:016x} happenings {}\n", report.seed, report.hash, report.trace_lines);
-        text.push_str(&format_counts(&report.counts));
+        text.push_str(&format_event_counts(&report.counts));
         if file.options.may_lose_records {
-            text.push_str(&report.ledger.as_ref().map(format_ledger).unwrap_or_default());
+            text.push_str(&report.ledger.as_ref().map(format_ledger_counts).unwrap_or_default());
         }
         let Some(failure) = report.failure else {
             output::print_text(&(text + "every rule held"))?;
-            return self.save_plan(file, None);
+            return self.shrink_and_save_plan(file, None);
         };
         output::print_text(&format!("{text}{failure}"))?;
         let (path, flags) = (path.display(), self.world.to_flags());
         output::print_text(&format!("look at it: kafkarium replay --plan {path}{flags} --at violation"))?;
-        self.save_plan(file, Some(failure.violation.rule))?;
+        self.shrink_and_save_plan(file, Some(failure.violation.rule))?;
         Err(CliError::failed(format!("{path}: {} is broken", failure.violation.rule)))
     }
 
     /// Shrinks the plan of a run and writes it, as the options request.
-    fn save_plan(&self, mut file: FaultPlanFile, violated_rule: Option<&'static str>) -> CliResult {
+    fn shrink_and_save_plan(&self, mut file: FaultPlanFile, violated_rule: Option<&'static str>) -> CliResult {
         file.options.prints_trace = false;
         if let Some(rule) = violated_rule.filter(|_| self.shrink) {
             let fails = |plan: &_| shrink::find_broken_rule(file.options, plan) == Some(rule);
@@ -163,11 +168,11 @@ impl SimArgs {
     }
 
     /// Shrinks and saves the first failing seed, or the only one, as the options request.
-    fn save_seed(&self, seed: u64, violated_rule: Option<&'static str>) -> CliResult {
+    fn shrink_and_save_seed(&self, seed: u64, violated_rule: Option<&'static str>) -> CliResult {
         if !self.shrink && self.emit_plan.is_none() && self.emit_demo.is_none() {
             return Ok(());
         }
-        self.save_plan(
+        self.shrink_and_save_plan(
             FaultPlanFile::from_seed(SimOptions { prints_trace: false, ..self.options_for_seed(seed) }),
             violated_rule,
         )
@@ -188,7 +193,7 @@ impl SimArgs {
 }
 
 /// Formats the event counts of runs, one kind per line.
-fn format_counts(counts: &BTreeMap<&'static str, u64>) -> String {
+fn format_event_counts(counts: &BTreeMap<&'static str, u64>) -> String {
     let mut text = String::new();
     for (what, count) in counts {
         writeln!(text, "{count:>10} {what}").expect("a string takes everything");
@@ -197,7 +202,7 @@ fn format_counts(counts: &BTreeMap<&'static str, u64>) -> String {
 }
 
 /// Formats the ledger's counts of the clients' records, for runs that may lose some.
-fn format_ledger(report: &ledger::LedgerReport) -> String {
+fn format_ledger_counts(report: &ledger::LedgerReport) -> String {
     let counts = &report.counts;
     let lost = match &report.lost {
         None => "none lost".to_owned(),
@@ -263,13 +268,13 @@ impl SimSummary {
         format!(
             "{}{done} seeds in {seconds:.1} s, {per_minute:.0} a minute, {per_second:.0} virtual seconds a second, \
              {acked} batches acknowledged, hash {hash:016x}\n{verdict}",
-            format_counts(&self.counts)
+            format_event_counts(&self.counts)
         )
     }
 }
 
 /// Runs the seeds, and prints the results.
-fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
+fn run_seeds(args: &SimArgs) -> Result<SimSummary, CliError> {
     let first = args.seed.unwrap_or(1);
     let count = args.seeds.unwrap_or(if args.seed.is_some() { 1 } else { SEEDS_DEFAULT });
     let started_at = Instant::now();
@@ -330,7 +335,7 @@ fn sort_by_seed(
 
 /// Runs a seed, or twice; whether both runs were the same.
 fn run_seed(args: &SimArgs, seed: u64) -> (SimRunReport, bool) {
-    let report = run::run(args.options_for_seed(seed));
-    let is_deterministic = !args.twice || run::run(args.options_for_seed(seed)).hash == report.hash;
+    let report = run::run_seed(args.options_for_seed(seed));
+    let is_deterministic = !args.twice || run::run_seed(args.options_for_seed(seed)).hash == report.hash;
     (report, is_deterministic)
 }

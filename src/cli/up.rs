@@ -86,13 +86,13 @@ impl UpArgs {
         if self.sim {
             return self.run_simulated();
         }
-        let shutdown = if self.console.is_plain() { register_shutdown_flag()? } else { Arc::default() };
+        let shutdown = if self.console.is_line_mode() { register_shutdown_flag()? } else { Arc::default() };
         let mut options = self.host.build_options(!self.empty)?;
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
         let hosted = loop {
             match serve::start_cluster(&self.host, options.clone()) {
                 Ok(hosted) => break hosted,
-                Err(failure) if failure.status == ExitStatus::PortInUse && !self.console.is_plain() => {
+                Err(failure) if failure.status == ExitStatus::PortInUse && !self.console.is_line_mode() => {
                     match self.prompt_for_port(&options, &console, failure)? {
                         Some(first_port) => options.first_port = first_port,
                         None => return Ok(()),
@@ -105,7 +105,7 @@ impl UpArgs {
         if let Some(warning) = options.exposed_plaintext_warning() {
             output::print_notice(&format!("kafkarium: warning: {warning}"));
         }
-        if let Some(also) = hosted.format_extra_addresses().strip_prefix(", ").filter(|_| self.console.is_plain()) {
+        if let Some(also) = hosted.format_extra_addresses().strip_prefix(", ").filter(|_| self.console.is_line_mode()) {
             output::print_notice(&format!("kafkarium: {also}"));
         }
         // What keeps a broker from it, the console shows.
@@ -116,7 +116,7 @@ impl UpArgs {
             cluster.create_users().map_err(CliError::failed)?;
             ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()))?;
         }
-        cluster.spawn_leader_restore();
+        cluster.spawn_preferred_leader_restore();
         let mut backend = LiveBackend::open(cluster)?;
         if !self.empty {
             cluster.start_demo_load();
@@ -129,10 +129,10 @@ impl UpArgs {
                 let ready = ready.as_ref();
                 scope.spawn(move || announce_when_ready(hosted, ready, &stopped));
             }
-            if self.console.is_plain() {
-                self.console.run_plain(&mut backend, &shutdown, false)
+            if self.console.is_line_mode() {
+                self.console.run_line_mode(&mut backend, &shutdown, false)
             } else {
-                run::run(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from)
+                run::run_console(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from)
             }
         });
         cluster.shut_down();
@@ -174,7 +174,7 @@ impl UpArgs {
             .find(|port| std::net::TcpListener::bind((options.listen, *port)).is_err());
         let Some(port) = taken else { return Err(failure) };
         let free = ports::find_free_range(options.listen, options.first_port, options.brokers);
-        let page = PortInUseErrorPage { port, holder: ports::port_owner(port), free };
+        let page = PortInUseErrorPage { port, holder: ports::describe_listening_process(port), free };
         match run::prompt_for_port(&page, console)? {
             PortInUseChoice::UseFrom(first) => Ok(Some(first)),
             PortInUseChoice::TryAgain => Ok(Some(options.first_port)),

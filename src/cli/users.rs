@@ -88,7 +88,9 @@ impl UsersArgs {
     pub fn run(&self) -> CliResult {
         let (name, password_file, mechanism, iterations) = match &self.verb {
             UsersSubcommand::Spoken(verb) => {
-                return self.cluster.execute(&Command::User(UserAccountCommand::Scram(verb.clone())), self.output);
+                return self
+                    .cluster
+                    .execute_command(&Command::User(UserAccountCommand::Scram(verb.clone())), self.output);
             }
             UsersSubcommand::Add { name, password_file, mechanism, iterations } => {
                 (name, password_file, mechanism, iterations)

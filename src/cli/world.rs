@@ -72,7 +72,7 @@ impl SimWorldArgs {
 ///
 /// # Errors
 /// If there is no such file, or it is none.
-pub fn read_plan(path: &Path) -> Result<FaultPlanFile, CliError> {
+pub fn read_fault_plan(path: &Path) -> Result<FaultPlanFile, CliError> {
     let page = InputTextFile::read(path)?;
     FaultPlanFile::parse(&page.text).map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
 }

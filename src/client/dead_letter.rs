@@ -102,7 +102,7 @@ impl ProcessedOffsets {
     /// Everything before an offset, and the ranges in commit metadata; `None` if the text is other metadata.
     pub fn new(before: i64, metadata: &str) -> Option<ProcessedOffsets> {
         let Some(metadata) = metadata.strip_prefix(METADATA_PREFIX) else {
-            return metadata.is_empty().then(|| ProcessedOffsets::from_end_offset(before));
+            return metadata.is_empty().then(|| ProcessedOffsets::all_before(before));
         };
         let number = |text: &str| i64::from_str_radix(text, 16).ok().filter(|number| *number >= 0);
         let (mut end, mut ranges) = (before, Vec::new());
@@ -115,7 +115,7 @@ impl ProcessedOffsets {
         Some(ProcessedOffsets { before, ranges })
     }
 
-    fn from_end_offset(before: i64) -> ProcessedOffsets {
+    fn all_before(before: i64) -> ProcessedOffsets {
         ProcessedOffsets { before, ranges: Vec::new() }
     }
 
@@ -219,7 +219,7 @@ mod tests {
             before in 0..20_i64,
             ranges in proptest::collection::vec((0..80_i64, 0..6_i64), 0..20),
         ) {
-            let (mut done, mut plain) = (ProcessedOffsets::from_end_offset(before), (0..before).collect::<BTreeSet<i64>>());
+            let (mut done, mut plain) = (ProcessedOffsets::all_before(before), (0..before).collect::<BTreeSet<i64>>());
             for (first, length) in ranges {
                 done.add_range(first, first + length);
                 plain.extend(first..first + length);

@@ -90,7 +90,7 @@ struct InFlightRequests<P> {
 
 impl<P> InFlightRequests<P> {
     /// No requests. The ids follow `last_id`.
-    fn with_last_id(last_id: u64) -> InFlightRequests<P> {
+    fn starting_after_id(last_id: u64) -> InFlightRequests<P> {
         InFlightRequests { pending: BTreeMap::new(), last_id }
     }
 

@@ -57,11 +57,11 @@ fn handle_request(request: &ControlSocketRequest, api: &dyn ClusterApi) -> Reply
     if request.facts {
         return api
             .recent_events()
-            .map_or_else(Reply::failed, |events| Reply::done_with_data("", Value::Array(events)));
+            .map_or_else(Reply::failed, |events| Reply::success_with_data("", Value::Array(events)));
     }
     match request.recording {
-        true => match api.recording() {
-            Ok(file) => Reply::done_with_data("", Value::String(BASE64_STANDARD.encode(file))),
+        true => match api.recording_file_bytes() {
+            Ok(file) => Reply::success_with_data("", Value::String(BASE64_STANDARD.encode(file))),
             Err(reason) => Reply::failed(reason),
         },
         false => execute_line(&request.line, |command| api.execute(command)),
@@ -300,11 +300,11 @@ mod tests {
         fn execute(&self, command: Command) -> Reply {
             match command.to_string().as_str() {
                 "kill 9" => Reply::failed("there is no broker 9"),
-                line => Reply::done_with_data(line, json!({ "line": line })),
+                line => Reply::success_with_data(line, json!({ "line": line })),
             }
         }
 
-        fn recording(&self) -> Result<Vec<u8>, String> {
+        fn recording_file_bytes(&self) -> Result<Vec<u8>, String> {
             self.0.clone()
         }
 

@@ -71,7 +71,7 @@ pub enum DataDirError {
     },
 }
 
-fn io_error(path: &Path) -> impl FnOnce(io::Error) -> DataDirError {
+fn io_error_mapper(path: &Path) -> impl FnOnce(io::Error) -> DataDirError {
     let path = path.to_owned();
     move |source| DataDirError::Io { path, source }
 }
@@ -142,11 +142,11 @@ impl DataDir {
     }
 
     fn lock_folder(folder: &Path, ephemeral: bool) -> Result<DataDir, DataDirError> {
-        files::create_folder(folder).map_err(io_error(folder))?;
-        let folder = folder.canonicalize().map_err(io_error(folder))?;
+        files::create_folder(folder).map_err(io_error_mapper(folder))?;
+        let folder = folder.canonicalize().map_err(io_error_mapper(folder))?;
         check_marker(&folder)?;
         let path = folder.join(LOCK_FILE);
-        let lock = DataFile::open_or_create(&path).map_err(io_error(&path))?;
+        let lock = DataFile::open_or_create(&path).map_err(io_error_mapper(&path))?;
         match lock.as_file().try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
@@ -155,7 +155,7 @@ impl DataDir {
                     lock.as_file().read_to_string(&mut text).ok().and_then(|_| serde_json::from_str(&text).ok());
                 return Err(DataDirError::InUse { folder, holder: holder.unwrap_or_default() });
             }
-            Err(TryLockError::Error(error)) => return Err(io_error(&path)(error)),
+            Err(TryLockError::Error(error)) => return Err(io_error_mapper(&path)(error)),
         }
         ensure_marker(&folder, false)?;
         let mut held = DataDir { folder, lock, ephemeral, holder: DataDirLockOwner::default(), link: None };
@@ -172,7 +172,7 @@ impl DataDir {
     }
 
     /// The default path of the control socket.
-    pub fn default_socket(&self) -> PathBuf {
+    pub fn default_socket_path(&self) -> PathBuf {
         self.folder.join(SOCKET_FILE)
     }
 
@@ -193,13 +193,13 @@ impl DataDir {
     fn write_lock_file(&mut self) -> Result<(), DataDirError> {
         let path = self.folder.join(LOCK_FILE);
         let text = serde_json::to_string(&self.holder).expect("plain data is always JSON");
-        self.lock.set_len(0).map_err(io_error(&path))?;
-        self.lock.write_all_at(text.as_bytes(), 0).map_err(io_error(&path))
+        self.lock.set_len(0).map_err(io_error_mapper(&path))?;
+        self.lock.write_all_at(text.as_bytes(), 0).map_err(io_error_mapper(&path))
     }
 
-    /// Lets [`running_sockets`] find the folder at any path, while it is held.
+    /// Lets [`running_control_sockets`] find the folder at any path, while it is held.
     pub fn register_running(&mut self) {
-        let is_default = default_folder().and_then(|folder| folder.canonicalize().map_err(io_error(&folder)));
+        let is_default = default_folder().and_then(|folder| folder.canonicalize().map_err(io_error_mapper(&folder)));
         if self.ephemeral || is_default.is_ok_and(|folder| folder == self.folder) {
             return;
         }
@@ -224,17 +224,17 @@ impl DataDir {
     pub fn reset(&self) -> Result<(), DataDirError> {
         let resetting = self.folder.join(RESET_FILE);
         let sync = || files::sync_folder(&self.folder);
-        DataFile::open_or_create(&resetting).and_then(|_| sync()).map_err(io_error(&resetting))?;
-        for entry in fs::read_dir(&self.folder).map_err(io_error(&self.folder))? {
-            let entry = entry.map_err(io_error(&self.folder))?;
+        DataFile::open_or_create(&resetting).and_then(|_| sync()).map_err(io_error_mapper(&resetting))?;
+        for entry in fs::read_dir(&self.folder).map_err(io_error_mapper(&self.folder))? {
+            let entry = entry.map_err(io_error_mapper(&self.folder))?;
             let (name, path) = (entry.file_name(), entry.path());
             if name != LOCK_FILE && name != RESET_FILE && !name.to_string_lossy().starts_with(MARKER_FILE) {
-                files::remove_all(&path).map_err(io_error(&path))?;
+                files::remove_all(&path).map_err(io_error_mapper(&path))?;
             }
         }
         write_marker(&self.folder, FORMAT)?;
         // If the file came back after a power loss, the next cluster would be deleted.
-        files::remove_file(&resetting).and_then(|()| sync()).map_err(io_error(&resetting))
+        files::remove_file(&resetting).and_then(|()| sync()).map_err(io_error_mapper(&resetting))
     }
 }
 
@@ -268,7 +268,7 @@ fn check_marker(folder: &Path) -> Result<(), DataDirError> {
             let is_ours = folder.join(ROSTER_FILE).exists() || !has_foreign_files(folder)?;
             if is_ours { Ok(()) } else { Err(DataDirError::ForeignFiles { folder: folder.to_owned() }) }
         }
-        Err(error) => Err(io_error(&path)(error)),
+        Err(error) => Err(io_error_mapper(&path)(error)),
     }
 }
 
@@ -277,7 +277,7 @@ fn has_foreign_files(folder: &Path) -> Result<bool, DataDirError> {
     let is_ours = |name: &str| name == LOCK_FILE || name.starts_with(MARKER_FILE);
     let foreign =
         |entry: io::Result<fs::DirEntry>| entry.is_ok_and(|entry| !is_ours(&entry.file_name().to_string_lossy()));
-    Ok(fs::read_dir(folder).map_err(io_error(folder))?.any(foreign))
+    Ok(fs::read_dir(folder).map_err(io_error_mapper(folder))?.any(foreign))
 }
 
 /// Marks a folder with its layout, unless it is. With several log directories, or if there are some, the mark never falls.
@@ -295,7 +295,7 @@ fn ensure_marker(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> 
 fn write_marker(folder: &Path, format: u32) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
     let marker = DataDirMarker { format, written_by: Some(env!("CARGO_PKG_VERSION").to_owned()) };
-    durable_file::write_json_with_backup(&path, &marker).map_err(io_error(&path))
+    durable_file::write_json_with_backup(&path, &marker).map_err(io_error_mapper(&path))
 }
 
 /// Whether a broker has more than one log directory.
@@ -321,8 +321,8 @@ pub fn runtime_folder() -> PathBuf {
 }
 
 /// The control sockets of all running kafkariums of this user.
-pub fn running_sockets() -> Vec<PathBuf> {
-    candidate_folders().iter().filter_map(|folder| running_socket(folder)).collect()
+pub fn running_control_sockets() -> Vec<PathBuf> {
+    candidate_folders().iter().filter_map(|folder| control_socket_of(folder)).collect()
 }
 
 /// The folders that a kafkarium of this user may hold. Where folders are shared (root, `sudo`, `/tmp`), those of other users are skipped.
@@ -345,7 +345,7 @@ pub fn socket_by_cluster_id(cluster_id: &str) -> Option<PathBuf> {
 }
 
 /// The control socket of the kafkarium that holds a folder, if one does.
-pub fn running_socket(folder: &Path) -> Option<PathBuf> {
+pub fn control_socket_of(folder: &Path) -> Option<PathBuf> {
     Some(lock_owner(folder)?.socket.unwrap_or_else(|| folder.join(SOCKET_FILE)))
 }
 
@@ -397,12 +397,12 @@ mod tests {
         let DataDirError::InUse { holder, .. } = &error else { panic!("{error}") };
         assert_eq!((holder.pid, holder.socket.as_deref()), (std::process::id(), Some(Path::new("/run/x.sock"))));
         assert!(error.to_string().contains(&format!("process {}", std::process::id())), "{error}");
-        assert_eq!(running_socket(&folder), Some(PathBuf::from("/run/x.sock")));
+        assert_eq!(control_socket_of(&folder), Some(PathBuf::from("/run/x.sock")));
         first.record_cluster_id("mine").expect("told");
         assert_eq!(super::lock_owner(&folder).map(|holder| holder.cluster_id), Some(Some("mine".to_owned())));
-        assert_eq!(running_socket(&folder), Some(PathBuf::from("/run/x.sock")));
+        assert_eq!(control_socket_of(&folder), Some(PathBuf::from("/run/x.sock")));
         drop(first);
-        assert_eq!(running_socket(&folder), None);
+        assert_eq!(control_socket_of(&folder), None);
         drop(in_folder(&folder).expect("free again"));
     }
 
@@ -414,7 +414,7 @@ mod tests {
         let (folder, link) = (held.folder().to_owned(), held.link.clone().expect("announced"));
         let other = runtime_folder().join(format!("{}-older", std::process::id()));
         std::os::unix::fs::symlink(&folder, &other).expect("as an earlier life leaves it");
-        assert_eq!(running_sockets().iter().filter(|socket| **socket == folder.join(SOCKET_FILE)).count(), 1);
+        assert_eq!(running_control_sockets().iter().filter(|socket| **socket == folder.join(SOCKET_FILE)).count(), 1);
         held.record_cluster_id("somebody's").expect("told");
         assert_eq!(
             (socket_by_cluster_id("somebody's"), socket_by_cluster_id("nobody's")),
@@ -424,7 +424,7 @@ mod tests {
         remove_stale_folders(&runtime_folder());
         assert!(link.is_symlink(), "it runs");
         drop(held);
-        assert!(!link.is_symlink() && !running_sockets().contains(&folder.join(SOCKET_FILE)));
+        assert!(!link.is_symlink() && !running_control_sockets().contains(&folder.join(SOCKET_FILE)));
         std::os::unix::fs::symlink(&folder, &link).expect("as a process that was killed leaves it");
         remove_stale_folders(&runtime_folder());
         assert!(!link.is_symlink() && folder.join(MARKER_FILE).is_file());

@@ -85,7 +85,9 @@ pub fn name_and_fields<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Opt
         }
         Group(event) => group_event_json(event, name),
         Transaction(event) => txn_event_json(event, name),
-        ClientThrottled { .. } | AuthenticationFailed { .. } | AuthorizationFailed { .. } => client_event_json(kind),
+        ClientThrottled { .. } | AuthenticationFailed { .. } | AuthorizationFailed { .. } => {
+            client_restriction_json(kind)
+        }
         StorageFailed { reason } => ("storage_failed", json!({"reason": reason})),
         StoreDamaged { .. } | LogDamaged { .. } | LogRepaired { .. } | LeadsWithLoss { .. } => {
             damage_event_json(kind, name)
@@ -94,7 +96,7 @@ pub fn name_and_fields<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Opt
 }
 
 /// Clients that are refused or throttled.
-fn client_event_json(kind: &EventKind) -> (&'static str, Value) {
+fn client_restriction_json(kind: &EventKind) -> (&'static str, Value) {
     match kind {
         ClientThrottled { user, client_id, quota, limit, throttle_ms } => (
             "client_throttled",

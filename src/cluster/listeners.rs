@@ -78,7 +78,7 @@ pub fn apply_listener_configs(mut options: ClusterOptions) -> Result<ClusterOpti
     }
     let Some(configured) = take_setting(settings, LISTENERS) else {
         return match (advertised, map) {
-            (None, None) => with_client_auth(options),
+            (None, None) => apply_ssl_client_auth(options),
             _ => Err(format!("--set {ADVERTISED} and {PROTOCOLS} are about listeners: --set {LISTENERS} names them")),
         };
     };
@@ -109,11 +109,11 @@ pub fn apply_listener_configs(mut options: ClusterOptions) -> Result<ClusterOpti
     if !is_plain_known {
         return Err(format!("--set {LISTENERS}: one of them has to speak PLAINTEXT, since the console comes by it"));
     }
-    with_client_auth(options)
+    apply_ssl_client_auth(options)
 }
 
 /// Applies `ssl.client.auth` to `SSL` listeners. `SASL_SSL` takes it only with the listener's prefix (KIP-684).
-fn with_client_auth(mut options: ClusterOptions) -> Result<ClusterOptions, String> {
+fn apply_ssl_client_auth(mut options: ClusterOptions) -> Result<ClusterOptions, String> {
     let mut read = |key: &str| {
         let invalid = || format!("--set {key}: write none, requested or required");
         take_setting(&mut options.settings, key).map(|word| SslClientAuth::parse(&word).ok_or_else(invalid)).transpose()

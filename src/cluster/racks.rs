@@ -15,7 +15,7 @@ pub struct Racks(Vec<String>);
 
 impl Racks {
     /// The rack of the broker at a place, counted from 0.
-    pub fn rack_at(&self, index: usize) -> Option<&String> {
+    pub fn rack_for_broker_index(&self, index: usize) -> Option<&String> {
         self.0.get(index % self.0.len().max(1))
     }
 
@@ -67,11 +67,11 @@ mod tests {
     #[test]
     fn racks_are_assigned_round_robin_and_a_new_broker_gets_the_least_used() {
         let racks: Racks = "a, b,c".parse().expect("racks");
-        let given: Vec<Option<&String>> = (0..5).map(|index| racks.rack_at(index)).collect();
+        let given: Vec<Option<&String>> = (0..5).map(|index| racks.rack_for_broker_index(index)).collect();
         assert_eq!(given.iter().flatten().map(|rack| rack.as_str()).collect::<String>(), "abcab");
         assert_eq!(Racks::least_used(given).as_deref(), Some("c"));
         assert_eq!(Racks::least_used([None, None]), None);
         assert_eq!(("".parse(), "a,,b".parse::<Racks>().is_err()), (Ok(Racks::default()), true));
-        assert_eq!((Racks::default().rack_at(1), racks.to_string().as_str()), (None, "a,b,c"));
+        assert_eq!((Racks::default().rack_for_broker_index(1), racks.to_string().as_str()), (None, "a,b,c"));
     }
 }

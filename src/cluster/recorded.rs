@@ -40,7 +40,7 @@ impl PlaybackBackend {
         PlaybackBackend { recorder, present, commands: commands.collect(), last_id: 0, replies: Vec::new() }
     }
 
-    fn reject(&mut self, line: &str) -> ConsoleCommandId {
+    fn reject_command(&mut self, line: &str) -> ConsoleCommandId {
         self.last_id += 1;
         let (id, reason) = (ConsoleCommandId(self.last_id), READ_ONLY_ERROR.to_owned());
         let outcome = ConsoleCommandOutcome::Failed { reason, hint: String::new() };
@@ -57,7 +57,7 @@ impl ConsoleBackend for PlaybackBackend {
             ClusterView { recorded, clock: ViewTimeMode::Paused { stale_ms: None }, ..self.present.view(request) }
         });
         // A view has those of its own time.
-        view.host = self.present.host_info();
+        view.host = self.present.cluster_info();
         Arc::new(view)
     }
 
@@ -65,8 +65,8 @@ impl ConsoleBackend for PlaybackBackend {
         self.present.change_since_last_view()
     }
 
-    fn submit(&mut self, line: &str) -> ConsoleCommandId {
-        self.reject(line)
+    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
+        self.reject_command(line)
     }
 
     fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
@@ -94,10 +94,10 @@ impl ConsoleBackend for PlaybackBackend {
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
-        self.reject(&format!("produce {}", draft.topic))
+        self.reject_command(&format!("produce {}", draft.topic))
     }
 
-    fn open_reader(&mut self, _request: &TopicTailRequest) -> TailId {
+    fn open_tail_reader(&mut self, _request: &TopicTailRequest) -> TailId {
         TailId(0)
     }
 

@@ -215,8 +215,10 @@ impl ConsumeCommand {
     pub fn stopped_reply(requested: Option<&str>, names: &[String]) -> Reply {
         match (requested, names) {
             (Some(name), []) => Reply::failed(format!("no reader {name} runs")),
-            (None, []) => Reply::done("no reader runs"),
-            (_, names) => Reply::done_with_data(format!("stopped {}", names.join(", ")), json!({ "stopped": names })),
+            (None, []) => Reply::success("no reader runs"),
+            (_, names) => {
+                Reply::success_with_data(format!("stopped {}", names.join(", ")), json!({ "stopped": names }))
+            }
         }
     }
 
@@ -240,8 +242,8 @@ impl ConsumeCommand {
 
     pub(super) fn to_line(&self) -> CommandLine {
         match self {
-            ConsumeCommand::Records(consume) => super::display::format_consume_command(consume),
-            ConsumeCommand::Join(join) => super::display::format_consume_command(&join.consume)
+            ConsumeCommand::Records(consume) => super::display::consume_command_line(consume),
+            ConsumeCommand::Join(join) => super::display::consume_command_line(&join.consume)
                 .flag("--name", &join.name)
                 .optional_flag("--rate", join.rate),
             ConsumeCommand::Stop { name } => {

@@ -52,7 +52,7 @@ impl Decimal {
     pub fn is_integer(&self) -> bool {
         let digits = self.split_digits();
         let behind = usize::try_from(digits.first_exponent).map_or(0, |first| first.saturating_add(1));
-        digits.significant().skip(behind).all(|digit| digit == b'0')
+        digits.significant_digits().skip(behind).all(|digit| digit == b'0')
     }
 
     /// Which of two is larger, to the last digit.
@@ -64,7 +64,7 @@ impl Decimal {
         }
         let longest = one.count.max(two.count);
         let filled = |digits: &DecimalLiteralDigits<'_>| {
-            digits.significant().chain(std::iter::repeat(b'0')).take(longest).collect::<Vec<u8>>()
+            digits.significant_digits().chain(std::iter::repeat(b'0')).take(longest).collect::<Vec<u8>>()
         };
         let sizes = one.first_exponent.cmp(&two.first_exponent).then_with(|| filled(&one).cmp(&filled(&two)));
         if one.is_negative { sizes.reverse() } else { sizes }
@@ -73,11 +73,11 @@ impl Decimal {
     /// Whether it is a whole multiple of another one. `None`: they have too many digits to say it for sure.
     pub fn is_multiple_of(&self, step: &Decimal) -> Option<bool> {
         let (value, step) = (self.split_digits(), step.split_digits());
-        let lowest = value.last_exponent().min(step.last_exponent());
+        let lowest = value.last_digit_exponent().min(step.last_digit_exponent());
         let scaled = |digits: &DecimalLiteralDigits<'_>| {
-            let zeros = u32::try_from(digits.last_exponent().checked_sub(lowest)?).ok()?;
+            let zeros = u32::try_from(digits.last_digit_exponent().checked_sub(lowest)?).ok()?;
             let value = digits
-                .significant()
+                .significant_digits()
                 .try_fold(0_i128, |value, digit| value.checked_mul(10)?.checked_add((digit - b'0').into()));
             value?.checked_mul(10_i128.checked_pow(zeros)?)
         };
@@ -118,12 +118,12 @@ struct DecimalLiteralDigits<'a> {
 }
 
 impl DecimalLiteralDigits<'_> {
-    fn significant(&self) -> impl Iterator<Item = u8> {
+    fn significant_digits(&self) -> impl Iterator<Item = u8> {
         self.integer.bytes().chain(self.fraction.bytes()).skip(self.zeros)
     }
 
     /// The power of ten that the last one counts.
-    fn last_exponent(&self) -> i64 {
+    fn last_digit_exponent(&self) -> i64 {
         self.first_exponent + 1 - i64::try_from(self.count).expect("no text is so long")
     }
 

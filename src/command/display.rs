@@ -125,22 +125,22 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Resume { who } => CommandLine::new("resume").with_words(who),
         Command::Start { who } => CommandLine::new("start").with_words(who),
         Command::Restart { who } => CommandLine::new("restart").with_words(who),
-        Command::Broker(command) => format_broker_command(command),
+        Command::Broker(command) => broker_command_line(command),
         Command::Pause => CommandLine::new("pause"),
         Command::Run { far } => CommandLine::new("run").with_words(far),
-        Command::Step { count, back, message } => format_step_command(*count, *back, message.as_deref()),
-        Command::Rewind { by, to, violation, end } => format_rewind_command(*by, *to, *violation, *end),
+        Command::Step { count, back, message } => step_command_line(*count, *back, message.as_deref()),
+        Command::Rewind { by, to, violation, end } => rewind_command_line(*by, *to, *violation, *end),
         Command::Branch => CommandLine::new("branch"),
         Command::Speed { speed } => CommandLine::new("speed").with_words(speed),
-        Command::Link(command) => format_link_command(command),
+        Command::Link(command) => link_command_line(command),
         Command::Drop(DropMessageCommand::Next { traffic, broker, count }) => {
             let line = CommandLine::new("drop next").with_words(traffic).optional_flag("--broker", *broker);
             if *count == 1 { line } else { line.flag("--count", count) }
         }
-        Command::Message(command) => format_message_command(command),
+        Command::Message(command) => message_command_line(command),
         Command::Break { api: Some(api), off } => CommandLine::new("break").with_words(api).flag_if("--off", *off),
         Command::Break { api: None, off } => CommandLine::new("break").flag_if("--off", *off),
-        Command::Disk(command) => format_disk_command(command),
+        Command::Disk(command) => disk_command_line(command),
         Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers, skew })) => {
             CommandLine::new("clock skew").with_words(brokers).with_words(skew)
         }
@@ -153,25 +153,25 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Heal => CommandLine::new("heal"),
         Command::Demo => CommandLine::new("demo"),
         Command::Undo => CommandLine::new("undo"),
-        Command::Topic(command) => format_topic_command(command),
-        Command::Config(command) => format_config_command(command),
-        Command::Reassign(command) => format_reassign_command(command),
+        Command::Topic(command) => topic_command_line(command),
+        Command::Config(command) => config_command_line(command),
+        Command::Reassign(command) => reassign_command_line(command),
         Command::Drain { who, leaders, moving } => {
             CommandLine::new("drain").with_words(who).flag_if("--leaders", *leaders).with_reassign_flags(moving)
         }
         Command::Spread { topics, moving } => {
             topics.iter().fold(CommandLine::new("spread"), |line, topic| line.arg(topic)).with_reassign_flags(moving)
         }
-        Command::Elect(command) => format_elect_command(command),
-        Command::Group(command) => format_group_command(command),
-        Command::Transaction(command) => format_transaction_command(command),
+        Command::Elect(command) => elect_command_line(command),
+        Command::Group(command) => group_command_line(command),
+        Command::Transaction(command) => transaction_command_line(command),
         Command::Acl(command) => command.to_line(),
         Command::Quota(command) => command.to_line(),
         Command::Quorum(QuorumCommand::Describe) => CommandLine::new("quorum describe"),
         Command::Produce(ProduceCommand::Stop { name }) => {
             with_optional_arg(CommandLine::new("produce stop"), name.as_deref())
         }
-        Command::Produce(ProduceCommand::Records(records)) => format_produce_command(records),
+        Command::Produce(ProduceCommand::Records(records)) => produce_command_line(records),
         Command::Consume(command) => command.to_line(),
         Command::Wait { predicate, within } => {
             CommandLine::new("wait").with_words(predicate).flag("--within", format_duration_arg(*within))
@@ -181,7 +181,7 @@ fn build_command_line(command: &Command) -> CommandLine {
             tapping.append_args(name.iter().fold(CommandLine::new("pipelines"), |line, name| line.arg(name)))
         }
         Command::Expect { predicate } => CommandLine::new("expect").with_words(predicate),
-        Command::Console(command) => format_console_command(command),
+        Command::Console(command) => console_command_line(command),
     }
 }
 
@@ -190,7 +190,7 @@ fn with_optional_arg(line: CommandLine, word: Option<&str>) -> CommandLine {
     word.into_iter().fold(line, CommandLine::arg)
 }
 
-fn format_elect_command(command: &ElectCommand) -> CommandLine {
+fn elect_command_line(command: &ElectCommand) -> CommandLine {
     match command {
         ElectCommand::Preferred { partitions } => CommandLine::new("elect preferred").with_partitions(partitions),
         ElectCommand::Align => CommandLine::new("elect align"),
@@ -198,7 +198,7 @@ fn format_elect_command(command: &ElectCommand) -> CommandLine {
     }
 }
 
-fn format_rewind_command(by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> CommandLine {
+fn rewind_command_line(by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> CommandLine {
     let line = by.map_or_else(
         || CommandLine::new("rewind"),
         |by| CommandLine::new("rewind").arg(&values::format_duration_arg(by)),
@@ -208,7 +208,7 @@ fn format_rewind_command(by: Option<Duration>, to: Option<Duration>, violation: 
         .flag_if("--end", end)
 }
 
-fn format_broker_command(command: &BrokerCommand) -> CommandLine {
+fn broker_command_line(command: &BrokerCommand) -> CommandLine {
     match command {
         BrokerCommand::Add => CommandLine::new("broker add"),
         BrokerCommand::Remove { who } => CommandLine::new("broker remove").with_words(who),
@@ -216,7 +216,7 @@ fn format_broker_command(command: &BrokerCommand) -> CommandLine {
     }
 }
 
-fn format_step_command(count: u64, back: bool, message: Option<&str>) -> CommandLine {
+fn step_command_line(count: u64, back: bool, message: Option<&str>) -> CommandLine {
     let line = if count == 1 { CommandLine::new("step") } else { CommandLine::new("step").arg(&count.to_string()) };
     let line = line.flag_if("--back", back);
     match message {
@@ -225,7 +225,7 @@ fn format_step_command(count: u64, back: bool, message: Option<&str>) -> Command
     }
 }
 
-fn format_message_command(command: &InFlightMessageCommand) -> CommandLine {
+fn message_command_line(command: &InFlightMessageCommand) -> CommandLine {
     match command {
         InFlightMessageCommand::Deliver { id } => CommandLine::new("message deliver").with_words(id),
         InFlightMessageCommand::Drop { id } => CommandLine::new("message drop").with_words(id),
@@ -235,7 +235,7 @@ fn format_message_command(command: &InFlightMessageCommand) -> CommandLine {
     }
 }
 
-fn format_link_command(command: &LinkFaultCommand) -> CommandLine {
+fn link_command_line(command: &LinkFaultCommand) -> CommandLine {
     let line = |verb: &str, link: &LinkSelector| CommandLine::new("link").with_words(verb).with_words(link);
     match command {
         LinkFaultCommand::Cut { link } => line("cut", link),
@@ -251,7 +251,7 @@ fn format_link_command(command: &LinkFaultCommand) -> CommandLine {
     }
 }
 
-fn format_disk_command(command: &DiskFaultCommand) -> CommandLine {
+fn disk_command_line(command: &DiskFaultCommand) -> CommandLine {
     match command {
         DiskFaultCommand::Slow { who, by } => {
             CommandLine::new("disk slow").with_words(who).with_words(format_duration_arg(*by))
@@ -266,7 +266,7 @@ fn format_disk_command(command: &DiskFaultCommand) -> CommandLine {
     }
 }
 
-fn format_topic_command(command: &TopicCommand) -> CommandLine {
+fn topic_command_line(command: &TopicCommand) -> CommandLine {
     match command {
         TopicCommand::List { internal } => CommandLine::new("topic list").flag_if("--internal", *internal),
         TopicCommand::Describe { name } => CommandLine::new("topic describe").arg(name),
@@ -290,7 +290,7 @@ fn format_topic_command(command: &TopicCommand) -> CommandLine {
     }
 }
 
-fn format_reassign_command(command: &ReassignCommand) -> CommandLine {
+fn reassign_command_line(command: &ReassignCommand) -> CommandLine {
     match command {
         ReassignCommand::Start { partitions, to, moving } => CommandLine::new("reassign start")
             .with_partitions(partitions)
@@ -305,7 +305,7 @@ fn format_reassign_command(command: &ReassignCommand) -> CommandLine {
     }
 }
 
-fn format_group_command(command: &GroupCommand) -> CommandLine {
+fn group_command_line(command: &GroupCommand) -> CommandLine {
     match command {
         GroupCommand::List => CommandLine::new("group list"),
         GroupCommand::Describe { name } => CommandLine::new("group describe").arg(name),
@@ -316,7 +316,7 @@ fn format_group_command(command: &GroupCommand) -> CommandLine {
     }
 }
 
-fn format_transaction_command(command: &TransactionCommand) -> CommandLine {
+fn transaction_command_line(command: &TransactionCommand) -> CommandLine {
     match command {
         TransactionCommand::List => CommandLine::new("transaction list"),
         TransactionCommand::Describe { name } => CommandLine::new("transaction describe").arg(name),
@@ -327,7 +327,7 @@ fn format_transaction_command(command: &TransactionCommand) -> CommandLine {
     }
 }
 
-fn format_config_command(command: &ConfigCommand) -> CommandLine {
+fn config_command_line(command: &ConfigCommand) -> CommandLine {
     match command {
         ConfigCommand::Describe { entity, all } => {
             CommandLine::new("config describe").with_words(entity).flag_if("--all", *all)
@@ -339,7 +339,7 @@ fn format_config_command(command: &ConfigCommand) -> CommandLine {
     }
 }
 
-fn format_produce_command(records: &ProduceCommandArgs) -> CommandLine {
+fn produce_command_line(records: &ProduceCommandArgs) -> CommandLine {
     let ProduceCommandArgs { topic, value, tombstone, key, header, escapes, partition, acks, open_transaction, load } =
         records;
     let acks: Option<&str> = match acks {
@@ -363,7 +363,7 @@ fn format_produce_command(records: &ProduceCommandArgs) -> CommandLine {
         .optional_flag("--name", load.name.as_ref())
 }
 
-pub(super) fn format_consume_command(command: &ConsumeOptions) -> CommandLine {
+pub(super) fn consume_command_line(command: &ConsumeOptions) -> CommandLine {
     let ConsumeOptions { topic, from, partition, condition, max, follow, read_committed, rack, membership } = command;
     let from = (*from != values::ConsumeStartPosition::Earliest).then_some(from);
     let line = CommandLine::new("consume")
@@ -398,7 +398,7 @@ pub(super) fn format_consume_command(command: &ConsumeOptions) -> CommandLine {
         .optional_flag("--protocol", protocol)
 }
 
-fn format_console_command(command: &ConsoleCommand) -> CommandLine {
+fn console_command_line(command: &ConsoleCommand) -> CommandLine {
     let switch = |verb: &str, state: &OnOff| CommandLine::new(verb).arg(if *state == OnOff::On { "on" } else { "off" });
     match command {
         ConsoleCommand::Theme { name } => CommandLine::new("theme").arg(name),

@@ -616,10 +616,10 @@ pub fn build_grammar() -> clap::Command {
 /// Adds the effect and the examples to the help of every subcommand of a clap tree that contains the command
 /// language.
 pub fn add_help_texts(command: clap::Command) -> clap::Command {
-    add_help_texts_below(command, "")
+    add_subcommand_help_texts(command, "")
 }
 
-fn add_help_texts_below(command: clap::Command, path: &str) -> clap::Command {
+fn add_subcommand_help_texts(command: clap::Command, path: &str) -> clap::Command {
     command.mut_subcommands(|verb| {
         let name = if path.is_empty() { verb.get_name().to_owned() } else { format!("{path} {}", verb.get_name()) };
         let verb = match find_help(&name) {
@@ -632,7 +632,7 @@ fn add_help_texts_below(command: clap::Command, path: &str) -> clap::Command {
             }
             None => verb,
         };
-        add_help_texts_below(verb, &name)
+        add_subcommand_help_texts(verb, &name)
     })
 }
 

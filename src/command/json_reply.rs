@@ -37,7 +37,7 @@ pub fn execute_line(line: &str, execute: impl FnOnce(Command) -> Reply) -> Reply
     match parse_line(line) {
         Ok(command) if command.is_console_local() => Reply::unavailable(command.console_only_error()),
         Ok(command) => execute(command),
-        Err(CommandParseError::Help(text)) => Reply::done(text),
+        Err(CommandParseError::Help(text)) => Reply::success(text),
         Err(error) => Reply::failed_with_exit_code(Reply::USAGE, error.to_string()),
     }
 }

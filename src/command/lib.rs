@@ -326,7 +326,7 @@ impl Command {
     }
 
     /// Whether the command cancels every reassignment.
-    pub fn cancels_all_moves(&self) -> bool {
+    pub fn cancels_all_reassignments(&self) -> bool {
         matches!(self, Command::Reassign(ReassignCommand::Cancel { partitions }) if partitions.is_empty())
     }
 

@@ -121,7 +121,7 @@ pub struct LinkFaultTable {
 
 impl LinkFaultTable {
     /// Whether every message is delivered at once: then the host need not call this module.
-    pub fn are_healthy(&self, now: Instant) -> bool {
+    pub fn are_all_links_healthy(&self, now: Instant) -> bool {
         self.drop_rules.is_empty()
             && self.states.values().all(|state| state.faults == LinkFaults::default() && state.not_before <= now)
     }
@@ -137,12 +137,12 @@ impl LinkFaultTable {
     }
 
     /// The number of messages that a link holds.
-    pub fn held_count(&self, link: Link) -> usize {
+    pub fn held_message_count(&self, link: Link) -> usize {
         self.states.get(&link).map_or(0, |state| state.held.len())
     }
 
     /// The number of messages lost on a link since it was last healthy.
-    pub fn lost_count(&self, link: Link) -> u64 {
+    pub fn lost_message_count(&self, link: Link) -> u64 {
         self.states.get(&link).map_or(0, |state| state.lost)
     }
 
@@ -173,7 +173,7 @@ impl LinkFaultTable {
     }
 
     /// Whether this message is to be lost; if so, counts it. `sender` is the sender.
-    pub fn consume_drop(&mut self, sender: BrokerId, is_response: bool, api: &str) -> bool {
+    pub fn apply_drop_rule(&mut self, sender: BrokerId, is_response: bool, api: &str) -> bool {
         let matches = |drops: &MessageDropRule| {
             drops.drops_responses == is_response
                 && drops.api == api
@@ -215,7 +215,7 @@ impl LinkFaultTable {
             PeerMessageBody::Request(request) => (false, request.api_name()),
             PeerMessageBody::Response(response) => (true, response.api_name()),
         };
-        if self.consume_drop(link.0, is_response, api) {
+        if self.apply_drop_rule(link.0, is_response, api) {
             return LinkDeliveryDecision::Lost;
         }
         let Some(state) = self.states.get_mut(&link) else { return LinkDeliveryDecision::Now(message) };
@@ -310,20 +310,20 @@ mod tests {
     #[test]
     fn order_is_kept_when_a_delay_ends() {
         let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
-        assert!(links.are_healthy(at(0)));
+        assert!(links.are_all_links_healthy(at(0)));
         links.update_faults(LINK, |faults| faults.delay = Duration::from_millis(50));
         assert_eq!(
             links.decide_delivery(LINK, message(1), at(0), &mut rng),
             LinkDeliveryDecision::At(at(50), message(1))
         );
         links.update_faults(LINK, |faults| *faults = LinkFaults::default());
-        assert!(!links.are_healthy(at(10)));
+        assert!(!links.are_all_links_healthy(at(10)));
         assert_eq!(
             links.decide_delivery(LINK, message(2), at(10), &mut rng),
             LinkDeliveryDecision::At(at(50), message(2))
         );
         assert_eq!(links.decide_delivery(LINK, message(3), at(60), &mut rng), LinkDeliveryDecision::Now(message(3)));
-        assert!(links.are_healthy(at(60)));
+        assert!(links.are_all_links_healthy(at(60)));
     }
 
     #[test]
@@ -333,11 +333,11 @@ mod tests {
         for n in 0..2 {
             assert_eq!(links.decide_delivery(LINK, message(n), at(0), &mut rng), LinkDeliveryDecision::Held);
         }
-        assert_eq!(links.held_count(LINK), 2);
+        assert_eq!(links.held_message_count(LINK), 2);
         assert_eq!(links.update_faults(LINK, |faults| faults.is_held = false), [message(0), message(1)]);
         links.update_faults(LINK, |faults| faults.is_cut = true);
         assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDeliveryDecision::Lost);
-        assert_eq!((links.lost_count(LINK), links.lost_count((LINK.1, LINK.0))), (1, 0));
+        assert_eq!((links.lost_message_count(LINK), links.lost_message_count((LINK.1, LINK.0))), (1, 0));
         assert_eq!(
             links.decide_delivery((LINK.1, LINK.0), message(4), at(0), &mut rng),
             LinkDeliveryDecision::Now(message(4))
@@ -388,7 +388,7 @@ mod tests {
         );
         let api = "BeginQuorumEpoch".to_owned();
         links.add_drop_rule(MessageDropRule { drops_responses: false, api, sender: Some(BrokerId(1)), remaining: 1 });
-        assert!(!links.consume_drop(BrokerId(2), false, "BeginQuorumEpoch"));
+        assert!(!links.apply_drop_rule(BrokerId(2), false, "BeginQuorumEpoch"));
         assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDeliveryDecision::Lost);
         assert!(links.pending_drop_rules().is_empty());
     }

@@ -346,7 +346,7 @@ pub trait PredicateValueSource {
         None
     }
     /// The applications that write or read a topic, by name; `None` if there is no such topic.
-    fn topic_applications(&self, _access: TopicAccessKind, _topic: &str) -> Option<Vec<String>> {
+    fn applications_using_topic(&self, _access: TopicAccessKind, _topic: &str) -> Option<Vec<String>> {
         None
     }
 }
@@ -415,7 +415,7 @@ impl ClusterPredicate {
                 let observed = source.replica_list(*list, partition);
                 let same = |observed: &Vec<BrokerId>| match list {
                     ReplicaListKind::Replicas => observed == brokers,
-                    ReplicaListKind::Isr => sorted(observed) == sorted(brokers),
+                    ReplicaListKind::Isr => sorted_broker_ids(observed) == sorted_broker_ids(brokers),
                 };
                 let subject_text = format!("{} {partition}", list.name());
                 build_result(subject_text, observed, |observed| same(observed) != *negated, |ids| format_ids(ids))
@@ -442,7 +442,7 @@ impl ClusterPredicate {
                 build_result(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
             ClusterPredicate::Applications { access, topic, negated, names } => {
-                let observed = source.topic_applications(*access, topic);
+                let observed = source.applications_using_topic(*access, topic);
                 let same = |observed: &Vec<String>| {
                     observed.len() == names.len() && observed.iter().all(|name| names.contains(name))
                 };
@@ -476,7 +476,7 @@ fn format_broker_suffix(on: Option<BrokerId>) -> String {
     on.map_or_else(String::new, |broker| format!(" on {broker}"))
 }
 
-fn sorted(ids: &[BrokerId]) -> Vec<BrokerId> {
+fn sorted_broker_ids(ids: &[BrokerId]) -> Vec<BrokerId> {
     let mut ids = ids.to_vec();
     ids.sort();
     ids
@@ -570,7 +570,7 @@ impl FromStr for ClusterPredicate {
             ["state", group] => Ok(ClusterPredicate::GroupState {
                 group: (*group).to_owned(),
                 negated: parse_negation(comparison, text)?,
-                phase: parse_phase(value)?,
+                phase: parse_group_state(value)?,
             }),
             [word @ ("reads" | "writes"), topic] => Ok(ClusterPredicate::Applications {
                 access: if *word == "reads" { TopicAccessKind::Read } else { TopicAccessKind::Write },
@@ -638,7 +638,7 @@ fn parse_negation(comparison: ComparisonOp, text: &str) -> Result<bool, String> 
     }
 }
 
-fn parse_phase(text: &str) -> Result<PredicateGroupState, String> {
+fn parse_group_state(text: &str) -> Result<PredicateGroupState, String> {
     let found = PredicateGroupState::NAMES.iter().find(|(word, _)| *word == text);
     found
         .map(|(_, phase)| *phase)

@@ -58,7 +58,7 @@ pub struct DisplayRecord {
 
 impl DisplayRecord {
     /// The bytes that were read.
-    pub fn to_bytes(&self) -> RawRecordFields {
+    pub fn original_bytes(&self) -> RawRecordFields {
         let bytes = |text: &String| text.clone().into_bytes();
         self.original.as_deref().cloned().unwrap_or_else(|| RawRecordFields {
             key: self.key.as_ref().map(bytes),

@@ -57,12 +57,12 @@ impl Reply {
     pub const TIMED_OUT: u8 = 4;
 
     /// A successful reply with a text and no JSON.
-    pub fn done(text: impl Into<String>) -> Reply {
+    pub fn success(text: impl Into<String>) -> Reply {
         Reply::Done { text: text.into(), data: Value::Null }
     }
 
     /// A successful reply with a text and the same content as JSON.
-    pub fn done_with_data(text: impl Into<String>, data: Value) -> Reply {
+    pub fn success_with_data(text: impl Into<String>, data: Value) -> Reply {
         Reply::Done { text: text.into(), data }
     }
 
@@ -86,7 +86,7 @@ impl Reply {
     }
 
     /// As a console shows it: one line is a sentence, several are output.
-    pub fn into_outcome(self) -> ConsoleCommandOutcome {
+    pub fn into_console_outcome(self) -> ConsoleCommandOutcome {
         match self {
             Reply::Done { text, .. } => {
                 let mut lines = text.lines().map(str::to_owned);

@@ -80,7 +80,7 @@ impl CertCommand {
 
 impl UserAccountCommand {
     /// The user; empty: all of them.
-    pub fn name(&self) -> &str {
+    pub fn user_name(&self) -> &str {
         match self {
             UserAccountCommand::Lock { name }
             | UserAccountCommand::Password { name }
@@ -107,6 +107,6 @@ impl UserAccountCommand {
             UserAccountCommand::Restore { .. } => "user restore",
             UserAccountCommand::Scram(command) => return command.to_line(),
         };
-        CommandLine::new(verb).arg(self.name())
+        CommandLine::new(verb).arg(self.user_name())
     }
 }

@@ -683,13 +683,13 @@ impl ConsumeOptions {
     ///
     /// # Errors
     /// If the condition is invalid.
-    pub fn filter(&self, wall_ms: i64) -> Result<RecordFilter, String> {
-        record_filter::parse(self.condition.as_deref().unwrap_or_default(), wall_ms, 0)
+    pub fn parse_filter(&self, wall_ms: i64) -> Result<RecordFilter, String> {
+        record_filter::parse_record_filter(self.condition.as_deref().unwrap_or_default(), wall_ms, 0)
     }
 
     /// How many fetched records to take if `needed` are missing. A member commits what it takes, so it takes no more. Without a
     /// group the rest would be dropped, and the filter may need it.
-    pub fn fetch_limit(&self, needed: usize) -> usize {
+    pub fn records_to_take(&self, needed: usize) -> usize {
         if needed > 0 && self.membership.group.is_none() { usize::MAX } else { needed }
     }
 
@@ -698,7 +698,7 @@ impl ConsumeOptions {
     /// # Errors
     /// If such an option is set, or the condition is invalid.
     pub fn validate(&self) -> Result<(), String> {
-        self.filter(0)?;
+        self.parse_filter(0)?;
         let GroupMembershipArgs { group: Some(group), reset, instance_id, protocol: GroupProtocol::Share, .. } =
             &self.membership
         else {

@@ -157,7 +157,7 @@ fn predicate_results_name_the_observed_value() {
                 share_stats,
             })
         }
-        fn topic_applications(&self, does: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
+        fn applications_using_topic(&self, does: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
             let readers = vec!["audit".to_owned(), "billing".to_owned()];
             (topic == "orders").then(|| if does == TopicAccessKind::Read { readers } else { Vec::new() })
         }

@@ -72,7 +72,7 @@ impl ActiveControllerDriver {
         image: MetadataImage,
         config: &ClusterConfig,
     ) -> ActiveControllerDriver {
-        let (controller, decision) = Controller::activate(image, &mut build_controller_env(cx, quorum, config));
+        let (controller, decision) = Controller::activate(image, &mut build_decision_context(cx, quorum, config));
         let mut active = ActiveControllerDriver { controller, waiting: BTreeMap::new(), next_sequence: 0 };
         active.apply_decision(cx, quorum, decision, None);
         active
@@ -87,7 +87,7 @@ impl ActiveControllerDriver {
         orphans: &[OrphanLog],
     ) {
         let decision = self.controller.restore_topics(
-            &mut build_controller_env(cx, quorum, &config.cluster),
+            &mut build_decision_context(cx, quorum, &config.cluster),
             config.broker,
             orphans,
         );
@@ -103,7 +103,7 @@ impl ActiveControllerDriver {
         origin: ControllerRequestOrigin,
         request: &ControllerRequest,
     ) {
-        let decision = self.controller.handle_broker_request(&mut build_controller_env(cx, quorum, config), request);
+        let decision = self.controller.handle_broker_request(&mut build_decision_context(cx, quorum, config), request);
         self.apply_decision(cx, quorum, decision, Some(origin));
     }
 
@@ -118,14 +118,14 @@ impl ActiveControllerDriver {
         request: &dyn ControllerRequestHandler,
     ) {
         let decision =
-            self.controller.handle_admin_request(&mut build_controller_env(cx, quorum, config), requester, request);
+            self.controller.handle_admin_request(&mut build_decision_context(cx, quorum, config), requester, request);
         self.apply_decision(cx, quorum, decision, Some(origin));
     }
 
     /// Makes decisions that depend on time: expired sessions, and the balance of leaders.
     pub fn on_wake(&mut self, cx: &mut Ctx, quorum: &mut Quorum, config: &ClusterConfig) {
         if self.controller.next_wake().is_some_and(|wake| wake.at <= cx.now) {
-            let decision = self.controller.tick(&mut build_controller_env(cx, quorum, config));
+            let decision = self.controller.decide_due_work(&mut build_decision_context(cx, quorum, config));
             self.apply_decision(cx, quorum, decision, None);
         }
     }
@@ -141,7 +141,7 @@ impl ActiveControllerDriver {
             cx.emit(event);
         }
         if !decision.records.is_empty() {
-            self.append(cx, quorum, decision.records);
+            self.append_records(cx, quorum, decision.records);
         }
         let (Some(origin), Some(reply)) = (origin, decision.reply) else { return };
         let at_once = decision.responds_at_once || cx.has_mutant(Mutant::ControllerAnswersBeforeCommit);
@@ -150,7 +150,7 @@ impl ActiveControllerDriver {
         self.waiting.insert((after, self.next_sequence), (origin, reply));
     }
 
-    fn append(&mut self, cx: &mut Ctx, quorum: &mut Quorum, records: Vec<MetadataRecord>) {
+    fn append_records(&mut self, cx: &mut Ctx, quorum: &mut Quorum, records: Vec<MetadataRecord>) {
         // A former leader decides nothing; `abandon` follows in the same step.
         if let Ok(offsets) = quorum.append(cx, &records) {
             self.controller.apply_records(offsets.start, quorum.epoch(), &records);
@@ -183,7 +183,7 @@ impl ActiveControllerDriver {
     }
 
     /// The unfenced brokers, each with the expiry of its session.
-    pub fn broker_sessions(&self) -> Vec<(BrokerId, Instant)> {
+    pub fn broker_session_expiries(&self) -> Vec<(BrokerId, Instant)> {
         self.controller.session_expiries().collect()
     }
 
@@ -198,7 +198,7 @@ impl ActiveControllerDriver {
     }
 }
 
-fn build_controller_env<'a>(
+fn build_decision_context<'a>(
     cx: &'a mut Ctx,
     quorum: &Quorum,
     config: &'a ClusterConfig,

@@ -96,7 +96,7 @@ impl Broker {
     ///
     /// # Errors
     /// If the store cannot be read.
-    pub fn recover(config: BrokerConfig, mut cx: Ctx) -> Result<Broker, LogReadError> {
+    pub fn recover_from_store(config: BrokerConfig, mut cx: Ctx) -> Result<Broker, LogReadError> {
         cx.mutant = config.cluster.mutant;
         cx.emit(EventKind::Started { was_clean: cx.log_reader().was_closed_cleanly() });
         let losses = StoreDataLoss::read(cx.log_reader());
@@ -137,21 +137,21 @@ impl Broker {
         broker.quorum.start(&mut cx, &mut broker.rpc);
         broker.finish_step(&mut cx);
         broker.io_meter.on_step_end(&mut cx);
-        cx.finish();
+        cx.finish_step();
         Ok(broker)
     }
 
     /// Handles one input. Its effects are pushed to the context.
     pub fn step(&mut self, mut cx: Ctx, input: Input) {
         cx.mutant = self.config.cluster.mutant;
-        self.groups.shared.detect_pause(cx.now, &self.config.cluster);
+        self.groups.shared.detect_broker_pause(cx.now, &self.config.cluster);
         self.io_meter.on_input(cx.now.as_millis(), &input);
         match input {
             Input::Wake => self.on_wake(&mut cx),
             Input::Request { token, connection, header, request } => {
                 let caller = RequestContext { token, connection, header, client: None, login: None };
                 if self.is_serving {
-                    self.admit_request(&mut cx, caller, request);
+                    self.authorize_and_handle(&mut cx, caller, request);
                 } else {
                     self.early_requests.push((caller, request));
                 }
@@ -171,7 +171,7 @@ impl Broker {
                 self.verifications.on_connection_closed(connection);
                 self.replicas.on_connection_closed(connection);
                 if !self.shares.is_idle() {
-                    self.with_share_partitions(&mut cx, |shares, cx, context| {
+                    self.with_share_partition_manager(&mut cx, |shares, cx, context| {
                         shares.on_connection_closed(cx, context, connection)
                     });
                 }
@@ -185,10 +185,10 @@ impl Broker {
             }
             Input::Persisted { seq } => {
                 self.quorum.on_persisted(&mut cx, &mut self.rpc, seq);
-                self.call_replica_manager(&mut cx, |replicas, cx, rpc, env| replicas.on_persisted(cx, rpc, env, seq));
+                self.with_replica_manager(&mut cx, |replicas, cx, rpc, env| replicas.on_persisted(cx, rpc, env, seq));
             }
             Input::StoreHasCapacity => {
-                self.call_replica_manager(&mut cx, |replicas, cx, rpc, env| replicas.on_store_writable(cx, rpc, env));
+                self.with_replica_manager(&mut cx, |replicas, cx, rpc, env| replicas.on_store_writable(cx, rpc, env));
             }
             Input::ControlledShutdown => self.lifecycle.begin_shutdown(&mut cx),
         }
@@ -201,7 +201,7 @@ impl Broker {
             quotas.throttle_responses(&mut cx);
         }
         self.io_meter.on_step_end(&mut cx);
-        cx.finish();
+        cx.finish_step();
     }
 
     fn start_serving_if_ready(&mut self, cx: &mut Ctx) {
@@ -214,13 +214,13 @@ impl Broker {
         }
         self.is_serving = true;
         for (caller, request) in std::mem::take(&mut self.early_requests) {
-            self.admit_request(cx, caller, request);
+            self.authorize_and_handle(cx, caller, request);
         }
         self.finish_step(cx);
     }
 
     /// Handles a client's request if the client may send it. Without restrictions this costs the check of an option.
-    fn admit_request(&mut self, cx: &mut Ctx, caller: RequestContext, request: Request) {
+    fn authorize_and_handle(&mut self, cx: &mut Ctx, caller: RequestContext, request: Request) {
         let admitted = match &mut self.access {
             None => Some((caller, request)),
             Some(access) => access.authorize_request(cx, &self.image, &self.config.cluster, caller, request),
@@ -260,7 +260,7 @@ impl Broker {
     pub fn prepare_clean_shutdown(&mut self, mut cx: Ctx) {
         cx.mutant = self.config.cluster.mutant;
         self.replicas.on_shutdown(&mut cx);
-        cx.finish();
+        cx.finish_step();
     }
 
     /// When the next timer expires.
@@ -268,7 +268,7 @@ impl Broker {
         let has_controller = self.controller_id().is_some();
         let lifecycle = if has_controller { self.lifecycle.next_wake() } else { None };
         let can_send = has_controller && self.lifecycle.broker_epoch().is_some();
-        let producer_ids = self.producer_ids.next_attempt().filter(|_| can_send);
+        let producer_ids = self.producer_ids.next_attempt_at().filter(|_| can_send);
         [
             self.rpc.next_wake(),
             self.quorum.next_wake(),
@@ -294,13 +294,13 @@ impl Broker {
             is_fenced: self.lifecycle.is_fenced(),
             is_shutting_down: self.lifecycle.is_shutting_down(),
             quorum: self.quorum.status(),
-            sessions: self.controller.as_ref().map_or_else(Vec::new, ActiveControllerDriver::broker_sessions),
+            sessions: self.controller.as_ref().map_or_else(Vec::new, ActiveControllerDriver::broker_session_expiries),
             image: Arc::clone(&self.image),
             bytes_in: self.replicas.bytes_in(),
             records_in: self.replicas.records_in(),
             bytes_out: self.replicas.bytes_out(),
             replicas: self.replicas.snapshot(scope),
-            log_detail: scope.log_range.and_then(|range| self.replicas.log_detail(range, log)),
+            log_detail: scope.log_range.and_then(|range| self.replicas.log_outline(range, log)),
             groups: match &scope.groups {
                 None => self.groups.snapshot(&self.image, &self.config.cluster),
                 Some(names) => names.iter().filter_map(|name| self.group_snapshot(name)).collect(),
@@ -310,8 +310,8 @@ impl Broker {
             shares: self.shares.snapshot(&self.image, &self.config.cluster),
             stored_shares: self.share_coordinators.stored_progress(),
             parked_requests: self.early_requests.len()
-                + self.replicas.parked_count()
-                + self.shares.parked_count()
+                + self.replicas.parked_request_count()
+                + self.shares.parked_request_count()
                 + self.forwards.len()
                 + self.verifications.len(),
             next_wake: self.next_wake(),
@@ -333,7 +333,7 @@ impl Broker {
 
     /// A copy with an authorizer that only allows what ACLs allow, to find out the responses to clients without rights.
     #[must_use]
-    pub fn with_authorizer(mut self) -> Broker {
+    pub fn clone_with_authorizer(mut self) -> Broker {
         self.config.cluster.has_authorizer = true;
         self.config.cluster.access = BrokerAuthConfig::default();
         self.access.get_or_insert_default();
@@ -341,8 +341,8 @@ impl Broker {
     }
 
     /// The log of a partition that this broker leads.
-    pub fn leader_log_status(&self, id: PartitionId) -> Option<LeaderLogCleanupProgress> {
-        self.replicas.leader_log_status(id)
+    pub fn leader_log_cleanup_progress(&self, id: PartitionId) -> Option<LeaderLogCleanupProgress> {
+        self.replicas.leader_cleanup_progress(id)
     }
 
     /// Sets the end of the election timer, if there is one. Only for simulated clusters.
@@ -371,7 +371,7 @@ impl Broker {
     }
 
     /// The metadata that this broker has applied.
-    pub fn image(&self) -> &Arc<MetadataImage> {
+    pub fn metadata_image(&self) -> &Arc<MetadataImage> {
         &self.image
     }
 
@@ -424,7 +424,7 @@ impl Broker {
     }
 
     /// Calls the replicas with their environment.
-    pub(crate) fn call_replica_manager<R>(
+    pub(crate) fn with_replica_manager<R>(
         &mut self,
         cx: &mut Ctx,
         f: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut RpcTracker, &ReplicaEnv) -> R,
@@ -451,9 +451,9 @@ impl Broker {
             controller.on_wake(cx, &mut self.quorum, &self.config.cluster);
         }
         if self.replicas.next_wake().is_some_and(|wake| wake.at <= cx.now) {
-            self.call_replica_manager(cx, |replicas, cx, rpc, env| replicas.on_wake(cx, rpc, env));
+            self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.on_wake(cx, rpc, env));
         }
-        self.wake_coordinators(cx);
+        self.run_coordinator_timers(cx);
         self.retry_verifications(cx);
         self.expire_forwards(cx);
     }
@@ -508,7 +508,7 @@ impl Broker {
                 self.on_share_state_request(cx, ShareStateRequestOrigin::Peer(from, correlation_id), &request);
             }
             PeerRequest::ReplicaFetch(fetch) => {
-                self.call_replica_manager(cx, |replicas, cx, rpc, env| {
+                self.with_replica_manager(cx, |replicas, cx, rpc, env| {
                     replicas.on_follower_fetch(cx, rpc, env, from, correlation_id, fetch);
                 });
             }
@@ -534,11 +534,11 @@ impl Broker {
             RpcPurpose::TxnMarkers(number) => self.on_markers_response(cx, number, result.outcome.ok()),
             RpcPurpose::Verification(number) => self.on_verification_response(cx, number, result.outcome.ok()),
             RpcPurpose::ShareState(number) => self.on_share_state_peer_response(cx, number, result.outcome.ok()),
-            RpcPurpose::AlterPartition => self.call_replica_manager(cx, |replicas, cx, rpc, env| {
+            RpcPurpose::AlterPartition => self.with_replica_manager(cx, |replicas, cx, rpc, env| {
                 replicas.on_alter_partition_result(cx, rpc, env, result);
             }),
             RpcPurpose::ReplicaFetch => {
-                self.call_replica_manager(cx, |replicas, cx, rpc, env| replicas.on_fetch_result(cx, rpc, env, result));
+                self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.on_fetch_result(cx, rpc, env, result));
             }
         }
     }
@@ -550,9 +550,9 @@ impl Broker {
             // The process ends with this step, and must not continue with unreadable metadata.
             return;
         }
-        self.update_controller(cx);
+        self.activate_or_resign_controller(cx);
         if self.lifecycle.broker_epoch().is_some() && !self.replicas.is_metadata_current() {
-            self.call_replica_manager(cx, |replicas, cx, rpc, env| replicas.refresh_metadata_status(cx, rpc, env));
+            self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.refresh_metadata_status(cx, rpc, env));
         }
         self.send_controller_requests(cx);
         self.flush_coordinators(cx);
@@ -584,7 +584,7 @@ impl Broker {
             self.quorum.snapshot_if_due(cx, &self.image);
             return true;
         }
-        self.apply_more_at = self.quorum.has_unapplied().then(|| cx.now.just_after());
+        self.apply_more_at = self.quorum.has_unapplied_records().then(|| cx.now.just_after());
         let mut delta = MetadataDelta::default();
         for item in committed {
             match item {
@@ -602,7 +602,7 @@ impl Broker {
         }
         self.quorum.snapshot_if_due(cx, &self.image);
         QuotaManager::apply_image(&mut self.quotas, &self.image.quotas, self.config.cluster.clients.quota);
-        self.call_replica_manager(cx, |replicas, cx, rpc, env| replicas.apply_metadata(cx, rpc, env, &delta));
+        self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.apply_metadata(cx, rpc, env, &delta));
         self.on_topics_deleted(cx, &delta);
         self.auto_creating.retain(|name, until| *until > cx.now && !self.image.topic_ids.contains_key(name));
         self.lifecycle.retry_now_if_waiting(cx.now);
@@ -618,7 +618,7 @@ impl Broker {
             .filter(|name| name != OFFSETS_TOPIC)
             .collect();
         if !deleted.is_empty() {
-            self.with_groups(cx, |groups, cx, context| {
+            self.with_group_coordinators(cx, |groups, cx, context| {
                 groups.for_each_shard(cx, context, |shard, cx, context| {
                     shard.remove_deleted_topic_offsets(cx, context, &deleted)
                 });
@@ -629,7 +629,7 @@ impl Broker {
         }
     }
 
-    fn update_controller(&mut self, cx: &mut Ctx) {
+    fn activate_or_resign_controller(&mut self, cx: &mut Ctx) {
         let should_be_active = self.quorum.is_leader() && self.quorum.is_leader_caught_up();
         if !self.quorum.is_leader()
             && let Some(controller) = self.controller.take()
@@ -648,7 +648,7 @@ impl Broker {
             self.controller = Some(active);
             self.lifecycle.retry_now_if_waiting(cx.now);
         }
-        self.resend_forwards(cx);
+        self.send_waiting_forwards(cx);
         // Only after this broker has applied it, so that clients find the change in its metadata.
         let applied_end = self.quorum.applied_end();
         while let Some(controller) = &mut self.controller {
@@ -681,19 +681,23 @@ impl Broker {
                 RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(response));
             }
             (ControllerRequestOrigin::Client(token), Some(ControllerDecisionResponse::Client(response))) => {
-                self.forwards.complete(token);
+                self.forwards.remove_answered(token);
                 cx.respond(token, response);
             }
             (ControllerRequestOrigin::Client(token), _) => self.forwards.schedule_retry(cx.now, token),
             (ControllerRequestOrigin::Lifecycle, reply) => {
-                self.lifecycle.on_response(cx, &self.config, reply.and_then(ControllerDecisionResponse::into_peer));
+                self.lifecycle.on_response(
+                    cx,
+                    &self.config,
+                    reply.and_then(ControllerDecisionResponse::into_peer_response),
+                );
             }
             (ControllerRequestOrigin::ProducerIds, reply) => {
-                self.on_producer_id_block(cx, reply.and_then(ControllerDecisionResponse::into_peer))
+                self.on_producer_id_block(cx, reply.and_then(ControllerDecisionResponse::into_peer_response))
             }
             (ControllerRequestOrigin::AlterPartition, reply) => {
-                let ready = reply.and_then(ControllerDecisionResponse::into_peer);
-                self.call_replica_manager(cx, |replicas, cx, rpc, env| {
+                let ready = reply.and_then(ControllerDecisionResponse::into_peer_response);
+                self.with_replica_manager(cx, |replicas, cx, rpc, env| {
                     replicas.on_local_isr_response(cx, rpc, env, ready);
                 });
             }
@@ -770,7 +774,7 @@ impl Broker {
                 RpcPurpose::Lifecycle => self.config.cluster.broker_session_timeout_ms / 2,
                 _ => self.config.cluster.peer_request_timeout_ms,
             };
-            self.rpc.send(cx, controller, purpose, request.into(), timeout_ms);
+            self.rpc.send_request(cx, controller, purpose, request.into(), timeout_ms);
         }
     }
 

@@ -48,7 +48,7 @@ impl StoreDataLoss {
     pub fn read(read: &dyn LogReader) -> StoreDataLoss {
         let mut losses = StoreDataLoss::default();
         for key in read.meta_keys(LOSS_META_PREFIX) {
-            let value = read.meta(&key).unwrap_or_default();
+            let value = read.meta_value(&key).unwrap_or_default();
             let text = || String::from_utf8_lossy(&value).into_owned();
             match (key.as_str(), parse_loss_key(&key)) {
                 (VALUES_KEY, _) => losses.values = Some(text()),

@@ -8,7 +8,7 @@
 //!    arrive in order: `Persisted { seq }` covers every smaller one.
 //! 3. The high watermark, the position of a replica's Fetch and every response that guarantees something use persisted
 //!    offsets.
-//! 4. A crash drops the `Broker` and, after a power loss, the last writes that were not synced. `Broker::recover`
+//! 4. A crash drops the `Broker` and, after a power loss, the last writes that were not synced. `Broker::recover_from_store`
 //!    handles both.
 //! 5. Each log directory has its own logs and named values ([`StorageOp::dir`]). A crash can cost one of them its last
 //!    writes, and another one none: only writes in the same directory are in order. A synced step is synced in every
@@ -244,7 +244,7 @@ impl LogReadError {
 /// Synchronous reads of a broker's store. They return every write at once, persisted or not.
 pub trait LogReader {
     /// All logs, by id.
-    fn logs(&self) -> Vec<StoreLogSummary>;
+    fn log_summaries(&self) -> Vec<StoreLogSummary>;
     /// Reads batches in order, beginning with the one that contains `from` (or the next one). The first is returned
     /// whatever its size; more follow up to `max_bytes` in total, or up to a damaged range. Only a read that starts in
     /// that fails. Empty from the log end offset on.
@@ -256,7 +256,7 @@ pub trait LogReader {
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), LogReadError>;
-    fn meta(&self, key: &str) -> Option<Bytes>;
+    fn meta_value(&self, key: &str) -> Option<Bytes>;
     /// The names with a prefix, in order.
     fn meta_keys(&self, prefix: &str) -> Vec<String>;
     /// Whether the tail has capacity: if not, Produce and replica Fetch wait for [`Input::StoreHasCapacity`].
@@ -346,12 +346,12 @@ impl<'a> Ctx<'a> {
     }
 
     /// Records a read that failed because its log is damaged.
-    pub(crate) fn record_damage(&mut self, error: LogReadError) {
+    pub(crate) fn record_damaged_read(&mut self, error: LogReadError) {
         self.damage.push(error);
     }
 
     /// The failed reads of damaged logs since the last call.
-    pub(crate) fn take_damage(&mut self) -> Vec<LogReadError> {
+    pub(crate) fn take_damaged_reads(&mut self) -> Vec<LogReadError> {
         std::mem::take(&mut self.damage)
     }
 
@@ -393,7 +393,7 @@ impl<'a> Ctx<'a> {
     }
 
     /// Sends a message to another broker.
-    pub fn send(&mut self, to: BrokerId, mut message: PeerMessage) {
+    pub fn send_to_peer(&mut self, to: BrokerId, mut message: PeerMessage) {
         message.cause = self.cause;
         self.out.push(Effect::Send { to, message });
     }
@@ -410,7 +410,7 @@ impl<'a> Ctx<'a> {
     }
 
     /// Ends the step: puts the effect that persists its writes first. `Broker::step` calls it once.
-    pub fn finish(self) {
+    pub fn finish_step(self) {
         if self.has_written {
             self.seqs.persist += 1;
             self.out.insert(0, Effect::Persist { seq: self.seqs.persist, sync: self.sync });

@@ -50,7 +50,7 @@ impl BrokerIoMeter {
             Input::Request { request: Request::Produce(_) | Request::Fetch(_) | Request::ShareFetch(_), .. } => {
                 self.metrics.last_data_request_ms = Some(now_ms);
             }
-            Input::Peer { from, message } => self.on_message(now_ms, *from, message.stamp),
+            Input::Peer { from, message } => self.record_peer_message(now_ms, *from, message.stamp),
             Input::Persisted { seq } => {
                 let persisted = self.pending_writes.partition_point(|(pending, _)| pending <= seq);
                 if let Some((_, started_ms)) = self.pending_writes.drain(..persisted).next() {
@@ -61,7 +61,7 @@ impl BrokerIoMeter {
         }
     }
 
-    fn on_message(&mut self, now_ms: u64, from: BrokerId, stamp: PeerSendStamp) {
+    fn record_peer_message(&mut self, now_ms: u64, from: BrokerId, stamp: PeerSendStamp) {
         let first = ReceivedMessageMetrics { newest: stamp, arrived_at_ms: now_ms, missing: 0 };
         let known = self.metrics.received.entry(from).or_insert(first);
         if stamp.seq > known.newest.seq {
@@ -103,7 +103,7 @@ mod tests {
     fn missing_after(stamps: &[(u64, u64)]) -> u64 {
         let mut meter = BrokerIoMeter::default();
         for (seq, sent_at_ms) in stamps.iter().copied() {
-            meter.on_message(100, BrokerId(2), PeerSendStamp { seq, sent_at_ms });
+            meter.record_peer_message(100, BrokerId(2), PeerSendStamp { seq, sent_at_ms });
         }
         meter.snapshot().received[&BrokerId(2)].missing
     }

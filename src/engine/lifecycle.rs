@@ -41,8 +41,10 @@ pub struct BrokerLifecycle {
 impl BrokerLifecycle {
     /// The state at the broker's start.
     pub fn recover(cx: &mut Ctx, losses: &StoreDataLoss) -> BrokerLifecycle {
-        let stored =
-            cx.log_reader().meta(EPOCH_KEY).and_then(|bytes| Some(i64::from_be_bytes(bytes.as_ref().try_into().ok()?)));
+        let stored = cx
+            .log_reader()
+            .meta_value(EPOCH_KEY)
+            .and_then(|bytes| Some(i64::from_be_bytes(bytes.as_ref().try_into().ok()?)));
         // If named values may be outdated, there is no proof of a clean shutdown.
         let is_clean = cx.log_reader().was_closed_cleanly() && losses.values.is_none() && losses.everything.is_none();
         if !is_clean && stored.is_some() {

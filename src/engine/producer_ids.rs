@@ -34,7 +34,7 @@ impl ProducerIdManager {
     }
 
     /// Adds a request that waits for the next block.
-    pub fn park(&mut self, token: RequestToken) {
+    pub fn add_waiting_request(&mut self, token: RequestToken) {
         self.waiting.push_back(token);
     }
 
@@ -46,7 +46,7 @@ impl ProducerIdManager {
     }
 
     /// The time of the next attempt after a failure.
-    pub fn next_attempt(&self) -> Option<Instant> {
+    pub fn next_attempt_at(&self) -> Option<Instant> {
         (self.needs_block() && !self.in_flight).then_some(self.not_before)
     }
 

@@ -73,7 +73,7 @@ impl RpcTracker {
     }
 
     /// Sends and stores a request. Returns its correlation id.
-    pub fn send(
+    pub fn send_request(
         &mut self,
         cx: &mut Ctx,
         to: BrokerId,
@@ -87,13 +87,13 @@ impl RpcTracker {
         let deadline = cx.now.plus_millis(timeout_ms);
         self.in_flight.insert(id, InFlightRpc { id, to, purpose, deadline });
         self.deadlines.insert((deadline, id));
-        cx.send(to, PeerMessage::new(id, PeerMessageBody::Request(request)));
+        cx.send_to_peer(to, PeerMessage::new(id, PeerMessageBody::Request(request)));
         id
     }
 
     /// Responds to another broker's request.
     pub fn send_response(cx: &mut Ctx, to: BrokerId, correlation_id: u64, response: PeerResponse) {
-        cx.send(to, PeerMessage::new(correlation_id, PeerMessageBody::Response(response)));
+        cx.send_to_peer(to, PeerMessage::new(correlation_id, PeerMessageBody::Response(response)));
     }
 
     /// The request for a response, if it is still in flight.

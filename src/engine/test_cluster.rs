@@ -74,7 +74,8 @@ impl<F: BrokerFixture> Fixture for F {
     fn start(cluster: &mut TestCluster<F>, id: BrokerId) {
         let config = cluster.broker_config(id);
         cluster.with_node(id, |node, _, _| {
-            node.process = Some(node.harness.with_ctx(|cx| Broker::recover(config, cx)).expect("a readable store"));
+            node.process =
+                Some(node.harness.with_ctx(|cx| Broker::recover_from_store(config, cx)).expect("a readable store"));
         });
         cluster.run_until_idle();
     }
@@ -419,7 +420,8 @@ impl<F: Fixture> TestCluster<F> {
     fn enqueue_write(&mut self, id: BrokerId, seq: u64, sync: bool) {
         let node = self.nodes.get_mut(&id).expect("a broker of this cluster");
         let store = &node.harness.store;
-        let end = || store.logs().iter().find(|info| info.log == LogId::METADATA).map_or(0, |info| info.end_offset);
+        let end =
+            || store.log_summaries().iter().find(|info| info.log == LogId::METADATA).map_or(0, |info| info.end_offset);
         let (incarnation, ops) = (node.incarnation, store.ops().len());
         let write = UncommittedWrite { incarnation, seq, ops, synced_end: sync.then(end) };
         let Some(latency) = &mut self.latency else { return node.unpersisted_writes.push_back(write) };

@@ -147,7 +147,7 @@ impl MemoryStore {
 }
 
 impl LogReader for MemoryStore {
-    fn logs(&self) -> Vec<StoreLogSummary> {
+    fn log_summaries(&self) -> Vec<StoreLogSummary> {
         self.logs.values().map(|log| log.info.clone()).collect()
     }
 
@@ -189,7 +189,7 @@ impl LogReader for MemoryStore {
         Ok(())
     }
 
-    fn meta(&self, key: &str) -> Option<Bytes> {
+    fn meta_value(&self, key: &str) -> Option<Bytes> {
         self.meta.get(key).cloned()
     }
 
@@ -289,7 +289,7 @@ impl StepHarness {
     pub fn step<T>(&mut self, run: impl FnOnce(&mut Ctx<'_>) -> T) -> T {
         self.with_ctx(|mut cx| {
             let result = run(&mut cx);
-            cx.finish();
+            cx.finish_step();
             result
         })
     }
@@ -356,15 +356,15 @@ mod tests {
         let mut cut = store();
         cut.write(StorageOp::Truncate { log: LOG, end_offset: 5 });
         assert_eq!(base_offsets(&cut, 0, usize::MAX), [0, 3]);
-        assert_eq!(cut.logs()[0].end_offset, 5);
+        assert_eq!(cut.log_summaries()[0].end_offset, 5);
         cut.write(StorageOp::Append { log: LOG, batch: batch(5, 1) });
         cut.write(StorageOp::Truncate { log: LOG, end_offset: 0 });
-        assert_eq!((base_offsets(&cut, 0, usize::MAX).len(), cut.logs()[0].end_offset), (0, 0));
+        assert_eq!((base_offsets(&cut, 0, usize::MAX).len(), cut.log_summaries()[0].end_offset), (0, 0));
         let mut trimmed = store();
         trimmed.write(StorageOp::Trim { log: LOG, start_offset: 5 });
         assert_eq!(base_offsets(&trimmed, 5, usize::MAX), [4, 9]);
         let replayed = MemoryStore::from_ops(&trimmed.ops()[..5]);
-        assert_eq!(replayed.logs(), store().logs());
+        assert_eq!(replayed.log_summaries(), store().log_summaries());
     }
 
     #[test]

@@ -26,7 +26,7 @@ impl Instant {
     }
 
     /// The time since `earlier`; zero if that is not earlier.
-    pub fn since(self, earlier: Instant) -> Duration {
+    pub fn duration_since(self, earlier: Instant) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }
 
@@ -51,7 +51,7 @@ impl Add<Duration> for Instant {
 impl Sub<Instant> for Instant {
     type Output = Duration;
     fn sub(self, rhs: Instant) -> Duration {
-        self.since(rhs)
+        self.duration_since(rhs)
     }
 }
 

@@ -93,7 +93,7 @@ impl EventBroadcaster {
     }
 
     /// Adds new events.
-    fn add(&self, page: EventPage) {
+    fn add_events(&self, page: EventPage) {
         let mut ring = self.lock_ring();
         let gap = page.has_gap.then(|| (ring.events.back().map_or(0, |event| event.at_ms), json!({ "event": "gap" })));
         for (at_ms, line) in gap.into_iter().chain(page.events.into_iter().map(|event| (event.at_ms, event.json))) {
@@ -129,7 +129,7 @@ impl EventBroadcaster {
         let events = &self.lock_ring().events;
         let frame = |number, data: &str| (number, Event::default().id(self.format_event_id(number)).data(data));
         match events.missed_count_after(after) {
-            0 => events.after(after).next().map(|event| frame(event.number, &event.data)),
+            0 => events.events_after(after).next().map(|event| frame(event.number, &event.data)),
             missed => Some(frame(after + missed, &json!({ "event": "gap", "missed": missed }).to_string())),
         }
     }
@@ -141,7 +141,7 @@ impl EventBroadcaster {
     }
 
     /// Parses the id of an event; an id of another run is before all events.
-    pub(super) fn parse_id(&self, id: &str) -> Option<EventStreamStart> {
+    pub(super) fn parse_event_id(&self, id: &str) -> Option<EventStreamStart> {
         let (run, number) = id.trim().split_once('-')?;
         let (run, number) = (u64::from_str_radix(run, 16).ok()?, number.parse().ok()?);
         Some(EventStreamStart::After(if run == self.run_id { number } else { 0 }))
@@ -167,7 +167,7 @@ impl EventBroadcaster {
             };
             last = page.last_id;
             if page.has_gap || !page.events.is_empty() {
-                self.add(page);
+                self.add_events(page);
             } else if started.elapsed() < POLL_INTERVAL {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
@@ -203,12 +203,12 @@ mod tests {
     #[tokio::test]
     async fn a_reader_starts_at_its_position_and_gets_new_events() {
         let events = Arc::new(EventBroadcaster::default());
-        events.add(page(0..10));
+        events.add_events(page(0..10));
         assert_eq!(read(&events, EventStreamStart::Moment(8), 2).await, ["{\"at_ms\":8}", "{\"at_ms\":9}"]);
         assert_eq!(read(&events, EventStreamStart::After(9), 1).await, ["{\"at_ms\":9}"]);
         let (read, ()) = tokio::join!(read(&events, EventStreamStart::Now, 1), async {
             tokio::task::yield_now().await;
-            events.add(page(10..11));
+            events.add_events(page(10..11));
         });
         assert_eq!(read, ["{\"at_ms\":10}"]);
     }
@@ -216,7 +216,7 @@ mod tests {
     #[tokio::test]
     async fn a_slow_reader_gets_the_number_of_missed_events() {
         let events = Arc::new(EventBroadcaster::default());
-        events.add(page(0..RING_EVENTS_MAX as u64 + 5));
+        events.add_events(page(0..RING_EVENTS_MAX as u64 + 5));
         let lines = read(&events, EventStreamStart::After(2), 2).await;
         assert_eq!(lines, ["{\"event\":\"gap\",\"missed\":3}", "{\"at_ms\":5}"]);
         assert_eq!(events.lock_ring().events.len(), RING_EVENTS_MAX);
@@ -225,8 +225,8 @@ mod tests {
     #[test]
     fn an_id_of_another_run_restarts_the_stream() {
         let events = EventBroadcaster::default();
-        assert_eq!(events.parse_id(&format!("{:x}-17", events.run_id)), Some(EventStreamStart::After(17)));
-        assert_eq!(events.parse_id("1-17"), Some(EventStreamStart::After(0)));
-        assert!(["", "17", "x-1", "1-x"].iter().all(|id| events.parse_id(id).is_none()));
+        assert_eq!(events.parse_event_id(&format!("{:x}-17", events.run_id)), Some(EventStreamStart::After(17)));
+        assert_eq!(events.parse_event_id("1-17"), Some(EventStreamStart::After(0)));
+        assert!(["", "17", "x-1", "1-x"].iter().all(|id| events.parse_event_id(id).is_none()));
     }
 }

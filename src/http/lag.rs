@@ -32,7 +32,7 @@ impl WatermarkHistory {
             let key = (Arc::clone(&partition.topic), partition.partition);
             let mut samples = before.remove(&key).unwrap_or_default();
             if let Some(end) = partition.high_watermark {
-                add_sample(&mut samples, (report.at_ms, end));
+                add_watermark_sample(&mut samples, (report.at_ms, end));
             }
             self.samples.insert(key, samples);
         }
@@ -58,7 +58,7 @@ impl WatermarkHistory {
     }
 }
 
-fn add_sample(samples: &mut Vec<WatermarkSample>, sample: WatermarkSample) {
+fn add_watermark_sample(samples: &mut Vec<WatermarkSample>, sample: WatermarkSample) {
     // The log was truncated, or a simulated cluster went back in time.
     samples.retain(|(at_ms, end)| *at_ms < sample.0 && *end <= sample.1);
     // Without new records two points are enough: when this end was first seen, and now.

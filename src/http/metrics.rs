@@ -167,24 +167,24 @@ fn write_api_latencies(
     out: &mut MetricSampleWriter,
     write: impl Fn(&mut MetricSampleWriter, i32, &str, &ResponseLatency),
 ) {
-    for broker in source.report.brokers.iter().filter(is_up) {
+    for broker in source.report.brokers.iter().filter(is_broker_up) {
         for (api, latency) in broker.counts.iter().flat_map(|counts| &counts.took) {
             write(out, broker.id, api, latency);
         }
     }
 }
 
-fn is_up(broker: &&BrokerReport) -> bool {
+fn is_broker_up(broker: &&BrokerReport) -> bool {
     broker.is_up
 }
 
 /// Every metric there is.
 pub static METRICS: &[PrometheusMetric] = &[
     define_gauge("kafka_brokers", &[], "Brokers that are up", |seen, out| {
-        out.add(&[], seen.report.brokers.iter().filter(is_up).count());
+        out.add(&[], seen.report.brokers.iter().filter(is_broker_up).count());
     }),
     define_gauge("kafka_broker_info", &["address", "id"], "1 for each broker that is up", |seen, out| {
-        for broker in seen.report.brokers.iter().filter(is_up) {
+        for broker in seen.report.brokers.iter().filter(is_broker_up) {
             out.add_if_known(
                 &[&broker.address.as_deref().unwrap_or_default(), &broker.id],
                 broker.address.as_ref().map(|_| 1),
@@ -352,7 +352,7 @@ pub static METRICS: &[PrometheusMetric] = &[
         &["broker", "request"],
         "Requests of clients",
         |seen, out| {
-            for broker in seen.report.brokers.iter().filter(is_up) {
+            for broker in seen.report.brokers.iter().filter(is_broker_up) {
                 for (api, count) in broker.counts.iter().flat_map(|counts| &counts.requests) {
                     out.add(&[&broker.id, api], count);
                 }
@@ -385,7 +385,7 @@ pub static METRICS: &[PrometheusMetric] = &[
             let is_asked = seen.report.controller.is_some();
             write_per_broker(seen, out, |broker| is_asked.then(|| u8::from(seen.report.controller == Some(broker.id))));
             let is_listed =
-                seen.report.brokers.iter().filter(is_up).any(|broker| Some(broker.id) == seen.report.controller);
+                seen.report.brokers.iter().filter(is_broker_up).any(|broker| Some(broker.id) == seen.report.controller);
             if !is_listed {
                 // The controller is not a running broker.
                 write_controller_value(seen, out, 1);
@@ -411,7 +411,7 @@ pub static METRICS: &[PrometheusMetric] = &[
         BROKER_LABELS,
         "Brokers that are up",
         |seen, out| {
-            write_controller_value(seen, out, seen.report.brokers.iter().filter(is_up).count());
+            write_controller_value(seen, out, seen.report.brokers.iter().filter(is_broker_up).count());
         },
     ),
     define_gauge(

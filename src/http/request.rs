@@ -51,7 +51,10 @@ impl UrlQueryParams {
     ///
     /// # Errors
     /// If there are others, or one of them twice.
-    pub(super) fn extract_known<const N: usize>(&self, names: [&str; N]) -> Result<[Option<&str>; N], HttpError> {
+    pub(super) fn extract_rejecting_unknown<const N: usize>(
+        &self,
+        names: [&str; N],
+    ) -> Result<[Option<&str>; N], HttpError> {
         let mut values = [None; N];
         for (name, value) in &self.0 {
             let problem = match names.iter().position(|known| known == name) {

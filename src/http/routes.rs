@@ -138,7 +138,7 @@ fn name_filter(name: Option<&str>) -> ReportItemSelection {
     params(("topic" = Option<String>, Query, description = "Only this topic")),
     responses((status = 200, description = "The partitions", body = [PartitionReport])))]
 async fn get_partitions(State(service): SharedApiState, query: Query<UrlQueryParams>) -> HandlerResult {
-    let [topic] = query.extract_known(["topic"])?;
+    let [topic] = query.extract_rejecting_unknown(["topic"])?;
     Ok(Json(&service.report(partition_scope(topic)).await?.partitions).into_response())
 }
 
@@ -147,7 +147,7 @@ async fn get_partitions(State(service): SharedApiState, query: Query<UrlQueryPar
     params(("group" = Option<String>, Query, description = "Only the group with this name")),
     responses((status = 200, description = "The groups", body = [GroupReport])))]
 async fn get_groups(State(service): SharedApiState, query: Query<UrlQueryParams>) -> HandlerResult {
-    let [group] = query.extract_known(["group"])?;
+    let [group] = query.extract_rejecting_unknown(["group"])?;
     let report = service
         .report(ClusterReportScope { partitions: ReportItemSelection::None, groups: name_filter(group) })
         .await?;
@@ -179,9 +179,9 @@ async fn get_ledger(
     State(service): SharedApiState,
     query: Query<UrlQueryParams>,
 ) -> HandlerResult<Json<LedgerResponse>> {
-    let [topic] = query.extract_known(["topic"])?;
+    let [topic] = query.extract_rejecting_unknown(["topic"])?;
     let own = service.report(ClusterReportScope::BROKERS).await?.ledger;
-    let topics = service.call_api(|api| api.ledger()).await?;
+    let topics = service.call_api(|api| api.topic_ledgers()).await?;
     let is_wanted = |one: &TopicLedger| topic.is_none_or(|topic| topic == one.topic);
     let topics = topics.map(|topics| topics.into_iter().filter(is_wanted).collect::<Vec<_>>());
     let sum = |of: fn(&TopicLedger) -> u64| topics.as_ref().map(|topics| topics.iter().map(of).sum());
@@ -200,12 +200,12 @@ async fn get_ledger(
     ),
     responses((status = 200, description = "The events", body = String, content_type = "text/event-stream")))]
 async fn get_events(State(service): SharedApiState, query: Query<UrlQueryParams>, headers: HeaderMap) -> HandlerResult {
-    let [from_ms, after] = query.extract_known(["from_ms", "after"])?;
+    let [from_ms, after] = query.extract_rejecting_unknown(["from_ms", "after"])?;
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let wrong = |problem: String| HttpError(StatusCode::BAD_REQUEST, problem);
     let from_ms = from_ms.map(|text| text.parse().map_err(|_| wrong(format!("from_ms={text} is no number"))));
     let from = match (last.or(after), from_ms.transpose()?) {
-        (Some(id), _) => service.events.parse_id(id).ok_or_else(|| wrong(format!("{id:?} is no event's id")))?,
+        (Some(id), _) => service.events.parse_event_id(id).ok_or_else(|| wrong(format!("{id:?} is no event's id")))?,
         (None, Some(at_ms)) => EventStreamStart::Moment(at_ms),
         (None, None) => EventStreamStart::Now,
     };
@@ -218,7 +218,7 @@ async fn get_events(State(service): SharedApiState, query: Query<UrlQueryParams>
     (status = 404, description = "The reason why there is no recording", body = HttpErrorBody),
 ))]
 async fn get_recording(State(service): SharedApiState) -> HandlerResult {
-    let file = service.call_api(|api| api.recording()).await?;
+    let file = service.call_api(|api| api.recording_file_bytes()).await?;
     let file = file.map_err(|reason| HttpError(StatusCode::NOT_FOUND, reason))?;
     Ok(([(header::CONTENT_DISPOSITION, "attachment; filename=\"cluster.krec\"")], file).into_response())
 }

@@ -197,7 +197,7 @@ fn list_versions(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
     })
 }
 
-fn register(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+fn register_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     if request.subject().chars().any(char::is_control) {
         return Err(registry_error(42208, "a subject's name has no control characters"));
     }
@@ -240,8 +240,9 @@ fn list_referencing_ids(registry: &SchemaRegistry, request: &SchemaRegistryReque
     let version = request.version()?;
     registry.query(|state| {
         let (version, _) = state.version(request.subject(), version, true)?;
-        Ok(request
-            .paginate(state.referencing_ids(request.subject(), version, request.bool_param("deleted")).into_iter()))
+        Ok(request.paginate(
+            state.referencing_schema_ids(request.subject(), version, request.bool_param("deleted")).into_iter(),
+        ))
     })
 }
 
@@ -274,7 +275,7 @@ fn get_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Han
     registry.query(|state| {
         let mut fields = state.format_schema(state.schema(id)?, request.query_param("format"))?.json_fields();
         if request.bool_param("fetchMaxId") {
-            fields.push(("maxId".to_owned(), state.last_id().into()));
+            fields.push(("maxId".to_owned(), state.max_schema_id().into()));
         }
         Ok(Json::Object(fields))
     })
@@ -290,7 +291,7 @@ fn list_schema_subjects(registry: &SchemaRegistry, request: &SchemaRegistryReque
     registry.query(|state| {
         state.schema(id)?;
         let mut subjects: Vec<&str> =
-            state.versions_by_id(id, request.bool_param("deleted")).map(|(subject, _)| subject).collect();
+            state.versions_with_schema_id(id, request.bool_param("deleted")).map(|(subject, _)| subject).collect();
         subjects.dedup();
         Ok(request.paginate(subjects.into_iter()))
     })
@@ -303,7 +304,7 @@ fn list_schema_versions(registry: &SchemaRegistry, request: &SchemaRegistryReque
         let to_json = |(subject, version): (&str, i32)| {
             Json::from_fields([("subject", subject.into()), ("version", version.into())])
         };
-        Ok(request.paginate(state.versions_by_id(id, request.bool_param("deleted")).map(to_json)))
+        Ok(request.paginate(state.versions_with_schema_id(id, request.bool_param("deleted")).map(to_json)))
     })
 }
 
@@ -352,7 +353,7 @@ fn config_json(name: &str, config: SubjectConfig) -> Json {
 fn get_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let (subject, or_all) = (request.subject(), request.bool_param("defaultToGlobal"));
     registry.query(|state| {
-        let own = state.config(subject);
+        let own = state.explicit_config(subject);
         if own.is_none() && !or_all && !subject.is_empty() {
             return Err(registry_error(40408, format!("{subject} has no settings of its own")));
         }
@@ -413,7 +414,7 @@ fn mode_json(mode: RegistryMode) -> Json {
 
 fn get_mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let subject = request.subject();
-    registry.query(|state| match state.mode(subject) {
+    registry.query(|state| match state.explicit_mode(subject) {
         Some(mode) => Ok(mode_json(mode)),
         None if request.bool_param("defaultToGlobal") || subject.is_empty() => {
             Ok(mode_json(state.effective_mode(subject)))
@@ -432,7 +433,7 @@ fn delete_mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Ha
     registry.update(|state| state.plan_delete_mode(request.subject())).map(mode_json)
 }
 
-fn index(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
+fn get_root(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
     Ok(Json::from_fields([]))
 }
 
@@ -469,7 +470,7 @@ async fn not_found() -> Response {
 }
 
 /// Refuses requests without access, and paths with an empty part, which the router would take for a parameter.
-async fn check_request(State(guard): State<HttpAccessGuard>, request: Request, next: Next) -> Response {
+async fn check_access_and_path(State(guard): State<HttpAccessGuard>, request: Request, next: Next) -> Response {
     match guard.check(request.headers()) {
         Err(HttpError(status, reason)) => error_response(status.as_u16().into(), reason),
         Ok(()) if request.uri().path().contains("//") => not_found().await,
@@ -483,11 +484,14 @@ pub(super) fn router(registry: Arc<SchemaRegistry>, guard: HttpAccessGuard) -> R
         get(blocking_handler(get_config)).put(blocking_handler(set_config)).delete(blocking_handler(delete_config));
     let mode = get(blocking_handler(get_mode)).put(blocking_handler(set_mode)).delete(blocking_handler(delete_mode));
     let routes = Router::new()
-        .route("/", get(blocking_handler(index)))
+        .route("/", get(blocking_handler(get_root)))
         .route("/subjects", get(blocking_handler(list_subjects)))
         .route("/subjects/{subject}", post(blocking_handler(lookup_schema)).delete(blocking_handler(delete_subject)))
         .route("/subjects/{subject}/metadata", get(blocking_handler(get_version_by_metadata)))
-        .route("/subjects/{subject}/versions", get(blocking_handler(list_versions)).post(blocking_handler(register)))
+        .route(
+            "/subjects/{subject}/versions",
+            get(blocking_handler(list_versions)).post(blocking_handler(register_schema)),
+        )
         .route(
             "/subjects/{subject}/versions/{version}",
             get(blocking_handler(get_version)).delete(blocking_handler(delete_version)),
@@ -513,5 +517,5 @@ pub(super) fn router(registry: Arc<SchemaRegistry>, guard: HttpAccessGuard) -> R
         .fallback(not_found)
         .with_state(registry);
     // The outer router runs the check before the routing, so that a refusal is the same for every path and method.
-    Router::new().fallback_service(routes).layer(middleware::from_fn_with_state(guard, check_request))
+    Router::new().fallback_service(routes).layer(middleware::from_fn_with_state(guard, check_access_and_path))
 }

@@ -232,16 +232,16 @@ impl Builder {
         let options = listeners::apply_listener_configs(self.options)?;
         options.validate()?;
         let mut data = DataDir::open(&options.data_location)?;
-        let socket = data.default_socket();
+        let socket = data.default_socket_path();
         data.record_lock_owner(Some(socket.clone()))?;
         let live = LiveCluster::start(options, data)?;
         live.wait_ready(START_TIMEOUT)?;
         live.wait_for_leaders();
         live.create_users()?;
         // The test needs none, and the path of its folder may be too long for one.
-        let control = ControlSocketServer::bind(&socket, live.control_api()).ok();
+        let control = ControlSocketServer::bind(&socket, live.control_socket_api()).ok();
         let start_event = live.events_after(0).0.last().map_or(0, |event| event.number);
-        let (bootstrap, api) = (live.bootstrap_servers(), live.observed_api());
+        let (bootstrap, api) = (live.bootstrap_servers(), live.api_with_recording());
         let running = Some(RunningCluster { control, api, live });
         Ok(Cluster { bootstrap, start_event, has_error: AtomicBool::new(false), seeds: Mutex::default(), running })
     }
@@ -270,7 +270,7 @@ impl Cluster {
     /// The bootstrap servers with TLS, and the folder with client configurations for the users `admin`, `app` and `reader`. `None` without
     /// [`Builder::secure`].
     pub fn secured(&self) -> Option<(String, PathBuf)> {
-        self.running_cluster().live.secure_servers_and_folder()
+        self.running_cluster().live.secure_bootstrap_and_config_dir()
     }
 
     /// Creates a topic. Each partition has a replica on every broker, up to three.
@@ -403,7 +403,7 @@ impl Cluster {
         let named = std::env::var_os(RECORDINGS_ENV).filter(|folder| !folder.is_empty());
         let folder = named.map_or_else(|| std::env::temp_dir().join("kafkarium"), PathBuf::from);
         let failed = |path: &Path, reason| Error::Keep { path: path.to_owned(), reason };
-        let recording = on_own_thread(|| self.running_cluster().api.recording())
+        let recording = on_own_thread(|| self.running_cluster().api.recording_file_bytes())
             .map_err(|message| failed(&folder, io::Error::other(message)))?;
         fs::create_dir_all(&folder).map_err(|error| failed(&folder, error))?;
         let path = folder.join(unique_recording_name(name));
@@ -438,7 +438,7 @@ impl Cluster {
         }
         let mut version = 0;
         loop {
-            let counts = api.ledger().unwrap_or_default().into_iter().find(|one| one.topic == topic);
+            let counts = api.topic_ledgers().unwrap_or_default().into_iter().find(|one| one.topic == topic);
             // No producer has written to it yet.
             let Some(counts) = counts else { return Ok(Ledger::default()) };
             if counts.unchecked == 0 {

@@ -36,7 +36,7 @@ enum LessonCommandRole {
     Ignored,
 }
 
-fn command_kind(command: &Command) -> LessonCommandRole {
+fn command_role(command: &Command) -> LessonCommandRole {
     match command {
         Command::User(UserAccountCommand::Scram(_)) => LessonCommandRole::Ignored,
         Command::Stop { .. }
@@ -124,7 +124,10 @@ fn command_topics(command: &Command) -> Vec<String> {
 }
 
 /// Commands that create topics of other clients: those that these commands need, and a few others.
-fn external_topic_creations(entries: &[&CommandHistoryEntry], existing: &[TopicCommand]) -> Vec<CommandHistoryEntry> {
+fn external_topic_create_commands(
+    entries: &[&CommandHistoryEntry],
+    existing: &[TopicCommand],
+) -> Vec<CommandHistoryEntry> {
     let name_of = |command: &TopicCommand| match command {
         TopicCommand::Create { name, .. } => Some(name.clone()),
         _ => None,
@@ -161,7 +164,7 @@ fn external_topic_creations(entries: &[&CommandHistoryEntry], existing: &[TopicC
 }
 
 /// The brokers that are down after these commands, each with the command that stopped it.
-fn outstanding_stop_entries(entries: &[CommandHistoryEntry]) -> Vec<CommandHistoryEntry> {
+fn stopped_broker_entries(entries: &[CommandHistoryEntry]) -> Vec<CommandHistoryEntry> {
     let mut down: Vec<(BrokerId, CommandHistoryEntry)> = Vec::new();
     for entry in entries {
         let (selector, goes_down) = match &entry.command {
@@ -196,7 +199,7 @@ fn lesson_start_index(entries: &[CommandHistoryEntry]) -> Option<usize> {
     let is_heal = |entry: &CommandHistoryEntry| entry.command == Command::Heal;
     let last = entries
         .iter()
-        .rposition(|entry| command_kind(&entry.command) == LessonCommandRole::Fault && !is_heal(entry))?;
+        .rposition(|entry| command_role(&entry.command) == LessonCommandRole::Fault && !is_heal(entry))?;
     Some(entries[..last].iter().rposition(is_heal).map_or(0, |index| index + 1))
 }
 
@@ -231,26 +234,26 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
     let all = resolve_undos(&history.entries);
     let begin = lesson_start_index(&all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
-    let first = since.iter().position(|entry| command_kind(&entry.command) == LessonCommandRole::Fault).unwrap_or(0);
+    let first = since.iter().position(|entry| command_role(&entry.command) == LessonCommandRole::Fault).unwrap_or(0);
     let mut set_up: Vec<CommandHistoryEntry> =
-        before.iter().filter(|entry| command_kind(&entry.command) == LessonCommandRole::SetUp).cloned().collect();
-    set_up.extend(outstanding_stop_entries(before));
+        before.iter().filter(|entry| command_role(&entry.command) == LessonCommandRole::SetUp).cloned().collect();
+    set_up.extend(stopped_broker_entries(before));
     set_up.sort_by_key(|entry| entry.started_at);
     set_up.extend(
-        since[..first].iter().filter(|entry| command_kind(&entry.command) == LessonCommandRole::SetUp).cloned(),
+        since[..first].iter().filter(|entry| command_role(&entry.command) == LessonCommandRole::SetUp).cloned(),
     );
     let done: Vec<&CommandHistoryEntry> =
-        since[first..].iter().filter(|entry| command_kind(&entry.command) != LessonCommandRole::Ignored).collect();
+        since[first..].iter().filter(|entry| command_role(&entry.command) != LessonCommandRole::Ignored).collect();
     let included: Vec<&CommandHistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
-    let mut made = external_topic_creations(&included, &history.topics);
+    let mut made = external_topic_create_commands(&included, &history.topics);
     made.append(&mut set_up);
     let lines: Vec<String> = done.iter().map(|entry| entry.command.to_string()).take(3).collect();
     let mut text = format_lesson_header(history, name, &lines.join(", "));
-    write_set_up(&mut text, &made, done[0].started_at);
+    write_setup_commands(&mut text, &made, done[0].started_at);
     let mut until = done[0].started_at;
     text.push_str("\n## What was done\n");
     for entry in &done {
-        write_entry(&mut text, entry, entry.started_at.saturating_sub(until), history.seed.is_some());
+        write_history_entry(&mut text, entry, entry.started_at.saturating_sub(until), history.seed.is_some());
         until = entry.ended_at;
     }
     if let Some(line) = format_run_line(history.now.saturating_sub(until)) {
@@ -263,7 +266,7 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
 pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
     let all = resolve_undos(&history.entries);
     let since = &all[lesson_start_index(&all).unwrap_or(0)..];
-    let first = since.iter().find(|entry| command_kind(&entry.command) == LessonCommandRole::Fault);
+    let first = since.iter().find(|entry| command_role(&entry.command) == LessonCommandRole::Fault);
     history.now.saturating_sub(first.map_or(Duration::ZERO, |entry| entry.started_at))
 }
 
@@ -282,7 +285,7 @@ fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str
 }
 
 /// Writes the commands before the first fault, at most two seconds apart.
-fn write_set_up(text: &mut String, set_up: &[CommandHistoryEntry], end: Duration) {
+fn write_setup_commands(text: &mut String, set_up: &[CommandHistoryEntry], end: Duration) {
     if set_up.is_empty() {
         return;
     }
@@ -297,7 +300,7 @@ fn write_set_up(text: &mut String, set_up: &[CommandHistoryEntry], end: Duration
     text.push_str("```\n");
 }
 
-fn write_entry(text: &mut String, entry: &CommandHistoryEntry, after: Duration, has_output: bool) {
+fn write_history_entry(text: &mut String, entry: &CommandHistoryEntry, after: Duration, has_output: bool) {
     let summary = command_summary(&entry.command);
     match format_run_line(after) {
         Some(_) => writeln!(text, "\nAfter {}: {summary}.\n", format_elapsed(after)),

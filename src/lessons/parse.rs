@@ -14,7 +14,7 @@
 use kafkarium_command::values::{KeyValueArg, SpeedFactor, parse_duration};
 use kafkarium_command::{ClusterPredicate, Command, CommandParseError, parse_line};
 use kafkarium_engine::config::{ClusterConfig, Timing};
-use kafkarium_engine::controller::static_config::set_static;
+use kafkarium_engine::controller::static_config::set_static_config;
 use kafkarium_observer::lesson_model::{
     ExpectedLessonOutput, Lesson, LessonCommandBlock, LessonFocus, LessonScene, LessonSceneElement, LessonScriptAction,
     LessonScriptLine, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion,
@@ -88,7 +88,7 @@ pub fn parse_lesson_with_plan(
     let line_ends = source.match_indices('\n').map(|(at, _)| at).collect();
     let mut reader = LessonParser { source, line_ends, events, read_plan, lesson };
     let read = reader.parse();
-    read.map_err(|(at, reason)| LessonParseError { file: file.to_owned(), line: reader.line_of(at), reason })?;
+    read.map_err(|(at, reason)| LessonParseError { file: file.to_owned(), line: reader.line_number_at(at), reason })?;
     Ok(reader.lesson)
 }
 
@@ -105,7 +105,7 @@ struct LessonParser<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> {
 
 impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     /// The line of a byte, from 1.
-    fn line_of(&self, at: usize) -> usize {
+    fn line_number_at(&self, at: usize) -> usize {
         self.line_ends.partition_point(|end| *end < at) + 1
     }
 
@@ -135,9 +135,9 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                     // The text of a tight list has no paragraphs.
                     let is_tight = !matches!(self.events.peek(), Some((Event::Start(Tag::Paragraph), _)));
                     if is_tight {
-                        let line = self.line_of(range.start);
+                        let line = self.line_number_at(range.start);
                         let spans = self.parse_spans(MarkdownEndTag::Item)?;
-                        self.push(LessonSceneElement::Text(Paragraph { line, is_item: true, spans }));
+                        self.push_scene_element(LessonSceneElement::Text(Paragraph { line, is_item: true, spans }));
                         item_depth -= 1;
                     }
                 }
@@ -145,18 +145,18 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 Event::End(_) => {}
                 Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == COMMAND_BLOCK_TAG => {
                     let block = self.parse_command_block(&range)?;
-                    self.push(LessonSceneElement::Commands(block));
+                    self.push_scene_element(LessonSceneElement::Commands(block));
                 }
                 Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == PLAN_BLOCK_TAG => {
                     self.parse_fault_plan().map_err(|reason| (range.start, format!("in the plan: {reason}")))?;
                 }
                 Event::Start(Tag::HtmlBlock) => {
                     let block = self.parse_hidden_block(&range)?;
-                    self.push(LessonSceneElement::HiddenCommands(block));
+                    self.push_scene_element(LessonSceneElement::HiddenCommands(block));
                 }
                 Event::Start(Tag::BlockQuote(_)) => {
                     let question = self.parse_question(&range)?;
-                    self.push(LessonSceneElement::Question(question));
+                    self.push_scene_element(LessonSceneElement::Question(question));
                 }
                 _ => {
                     return Err((
@@ -173,7 +173,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         Ok(())
     }
 
-    fn push(&mut self, part: LessonSceneElement) {
+    fn push_scene_element(&mut self, part: LessonSceneElement) {
         self.lesson.scenes.last_mut().expect("the first scene was opened").parts.push(part);
     }
 
@@ -215,7 +215,11 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
 
     fn parse_paragraph(&mut self, range: &Range<usize>, is_item: bool) -> Result<(), ParseErrorAtOffset> {
         let spans = self.parse_spans(MarkdownEndTag::Paragraph)?;
-        self.push(LessonSceneElement::Text(Paragraph { line: self.line_of(range.start), is_item, spans }));
+        self.push_scene_element(LessonSceneElement::Text(Paragraph {
+            line: self.line_number_at(range.start),
+            is_item,
+            spans,
+        }));
         Ok(())
     }
 
@@ -309,7 +313,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             if text == OUTPUT_SEPARATOR {
                 let range = at + length..end;
                 let output = self.source[range.clone()].trim_end().to_owned();
-                block.expected = Some(ExpectedLessonOutput { line: self.line_of(range.start), range, text: output });
+                block.expected =
+                    Some(ExpectedLessonOutput { line: self.line_number_at(range.start), range, text: output });
                 break;
             }
             if !text.is_empty() && !text.starts_with('#') {
@@ -320,7 +325,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                     return Err((at, format!("`{text}`: only a command can be refused")));
                 }
                 block.lines.push(LessonScriptLine {
-                    number: self.line_of(at),
+                    number: self.line_number_at(at),
                     text: text.to_owned(),
                     must_fail,
                     action,
@@ -336,7 +341,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
 
     /// Parses a question and its choices.
     fn parse_question(&mut self, outer: &Range<usize>) -> Result<QuizQuestion, ParseErrorAtOffset> {
-        let line = self.line_of(outer.start);
+        let line = self.line_number_at(outer.start);
         let mut question = QuizQuestion { line, text: String::new(), choices: Vec::new() };
         let mut is_right = None;
         let mut lines: Vec<String> = vec![String::new()];
@@ -409,7 +414,7 @@ fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), String> {
     match key.trim() {
         "title" => lesson.title = value.to_owned(),
         "teaches" => lesson.teaches = value.to_owned(),
-        "set" => lesson.settings = parse_settings(value)?,
+        "set" => lesson.settings = parse_broker_settings(value)?,
         "level" => lesson.level = Some(value.parse()?),
         "seed" => lesson.seed = number(value)?,
         "live" => lesson.is_live = value.parse().map_err(|_| format!("live is true or false, not `{value}`"))?,
@@ -435,11 +440,11 @@ fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), String> {
 }
 
 /// Settings of the brokers, separated by spaces: each as for `--set`.
-fn parse_settings(text: &str) -> Result<Vec<KeyValueArg>, String> {
+fn parse_broker_settings(text: &str) -> Result<Vec<KeyValueArg>, String> {
     let mut config = ClusterConfig::for_timing(Timing::Lab, "", 3);
     let setting = |text: &str| {
         let setting = KeyValueArg::from_str(text)?;
-        set_static(&mut config, &setting.key, &setting.value).map_err(|error| error.to_string())?;
+        set_static_config(&mut config, &setting.key, &setting.value).map_err(|error| error.to_string())?;
         Ok(setting)
     };
     text.split_whitespace().map(setting).collect()

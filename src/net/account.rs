@@ -45,13 +45,13 @@ impl SaslAccount {
         SaslAccount { mechanism, source, login_failures: Mutex::default() }
     }
 
-    fn lock_login_failures(&self) -> MutexGuard<'_, (u32, String)> {
+    fn login_failures_guard(&self) -> MutexGuard<'_, (u32, String)> {
         self.login_failures.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Why there is no further attempt to log in; `None`: one is allowed.
     pub fn lockout_reason(&self) -> Option<String> {
-        let login_failures = self.lock_login_failures();
+        let login_failures = self.login_failures_guard();
         let (count, reason) = &*login_failures;
         let is_over = *count >= LOGIN_FAILURES_MAX;
         is_over.then(|| format!("{reason}. No further attempt is made after {count}, because accounts get locked"))
@@ -79,7 +79,7 @@ impl SaslAccount {
         match &self.source {
             SaslCredentialSource::Tokens(tokens) => tokens.invalidate().await,
             SaslCredentialSource::Password { .. } => {
-                let mut login_failures = self.lock_login_failures();
+                let mut login_failures = self.login_failures_guard();
                 *login_failures = (login_failures.0 + 1, reason.to_owned());
             }
         }
@@ -87,7 +87,7 @@ impl SaslAccount {
 
     /// The broker accepted the login.
     pub fn on_login_success(&self) {
-        *self.lock_login_failures() = (0, String::new());
+        *self.login_failures_guard() = (0, String::new());
     }
 
     /// The account in messages to people.

@@ -49,13 +49,15 @@ impl BlockingConnection {
     ///
     /// # Errors
     /// Why there is no readable response.
-    pub fn send<R: Request>(&mut self, request: &R) -> Result<R::Response, String> {
+    pub fn send_and_receive<R: Request>(&mut self, request: &R) -> Result<R::Response, String> {
         let name = std::any::type_name::<R>().rsplit("::").next().unwrap_or_default().trim_end_matches("Request");
         if self.config.is_read_only && MUTATING_API_KEYS.contains(&R::KEY) {
             return Err(format!("read-only: {name} is not sent"));
         }
-        let known =
-            self.connection.versions_of(R::KEY).filter(|(min, max)| *min <= R::VERSIONS.max && *max >= R::VERSIONS.min);
+        let known = self
+            .connection
+            .api_version_range(R::KEY)
+            .filter(|(min, max)| *min <= R::VERSIONS.max && *max >= R::VERSIONS.min);
         let Some((_, newest)) = known else { return Err(format!("the cluster does not serve {name}")) };
         let version = newest.min(R::VERSIONS.max);
         self.correlation_id += 1;

@@ -71,7 +71,7 @@ impl SchemaRegistryClientConfig {
 }
 
 /// Whether a request changes a cluster, its groups or its producers.
-pub fn is_mutating(request: &Request) -> bool {
+pub fn is_mutating_request(request: &Request) -> bool {
     match request {
         // A broker may create a topic when a client requests its metadata.
         Request::Metadata(request) => {
@@ -145,7 +145,7 @@ impl ConnectionConfig {
 
     /// Whether an attacker on the network could impersonate the cluster, because its certificate is not checked.
     pub fn skips_certificate_check(&self) -> bool {
-        self.tls.as_ref().is_some_and(|tls| tls.verification() == CertVerification::Disabled)
+        self.tls.as_ref().is_some_and(|tls| tls.cert_verification() == CertVerification::Disabled)
     }
 
     /// The options of Kafka's own tools for this cluster: `HOST:PORT`, and a file for the rest.

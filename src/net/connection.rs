@@ -127,7 +127,7 @@ impl ConnectError {
         } else {
             ConnectionCloseReason::Other
         };
-        if let Some(cause) = tls::tls_cause(error) {
+        if let Some(cause) = tls::underlying_tls_error(error) {
             let reason = tls::explain_tls_error(cause, "it").unwrap_or_else(|| cause.to_string());
             return ConnectError { step: ConnectionSetupStep::Tls, kind, reason };
         }
@@ -228,7 +228,7 @@ impl ConnectionActivityTracker {
 pub type ApiVersionRanges = BTreeMap<i16, (i16, i16)>;
 
 /// Resolves the name of a broker.
-pub async fn resolve(address: &BrokerAddress) -> Result<Vec<SocketAddr>, ConnectError> {
+pub async fn resolve_broker_address(address: &BrokerAddress) -> Result<Vec<SocketAddr>, ConnectError> {
     let future = tokio::net::lookup_host((address.host.as_str(), address.port));
     let found = tokio::time::timeout(STEP_TIMEOUT, future).await;
     let found = found.map_err(|_| {
@@ -240,7 +240,7 @@ pub async fn resolve(address: &BrokerAddress) -> Result<Vec<SocketAddr>, Connect
 }
 
 /// Connects to the first of these addresses that answers.
-pub async fn connect(addresses: &[SocketAddr]) -> Result<TcpStream, ConnectError> {
+pub async fn connect_tcp(addresses: &[SocketAddr]) -> Result<TcpStream, ConnectError> {
     let stream = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(addresses)).await;
     let stream = stream.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
     stream
@@ -301,7 +301,7 @@ impl BrokerSocketStream {
     }
 
     /// Asks for the versions that the other side supports, in version 0, which every broker answers.
-    pub async fn fetch_versions(&mut self, client_id: &str) -> Result<ApiVersionRanges, ConnectError> {
+    pub async fn request_api_versions(&mut self, client_id: &str) -> Result<ApiVersionRanges, ConnectError> {
         let header = request_header(ApiKey::ApiVersions, 0, 0, client_id);
         let request = Request::ApiVersions(ApiVersionsRequest::default());
         let frame = codec::encode_request(&header, &request)
@@ -420,21 +420,23 @@ async fn open(
     config: &ConnectionConfig,
     tracker: ConnectionActivityTracker,
 ) -> Result<NegotiatedBrokerConnection, ConnectError> {
-    let addresses = resolve(address).await?;
+    let addresses = resolve_broker_address(address).await?;
     prefetch_token(config).await?;
-    let stream = connect(&addresses).await?;
+    let stream = connect_tcp(&addresses).await?;
     let mut broker_stream = BrokerSocketStream::from_tcp_stream(stream, address, config, tracker)
         .await
         .map_err(|failure| failure.clarify_cert_error(config))?;
-    let versions =
-        broker_stream.fetch_versions(&config.client_id).await.map_err(|failure| failure.clarify_cert_error(config))?;
+    let versions = broker_stream
+        .request_api_versions(&config.client_id)
+        .await
+        .map_err(|failure| failure.clarify_cert_error(config))?;
     let session = broker_stream.login(config, &versions).await?;
     Ok(NegotiatedBrokerConnection { broker_stream, versions, session })
 }
 
 impl NegotiatedBrokerConnection {
     /// The versions of an API that the broker knows.
-    pub(super) fn versions_of(&self, key: i16) -> Option<(i16, i16)> {
+    pub(super) fn api_version_range(&self, key: i16) -> Option<(i16, i16)> {
         self.versions.get(&key).copied()
     }
 

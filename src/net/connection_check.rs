@@ -10,8 +10,8 @@
 use super::address::BrokerAddress;
 use super::config::ConnectionConfig;
 use super::connection::{
-    BrokerSocketStream, ConnectError, ConnectionActivityTracker, ConnectionCloseReason, ConnectionSetupStep, connect,
-    prefetch_token, resolve,
+    BrokerSocketStream, ConnectError, ConnectionActivityTracker, ConnectionCloseReason, ConnectionSetupStep,
+    connect_tcp, prefetch_token, resolve_broker_address,
 };
 use super::tcp_transport::TcpTransport;
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest};
@@ -127,13 +127,13 @@ async fn run_steps(
     checks: &mut Vec<ConnectionCheckStep>,
 ) -> Result<(), ConnectError> {
     let mut done = |step, text| checks.push(broker_check_result(step_name(step), address, true, text));
-    let found = resolve(address).await?;
+    let found = resolve_broker_address(address).await?;
     let listed = found.iter().map(|found| found.ip().to_string()).collect::<Vec<_>>().join(", ");
     done(ConnectionSetupStep::Resolve, format!("{} is {listed}", address.host));
     // The login reports an error, after the steps that work.
     let _ = prefetch_token(config).await;
     let started_at = Instant::now();
-    let stream = connect(&found).await?;
+    let stream = connect_tcp(&found).await?;
     done(
         ConnectionSetupStep::Connect,
         format!("{} answers after {} ms", address.port, started_at.elapsed().as_millis()),
@@ -151,7 +151,7 @@ async fn run_steps(
             None => "off: everything is sent in plain text".to_owned(),
         },
     );
-    let versions = line.fetch_versions(&config.client_id).await?;
+    let versions = line.request_api_versions(&config.client_id).await?;
     let session = line.login(config, &versions).await?;
     let ends = session
         .and_then(|session| session.lifetime_ms)
@@ -187,10 +187,13 @@ fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckStep
             return Ok(());
         }
     };
-    record("version", check_version(&mut transport));
+    record("version", check_api_versions(&mut transport));
     let hidden = topics.iter().filter(|topic| topic.error_code != 0).count();
     let visible = topics.len() - hidden;
-    record("rights", check_permissions(&mut transport).map(|rights| format!("{rights}; {visible} topics are seen")));
+    record(
+        "rights",
+        describe_cluster_permissions(&mut transport).map(|rights| format!("{rights}; {visible} topics are seen")),
+    );
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let found = runtime.block_on(async {
         let mut tries = tokio::task::JoinSet::new();
@@ -222,7 +225,7 @@ fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckStep
     Ok(())
 }
 
-fn check_version(transport: &mut TcpTransport) -> Result<String, String> {
+fn check_api_versions(transport: &mut TcpTransport) -> Result<String, String> {
     // Brokers reject a request without a client name (KIP-511).
     let request = ApiVersionsRequest::default()
         .with_client_software_name(StrBytes::from_static_str("kafkarium"))
@@ -245,17 +248,17 @@ fn check_version(transport: &mut TcpTransport) -> Result<String, String> {
     let level = response.finalized_features.iter().find(|feature| &*feature.name == "metadata.version");
     let level = level.map(|feature| feature.max_version_level).filter(|level| *level > 0);
     Ok(match level {
-        Some(level) => format!("Kafka {} (metadata.version {level})", release_name(level)),
+        Some(level) => format!("Kafka {} (metadata.version {level})", kafka_release_name(level)),
         None => format!("it serves {} APIs and does not report its release", response.api_keys.len()),
     })
 }
 
-fn release_name(level: i16) -> &'static str {
+fn kafka_release_name(level: i16) -> &'static str {
     let mut known = RELEASES.iter().chain([&NEWEST_RELEASE]).rev();
     known.find(|(first, _)| *first <= level).map_or("before 3.0", |(_, name)| name)
 }
 
-fn check_permissions(transport: &mut TcpTransport) -> Result<String, String> {
+fn describe_cluster_permissions(transport: &mut TcpTransport) -> Result<String, String> {
     let request =
         DescribeClusterRequest::default().with_include_cluster_authorized_operations(true).with_endpoint_type(1);
     let response = match transport.send(RequestTarget::Any, Request::DescribeCluster(request)) {
@@ -286,7 +289,7 @@ mod tests {
         for (level, known) in
             [(0, "before 3.0"), (7, "3.3"), (14, "3.6"), (21, "3.9"), (27, "4.1"), (40, "4.4 or newer")]
         {
-            assert_eq!(release_name(level), known, "{level}");
+            assert_eq!(kafka_release_name(level), known, "{level}");
         }
     }
 

@@ -7,7 +7,7 @@ use kafkarium_protocol::error::ErrorCode;
 
 impl ConnectionConfig {
     /// The command of Kafka's own tool that grants a right to this connection's user.
-    pub fn grant_command(&self, right: &RequiredAcl) -> String {
+    pub fn acl_grant_command(&self, right: &RequiredAcl) -> String {
         let RequiredAcl { operation, resource } = right;
         let principal = shell_quote(&format!("User:{}", self.user_name().unwrap_or("NAME")));
         let (server, options) = (self.kafka_tool_options(), resource.kafka_acls_options());
@@ -21,7 +21,7 @@ impl ConnectionConfig {
         let (principal, code) = (self.user_name().unwrap_or("this user"), right.resource.authorization_error());
         format!(
             "{principal} lacks the right {right} ({code}). An administrator gives it:\n  {}",
-            self.grant_command(right)
+            self.acl_grant_command(right)
         )
     }
 

@@ -121,7 +121,7 @@ impl<M: Client> TcpClientDriver<M> {
     }
 
     /// Why the last connection failed, for error messages.
-    pub fn last_failure(&self) -> Option<&str> {
+    pub fn last_connection_failure(&self) -> Option<&str> {
         self.last_failure.as_deref()
     }
 
@@ -136,7 +136,7 @@ impl<M: Client> TcpClientDriver<M> {
         let called = !output.requests.is_empty();
         let mut has_failed = false;
         for call in output.requests {
-            has_failed |= !self.dispatch(call);
+            has_failed |= !self.dispatch_request(call);
         }
         if has_failed {
             // The machine can continue with the error at once.
@@ -184,13 +184,13 @@ impl<M: Client> TcpClientDriver<M> {
     }
 
     /// Sends a call. False if it has failed at once.
-    fn dispatch(&mut self, call: OutgoingClientRequest) -> bool {
+    fn dispatch_request(&mut self, call: OutgoingClientRequest) -> bool {
         self.was_unreachable = false;
         if let Some((_, error)) = self.auth_backoff.as_ref().filter(|(until, _)| Instant::now() < *until) {
             self.fail_request(call.id, error.clone());
             return false;
         }
-        if self.config.is_read_only && config::is_mutating(&call.request) {
+        if self.config.is_read_only && config::is_mutating_request(&call.request) {
             let api = call.request.api().name();
             let message = format!("the cluster is read-only, says its entry in clusters.toml: {api} was not sent");
             self.fail_request(call.id, ClientRequestError::new(ClientRequestErrorKind::ReadOnly, message));

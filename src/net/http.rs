@@ -1,6 +1,6 @@
 //! HTTP requests to servers beside a cluster: token endpoints and schema registries.
 
-use super::tls::{crypto_provider, system_roots};
+use super::tls::{crypto_provider, system_root_certificates};
 use rustls::pki_types::CertificateDer;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub fn build_agent(
     if url.starts_with("https:") {
         let roots = match trusted {
             Some(trusted) => trusted.to_vec(),
-            None => system_roots()?,
+            None => system_root_certificates()?,
         };
         let roots: Vec<_> = roots.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
         tls = tls.root_certs(RootCerts::Specific(Arc::new(roots)));

@@ -55,7 +55,7 @@ fn check_error(
 pub fn describe_credentials(connection: &mut BlockingConnection) -> Result<Vec<ScramCredentialJson>, String> {
     // An empty list means all users as well. Without a list, Kafka's brokers do not answer at all where the right is missing.
     let all = Some(Vec::new());
-    let response = connection.send(&DescribeUserScramCredentialsRequest::default().with_users(all))?;
+    let response = connection.send_and_receive(&DescribeUserScramCredentialsRequest::default().with_users(all))?;
     check_error(response.error_code, response.error_message.as_ref(), "Describe", connection)?;
     let mut found = Vec::new();
     for result in &response.results {
@@ -123,7 +123,7 @@ fn alter_credentials(
     request: &AlterUserScramCredentialsRequest,
     connection: &mut BlockingConnection,
 ) -> Result<(), String> {
-    let response = connection.send(request)?;
+    let response = connection.send_and_receive(request)?;
     let mut results = response.results.iter();
     results.try_for_each(|result| check_error(result.error_code, result.error_message.as_ref(), "Alter", connection))
 }
@@ -134,7 +134,7 @@ pub(crate) fn run_set_password(new: &NewScramCredential, iterations: NonZeroU32,
     let result = BlockingConnection::open(config)
         .and_then(|mut connection| set_password(user, *mechanism, iterations, password, &mut connection));
     match result {
-        Ok(()) => Reply::done_with_data(format!("{user} can log in by {mechanism}."), json!({ "user": user })),
+        Ok(()) => Reply::success_with_data(format!("{user} can log in by {mechanism}."), json!({ "user": user })),
         Err(reason) => Reply::failed(reason),
     }
 }
@@ -155,7 +155,7 @@ fn list_users(connection: &mut BlockingConnection) -> Result<Reply, String> {
         [] => "no users".to_owned(),
         known => format_table(&["USER", "MECHANISM", "ITERATIONS"], &known.iter().map(row).collect::<Vec<_>>()),
     };
-    Ok(Reply::done_with_data(text, json!(known)))
+    Ok(Reply::success_with_data(text, json!(known)))
 }
 
 fn remove_user(name: &str, connection: &mut BlockingConnection) -> Result<Reply, String> {
@@ -166,5 +166,5 @@ fn remove_user(name: &str, connection: &mut BlockingConnection) -> Result<Reply,
         return Err(format!("there is no user {name}"));
     }
     delete_credentials(name, &mechanisms, connection)?;
-    Ok(Reply::done_with_data(format!("{name} is removed."), json!({ "user": name })))
+    Ok(Reply::success_with_data(format!("{name} is removed."), json!({ "user": name })))
 }

@@ -199,11 +199,11 @@ impl TcpTransport {
         let left = self.timeout.saturating_sub(self.started_at.elapsed()).clamp(RETRY_TIME_MIN, self.timeout);
         // If no broker has ever answered, there is probably none.
         let left = if self.driver.client.known_brokers.is_empty() { BOOTSTRAP_TIMEOUT } else { left };
-        self.request_within(to, request, left, REQUEST_TIMEOUT_MS)
+        self.request_with_time_limits(to, request, left, REQUEST_TIMEOUT_MS)
     }
 
     /// Sends a request, repeats it for `retry_time`, and waits `timeout_ms` for each response.
-    fn request_within(
+    fn request_with_time_limits(
         &mut self,
         to: RequestTarget,
         request: Request,
@@ -282,7 +282,7 @@ impl Transport for TcpTransport {
         Some(self.driver.config().denial_message(&right))
     }
 
-    fn retry_after_timeout(&mut self, error: &AdminError) -> bool {
+    fn wait_past_timeout(&mut self, error: &AdminError) -> bool {
         // A retry cannot solve these.
         let is_final = self.is_auth_failed()
             || matches!(
@@ -304,7 +304,7 @@ impl Transport for TcpTransport {
             let found = self.resolve_target(to, request.api())?;
             match self.request_with_retries(found, request.clone()) {
                 // Until its session ends, a cluster names a controller that has just failed. That one did not get the request, so another one may.
-                Err(_) if changes && self.driver.was_unreachable() && self.wait(CONTROLLER_BACKOFF) => {}
+                Err(_) if changes && self.driver.was_unreachable() && self.wait_before_retry(CONTROLLER_BACKOFF) => {}
                 outcome => return outcome,
             }
         }
@@ -312,10 +312,10 @@ impl Transport for TcpTransport {
 
     fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
         let to = self.resolve_target(to, request.api())?;
-        self.request_within(to, request, BEST_EFFORT_RETRY_TIME, BEST_EFFORT_TIMEOUT_MS)
+        self.request_with_time_limits(to, request, BEST_EFFORT_RETRY_TIME, BEST_EFFORT_TIMEOUT_MS)
     }
 
-    fn wait(&mut self, pause: Duration) -> bool {
+    fn wait_before_retry(&mut self, pause: Duration) -> bool {
         let time_left = self.started_at.elapsed() + pause < self.timeout;
         if time_left {
             std::thread::sleep(pause);

@@ -112,7 +112,7 @@ impl TlsClientConfig {
     }
 
     /// Which checks a broker's certificate has to pass.
-    pub fn verification(&self) -> CertVerification {
+    pub fn cert_verification(&self) -> CertVerification {
         self.verification
     }
 
@@ -185,7 +185,7 @@ impl BrokerCertVerifier {
             return Ok(verifier);
         }
         let mut roots = RootCertStore::empty();
-        verifier.trusted = trusted.map_or_else(system_roots, Ok)?;
+        verifier.trusted = trusted.map_or_else(system_root_certificates, Ok)?;
         roots.add_parsable_certificates(verifier.trusted.iter().cloned());
         if roots.is_empty() {
             return Err("none of the certificates that are to be trusted can be read".to_owned());
@@ -200,7 +200,7 @@ impl BrokerCertVerifier {
 ///
 /// # Errors
 /// If it has none, and what to do then.
-pub fn system_roots() -> Result<Vec<CertificateDer<'static>>, String> {
+pub fn system_root_certificates() -> Result<Vec<CertificateDer<'static>>, String> {
     let found = rustls_native_certs::load_native_certs();
     if !found.certs.is_empty() {
         return Ok(found.certs);
@@ -225,7 +225,7 @@ impl ServerCertVerifier for BrokerCertVerifier {
         let is_trusted_itself = self.trusted.iter().any(|trusted| trusted == end_entity);
         let verdict = if let Some(certificate) = x509::parse_v1(end_entity) {
             if is_trusted_itself {
-                x509::verify_validity(&certificate, now)?;
+                x509::verify_validity_period(&certificate, now)?;
             } else {
                 x509::verify_v1(&certificate, &self.trusted, now)?;
             }
@@ -299,7 +299,7 @@ fn explain_handshake_error(error: io::Error, host: &str) -> io::Error {
     if error.kind() == io::ErrorKind::UnexpectedEof {
         return io::Error::other("it closed the connection while TLS began: it may speak plain text there");
     }
-    let explanation = tls_cause(&error).and_then(|cause| explain_tls_error(cause, host));
+    let explanation = underlying_tls_error(&error).and_then(|cause| explain_tls_error(cause, host));
     let rejects_client_certificate = is_client_certificate_rejection(&error);
     explanation.map_or(error, |message| io::Error::other(TlsHandshakeError { message, rejects_client_certificate }))
 }
@@ -316,12 +316,14 @@ struct TlsHandshakeError {
 pub(crate) fn is_client_certificate_rejection(error: &io::Error) -> bool {
     match error.get_ref().and_then(|cause| cause.downcast_ref::<TlsHandshakeError>()) {
         Some(handshake) => handshake.rejects_client_certificate,
-        None => matches!(tls_cause(error), Some(Error::AlertReceived(alert)) if CERTIFICATE_ALERTS.contains(alert)),
+        None => {
+            matches!(underlying_tls_error(error), Some(Error::AlertReceived(alert)) if CERTIFICATE_ALERTS.contains(alert))
+        }
     }
 }
 
 /// The TLS error behind a connection error. Some come after the handshake: a broker checks our certificate after we have checked its own.
-pub fn tls_cause(error: &io::Error) -> Option<&Error> {
+pub fn underlying_tls_error(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
 }
 
@@ -359,7 +361,7 @@ pub fn explain_tls_error(error: &Error, host: &str) -> Option<String> {
         Error::InvalidCertificate(CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. }) => {
             "its certificate is not valid yet: one of the clocks may be wrong".to_owned()
         }
-        Error::InvalidCertificate(error) => return x509::explain_unsupported(error),
+        Error::InvalidCertificate(error) => return x509::explain_unsupported_certificate(error),
         Error::InvalidMessage(_) => "it does not speak TLS there".to_owned(),
         Error::AlertReceived(alert) => match alert {
             AlertDescription::CertificateRequired => "it requires a client certificate: ssl.keystore.location".to_owned(),

@@ -76,7 +76,7 @@ impl GroupMembershipTopicLock {
         let member = TopicLockGroupMember::new(group, partitions);
         let thread_shared = Arc::clone(&shared);
         let thread = std::thread::Builder::new().name("claim".to_owned());
-        let thread = thread.spawn(move || hold_lock(member, &config, &thread_shared));
+        let thread = thread.spawn(move || join_and_heartbeat(member, &config, &thread_shared));
         let thread = thread.map_err(|error| TopicLockAcquireError::Other(error.to_string()))?;
         let lock = GroupMembershipTopicLock { shared, thread: Some(thread) };
         let is_open = |state: &mut TopicLockHeartbeatState| state.status == GroupTopicClaimStatus::Pending;
@@ -113,7 +113,7 @@ impl Drop for GroupMembershipTopicLock {
 }
 
 /// Joins, and sends heartbeats until it has to leave or is removed.
-fn hold_lock(mut member: TopicLockGroupMember, access: &ConnectionConfig, shared: &TopicLockCondvar) {
+fn join_and_heartbeat(mut member: TopicLockGroupMember, access: &ConnectionConfig, shared: &TopicLockCondvar) {
     let began = Instant::now();
     loop {
         let mut transport = match TcpTransport::from_config(access.clone()) {

@@ -30,7 +30,7 @@ pub fn parse_v1(certificate: &[u8]) -> Option<X509Certificate<'_>> {
 ///
 /// # Errors
 /// If it has expired, or is not valid yet.
-pub fn verify_validity(certificate: &X509Certificate<'_>, now: UnixTime) -> Result<(), CertificateError> {
+pub fn verify_validity_period(certificate: &X509Certificate<'_>, now: UnixTime) -> Result<(), CertificateError> {
     let (validity, now_s) = (certificate.validity(), i64::try_from(now.as_secs()).unwrap_or(i64::MAX));
     if now_s < validity.not_before.timestamp() {
         Err(CertificateError::NotValidYet)
@@ -50,7 +50,7 @@ pub fn verify_v1(
     trusted: &[CertificateDer<'_>],
     now: UnixTime,
 ) -> Result<(), CertificateError> {
-    verify_validity(certificate, now)?;
+    verify_validity_period(certificate, now)?;
     let algorithm = &certificate.signature_algorithm;
     // `x509-parser` accepts SHA-1, whose signatures can be forged.
     if [OID_PKCS1_SHA1WITHRSA, OID_SHA1_WITH_RSA].contains(&algorithm.algorithm) {
@@ -161,7 +161,7 @@ pub fn verify_tls13_signature(
 }
 
 /// Why a peer's certificate is refused and what to do, if the cause is a limit of `rustls`.
-pub fn explain_unsupported(error: &CertificateError) -> Option<String> {
+pub fn explain_unsupported_certificate(error: &CertificateError) -> Option<String> {
     match error {
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => Some(format!(

@@ -243,7 +243,7 @@ impl ConnectionTrafficCounters {
     /// Records that it fetches topics. Returns whether that is new, or was last reported long ago.
     fn on_fetch(&mut self, topics: impl Iterator<Item = TopicId>, now: Instant) -> bool {
         if let Some(fetched_at) = self.fetched_at.take() {
-            let pause = now.since(fetched_at).as_millis();
+            let pause = now.duration_since(fetched_at).as_millis();
             self.pause_ms = self.pause_ms.max(u64::try_from(pause).unwrap_or(u64::MAX));
         }
         let is_due = now >= self.reported_at.plus_millis(IDLE_REPORT_MS);

@@ -29,7 +29,7 @@ pub trait ClusterApi: Send + Sync {
     ///
     /// # Errors
     /// If nothing is recorded.
-    fn recording(&self) -> Result<Vec<u8>, String> {
+    fn recording_file_bytes(&self) -> Result<Vec<u8>, String> {
         Err("nothing is recorded of this cluster".to_owned())
     }
 
@@ -46,7 +46,7 @@ pub trait ClusterApi: Send + Sync {
 
     /// How many records were acknowledged to producers, and how many of them are lost, by topic, since the API was
     /// started. `None`: acknowledgements are not observed. Takes some seconds if there is much to check.
-    fn ledger(&self) -> Option<Vec<TopicLedger>> {
+    fn topic_ledgers(&self) -> Option<Vec<TopicLedger>> {
         None
     }
 
@@ -127,7 +127,7 @@ impl ClusterReportScope {
         ClusterReportScope { partitions: ReportItemSelection::None, groups: ReportItemSelection::None };
 
     /// Whether its cost does not depend on the size of the cluster.
-    pub fn is_bounded(&self) -> bool {
+    pub fn has_bounded_cost(&self) -> bool {
         self.partitions != ReportItemSelection::All && self.groups != ReportItemSelection::All
     }
 }

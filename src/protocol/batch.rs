@@ -196,7 +196,7 @@ impl BatchHeader {
     }
 
     /// Whether its producer is idempotent.
-    pub fn has_producer(&self) -> bool {
+    pub fn has_producer_id(&self) -> bool {
         self.producer_id >= 0
     }
 
@@ -391,7 +391,7 @@ impl Batch {
     }
 
     /// The bytes of header and body.
-    pub fn chunks(&self) -> [Bytes; 2] {
+    pub fn header_and_body(&self) -> [Bytes; 2] {
         [self.header_bytes.clone(), self.body.clone()]
     }
 

@@ -154,11 +154,11 @@ impl EncodableKafkaMessage for ClientFetchResponse {
 
     fn decode_body(bytes: &mut Bytes, version: i16) -> Result<ClientFetchResponse, String> {
         let response = m::FetchResponse::decode(bytes, version).map_err(|error| error.to_string())?;
-        fetch::from_wire(response).map_err(|error| error.to_string())
+        fetch::response_from_wire(response).map_err(|error| error.to_string())
     }
 
     fn encode_body(&self, version: i16) -> Result<Vec<Bytes>, String> {
-        Ok(fetch::encode(self, version))
+        Ok(fetch::encode_response_body(self, version))
     }
 }
 
@@ -256,13 +256,18 @@ pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), Requ
         Err(error) => return Err(malformed(error.to_string())),
     }
     let (mut body, library_version) =
-        downgrade_for_library(api, version, schema::request(api), frame).map_err(malformed)?;
+        downgrade_to_decodable_version(api, version, schema::request(api), frame).map_err(malformed)?;
     let request = Request::decode(api, library_version, &mut body).map_err(malformed)?;
     Ok((header, request))
 }
 
 /// Converts a body to a version that `kafka-protocol` can read, and returns that version.
-fn downgrade_for_library(api: ApiKey, version: i16, schema: &Schema, body: Bytes) -> Result<(Bytes, i16), String> {
+fn downgrade_to_decodable_version(
+    api: ApiKey,
+    version: i16,
+    schema: &Schema,
+    body: Bytes,
+) -> Result<(Bytes, i16), String> {
     if let Some(library_version) = newer_versions::fallback_version(api, version) {
         return Ok((
             newer_versions::to_fallback_version(&body, schema, version).map_err(|error| error.to_string())?,
@@ -272,7 +277,7 @@ fn downgrade_for_library(api: ApiKey, version: i16, schema: &Schema, body: Bytes
     if !topic_ids::needs_id_conversion(api, version) {
         return Ok((body, version));
     }
-    let named = topic_ids::ids_to_names(&body, schema, version).map_err(|error| error.to_string())?;
+    let named = topic_ids::ids_to_placeholders(&body, schema, version).map_err(|error| error.to_string())?;
     Ok((named, topic_ids::TOPIC_NAMES_UPTO))
 }
 
@@ -292,7 +297,7 @@ fn encode_versioned(
     if !topic_ids::needs_id_conversion(api, version) {
         return encode(version);
     }
-    Ok(vec![topic_ids::names_to_ids(&encode(topic_ids::TOPIC_NAMES_UPTO)?.concat(), schema)?])
+    Ok(vec![topic_ids::placeholders_to_ids(&encode(topic_ids::TOPIC_NAMES_UPTO)?.concat(), schema)?])
 }
 
 /// Reads a request's header, and returns where its body starts.
@@ -406,7 +411,7 @@ pub fn decode_response(api: ApiKey, version: i16, mut frame: Bytes) -> Result<(i
     walk::validate(&frame, schema::response(api), version, walk::MAX_RESPONSE_ELEMENTS)
         .map_err(|error| malformed(error.to_string()))?;
     let (mut body, library_version) =
-        downgrade_for_library(api, version, schema::response(api), frame).map_err(malformed)?;
+        downgrade_to_decodable_version(api, version, schema::response(api), frame).map_err(malformed)?;
     Ok((correlation_id, Response::decode(api, library_version, &mut body).map_err(malformed)?))
 }
 

@@ -172,7 +172,7 @@ impl FetchReplyWriter {
 ///
 /// # Panics
 /// If the response is larger than 2 GiB, or a name than 32 KiB.
-pub fn encode(reply: &ClientFetchResponse, version: i16) -> Vec<Bytes> {
+pub fn encode_response_body(reply: &ClientFetchResponse, version: i16) -> Vec<Bytes> {
     let (mut partitions, mut batches) = (0, 0);
     for partition in reply.topics.iter().flat_map(|topic| &topic.partitions) {
         partitions += 1;
@@ -290,7 +290,9 @@ fn encode_endpoints(to: &mut FetchReplyWriter, endpoints: &[NodeEndpoint], versi
 ///
 /// # Errors
 /// If the records are not valid batches.
-pub fn from_wire(response: kafka_protocol::messages::FetchResponse) -> Result<ClientFetchResponse, BatchError> {
+pub fn response_from_wire(
+    response: kafka_protocol::messages::FetchResponse,
+) -> Result<ClientFetchResponse, BatchError> {
     let mut topics = Vec::with_capacity(response.responses.len());
     for topic in response.responses {
         let partitions = topic.partitions.into_iter().map(partition_from_wire).collect::<Result<_, _>>()?;
@@ -418,11 +420,11 @@ mod tests {
     #[test]
     fn kafka_protocol_decodes_every_version() {
         for version in 4..=18 {
-            let written = encode(&reply(version), version);
+            let written = encode_response_body(&reply(version), version);
             let mut bytes = Bytes::from(written.concat());
             let read = FetchResponse::decode(&mut bytes, version).expect("a response of this version");
             assert!(bytes.is_empty(), "version {version} leaves {} bytes", bytes.len());
-            assert_eq!(from_wire(read).expect("batches"), reply(version), "version {version}");
+            assert_eq!(response_from_wire(read).expect("batches"), reply(version), "version {version}");
         }
     }
 
@@ -430,7 +432,7 @@ mod tests {
     fn records_are_not_copied() {
         let reply = reply(16);
         let body = reply.topics[0].partitions[0].records[0].body().clone();
-        let chunks = encode(&reply, 16);
+        let chunks = encode_response_body(&reply, 16);
         assert!(chunks.iter().any(|piece| piece.as_ptr() == body.as_ptr()));
         assert_eq!(chunks.len(), 3, "a head and a small body are among the fields");
     }

@@ -104,7 +104,7 @@ impl LogDirNumber {
     pub const MAX: u8 = 8;
 
     /// The first directories, in order.
-    pub fn iter_first(count: u8) -> impl Iterator<Item = LogDirNumber> {
+    pub fn first_n(count: u8) -> impl Iterator<Item = LogDirNumber> {
         (1..=count).map(LogDirNumber)
     }
 

@@ -70,7 +70,7 @@ const METRICS: [ClientMetricDef; 6] = [
 ];
 
 /// The names of the metrics that brokers request from clients.
-pub fn metric_names() -> impl Iterator<Item = String> {
+pub fn requested_metric_names() -> impl Iterator<Item = String> {
     METRICS.iter().map(|def| format!("{PREFIX}{}", def.name))
 }
 

@@ -98,13 +98,14 @@ impl SchemaCache {
 
     /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May wait for the registry.
     pub fn decode(&self, bytes: &[u8]) -> Option<Result<String, String>> {
-        let (id, value) = wire::split_header(bytes)?;
-        let text = self.get_or_fetch(id).and_then(|schema| schema.decode(value).map_err(|error| error.to_string()));
+        let (id, value) = wire::split_schema_id(bytes)?;
+        let text =
+            self.get_or_fetch(id).and_then(|schema| schema.decode_to_json(value).map_err(|error| error.to_string()));
         Some(text.map_err(|reason| format!("schema {id}: {reason}")))
     }
 
     /// The same for people: an invalid one is shown as the reason and its bytes.
-    pub fn decode_lossy(&self, bytes: &[u8]) -> Option<String> {
+    pub fn decode_for_display(&self, bytes: &[u8]) -> Option<String> {
         let decoded = self.decode(bytes)?;
         Some(decoded.unwrap_or_else(|reason| format!("({reason}) {}", bytes.escape_ascii())))
     }
@@ -113,7 +114,7 @@ impl SchemaCache {
     pub fn decode_in_place(&self, record: &mut ConsumerRecord) -> bool {
         let mut is_any = false;
         for part in [&mut record.record.key, &mut record.record.value] {
-            if let Some(text) = part.as_deref().and_then(|bytes| self.decode_lossy(bytes)) {
+            if let Some(text) = part.as_deref().and_then(|bytes| self.decode_for_display(bytes)) {
                 *part = Some(Bytes::from(text));
                 is_any = true;
             }
@@ -167,7 +168,7 @@ impl SchemaSerializer {
             // It may be a text that looks like a number: 007.
             Some(json) => self.schema.encode_json_text(text, json).or_else(|error| as_text().map_err(|_| error)),
         };
-        bytes.map(|bytes| wire::with_header(self.id, &bytes)).map_err(|error| error.to_string())
+        bytes.map(|bytes| wire::prepend_schema_id(self.id, &bytes)).map_err(|error| error.to_string())
     }
 }
 

@@ -234,7 +234,7 @@ impl JsonParser<'_> {
         self.at = self.text.len() - self.rest().trim_start_matches([' ', '\t', '\r', '\n']).len();
     }
 
-    fn eat(&mut self, ch: char) -> bool {
+    fn consume_char(&mut self, ch: char) -> bool {
         self.skip_whitespace();
         let is_there = self.rest().starts_with(ch);
         self.at += usize::from(is_there);
@@ -279,8 +279,8 @@ impl JsonParser<'_> {
 
     fn parse_array(&mut self) -> ParseResult<Json> {
         let mut items = Vec::new();
-        while !self.eat(']') {
-            if !items.is_empty() && !self.eat(',') {
+        while !self.consume_char(']') {
+            if !items.is_empty() && !self.consume_char(',') {
                 return Err("expected `,` or `]`");
             }
             items.push(self.parse_value()?);
@@ -290,8 +290,8 @@ impl JsonParser<'_> {
 
     fn parse_object(&mut self) -> ParseResult<Json> {
         let mut fields = Vec::new();
-        while !self.eat('}') {
-            if !fields.is_empty() && !self.eat(',') {
+        while !self.consume_char('}') {
+            if !fields.is_empty() && !self.consume_char(',') {
                 return Err("expected `,` or `}`");
             }
             self.skip_whitespace();
@@ -299,7 +299,7 @@ impl JsonParser<'_> {
                 return Err("put the name of a field in double quotes");
             }
             let name = self.parse_string()?;
-            if !self.eat(':') {
+            if !self.consume_char(':') {
                 return Err("expected `:`");
             }
             fields.push((name, self.parse_value()?));

@@ -96,7 +96,7 @@ impl RawSchema {
             SchemaType::Avro => Json::parse(&self.schema)
                 .map_or_else(|_| self.schema.clone(), |json| AvroSchema::canonical_text(&json, false)),
             SchemaType::Json => self.schema.clone(),
-            SchemaType::Protobuf => ProtobufSchema::normalize(&self.schema),
+            SchemaType::Protobuf => ProtobufSchema::normalize_source(&self.schema),
         };
         let normalized = RawSchema { schema: normalized, ..self.clone() };
         let fields = [vec![("kind".to_owned(), self.kind.name().into())], normalized.json_fields()].concat();
@@ -211,11 +211,11 @@ impl ParsedSchema {
     ///
     /// # Errors
     /// What does not fit, and why.
-    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
+    pub fn decode_to_json(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
         match self {
-            ParsedSchema::Avro(avro) => avro.decode(bytes),
+            ParsedSchema::Avro(avro) => avro.decode_to_json(bytes),
             ParsedSchema::Json(schema) => schema.decode(bytes),
-            ParsedSchema::Protobuf(schema) => schema.decode(bytes),
+            ParsedSchema::Protobuf(schema) => schema.decode_to_json(bytes),
         }
     }
 
@@ -370,7 +370,7 @@ impl CompatibilityLevel {
     }
 
     /// The incompatibilities of a new schema with an older one, whose name is `name`. `is_lenient` as in [`SchemaCompatibilityOptions`].
-    pub fn check(
+    pub fn find_incompatibilities(
         self,
         new: &ParsedSchema,
         old: &ParsedSchema,

@@ -4,7 +4,7 @@
 //! Invariants: a name has to match exactly. SQLite ignores case, so names that differ only in case cannot be used
 //! together.
 
-use super::statement::{quote_identifier, sqlite_message};
+use super::statement::{quote_identifier, sqlite_error_message};
 use super::{QueryError, SqlContext, csv_table, system_tables, system_vtab};
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -62,15 +62,10 @@ impl TableCatalog {
     ///
     /// # Errors
     /// What is wrong with the statement, with a solution if there is one.
-    pub(crate) fn resolve_missing_table(
-        &mut self,
-        db: &Connection,
-        sql: &str,
-        error: &Error,
-    ) -> Result<(), QueryError> {
-        let message = sqlite_message(error);
+    pub(crate) fn add_missing_table(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), QueryError> {
+        let message = sqlite_error_message(error);
         let Some(name) = message.strip_prefix(NO_SUCH_TABLE) else {
-            return Err(self.add_quoting_hint(sql, message.clone()).into());
+            return Err(self.error_with_quoting_hint(sql, message.clone()).into());
         };
         if system_tables::is_system_table(name) {
             self.get_or_fetch_topics()?;
@@ -129,7 +124,7 @@ impl TableCatalog {
     }
 
     /// The error for a missing column, with the JSON field that may be meant.
-    fn with_json_field_hint(&self, message: String) -> String {
+    fn error_with_field_hint(&self, message: String) -> String {
         let Some(name) = message.strip_prefix("no such column: ").filter(|_| !self.tables.is_empty()) else {
             return message;
         };
@@ -139,7 +134,7 @@ impl TableCatalog {
     }
 
     /// An error, with the topic whose name has to be quoted, if there is one.
-    fn add_quoting_hint(&mut self, sql: &str, message: String) -> String {
+    fn error_with_quoting_hint(&mut self, sql: &str, message: String) -> String {
         let is_plain = |name: &str| name.chars().all(|character| character.is_ascii_alphanumeric() || character == '_');
         let is_bare = |name: &&String| {
             let mut positions = sql.match_indices(name.as_str());
@@ -151,7 +146,7 @@ impl TableCatalog {
             .and_then(|topics| topics.keys().filter(is_bare).max_by_key(|name| name.len()));
         match longest {
             Some(name) => format!("{message}: put a name with dots or dashes in double quotes: \"{name}\""),
-            None => self.with_json_field_hint(message),
+            None => self.error_with_field_hint(message),
         }
     }
 }

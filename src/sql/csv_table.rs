@@ -8,7 +8,7 @@
 //!
 //! Not here: rows (`kafkarium_text`).
 
-use super::statement::{quote_identifier, sqlite_message};
+use super::statement::{quote_identifier, sqlite_error_message};
 use kafkarium_command::decimal::Decimal;
 use kafkarium_text::{ByteRecord, CsvRowReader, MixedCsvSeparatorPolicy, column_name, decode_utf8};
 use rusqlite::types::Value;
@@ -60,7 +60,7 @@ impl CsvColumnStats {
             return;
         }
         self.is_empty = false;
-        let comma = to_decimal_point(cell);
+        let comma = normalize_decimal_comma(cell);
         self.has_points &= Decimal::parse(cell).is_some();
         self.has_commas &= comma.is_some();
         self.has_decimal_comma |= cell.rsplit_once(',').is_some_and(|(_, digits)| digits.len() != 3);
@@ -68,7 +68,7 @@ impl CsvColumnStats {
         self.loses_digits |= number.is_some_and(|number| parse_lossless_number(&number).is_none());
     }
 
-    fn column_type(self, separator: u8) -> CsvCellConversion {
+    fn cell_conversion(self, separator: u8) -> CsvCellConversion {
         let is_comma =
             !self.has_points && self.has_commas && (separator == b';' || separator == b'\t' && self.has_decimal_comma);
         match (self.loses_digits, is_comma) {
@@ -82,7 +82,7 @@ impl CsvColumnStats {
 }
 
 /// `1.234,50` as `1234.50`, if that is a number with a comma or without one.
-fn to_decimal_point(cell: &str) -> Option<String> {
+fn normalize_decimal_comma(cell: &str) -> Option<String> {
     let (integer, rest) = cell.split_once(',').map_or((cell, None), |(integer, rest)| (integer, Some(rest)));
     let mut groups = integer.trim_start_matches('-').split('.');
     let first = groups.next()?;
@@ -106,7 +106,7 @@ fn parse_lossless_number(cell: &str) -> Option<Value> {
 fn cell_value(cell: &str, column_type: CsvCellConversion) -> Value {
     let number = match column_type {
         CsvCellConversion::DecimalComma | CsvCellConversion::Digits { is_comma: true } => {
-            to_decimal_point(cell).map(Cow::Owned)
+            normalize_decimal_comma(cell).map(Cow::Owned)
         }
         _ => None,
     };
@@ -154,7 +154,8 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
     // Spreadsheets end lines with separators behind which there is nothing.
     let is_there = |(title, column): (&String, &CsvColumnStats)| !title.is_empty() || !column.is_empty;
     let are_there: Vec<bool> = titles.iter().zip(&stats).map(is_there).collect();
-    let column_types: Vec<CsvCellConversion> = stats.into_iter().map(|column| column.column_type(separator)).collect();
+    let column_types: Vec<CsvCellConversion> =
+        stats.into_iter().map(|column| column.cell_conversion(separator)).collect();
     let declared = titles.iter().zip(&column_types).enumerate().filter(|(position, _)| are_there[*position]).map(
         |(position, (title, column_types))| {
             let name = if title.is_empty() {
@@ -170,7 +171,7 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
         },
     );
     let declared: Vec<String> = declared.collect();
-    let failed = |error: rusqlite::Error| sqlite_message(&error);
+    let failed = |error: rusqlite::Error| sqlite_error_message(&error);
     db.create_collation(DIGITS_COLLATION, compare_numeric).map_err(failed)?;
     let table = quote_identifier(name);
     db.execute_batch(&format!("create temp table {table} ({})", declared.join(", "))).map_err(failed)?;

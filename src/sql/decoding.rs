@@ -1,6 +1,6 @@
 //! Decodes the bytes of records to text for SQL, also with schemas.
 
-use super::lock;
+use super::lock_unpoisoned;
 use super::monitor::SqlQueryProgressHandle;
 use bytes::Bytes;
 use kafkarium_protocol::records::Record;
@@ -64,7 +64,7 @@ impl SqlValueDecoder {
             Some(Ok(text)) => return DecodedSqlValue::Text(Cow::Owned(text)),
             // A key may be a number that begins like that.
             Some(Err(reason)) if part == KeyOrValue::Value => {
-                lock(&self.schema_errors).get_or_insert((0, reason)).0 += 1
+                lock_unpoisoned(&self.schema_errors).get_or_insert((0, reason)).0 += 1
             }
             _ => {}
         }
@@ -74,7 +74,7 @@ impl SqlValueDecoder {
 
     /// How many values name a schema that cannot decode them, and the first error.
     pub fn schema_errors(&self) -> Option<(u64, String)> {
-        lock(&self.schema_errors).clone()
+        lock_unpoisoned(&self.schema_errors).clone()
     }
 }
 
@@ -119,7 +119,7 @@ pub(super) fn count_value_format(cell: &DecodedSqlValue<'_>, monitor: &SqlQueryP
         DecodedSqlValue::Text(text) => (serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(), text.as_bytes()),
         DecodedSqlValue::Blob(bytes) => (false, *bytes),
     };
-    if wire::split_header(bytes).is_some() {
+    if wire::split_schema_id(bytes).is_some() {
         monitor.count_undecoded_value();
     }
     monitor.count_json_check(is_json);

@@ -8,7 +8,7 @@
 
 use super::decoding::{self, KeyOrValue};
 use super::range::TopicScanRange;
-use super::statement::{QueryPlanStep, query_plan, quote_identifier, sqlite_message, tokenize};
+use super::statement::{QueryPlanStep, query_plan, quote_identifier, sqlite_error_message, tokenize};
 use super::{QueryError, SqlContext};
 use kafkarium_protocol::records::Record;
 use rusqlite::{Connection, params};
@@ -106,7 +106,7 @@ fn format_create_index(topic: &str, number: usize, expression: &str) -> String {
     )
 }
 
-fn fill_table(db: &Connection, shared: &SqlContext, topic: &str) -> Result<(), QueryError> {
+fn copy_topic_into_table(db: &Connection, shared: &SqlContext, topic: &str) -> Result<(), QueryError> {
     let mut insert =
         db.prepare(&format!("insert into temp.{} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)", quote_identifier(topic)))?;
     let mut feed = shared.open_reader(topic, &TopicScanRange::default());
@@ -115,7 +115,7 @@ fn fill_table(db: &Connection, shared: &SqlContext, topic: &str) -> Result<(), Q
         let key = shared.decoder.decode(KeyOrValue::Key, record.key.as_deref());
         let value = shared.decoder.decode(KeyOrValue::Value, record.value.as_deref());
         shared.monitor.count_record();
-        if shared.reads_json() {
+        if shared.reads_json_fields() {
             decoding::count_value_format(&value, &shared.monitor);
         }
         let headers = decoding::headers_to_json(&record.headers);
@@ -125,7 +125,7 @@ fn fill_table(db: &Connection, shared: &SqlContext, topic: &str) -> Result<(), Q
         match feed.next_records() {
             Ok(Some((partition, records))) => {
                 if let Err(error) = records.iter().try_for_each(|record| take(partition, record).map(drop)) {
-                    break Err(sqlite_message(&error));
+                    break Err(sqlite_error_message(&error));
                 }
             }
             Ok(None) => break Ok(()),
@@ -145,7 +145,7 @@ impl SqlTemporaryTopicTables {
     ///
     /// # Errors
     /// If a topic cannot be read.
-    pub(crate) fn for_statement(
+    pub(crate) fn materialize_for_statement(
         db: &Connection,
         shared: &SqlContext,
         topics: &BTreeSet<String>,
@@ -194,7 +194,7 @@ impl SqlTemporaryTopicTables {
             for number in 0..candidates.len() {
                 db.execute_batch(&format!("drop index if exists temp.{}", quote_identifier(&name(number))))?;
             }
-            fill_table(db, shared, topic)?;
+            copy_topic_into_table(db, shared, topic)?;
             used.iter()
                 .try_for_each(|number| db.execute_batch(&format_create_index(topic, *number, &candidates[*number])))?;
         }

@@ -3,7 +3,7 @@
 //! For JSON they return SQLite's own result, from a second connection.
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
-use super::lock;
+use super::lock_unpoisoned;
 use rusqlite::types::Value;
 use rusqlite::vtab::{Context, Filters, IndexConstraintOp, IndexInfo, Module, VTab, VTabConnection, VTabCursor};
 use rusqlite::{Connection, Result, ffi, params};
@@ -113,7 +113,7 @@ unsafe impl VTabCursor for JsonEachCursor {
         }
         let root = if values.len() > 1 { values.get(1)? } else { Value::Text("$".to_owned()) };
         self.arguments = [values.get(0)?, root];
-        let builtin_db = lock(&self.builtin_db);
+        let builtin_db = lock_unpoisoned(&self.builtin_db);
         let mut statement = builtin_db.prepare_cached(&self.sql)?;
         let mut rows = statement.query(params![self.arguments[0], self.arguments[1]])?;
         loop {

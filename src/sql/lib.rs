@@ -49,7 +49,7 @@ use rusqlite::fallible_iterator::FallibleIterator;
 use rusqlite::vtab::Module;
 use rusqlite::{Batch, Connection, Statement};
 use spool::SqlJoinTopicCache;
-use statement::sqlite_message;
+use statement::sqlite_error_message;
 use std::collections::BTreeMap;
 use std::io;
 use std::panic::AssertUnwindSafe;
@@ -66,7 +66,7 @@ use writer::InsertWriter;
 /// A topic as a module of SQLite.
 const TOPIC_MODULE: Module<TopicVirtualTable> = Module::update_module();
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_unpoisoned<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // Consistent after every operation, even if a thread panicked.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -118,7 +118,7 @@ impl SqlContext {
     }
 
     /// Whether the query reads fields of JSON.
-    fn reads_json(&self) -> bool {
+    fn reads_json_fields(&self) -> bool {
         self.reads_json.load(Ordering::Relaxed)
     }
 
@@ -131,20 +131,20 @@ impl SqlContext {
         self.reset_query_start();
         let reads_json = ["->", "json_each", "json_tree"].iter().any(|name| sql.to_ascii_lowercase().contains(name));
         self.reads_json.store(reads_json, Ordering::Relaxed);
-        let mut state = lock(&self.state);
+        let mut state = lock_unpoisoned(&self.state);
         state.spools.clear();
         state.insert_target = SqlInsertDestination::Empty;
     }
 
     fn set_offset_bounds(&self, ends: impl Iterator<Item = (TopicPartition, (i64, i64))>) {
-        let mut state = lock(&self.state);
+        let mut state = lock_unpoisoned(&self.state);
         for (partition, ends) in ends {
             state.offset_bounds.entry(partition.topic.clone()).or_default().insert(partition, ends);
         }
     }
 
     fn offset_bounds(&self, topic: &str) -> PartitionOffsetRanges {
-        lock(&self.state).offset_bounds.get(topic).cloned().unwrap_or_default()
+        lock_unpoisoned(&self.state).offset_bounds.get(topic).cloned().unwrap_or_default()
     }
 
     /// About how many records a topic has.
@@ -153,7 +153,7 @@ impl SqlContext {
     }
 
     fn records_override(&self, topic: &str) -> Option<TopicRecordsOverride> {
-        lock(&self.state).overrides.get(topic).cloned()
+        lock_unpoisoned(&self.state).overrides.get(topic).cloned()
     }
 
     /// Starts to read a topic within a range.
@@ -162,23 +162,23 @@ impl SqlContext {
     }
 
     /// The full topic, stored to be read repeatedly.
-    fn spool_topic(&self, topic: &str) -> Result<Arc<Mutex<SqlJoinTopicCache>>, String> {
-        if let Some(spool) = lock(&self.state).spools.get(topic) {
+    fn cache_topic_for_join(&self, topic: &str) -> Result<Arc<Mutex<SqlJoinTopicCache>>, String> {
+        if let Some(spool) = lock_unpoisoned(&self.state).spools.get(topic) {
             return Ok(Arc::clone(spool));
         }
         let spool = SqlJoinTopicCache::from_reader(self.open_reader(topic, &TopicScanRange::default()), self)?;
         let spool = Arc::new(Mutex::new(spool));
-        lock(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
+        lock_unpoisoned(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
         Ok(spool)
     }
 
     /// Queues an inserted record for writing.
-    fn insert_record(&self, mut record: ProducerRecord) -> Result<(), String> {
+    fn enqueue_insert(&self, mut record: ProducerRecord) -> Result<(), String> {
         if self.config.is_read_only {
             return Err("the cluster is read-only: its entry in clusters.toml has read-only = true".to_owned());
         }
         let partitions = i32::try_from(self.offset_bounds(&record.topic).len()).unwrap_or(i32::MAX);
-        let mut state = lock(&self.state);
+        let mut state = lock_unpoisoned(&self.state);
         writer::assign_partition(&mut record, partitions, state.inserted)?;
         state.inserted += 1;
         if matches!(state.insert_target, SqlInsertDestination::Empty) {
@@ -194,12 +194,12 @@ impl SqlContext {
         };
         drop(state);
         // A writer that has failed returns the reason.
-        if is_taken { Ok(()) } else { self.commit_writes().map(drop) }
+        if is_taken { Ok(()) } else { self.commit_inserts().map(drop) }
     }
 
     /// Waits until all inserted records are committed, and returns how many there were.
-    fn commit_writes(&self) -> Result<Option<u64>, String> {
-        match std::mem::take(&mut lock(&self.state).insert_target) {
+    fn commit_inserts(&self) -> Result<Option<u64>, String> {
+        match std::mem::take(&mut lock_unpoisoned(&self.state).insert_target) {
             SqlInsertDestination::Empty | SqlInsertDestination::Collected(_) => Ok(None),
             SqlInsertDestination::Cluster(writer) => writer.finish(&self.runtime).map(Some),
         }
@@ -227,7 +227,7 @@ pub trait RowSink {
     fn end(&mut self) -> io::Result<()>;
 
     /// Reports how many records were written to topics.
-    fn on_written(&mut self, records: u64);
+    fn on_records_written(&mut self, records: u64);
 }
 
 /// Why a query failed.
@@ -252,7 +252,7 @@ impl From<String> for QueryError {
 
 impl From<rusqlite::Error> for QueryError {
     fn from(error: rusqlite::Error) -> QueryError {
-        let message = sqlite_message(&error);
+        let message = sqlite_error_message(&error);
         QueryError::Query(if message.contains("malformed JSON") {
             format!(
                 "{message}: not every value is JSON. Add `where json_valid(value)`, or write value->>'FIELD', which gives null for others"
@@ -313,8 +313,8 @@ impl SqlSession {
             Ok(db)
         };
         let db = open().map_err(|error: rusqlite::Error| match file {
-            Some(file) => format!("{}: {}", file.display(), sqlite_message(&error)),
-            None => sqlite_message(&error),
+            Some(file) => format!("{}: {}", file.display(), sqlite_error_message(&error)),
+            None => sqlite_error_message(&error),
         })?;
         Ok(SqlSession {
             catalog: TableCatalog::new(transport, Arc::clone(&shared)),
@@ -353,7 +353,7 @@ impl SqlSession {
         may_run: fn(&Statement<'_>) -> bool,
     ) -> Result<(), QueryError> {
         let mut batch = Batch::new(&self.db, sql);
-        while !self.shared.monitor.is_partial() {
+        while !self.shared.monitor.is_result_partial() {
             self.system_tables.clear();
             let Some(statement) = prepare_next_statement(&mut batch, &self.db, sql, &mut self.catalog)? else { break };
             if !may_run(&statement) {
@@ -364,8 +364,12 @@ impl SqlSession {
             self.shared.begin_statement(sql);
             self.catalog.refresh_offsets().map_err(QueryError::Query)?;
             let text = statement.expanded_sql().unwrap_or_default();
-            let mut materialized =
-                SqlTemporaryTopicTables::for_statement(&self.db, &self.shared, self.catalog.topic_tables(), &text)?;
+            let mut materialized = SqlTemporaryTopicTables::materialize_for_statement(
+                &self.db,
+                &self.shared,
+                self.catalog.topic_tables(),
+                &text,
+            )?;
             let result = execute(statement, rows);
             materialized.restore_virtual_tables(&self.db)?;
             if result.is_err() {
@@ -373,8 +377,8 @@ impl SqlSession {
                 self.shared.begin_statement(sql);
             }
             result?;
-            if let Some(written) = self.shared.commit_writes().map_err(QueryError::Query)? {
-                rows.on_written(written);
+            if let Some(written) = self.shared.commit_inserts().map_err(QueryError::Query)? {
+                rows.on_records_written(written);
             }
         }
         Ok(())
@@ -391,7 +395,7 @@ fn prepare_next_statement<'db>(
     loop {
         match batch.next() {
             Ok(statement) => return Ok(statement),
-            Err(error) => catalog.resolve_missing_table(db, sql, &error)?,
+            Err(error) => catalog.add_missing_table(db, sql, &error)?,
         }
     }
 }

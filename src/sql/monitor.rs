@@ -62,12 +62,12 @@ impl SqlQueryProgressHandle {
     }
 
     /// Whether there were values that only a schema registry can decode.
-    pub fn needs_registry(&self) -> bool {
+    pub fn needs_schema_registry(&self) -> bool {
         self.with_schema.load(Ordering::Relaxed) > 0
     }
 
     /// Whether some records were not read, because the query was ended early.
-    pub fn is_partial(&self) -> bool {
+    pub fn is_result_partial(&self) -> bool {
         self.is_partial.load(Ordering::Relaxed)
     }
 

@@ -79,14 +79,14 @@ pub(crate) fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Op
 }
 
 /// The integers that compare like this with a number.
-fn real_interval(operator: char, number: f64) -> SqlIntegerRange {
+fn float_comparison_range(operator: char, number: f64) -> SqlIntegerRange {
     // A cast from a float stops at the ends of what there is.
     let (floor, ceil) = (number.floor() as i64, number.ceil() as i64);
-    comparison_interval(operator, floor, ceil)
+    comparison_range(operator, floor, ceil)
 }
 
 /// The same for a number between `floor` and `ceil`, which are equal for an integer.
-fn comparison_interval(operator: char, floor: i64, ceil: i64) -> SqlIntegerRange {
+fn comparison_range(operator: char, floor: i64, ceil: i64) -> SqlIntegerRange {
     let after = floor.saturating_add(1);
     match operator {
         '>' => SqlIntegerRange { from: after, to: i64::MAX },
@@ -111,12 +111,12 @@ impl TopicScanRange {
         let numbers = match value {
             // No value compares with null.
             ValueRef::Null => SqlIntegerRange::NONE,
-            ValueRef::Integer(number) => comparison_interval(operator, number, number),
-            ValueRef::Real(number) => real_interval(operator, number),
+            ValueRef::Integer(number) => comparison_range(operator, number, number),
+            ValueRef::Real(number) => float_comparison_range(operator, number),
             ValueRef::Text(text) => {
                 let text = String::from_utf8_lossy(text);
                 match text.trim().parse::<f64>() {
-                    Ok(number) => real_interval(operator, number),
+                    Ok(number) => float_comparison_range(operator, number),
                     Err(_) if column == 't' => {
                         return Err(format!(
                             "timestamp is in milliseconds since 1970, and '{text}' is no number: \

@@ -6,7 +6,7 @@
 use super::cell::{format_cell, to_number};
 use super::decoding::SqlValueDecoder;
 use super::system_tables::EventRowsFn;
-use super::{QueryError, QueryProgress, RowSink, SqlQueryProgressHandle, SqlSession, ValueRef, lock};
+use super::{QueryError, QueryProgress, RowSink, SqlQueryProgressHandle, SqlSession, ValueRef, lock_unpoisoned};
 use kafkarium_observer::view::{SqlCell, SqlQueryState, SqlResult};
 use kafkarium_workload::WorkloadTasks;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -63,19 +63,19 @@ impl RepeatingQuery {
                     session.set_event_source(event_source);
                     thread_shared.run(&mut session, &sql, interval);
                 }
-                Err(problem) => thread_shared.publish(SqlResult { problem, ..SqlResult::default() }),
+                Err(problem) => thread_shared.publish_result(SqlResult { problem, ..SqlResult::default() }),
             }
         };
         let thread = thread::Builder::new().name("sql".to_owned()).spawn(run);
         if let Err(error) = thread {
-            shared.publish(SqlResult { problem: error.to_string(), ..SqlResult::default() });
+            shared.publish_result(SqlResult { problem: error.to_string(), ..SqlResult::default() });
         }
         RepeatingQuery { shared }
     }
 
     /// The last result, and the progress of the current run.
     pub fn state(&self) -> SqlQueryState {
-        let results = lock(&self.shared.results);
+        let results = lock_unpoisoned(&self.shared.results);
         let percent = results.progress_at_start.map(|before| {
             let now = self.shared.monitor.progress();
             QueryProgress { done: now.done - before.done, total: now.total - before.total, ..now }.percent()
@@ -88,7 +88,7 @@ impl Drop for RepeatingQuery {
     fn drop(&mut self) {
         self.shared.is_cancelled.store(true, Ordering::Release);
         // The thread has seen the flag before its pause, or is woken.
-        drop(lock(&self.shared.results));
+        drop(lock_unpoisoned(&self.shared.results));
         self.shared.wakeup.notify_all();
     }
 }
@@ -98,7 +98,7 @@ impl RepeatingQueryShared {
         while !self.is_cancelled() {
             let started = Instant::now();
             let not_json = self.monitor.checked_and_non_json_counts().1;
-            lock(&self.results).progress_at_start = Some(self.monitor.progress());
+            lock_unpoisoned(&self.results).progress_at_start = Some(self.monitor.progress());
             let mut result = SqlResult::default();
             let problem = match session.run_read_only(sql, &mut result) {
                 // It has enough rows.
@@ -110,10 +110,10 @@ impl RepeatingQueryShared {
             }
             result.not_json = self.monitor.checked_and_non_json_counts().1 - not_json;
             if !problem.is_empty() {
-                let last = lock(&self.results).result.as_deref().cloned();
+                let last = lock_unpoisoned(&self.results).result.as_deref().cloned();
                 result = SqlResult { problem, ..last.unwrap_or_default() };
             }
-            self.publish(result);
+            self.publish_result(result);
             self.sleep_unless_cancelled(interval.max(started.elapsed() * PAUSE_FACTOR));
         }
     }
@@ -122,14 +122,14 @@ impl RepeatingQueryShared {
         self.is_cancelled.load(Ordering::Acquire)
     }
 
-    fn publish(&self, result: SqlResult) {
-        let mut results = lock(&self.results);
+    fn publish_result(&self, result: SqlResult) {
+        let mut results = lock_unpoisoned(&self.results);
         (results.result, results.progress_at_start) = (Some(Arc::new(result)), None);
         results.result_count += 1;
     }
 
     fn sleep_unless_cancelled(&self, time: Duration) {
-        let results = lock(&self.results);
+        let results = lock_unpoisoned(&self.results);
         let rested = self.wakeup.wait_timeout_while(results, time, |_| !self.is_cancelled());
         drop(rested.unwrap_or_else(PoisonError::into_inner));
     }
@@ -162,5 +162,5 @@ impl RowSink for SqlResult {
         Ok(())
     }
 
-    fn on_written(&mut self, _: u64) {}
+    fn on_records_written(&mut self, _: u64) {}
 }

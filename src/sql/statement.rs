@@ -4,7 +4,7 @@ use rusqlite::vtab::escape_double_quote;
 use rusqlite::{Connection, Error};
 
 /// SQLite's own message for an error.
-pub(super) fn sqlite_message(error: &Error) -> String {
+pub(super) fn sqlite_error_message(error: &Error) -> String {
     match error {
         Error::SqliteFailure(_, Some(message)) => message.clone(),
         Error::SqlInputError { msg, .. } => msg.clone(),

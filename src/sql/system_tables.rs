@@ -101,7 +101,7 @@ fn run_admin_command(command: &Command, transport: &mut dyn Transport) -> Result
     }
 }
 
-fn fetch_admin_rows(command: &Command, transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
+fn admin_command_rows(command: &Command, transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
     match run_admin_command(command, transport)? {
         Value::Array(rows) => Ok(rows),
         _ => Ok(Vec::new()),
@@ -121,7 +121,7 @@ fn with_common_fields(rows: &Value, common: &Value) -> Vec<Value> {
 }
 
 fn fetch_topic_rows(transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
-    fetch_admin_rows(&Command::Topic(TopicCommand::List { internal: true }), transport)
+    admin_command_rows(&Command::Topic(TopicCommand::List { internal: true }), transport)
 }
 
 /// The values of a field in all rows that have it.
@@ -146,7 +146,7 @@ fn fetch_partition_rows(transport: &mut dyn Transport, filter: Option<&str>) -> 
 fn fetch_group_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
     for name in matching_names(
-        field_values(&fetch_admin_rows(&Command::Group(GroupCommand::List), transport)?, "group"),
+        field_values(&admin_command_rows(&Command::Group(GroupCommand::List), transport)?, "group"),
         filter,
     ) {
         let group = run_admin_command(&Command::Group(GroupCommand::Describe { name: name.clone() }), transport)?;

@@ -4,7 +4,7 @@
 //! Invariant: a statement about one group or topic requests only that one; a statement about many requests all at once.
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
-use super::lock;
+use super::lock_unpoisoned;
 use super::system_tables::{EventRowsFn, SystemTable, SystemTableSources, TABLES};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -57,33 +57,33 @@ impl SystemTableCache {
 
     /// Sets the source of the cluster's events.
     pub fn set_event_source(&self, event_source: EventRowsFn) {
-        *lock(&self.event_source) = event_source;
+        *lock_unpoisoned(&self.event_source) = event_source;
     }
 
     /// Clears the cached responses for the next statement.
     pub fn clear(&self) {
-        lock(&self.responses).clear();
+        lock_unpoisoned(&self.responses).clear();
     }
 
-    fn fetch_rows(
+    fn get_or_fetch_rows(
         &self,
         table: &'static SystemTable,
         filter_value: Option<String>,
     ) -> std::result::Result<JsonRows, String> {
-        let mut responses = lock(&self.responses);
+        let mut responses = lock_unpoisoned(&self.responses);
         let has_many_requests = responses.keys().filter(|(name, _)| *name == table.name).count() >= SINGLE_REQUESTS_MAX;
         let filter_value = filter_value.filter(|_| !has_many_requests);
         let found = responses.get(&(table.name, None)).or_else(|| responses.get(&(table.name, filter_value.clone())));
         if let Some(rows) = found {
             return Ok(Arc::clone(rows));
         }
-        let mut connection = lock(&self.connection);
+        let mut connection = lock_unpoisoned(&self.connection);
         if connection.is_none() {
             *connection = Some(TcpTransport::from_config(self.config.clone()).map_err(|error| error.to_string())?);
         }
         let transport = connection.as_mut().expect("just opened");
         let rows = Arc::new((table.fetch_rows)(
-            &mut SystemTableSources { transport, events: &lock(&self.event_source) },
+            &mut SystemTableSources { transport, events: &lock_unpoisoned(&self.event_source) },
             filter_value.as_deref(),
         )?);
         responses.insert((table.name, filter_value), Arc::clone(&rows));
@@ -202,7 +202,7 @@ unsafe impl VTabCursor for SystemTableCursor {
                 .ok()
                 .and_then(|value| if let Cell::Text(text) = value { Some(text) } else { None }),
         };
-        self.rows = self.cache.fetch_rows(self.table, filter_value).map_err(Error::ModuleError)?;
+        self.rows = self.cache.get_or_fetch_rows(self.table, filter_value).map_err(Error::ModuleError)?;
         self.at = 0;
         Ok(())
     }

@@ -8,7 +8,7 @@ use super::decoding::{self, KeyOrValue, SqlRecordRow};
 use super::range::{self, TopicScanRange};
 use super::spool::{SqlJoinTopicCache, SqlTopicCacheCursor};
 use super::topic_reader::TopicScanReader;
-use super::{SqlContext, lock, writer};
+use super::{SqlContext, lock_unpoisoned, writer};
 use kafkarium_protocol::records::Record;
 use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator;
 use rusqlite::types::{Value, ValueRef};
@@ -143,7 +143,7 @@ impl UpdateVTab for TopicVirtualTable {
         // Behind the old and the new row number come the columns.
         let cells: Vec<ValueRef<'_>> = values.iter().skip(2).collect();
         let record = writer::row_to_record(&self.topic, &cells).map_err(module_error)?;
-        self.shared.insert_record(record).map_err(module_error)?;
+        self.shared.enqueue_insert(record).map_err(module_error)?;
         Ok(0)
     }
 
@@ -207,7 +207,7 @@ impl SqlTopicTableCursor {
         Ok((range, key))
     }
 
-    fn fetch_rows(&mut self) -> std::result::Result<(), String> {
+    fn load_next_rows(&mut self) -> std::result::Result<(), String> {
         let needs_headers = self.needs_headers;
         self.rows = match &mut self.source {
             TopicRowSource::Empty => Vec::new(),
@@ -218,7 +218,7 @@ impl SqlTopicTableCursor {
                     .collect(),
                 None => Vec::new(),
             },
-            TopicRowSource::Spooled(spool, position) => lock(spool).next_page(position)?,
+            TopicRowSource::Spooled(spool, position) => lock_unpoisoned(spool).next_page(position)?,
         };
         self.rows.reverse();
         Ok(())
@@ -243,7 +243,7 @@ unsafe impl VTabCursor for SqlTopicTableCursor {
             }
             None if key == Some(Value::Null) => TopicRowSource::Empty,
             None if key.is_some() || self.scan_count > 1 => TopicRowSource::Spooled(
-                self.shared.spool_topic(&self.topic).map_err(module_error)?,
+                self.shared.cache_topic_for_join(&self.topic).map_err(module_error)?,
                 SqlTopicCacheCursor { key, row: 0 },
             ),
             None => TopicRowSource::Cluster(self.shared.open_reader(&self.topic, &range)),
@@ -253,7 +253,7 @@ unsafe impl VTabCursor for SqlTopicTableCursor {
 
     fn next(&mut self) -> Result<()> {
         if self.rows.is_empty() {
-            self.fetch_rows().map_err(module_error)?;
+            self.load_next_rows().map_err(module_error)?;
         }
         self.row = self.rows.pop();
         if self.row.is_some() {
@@ -275,7 +275,7 @@ unsafe impl VTabCursor for SqlTopicTableCursor {
             KEY_COLUMN => context.set_result(self.shared.decoder.decode(KeyOrValue::Key, row.key.as_deref())),
             4 => {
                 let cell = self.shared.decoder.decode(KeyOrValue::Value, row.value.as_deref());
-                if self.shared.reads_json() && !row.is_json_checked.replace(true) {
+                if self.shared.reads_json_fields() && !row.is_json_checked.replace(true) {
                     decoding::count_value_format(&cell, &self.shared.monitor);
                 }
                 context.set_result(cell)

@@ -9,7 +9,7 @@ use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::{TcpClientDriver, wall_ms};
-use kafkarium_text::{OrderedJsonFields, from_hex};
+use kafkarium_text::{OrderedJsonFields, decode_hex};
 use kafkarium_workload::any_consumer::new_member_id;
 use kafkarium_workload::transfer::{
     CopyOrResendOutcome, detailed_outcome_after_abort, find_largest_record, new_transfer_producer,
@@ -37,7 +37,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 /// A header's value as [`decoding`](super::decoding) writes it; other JSON unchanged.
 fn parse_header_value(value: &RawValue) -> Option<Bytes> {
     let hex = || match serde_json::from_str::<OrderedJsonFields<'_>>(value.get()).ok()?.0.as_slice() {
-        [(name, digits)] if name == "hex" => from_hex(&serde_json::from_str::<String>(digits.get()).ok()?),
+        [(name, digits)] if name == "hex" => decode_hex(&serde_json::from_str::<String>(digits.get()).ok()?),
         _ => None,
     };
     match value.get() {
@@ -122,7 +122,7 @@ impl InsertTransactionBuffer {
     /// Adds a record. If it does not fit, the records before it are returned as a transaction.
     pub fn push(&mut self, record: ProducerRecord) -> Option<Vec<ProducerRecord>> {
         let at = TopicPartition::new(&record.topic, record.partition.unwrap_or(0));
-        let (size, before) = (record.size(), self.bytes.get(&at).copied().unwrap_or(0));
+        let (size, before) = (record.estimated_size(), self.bytes.get(&at).copied().unwrap_or(0));
         let is_full = before + size > PARTITION_BYTES || self.bytes.values().sum::<usize>() + size > TRANSACTION_BYTES;
         let full = (is_full && !self.records.is_empty()).then(|| self.take());
         *self.bytes.entry(at).or_default() += size;

@@ -169,10 +169,14 @@ impl WriteAheadJournal {
             self.filled_at = Instant::now();
         }
         self.current.append(&ops, &mut self.encoder)?;
-        shared.locations.add(self.current.first_op(), self.current.file(), self.encoder.payload_positions());
+        shared.locations.add_payload_positions(
+            self.current.first_op_number(),
+            self.current.file(),
+            self.encoder.payload_positions(),
+        );
         self.last_op += ops.len() as u64;
         let (bytes, now) = (ops.iter().map(op_batch_size).sum::<u64>(), Instant::now());
-        self.load_meter.record(now, bytes);
+        self.load_meter.record_bytes(now, bytes);
         self.bytes += bytes;
         self.ops.extend(ops);
         shared.journaled_bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -208,7 +212,7 @@ impl WriteAheadJournal {
     pub fn sync(&mut self, what: FsyncPolicy, shared: &DiskStoreShared) -> io::Result<()> {
         let sync = match what {
             FsyncPolicy::Nothing => return Ok(()),
-            FsyncPolicy::Votes => JournalSegment::sync_votes,
+            FsyncPolicy::Votes => JournalSegment::sync_votes_and_metadata,
             FsyncPolicy::Everything => JournalSegment::sync,
         };
         // The write that requires the sync is here.
@@ -220,7 +224,7 @@ impl WriteAheadJournal {
             sync(segment)?;
         }
         shared.synced_op.fetch_max(self.last_op, Ordering::AcqRel);
-        self.advance_synced(shared);
+        self.advance_synced_segments(shared);
         Ok(())
     }
 
@@ -244,7 +248,7 @@ impl WriteAheadJournal {
         // A few records that stay must not keep many deleted ones on the disk. Their flushes leave half the time to syncs.
         let (ended, elapsed) = self.last_flush;
         let freeing = self
-            .is_segment_sparse(self.full_segments.len() / 2, shared)
+            .is_segment_mostly_deleted(self.full_segments.len() / 2, shared)
             .then_some((ended + elapsed, FlushThreadTaskKind::Flush));
         // Of two tasks that are due, the first one is returned.
         [removal, freeing, writes].into_iter().flatten().min_by_key(|(at, _)| now.max(*at))
@@ -257,7 +261,7 @@ impl WriteAheadJournal {
         now: Instant,
     ) -> Option<(Instant, FlushThreadTaskKind)> {
         let since = self.full_segments.front().map(|waiting| waiting.first_write_at).or(self.first_write_at)?;
-        self.load_meter.record(now, shared.read_bytes.swap(0, Ordering::Relaxed));
+        self.load_meter.record_bytes(now, shared.read_bytes.swap(0, Ordering::Relaxed));
         let load = self.load_meter.level(options.peak_load_bytes);
         shared.start_offsets.mark_synced(shared.synced_op.load(Ordering::Acquire));
         let flush_requested = shared.flush_requested.load(Ordering::Acquire);
@@ -265,7 +269,7 @@ impl WriteAheadJournal {
         let half = options.busy_interval / 2;
         let is_old = load != StorageLoadLevel::Idle && now >= since + half;
         self.is_draining |= flush_requested || is_old || self.unflushed_bytes() >= options.backlog_bytes;
-        if flush_requested || self.is_segment_sparse(0, shared) {
+        if flush_requested || self.is_segment_mostly_deleted(0, shared) {
             return Some((now, FlushThreadTaskKind::Flush));
         }
         if shared.unsynced_bytes.load(Ordering::SeqCst) > options.unsynced_bytes / 8 * 7 {
@@ -292,7 +296,7 @@ impl WriteAheadJournal {
     }
 
     /// Whether most batches of a waiting segment are deleted. The oldest segment is at 0.
-    fn is_segment_sparse(&mut self, at: usize, shared: &DiskStoreShared) -> bool {
+    fn is_segment_mostly_deleted(&mut self, at: usize, shared: &DiskStoreShared) -> bool {
         self.full_segments.get_mut(at).is_some_and(|waiting| waiting.sparse_flush_cost(&shared.start_offsets).is_some())
     }
 
@@ -315,7 +319,7 @@ impl WriteAheadJournal {
                 }
                 let evicts = self.full_bytes > options.cached_bytes;
                 Ok(self.first_unsynced_segment().map(|SealedJournalSegment { segment, .. }| FlushThreadTask::Sync {
-                    first_op: segment.first_op(),
+                    first_op: segment.first_op_number(),
                     file: Arc::clone(segment.file()),
                     evicts,
                 }))
@@ -340,7 +344,7 @@ impl WriteAheadJournal {
     }
 
     /// Counts further synced segments, from the oldest on.
-    fn advance_synced(&mut self, shared: &DiskStoreShared) {
+    fn advance_synced_segments(&mut self, shared: &DiskStoreShared) {
         while let Some(next) = self.first_unsynced_segment().filter(|next| next.segment.is_synced()) {
             self.deduct_unsynced_bytes(next, shared);
             self.synced_count += 1;
@@ -355,13 +359,14 @@ impl WriteAheadJournal {
     }
 
     /// The full segment that begins with a write is synced, and so is everything before it.
-    pub fn mark_synced(&mut self, first_op: WriteSeq, shared: &DiskStoreShared) {
-        let Ok(at) = self.full_segments.binary_search_by_key(&first_op, |waiting| waiting.segment.first_op()) else {
+    pub fn mark_synced_through(&mut self, first_op: WriteSeq, shared: &DiskStoreShared) {
+        let Ok(at) = self.full_segments.binary_search_by_key(&first_op, |waiting| waiting.segment.first_op_number())
+        else {
             return;
         };
         self.full_segments[at].segment.mark_synced();
         shared.synced_op.fetch_max(self.full_segments[at].last_op, Ordering::AcqRel);
-        self.advance_synced(shared);
+        self.advance_synced_segments(shared);
     }
 
     /// Records how long a flush took, for the pause after it.
@@ -404,7 +409,7 @@ impl WriteAheadJournal {
             }
             flush.add_segment(next, sparse.is_some());
         }
-        self.advance_synced(shared);
+        self.advance_synced_segments(shared);
         self.full_bytes -= flush.bytes;
         self.is_draining &= !self.full_segments.is_empty();
         Ok((!flush.segments.is_empty()).then_some(flush))
@@ -425,8 +430,8 @@ impl WriteAheadJournal {
         self.full_bytes += std::mem::take(&mut self.bytes);
         shared.unsynced_bytes.fetch_add(waiting.bytes, Ordering::SeqCst);
         self.full_segments.push_back(waiting);
-        self.advance_synced(shared);
-        limit_open_files(&self.full_segments);
+        self.advance_synced_segments(shared);
+        close_excess_segment_file(&self.full_segments);
         Ok(())
     }
 
@@ -438,9 +443,9 @@ impl WriteAheadJournal {
         shared: &DiskStoreShared,
     ) {
         for segment in segments {
-            shared.locations.remove_segment(segment.first_op());
+            shared.locations.remove_segment(segment.first_op_number());
             let path = segment.path().to_owned();
-            match segment.mark_spare() {
+            match segment.mark_reusable() {
                 Ok(path) => self.spare_files.push(path),
                 // A file that cannot be retired or removed does no harm: its writes are flushed, replay skips them.
                 Err(_) => drop(files::remove_file(&path)),
@@ -467,13 +472,13 @@ impl WriteAheadJournal {
     }
 
     /// The file with the newest record.
-    pub fn tail_path(&self) -> PathBuf {
+    pub fn newest_record_path(&self) -> PathBuf {
         self.current.path().to_owned()
     }
 }
 
 /// Closes the oldest file if more than `OPEN_SEGMENTS` waiting segments are open.
-pub fn limit_open_files(full: &VecDeque<SealedJournalSegment>) {
+pub fn close_excess_segment_file(full: &VecDeque<SealedJournalSegment>) {
     if let Some(at) = full.len().checked_sub(OPEN_SEGMENTS + 1) {
         full[at].segment.file().close();
     }
@@ -507,7 +512,7 @@ mod tests {
             let task = journal.take_due_task(&limits, &shared, Instant::now()).expect("no error");
             if let Some(FlushThreadTask::Sync { first_op, file, evicts }) = task {
                 file.sync(evicts).expect("synced");
-                journal.mark_synced(first_op, &shared);
+                journal.mark_synced_through(first_op, &shared);
                 evicted.push(evicts);
             }
         }

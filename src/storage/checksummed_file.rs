@@ -211,7 +211,7 @@ impl StorageBackend for ChecksummedFile {
             self.sums_file.set_len(((blocks.div_ceil(SUMS_PER_PAGE) + COPIES) * BLOCK_BYTES) as u64)?;
         }
         drop(sums);
-        files::run_observed(&self.path, || self.file.set_len(len))
+        files::run_observed_change(&self.path, || self.file.set_len(len))
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -234,7 +234,7 @@ impl StorageBackend for ChecksummedFile {
             sums.update_for_write(offset, data);
         }
         drop(sums);
-        files::run_observed(&self.path, || self.file.write(offset, data))
+        files::run_observed_change(&self.path, || self.file.write(offset, data))
     }
 
     fn close(&self) -> io::Result<()> {

@@ -31,8 +31,8 @@ pub fn log_dir_path(directory: &Path, dir: LogDirNumber) -> PathBuf {
 }
 
 /// The folders of all log directories that a broker has.
-pub fn existing_dirs(directory: &Path) -> impl Iterator<Item = PathBuf> {
-    let others = LogDirNumber::iter_first(LogDirNumber::MAX)
+pub fn existing_log_dirs(directory: &Path) -> impl Iterator<Item = PathBuf> {
+    let others = LogDirNumber::first_n(LogDirNumber::MAX)
         .skip(1)
         .map(|dir| log_dir_path(directory, dir))
         .filter(|folder| folder.exists());
@@ -102,10 +102,10 @@ impl MultiDirStore {
             cached_bytes: options.cached_bytes / part,
             ..options.clone()
         };
-        for dir in LogDirNumber::iter_first(options.log_dirs) {
+        for dir in LogDirNumber::first_n(options.log_dirs) {
             let folder = log_dir_path(directory, dir);
             let is_new = dir != LogDirNumber::FIRST && is_empty_dir(&folder);
-            let is_missing = is_new && dir.0 <= stores.stored_dir_count();
+            let is_missing = is_new && dir.0 <= stores.previous_dir_count();
             if is_missing {
                 stores.mark_dir_lost(dir, &folder)?;
             }
@@ -115,7 +115,7 @@ impl MultiDirStore {
             }
             stores.stores.push(store);
         }
-        if stores.stored_dir_count() != options.log_dirs {
+        if stores.previous_dir_count() != options.log_dirs {
             stores.write(StorageOp::PutMeta {
                 key: DIR_COUNT_KEY.to_owned(),
                 value: Bytes::from(vec![options.log_dirs]),
@@ -125,10 +125,10 @@ impl MultiDirStore {
     }
 
     /// How many directories there were at the last start; 0 before the first.
-    fn stored_dir_count(&self) -> u8 {
+    fn previous_dir_count(&self) -> u8 {
         self.stores
             .first()
-            .and_then(|first| first.meta(DIR_COUNT_KEY))
+            .and_then(|first| first.meta_value(DIR_COUNT_KEY))
             .and_then(|value| value.first().copied())
             .unwrap_or(0)
     }
@@ -216,8 +216,8 @@ impl MultiDirStore {
 }
 
 impl LogReader for MultiDirStore {
-    fn logs(&self) -> Vec<StoreLogSummary> {
-        self.stores.iter().flat_map(DiskStore::logs).collect()
+    fn log_summaries(&self) -> Vec<StoreLogSummary> {
+        self.stores.iter().flat_map(DiskStore::log_summaries).collect()
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
@@ -233,10 +233,10 @@ impl LogReader for MultiDirStore {
         self.store_for_log(log)?.scan_headers(log, from, visit)
     }
 
-    fn meta(&self, key: &str) -> Option<Bytes> {
+    fn meta_value(&self, key: &str) -> Option<Bytes> {
         match dir_of_meta_key(key) {
-            Some(dir) => self.stores.get(dir.index())?.meta(key),
-            None => self.stores.iter().find_map(|store| store.meta(key)),
+            Some(dir) => self.stores.get(dir.index())?.meta_value(key),
+            None => self.stores.iter().find_map(|store| store.meta_value(key)),
         }
     }
 
@@ -321,11 +321,14 @@ mod tests {
         }
         store.crash(CrashKind::PowerLoss).expect("ends");
         let (store, _notes) = open(directory.path());
-        assert_eq!(store.logs().iter().map(|info| info.log).collect::<Vec<_>>(), [log_in(1), log_in(2), log_in(3)]);
+        assert_eq!(
+            store.log_summaries().iter().map(|info| info.log).collect::<Vec<_>>(),
+            [log_in(1), log_in(2), log_in(3)]
+        );
         for (index, dir) in (1..=3).enumerate() {
             assert_eq!(store.read(log_in(dir), 0, 1).expect("readable").len(), 1);
-            assert_eq!(store.meta(&format!("log/{}/epochs", log_in(dir).0)), Some(Bytes::from(vec![dir])));
-            assert_eq!(store.stores[index].logs().len(), 1, "the others do not have it");
+            assert_eq!(store.meta_value(&format!("log/{}/epochs", log_in(dir).0)), Some(Bytes::from(vec![dir])));
+            assert_eq!(store.stores[index].log_summaries().len(), 1, "the others do not have it");
         }
         assert_eq!(StoreDataLoss::read(&store), StoreDataLoss::default());
         store.close().expect("closes");
@@ -345,6 +348,6 @@ mod tests {
         let (store, _notes) = open(directory.path());
         let reason = StoreDataLoss::read(&store).everything.expect("a loss");
         assert!(reason.contains("log directory 2"), "{reason}");
-        assert_eq!(store.logs().len(), 2);
+        assert_eq!(store.log_summaries().len(), 2);
     }
 }

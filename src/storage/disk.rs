@@ -14,7 +14,7 @@ use crate::overlay::LogReadSource;
 use crate::recovery::{self, RecoveredStore};
 use crate::redb::{DatabaseError, LogDatabase};
 use crate::storage_thread::{FlushThread, JournalJob, JournalThread};
-use crate::tail::{CachedLog, JournalOnlyBatch, LogStoreCache, collect_up_to, visit_headers};
+use crate::tail::{CachedLog, JournalOnlyBatch, LogStoreCache, collect_within_max_bytes, visit_headers};
 use crate::{
     CrashKind, DiskFaultControl, Durability, StoreError, StoreEventCallback, StoreOptions, WriteSeq, batch_size,
     lock_unpoisoned, panic_message,
@@ -150,7 +150,7 @@ impl DiskStore {
 
     /// Writes to the journal on this thread if that cannot take long; returns the writes if it could.
     fn try_persist_inline(&self, ops: Vec<StorageOp>, sync: bool) -> Result<bool, Vec<StorageOp>> {
-        let must_wait = sync || self.options.durability == Durability::Sync || self.shared.is_slow();
+        let must_wait = sync || self.options.durability == Durability::Sync || self.shared.has_injected_delay();
         if must_wait
             || self.shared.has_failed()
             || self.shared.pending_groups.load(Ordering::Acquire) > 0
@@ -203,7 +203,7 @@ impl DiskStore {
     pub fn close(mut self) -> Result<(), StoreError> {
         drop(self.jobs.send(JournalJob::Stop { orderly: true }));
         self.join_threads();
-        if let Some(reason) = self.shared.failure() {
+        if let Some(reason) = self.shared.failure_reason() {
             return Err(StoreError::Failed { reason });
         }
         recovery::write_clean_marker(&self.directory, self.last_op)
@@ -228,7 +228,7 @@ impl DiskStore {
                 let synced = self.shared.synced_op.load(Ordering::Acquire);
                 // Writes before synced votes count as written by the operating system in time.
                 let segments = flushing.iter_mut().chain(journal.segments_mut());
-                let unsynced: Vec<_> = segments.filter(|segment| segment.next_op() > synced + 1).collect();
+                let unsynced: Vec<_> = segments.filter(|segment| segment.next_op_number() > synced + 1).collect();
                 // The newest first, so that a kill meanwhile leaves no gap.
                 for segment in unsynced.into_iter().rev() {
                     segment.simulate_power_loss().map_err(failed)?;
@@ -236,7 +236,7 @@ impl DiskStore {
                 synced
             }
         };
-        Ok(self.cache.log_infos_at_op(left))
+        Ok(self.cache.log_summaries_at_op(left))
     }
 
     fn join_threads(&mut self) {
@@ -252,8 +252,8 @@ impl DiskStore {
     }
 
     /// The same for every log.
-    pub fn synced_logs(&self) -> Vec<StoreLogSummary> {
-        self.cache.log_infos_at_op(self.shared.synced_op.load(Ordering::Acquire))
+    pub fn synced_log_summaries(&self) -> Vec<StoreLogSummary> {
+        self.cache.log_summaries_at_op(self.shared.synced_op.load(Ordering::Acquire))
     }
 
     /// Faults and metrics, for other threads than the broker's.
@@ -266,7 +266,7 @@ impl DiskStore {
     }
 
     /// Whether clients may write: they wait earlier than followers, whose records some leader has already accepted.
-    pub fn has_client_capacity(&self) -> bool {
+    pub fn has_client_write_capacity(&self) -> bool {
         let capacity = self.unflushed_limit_bytes();
         self.has_capacity_under(capacity - (capacity / 8 * 3).min(FOLLOWER_RESERVE_BYTES))
             && self.are_syncs_keeping_up()
@@ -316,13 +316,13 @@ impl DiskStore {
             return Ok(false);
         }
         let mut taken: usize = into.iter().map(Batch::size).sum();
-        for spilled in cached.evicted_in(range) {
+        for spilled in cached.evicted_batches_in(range) {
             let size = usize::try_from(spilled.size).expect("a size in memory");
             taken = taken.saturating_add(size);
             if taken > max_bytes && !into.is_empty() {
                 return Ok(false);
             }
-            match self.shared.locations.read_payload(spilled.op, size).map_err(journal_error)? {
+            match self.shared.locations.read_payload(spilled.op, size).map_err(io_to_database_error)? {
                 Some(bytes) => into.push(parse_evicted_batch(spilled, &bytes)?),
                 // It was flushed meanwhile.
                 None => drop(self.database.read(log, evicted_batch_offsets(spilled), usize::MAX, into)?),
@@ -343,17 +343,18 @@ impl DiskStore {
         if !flushed.is_empty() && self.database.scan_headers(log, flushed, visit)?.is_break() {
             return Ok(ControlFlow::Break(()));
         }
-        for spilled in cached.evicted_in(range) {
-            let broke = match self.shared.locations.read_payload(spilled.op, HEADER_SIZE).map_err(journal_error)? {
-                Some(bytes) => {
-                    let header = BatchHeader::parse(bytes.first_chunk().expect("as long as a header"));
-                    if header.base_offset != spilled.base_offset || header.next_offset() != spilled.next_offset {
-                        return Err(DatabaseError::Hole(evicted_batch_offsets(spilled)));
+        for spilled in cached.evicted_batches_in(range) {
+            let broke =
+                match self.shared.locations.read_payload(spilled.op, HEADER_SIZE).map_err(io_to_database_error)? {
+                    Some(bytes) => {
+                        let header = BatchHeader::parse(bytes.first_chunk().expect("as long as a header"));
+                        if header.base_offset != spilled.base_offset || header.next_offset() != spilled.next_offset {
+                            return Err(DatabaseError::Hole(evicted_batch_offsets(spilled)));
+                        }
+                        visit(&header)
                     }
-                    visit(&header)
-                }
-                None => self.database.scan_headers(log, evicted_batch_offsets(spilled), visit)?,
-            };
+                    None => self.database.scan_headers(log, evicted_batch_offsets(spilled), visit)?,
+                };
             if broke.is_break() {
                 return Ok(broke);
             }
@@ -380,24 +381,24 @@ impl DiskStore {
         let mut batches = Vec::new();
         if found.has_uncached_from(from) {
             self.shared.check_read_fault().map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
-            for piece in found.overlay.sources_within(from..found.hot_start) {
+            for piece in found.overlay.read_sources_within(from..found.hot_start) {
                 let complete = match piece {
                     LogReadSource::Cold(range) => self.read_uncached(log, found, &range, max_bytes, &mut batches),
-                    LogReadSource::Overlay(run) => Ok(collect_up_to(run.iter(), max_bytes, &mut batches)),
+                    LogReadSource::Overlay(run) => Ok(collect_within_max_bytes(run.iter(), max_bytes, &mut batches)),
                 };
                 if !complete.map_err(|error| to_log_read_error(log, &error))? {
                     return Ok(batches);
                 }
             }
         }
-        collect_up_to(found.cached_from(from), max_bytes, &mut batches);
+        collect_within_max_bytes(found.cached_batches_from(from), max_bytes, &mut batches);
         Ok(batches)
     }
 }
 
 impl LogReader for DiskStore {
-    fn logs(&self) -> Vec<StoreLogSummary> {
-        self.cache.log_infos()
+    fn log_summaries(&self) -> Vec<StoreLogSummary> {
+        self.cache.log_summaries()
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
@@ -416,7 +417,7 @@ impl LogReader for DiskStore {
         let from = from.max(found.bounds.start);
         if found.has_uncached_from(from) {
             self.shared.check_read_fault().map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
-            for piece in found.overlay.sources_within(from..found.hot_start) {
+            for piece in found.overlay.read_sources_within(from..found.hot_start) {
                 let broke = match piece {
                     LogReadSource::Cold(range) => self.scan_uncached_headers(log, found, &range, visit),
                     LogReadSource::Overlay(run) => Ok(visit_headers(run.iter(), visit)),
@@ -426,11 +427,11 @@ impl LogReader for DiskStore {
                 }
             }
         }
-        let _ = visit_headers(found.cached_from(from), visit);
+        let _ = visit_headers(found.cached_batches_from(from), visit);
         Ok(())
     }
 
-    fn meta(&self, key: &str) -> Option<Bytes> {
+    fn meta_value(&self, key: &str) -> Option<Bytes> {
         self.cache.meta(key)
     }
 
@@ -453,7 +454,7 @@ impl LogStore for DiskStore {
         self.written_bytes += op_batch_size(&op);
         self.cache.apply(&op, self.last_op);
         if let Some(log) = op.log_id() {
-            self.shared.start_offsets.record(&op, self.last_op, self.cache.log(log));
+            self.shared.start_offsets.record_write(&op, self.last_op, self.cache.log(log));
         }
         self.unpersisted.push(op);
     }
@@ -471,7 +472,7 @@ fn parse_evicted_batch(spilled: &JournalOnlyBatch, bytes: &Bytes) -> Result<Batc
     batch.ok_or_else(|| DatabaseError::Hole(evicted_batch_offsets(spilled)))
 }
 
-fn journal_error(error: io::Error) -> DatabaseError {
+fn io_to_database_error(error: io::Error) -> DatabaseError {
     DatabaseError::Redb(redb::Error::Io(error))
 }
 

@@ -73,7 +73,7 @@ impl DiskStoreShared {
     }
 
     /// Why the disk has failed, if it has.
-    pub fn failure(&self) -> Option<String> {
+    pub fn failure_reason(&self) -> Option<String> {
         lock_unpoisoned(&self.failed).clone()
     }
 
@@ -105,7 +105,7 @@ impl DiskStoreShared {
     }
 
     /// Whether writes have to wait (a fault).
-    pub fn is_slow(&self) -> bool {
+    pub fn has_injected_delay(&self) -> bool {
         self.delay_ms.load(Ordering::Relaxed) > 0
     }
 
@@ -129,28 +129,28 @@ impl DiskStoreShared {
         self.flushed_bytes.fetch_add(bytes, Ordering::AcqRel);
         self.flushes.fetch_add(1, Ordering::Relaxed);
         self.flush_requested.store(false, Ordering::Release);
-        self.notify_capacity(notify);
+        self.notify_capacity_available(notify);
     }
 
     /// Notifies a broker that waits for capacity.
-    pub fn notify_capacity(&self, notify: &StoreEventCallback) {
+    pub fn notify_capacity_available(&self, notify: &StoreEventCallback) {
         if self.awaits_capacity.swap(false, Ordering::SeqCst) {
             notify(StorageThreadEvent::HasCapacity);
         }
     }
 
     /// Delays every write from now on; zero ends it.
-    pub fn set_delay(&self, delay: Duration) {
+    pub fn set_disk_delay(&self, delay: Duration) {
         self.delay_ms.store(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
     /// Makes the disk refuse writes, or accept them again.
-    pub fn set_full(&self, is_full: bool) {
+    pub fn set_disk_full(&self, is_full: bool) {
         self.is_full.store(is_full, Ordering::Relaxed);
     }
 
     /// Makes every read and write fail, or heals the disk.
-    pub fn set_failing(&self, is_failing: bool) {
+    pub fn set_disk_failing(&self, is_failing: bool) {
         self.is_failing.store(is_failing, Ordering::Relaxed);
     }
 }
@@ -160,8 +160,8 @@ impl DiskStoreShared {
 ///
 /// # Errors
 /// The disk's error.
-pub fn corrupt_tail(directory: &Path) -> io::Result<bool> {
-    for folder in dirs::existing_dirs(directory) {
+pub fn corrupt_journal_tail(directory: &Path) -> io::Result<bool> {
+    for folder in dirs::existing_log_dirs(directory) {
         if corrupt_newest_record(&folder)? {
             return Ok(true);
         }
@@ -177,7 +177,7 @@ fn corrupt_newest_record(directory: &Path) -> io::Result<bool> {
     heads.sort_unstable_by_key(|head| head.generation);
     // The newest may hold nothing yet; together they may hold more than the memory does.
     for head in heads.iter().rev() {
-        if corrupt_segment(&head.path)? {
+        if corrupt_segment_tail(&head.path)? {
             return Ok(true);
         }
     }
@@ -199,20 +199,20 @@ pub struct CorruptedBatch {
 ///
 /// # Errors
 /// The disk's error.
-pub fn corrupt_flushed(
+pub fn corrupt_flushed_batch(
     directory: &Path,
     partition: Option<PartitionId>,
     offset: Option<i64>,
 ) -> Result<Option<CorruptedBatch>, StoreError> {
-    for folder in dirs::existing_dirs(directory) {
-        if let Some(damaged) = corrupt_flushed_in_dir(&folder, partition, offset)? {
+    for folder in dirs::existing_log_dirs(directory) {
+        if let Some(damaged) = corrupt_batch_in_dir(&folder, partition, offset)? {
             return Ok(Some(damaged));
         }
     }
     Ok(None)
 }
 
-fn corrupt_flushed_in_dir(
+fn corrupt_batch_in_dir(
     directory: &Path,
     partition: Option<PartitionId>,
     offset: Option<i64>,
@@ -232,7 +232,7 @@ fn corrupt_flushed_in_dir(
 }
 
 /// Changes the last byte of the last record of a segment.
-pub(super) fn corrupt_segment(path: &Path) -> io::Result<bool> {
+pub(super) fn corrupt_segment_tail(path: &Path) -> io::Result<bool> {
     use std::os::unix::fs::FileExt;
     let Some(replay) = read_segment(path)? else { return Ok(false) };
     let at = (replay.end - 1) as u64;

@@ -37,7 +37,7 @@ impl Drop for DirectoryWatchGuard {
 }
 
 /// Runs one call that changes the file or folder at `path`.
-pub(super) fn run_observed<T>(path: &Path, call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+pub(super) fn run_observed_change<T>(path: &Path, call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let observers = OBSERVERS.read().unwrap_or_else(PoisonError::into_inner);
     let observer = observers.iter().find(|(folder, _)| path.starts_with(folder)).map(|(_, found)| Arc::clone(found));
     drop(observers);
@@ -63,7 +63,7 @@ impl DataFile {
 
     /// Opens a file, or creates an empty one.
     pub fn open_or_create(path: &Path) -> io::Result<DataFile> {
-        let file = run_observed(path, || owner_only_options().create(true).open(path))?;
+        let file = run_observed_change(path, || owner_only_options().create(true).open(path))?;
         Ok(DataFile { file, path: path.to_owned() })
     }
 
@@ -80,18 +80,18 @@ impl DataFile {
     }
 
     /// Runs one call that changes the file.
-    pub fn run_observed<T>(&self, call: impl FnOnce(&File) -> io::Result<T>) -> io::Result<T> {
-        run_observed(&self.path, || call(&self.file))
+    pub fn run_observed_change<T>(&self, call: impl FnOnce(&File) -> io::Result<T>) -> io::Result<T> {
+        run_observed_change(&self.path, || call(&self.file))
     }
 
     /// Writes bytes at a position. A kill can interrupt it at the end of a page.
     pub fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
-        self.run_observed(|file| file.write_all_at(bytes, position))
+        self.run_observed_change(|file| file.write_all_at(bytes, position))
     }
 
     /// Truncates the file, or extends it with zeros.
     pub fn set_len(&self, length: u64) -> io::Result<()> {
-        self.run_observed(|file| file.set_len(length))
+        self.run_observed_change(|file| file.set_len(length))
     }
 }
 
@@ -103,12 +103,12 @@ fn owner_only_options() -> OpenOptions {
 
 /// Renames a file, and replaces one that has the new name.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    run_observed(to, || fs::rename(from, to))
+    run_observed_change(to, || fs::rename(from, to))
 }
 
 /// Removes a file, if it exists.
 pub fn remove_file(path: &Path) -> io::Result<()> {
-    match run_observed(path, || fs::remove_file(path)) {
+    match run_observed_change(path, || fs::remove_file(path)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed,
     }
@@ -117,12 +117,12 @@ pub fn remove_file(path: &Path) -> io::Result<()> {
 /// Removes a file or a folder with its content, if it exists. Does not follow links. A kill can leave any part of a folder.
 pub fn remove_all(path: &Path) -> io::Result<()> {
     let is_folder = path.symlink_metadata().is_ok_and(|found| found.is_dir());
-    if is_folder { run_observed(path, || fs::remove_dir_all(path)) } else { remove_file(path) }
+    if is_folder { run_observed_change(path, || fs::remove_dir_all(path)) } else { remove_file(path) }
 }
 
 /// Creates a folder and the folders above it, if they are missing.
 pub fn create_folder(path: &Path) -> io::Result<()> {
-    run_observed(path, || DirBuilder::new().recursive(true).mode(0o700).create(path))
+    run_observed_change(path, || DirBuilder::new().recursive(true).mode(0o700).create(path))
 }
 
 /// Makes the names in a folder survive a power loss.
@@ -141,7 +141,8 @@ pub fn restrict_to_owner(path: &Path) {
     let mode = found.permissions().mode();
     if mode & GROUP_AND_OTHERS != 0 {
         // Some file systems have no permissions, and the files of a shared volume may have another owner.
-        let _ = run_observed(path, || fs::set_permissions(path, Permissions::from_mode(mode & !GROUP_AND_OTHERS)));
+        let _ =
+            run_observed_change(path, || fs::set_permissions(path, Permissions::from_mode(mode & !GROUP_AND_OTHERS)));
     }
     if found.is_dir() {
         let paths = fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());

@@ -7,7 +7,7 @@
 //! Not here: the database (`redb/mod.rs`) and the thread (`storage_thread.rs`).
 
 use crate::WriteSeq;
-use crate::tail::{LogOffsetBounds, LogTruncationExtent, meta_prefix};
+use crate::tail::{LogOffsetBounds, LogTruncationExtent, meta_key_prefix};
 use bytes::{Buf, BufMut, Bytes};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::Batch;
@@ -113,7 +113,7 @@ impl FlushChanges {
             }
             StorageOp::DeleteLog { log } => {
                 self.logs.remove(&log);
-                let prefix = meta_prefix(log);
+                let prefix = meta_key_prefix(log);
                 self.meta.retain(|key, _| !key.starts_with(&prefix));
                 self.deleted.push(log);
                 self.deleted_prefixes.push(prefix);
@@ -131,18 +131,18 @@ impl FlushChanges {
             }
             StorageOp::Trim { log, start_offset } => {
                 if let Some(change) = self.get_or_insert_change(log, rows) {
-                    change.trimmed |= change.bounds.trim(start_offset);
+                    change.trimmed |= change.bounds.advance_start_offset(start_offset);
                 }
             }
             StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
                 if let Some(change) = self.get_or_insert_change(log, rows) {
-                    change.rewrite(first_offset..end_offset, batches);
+                    change.replace_batches(first_offset..end_offset, batches);
                 }
             }
             StorageOp::Reset { log, offset } => {
                 if let Some(change) = self.get_or_insert_change(log, rows) {
                     change.bounds.reset(offset);
-                    change.clear();
+                    change.mark_log_cleared();
                 }
             }
             StorageOp::PutMeta { key, value } => {
@@ -175,7 +175,7 @@ impl UnflushedLogChanges {
     }
 
     /// Replaces batches here if they were appended since the last flush, and others in the database.
-    fn rewrite(&mut self, range: Range<i64>, mut batches: Vec<Batch>) {
+    fn replace_batches(&mut self, range: Range<i64>, mut batches: Vec<Batch>) {
         let boundary = self.appends.first().map_or(i64::MAX, |first| first.header.base_offset);
         let index_of = |list: &[Batch], offset| list.partition_point(|batch| batch.header.base_offset < offset);
         let appended = batches.split_off(index_of(&batches, boundary));
@@ -187,8 +187,8 @@ impl UnflushedLogChanges {
     }
 
     /// Applies a newer log start offset: batches before it need not be written.
-    pub fn trim(&mut self, start_offset: i64) {
-        self.trimmed |= self.bounds.trim(start_offset);
+    pub fn advance_start_offset(&mut self, start_offset: i64) {
+        self.trimmed |= self.bounds.advance_start_offset(start_offset);
         let trimmed_count = self.appends.partition_point(|batch| batch.header.last_offset() < self.bounds.start);
         self.appends.drain(..trimmed_count);
     }
@@ -196,7 +196,7 @@ impl UnflushedLogChanges {
     fn truncate(&mut self, end_offset: i64) {
         match self.bounds.truncate(end_offset) {
             LogTruncationExtent::Nothing => {}
-            LogTruncationExtent::All(_) => self.clear(),
+            LogTruncationExtent::All(_) => self.mark_log_cleared(),
             LogTruncationExtent::To(end) => {
                 let retained = self.appends.partition_point(|batch| batch.header.last_offset() < end);
                 self.appends.truncate(retained);
@@ -210,7 +210,7 @@ impl UnflushedLogChanges {
         }
     }
 
-    fn clear(&mut self) {
+    fn mark_log_cleared(&mut self) {
         self.cleared = true;
         self.truncate_to = None;
         self.rewrites.clear();

@@ -1,6 +1,6 @@
 //! Full segments of the journal on their way to the database, and how a flush reads them back.
 //!
-//! Invariant: only batches that [`SyncedLogStarts::apply_to`] removes from the flush are read without their bodies.
+//! Invariant: only batches that [`SyncedLogStarts::drop_deleted_batches`] removes from the flush are read without their bodies.
 //!
 //! Not here: when they are flushed (`backlog.rs`).
 
@@ -31,13 +31,16 @@ impl JournalOpsLocation {
     ///
     /// # Errors
     /// If the file cannot be read, or is damaged.
-    pub fn read(self, flushed: WriteSeq, starts: &SyncedLogStarts) -> io::Result<Vec<StorageOp>> {
+    pub fn read_unflushed_ops(self, flushed: WriteSeq, starts: &SyncedLogStarts) -> io::Result<Vec<StorageOp>> {
         let (sparse, path) = match self {
             JournalOpsLocation::InMemory(ops) => return Ok(ops),
             JournalOpsLocation::InFile(path) => (None, path),
-            JournalOpsLocation::Sparse(path) => {
-                (ParsedJournalSegment::read_sparse(&path, &|log, header| starts.retains_batch(log, header))?, path)
-            }
+            JournalOpsLocation::Sparse(path) => (
+                ParsedJournalSegment::read_with_selected_bodies(&path, &|log, header| {
+                    starts.retains_batch(log, header)
+                })?,
+                path,
+            ),
         };
         let replay = match sparse {
             Some(replay) => Some(replay),
@@ -87,7 +90,7 @@ impl SealedJournalSegment {
     /// What its flush costs, in bytes, if most of its batches are deleted.
     pub fn sparse_flush_cost(&mut self, starts: &UnflushedLogStartOffsets) -> Option<u64> {
         let deleted = starts.deleted_bytes(&mut self.summary);
-        let writes = self.segment.next_op() - self.segment.first_op();
+        let writes = self.segment.next_op_number() - self.segment.first_op_number();
         let cost = self.bytes - deleted + writes * HEAD_BYTES;
         (cost <= self.bytes / SPARSE_DIVISOR).then_some(cost)
     }

@@ -31,7 +31,7 @@ mod start_offsets;
 mod storage_thread;
 mod tail;
 
-pub use faults::{CorruptedBatch, corrupt_flushed, corrupt_tail};
+pub use faults::{CorruptedBatch, corrupt_flushed_batch, corrupt_journal_tail};
 pub use memory::MemoryStore;
 pub use recovery::compact_database;
 pub use redb::DatabaseError;
@@ -266,7 +266,7 @@ impl BrokerStore {
             StoreBackend::Dirs(dirs) => dirs.close().map(|()| None),
             StoreBackend::Memory(mut memory) => {
                 memory.store.mark_synced();
-                memory.store.set_was_clean(true);
+                memory.store.set_closed_cleanly(true);
                 Ok(Some(memory.store))
             }
         }
@@ -282,11 +282,11 @@ impl BrokerStore {
             StoreBackend::Dirs(dirs) => Ok((dirs.crash(kind)?, None)),
             StoreBackend::Memory(mut memory) => {
                 if kind == CrashKind::PowerLoss {
-                    memory.sync_if_due();
+                    memory.mark_synced_if_due();
                     memory.store.simulate_power_loss();
                 }
-                memory.store.set_was_clean(false);
-                Ok((memory.store.logs(), Some(memory.store)))
+                memory.store.set_closed_cleanly(false);
+                Ok((memory.store.log_summaries(), Some(memory.store)))
             }
         }
     }
@@ -302,20 +302,20 @@ impl BrokerStore {
 
     /// Whether clients may write; if not, [`StorageThreadEvent::HasCapacity`] follows. They wait earlier than followers
     /// ([`LogReader::has_write_capacity`]), so that a slow disk delays producers before followers leave the ISR.
-    pub fn has_client_capacity(&self) -> bool {
+    pub fn has_client_write_capacity(&self) -> bool {
         match &self.inner {
-            StoreBackend::Disk(disk) => disk.has_client_capacity(),
-            StoreBackend::Dirs(dirs) => dirs.stores().iter().all(DiskStore::has_client_capacity),
+            StoreBackend::Disk(disk) => disk.has_client_write_capacity(),
+            StoreBackend::Dirs(dirs) => dirs.stores().iter().all(DiskStore::has_client_write_capacity),
             StoreBackend::Memory(_) => self.has_write_capacity(),
         }
     }
 
     /// Every log as a power loss would leave it.
-    pub fn synced_logs(&self) -> Vec<StoreLogSummary> {
+    pub fn synced_log_summaries(&self) -> Vec<StoreLogSummary> {
         match &self.inner {
-            StoreBackend::Disk(disk) => disk.synced_logs(),
-            StoreBackend::Dirs(dirs) => dirs.stores().iter().flat_map(DiskStore::synced_logs).collect(),
-            StoreBackend::Memory(memory) => memory.store.synced_logs(),
+            StoreBackend::Disk(disk) => disk.synced_log_summaries(),
+            StoreBackend::Dirs(dirs) => dirs.stores().iter().flat_map(DiskStore::synced_log_summaries).collect(),
+            StoreBackend::Memory(memory) => memory.store.synced_log_summaries(),
         }
     }
 
@@ -335,7 +335,7 @@ impl BrokerStore {
 
 impl MemoryStorageBackend {
     fn persist(&mut self, sync: bool) {
-        self.sync_if_due();
+        self.mark_synced_if_due();
         if sync {
             self.store.mark_synced();
             self.unsynced_since = None;
@@ -348,7 +348,7 @@ impl MemoryStorageBackend {
     }
 
     /// Writes older than a second count as synced, as the operating system would have done it.
-    fn sync_if_due(&mut self) {
+    fn mark_synced_if_due(&mut self) {
         if self.unsynced_since.is_some_and(|since| since.elapsed() >= self.sync_interval) {
             self.store.mark_synced();
             self.unsynced_since = None;
@@ -357,8 +357,8 @@ impl MemoryStorageBackend {
 }
 
 impl LogReader for BrokerStore {
-    fn logs(&self) -> Vec<StoreLogSummary> {
-        self.log_reader().logs()
+    fn log_summaries(&self) -> Vec<StoreLogSummary> {
+        self.log_reader().log_summaries()
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
@@ -374,8 +374,8 @@ impl LogReader for BrokerStore {
         self.log_reader().scan_headers(log, from, visit)
     }
 
-    fn meta(&self, key: &str) -> Option<Bytes> {
-        self.log_reader().meta(key)
+    fn meta_value(&self, key: &str) -> Option<Bytes> {
+        self.log_reader().meta_value(key)
     }
 
     fn meta_keys(&self, prefix: &str) -> Vec<String> {
@@ -434,17 +434,17 @@ impl StoreFaultControl {
 
     /// Every write to the disk takes so much longer from now on; zero ends it. Without files nothing happens.
     pub fn set_disk_delay(&self, delay: Duration) {
-        self.disks.iter().for_each(|disk| disk.shared.set_delay(delay));
+        self.disks.iter().for_each(|disk| disk.shared.set_disk_delay(delay));
     }
 
     /// Makes the disk refuse writes from now on, or accept them again (after a restart of the broker).
     pub fn set_disk_full(&self, is_full: bool) {
-        self.disks.iter().for_each(|disk| disk.shared.set_full(is_full));
+        self.disks.iter().for_each(|disk| disk.shared.set_disk_full(is_full));
     }
 
     /// Makes every read and write fail from now on, or heals the disk (after a restart of the broker).
     pub fn set_disk_failing(&self, is_failing: bool) {
-        self.disks.iter().for_each(|disk| disk.shared.set_failing(is_failing));
+        self.disks.iter().for_each(|disk| disk.shared.set_disk_failing(is_failing));
     }
 
     /// Damages a batch that is in the database: the one that holds an offset, or the log's last one. Found by its next
@@ -452,20 +452,20 @@ impl StoreFaultControl {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn corrupt_batch(&self, log: LogId, offset: Option<i64>) -> std::io::Result<Option<i64>> {
+    pub fn corrupt_flushed_batch(&self, log: LogId, offset: Option<i64>) -> std::io::Result<Option<i64>> {
         let Some(disk) = self.disks.get(log.dir().index()) else { return Ok(None) };
         disk.tables.corrupt_batch(log, offset).map_err(std::io::Error::other)
     }
 
     /// Damages the newest record in the journal of a log's directory: found at the next start, if it is not flushed before.
-    pub fn corrupt_tail(&self, log: LogId) {
+    pub fn corrupt_journal_tail(&self, log: LogId) {
         if let Some(disk) = self.disks.get(log.dir().index()) {
             drop(disk.jobs.send(storage_thread::JournalJob::CorruptTail));
         }
     }
 
     /// Bytes of the store: of its database and what only the journal has, or in memory.
-    pub fn size_bytes(&self) -> u64 {
+    pub fn store_size_bytes(&self) -> u64 {
         let on_disk = |disk: &DiskFaultControl| {
             let flushed = disk.shared.flushed_bytes.load(Ordering::Acquire);
             let journaled = disk.shared.journaled_bytes.load(Ordering::Acquire);
@@ -483,8 +483,8 @@ impl StoreFaultControl {
     }
 
     /// Why the disk has failed, if it has.
-    pub fn failure(&self) -> Option<String> {
-        self.disks.iter().find_map(|disk| disk.shared.failure())
+    pub fn failure_reason(&self) -> Option<String> {
+        self.disks.iter().find_map(|disk| disk.shared.failure_reason())
     }
 }
 

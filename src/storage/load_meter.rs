@@ -48,7 +48,7 @@ impl StorageLoadMeter {
         StorageLoadMeter { window_start: now, bytes: 0, previous_bytes: 0 }
     }
 
-    pub fn record(&mut self, now: Instant, bytes: u64) {
+    pub fn record_bytes(&mut self, now: Instant, bytes: u64) {
         let passed = now - self.window_start;
         if passed >= LOAD_WINDOW {
             let previous_bytes = if passed < LOAD_WINDOW * 2 { self.bytes } else { 0 };
@@ -57,7 +57,7 @@ impl StorageLoadMeter {
         self.bytes += bytes;
     }
 
-    /// The load at the last [`StorageLoadMeter::record`].
+    /// The load at the last [`StorageLoadMeter::record_bytes`].
     pub fn level(&self, peak_load_bytes: u64) -> StorageLoadLevel {
         match self.bytes.max(self.previous_bytes) {
             bytes if bytes > peak_load_bytes => StorageLoadLevel::Peak,
@@ -78,7 +78,7 @@ mod tests {
         let (now, flush) = (Instant::now(), Duration::from_millis(30));
         let rest_ms = |mib: u64| {
             let mut meter = StorageLoadMeter::new(now);
-            meter.record(now, mib * MIB);
+            meter.record_bytes(now, mib * MIB);
             meter.level(20 * MIB).pause_after_flush(flush).map(|rest| rest.as_millis())
         };
         assert_eq!([0, 5, 10, 15, 20, 21].map(rest_ms), [Some(60), Some(10), Some(30), Some(90), None, None]);
@@ -88,10 +88,10 @@ mod tests {
     fn a_load_counts_for_two_periods() {
         let now = Instant::now();
         let mut meter = StorageLoadMeter::new(now);
-        meter.record(now, 30 * MIB);
-        meter.record(now + LOAD_WINDOW, 0);
+        meter.record_bytes(now, 30 * MIB);
+        meter.record_bytes(now + LOAD_WINDOW, 0);
         assert_eq!(meter.level(20 * MIB), StorageLoadLevel::Peak);
-        meter.record(now + LOAD_WINDOW * 2, 0);
+        meter.record_bytes(now + LOAD_WINDOW * 2, 0);
         assert_eq!(meter.level(20 * MIB), StorageLoadLevel::Idle);
     }
 }

@@ -9,7 +9,7 @@
 //! Not here: the calls of `mark_synced`, and the deletion of old records at the memory limit, which retention does.
 
 use crate::WriteSeq;
-use crate::tail::{CachedLog, CachedLogBatch, LogStoreCache, collect_up_to, meta_prefix, visit_headers};
+use crate::tail::{CachedLog, CachedLogBatch, LogStoreCache, collect_within_max_bytes, meta_key_prefix, visit_headers};
 use bytes::Bytes;
 use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -64,7 +64,7 @@ impl MemoryStore {
             match undo {
                 // The tail truncates the log, whose start was not above this end.
                 StorageUndoOp::End(log, end_offset) => self.cache.apply(&StorageOp::Truncate { log, end_offset }, 0),
-                StorageUndoOp::Rewrite(log, range, batches) => self.cache.restore_cached(log, range, batches),
+                StorageUndoOp::Rewrite(log, range, batches) => self.cache.undo_batch_replacement(log, range, batches),
                 StorageUndoOp::Log(log, Some(state)) => self.cache.put_log(log, *state),
                 StorageUndoOp::Log(log, None) => drop(self.cache.take_log(log)),
                 StorageUndoOp::Meta(key, value) => self.cache.set_meta(key, value),
@@ -75,7 +75,7 @@ impl MemoryStore {
     }
 
     /// Sets how the store was last closed, for [`LogReader::was_closed_cleanly`].
-    pub fn set_was_clean(&mut self, was_clean: bool) {
+    pub fn set_closed_cleanly(&mut self, was_clean: bool) {
         self.was_clean = was_clean;
     }
 
@@ -95,8 +95,8 @@ impl MemoryStore {
     }
 
     /// Every log as it would be after a power loss.
-    pub fn synced_logs(&self) -> Vec<StoreLogSummary> {
-        self.cache.log_infos_at_op(self.synced_op)
+    pub fn synced_log_summaries(&self) -> Vec<StoreLogSummary> {
+        self.cache.log_summaries_at_op(self.synced_op)
     }
 
     fn undo_op_for(&self, op: &StorageOp) -> StorageUndoOp {
@@ -108,7 +108,7 @@ impl MemoryStore {
             },
             StorageOp::Rewrite { log, first_offset, end_offset, .. } => {
                 let range = *first_offset..*end_offset;
-                let batches = self.cache.log(*log).map(|found| found.cached_in(&range).cloned().collect());
+                let batches = self.cache.log(*log).map(|found| found.cached_batches_in(&range).cloned().collect());
                 StorageUndoOp::Rewrite(*log, range, batches.unwrap_or_default())
             }
             StorageOp::CreateLog { log, .. }
@@ -124,14 +124,14 @@ impl MemoryStore {
 }
 
 impl LogReader for MemoryStore {
-    fn logs(&self) -> Vec<StoreLogSummary> {
-        self.cache.log_infos()
+    fn log_summaries(&self) -> Vec<StoreLogSummary> {
+        self.cache.log_summaries()
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
         let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
         let mut batches = Vec::new();
-        collect_up_to(found.cached_from(from.max(found.bounds.start)), max_bytes, &mut batches);
+        collect_within_max_bytes(found.cached_batches_from(from.max(found.bounds.start)), max_bytes, &mut batches);
         Ok(batches)
     }
 
@@ -142,11 +142,11 @@ impl LogReader for MemoryStore {
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), LogReadError> {
         let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
-        let _ = visit_headers(found.cached_from(from.max(found.bounds.start)), visit);
+        let _ = visit_headers(found.cached_batches_from(from.max(found.bounds.start)), visit);
         Ok(())
     }
 
-    fn meta(&self, key: &str) -> Option<Bytes> {
+    fn meta_value(&self, key: &str) -> Option<Bytes> {
         self.cache.meta(key)
     }
 
@@ -172,7 +172,7 @@ impl LogStore for MemoryStore {
     fn write(&mut self, op: StorageOp) {
         if let StorageOp::DeleteLog { log } = &op {
             // This deletes its named values too.
-            for key in self.cache.meta_keys_with_prefix(&meta_prefix(*log)) {
+            for key in self.cache.meta_keys_with_prefix(&meta_key_prefix(*log)) {
                 let value = self.cache.meta(&key);
                 self.undo.push(StorageUndoOp::Meta(key, value));
             }

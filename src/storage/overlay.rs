@@ -88,7 +88,7 @@ impl UnflushedCompactedRanges {
     }
 
     /// The parts that make up the log within some offsets, in order.
-    pub fn sources_within(&self, within: Range<i64>) -> Vec<LogReadSource<'_>> {
+    pub fn read_sources_within(&self, within: Range<i64>) -> Vec<LogReadSource<'_>> {
         let mut pieces = Vec::new();
         let mut at = within.start;
         for (&first, run) in self.runs.range(..within.end).filter(|(_, run)| run.end > within.start) {
@@ -123,7 +123,7 @@ mod tests {
                 format!("{:?}", run.iter().map(|batch| batch.header.base_offset).collect::<Vec<_>>())
             }
         };
-        overlay.sources_within(within).iter().map(format).collect()
+        overlay.read_sources_within(within).iter().map(format).collect()
     }
 
     #[test]

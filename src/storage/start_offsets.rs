@@ -33,7 +33,7 @@ pub struct SyncedLogStarts(HashMap<LogId, (WriteSeq, i64)>);
 
 impl UnflushedLogStartOffsets {
     /// Notes a write; `cached` is its log after it.
-    pub fn record(&self, op: &StorageOp, number: WriteSeq, cached: Option<&CachedLog>) {
+    pub fn record_write(&self, op: &StorageOp, number: WriteSeq, cached: Option<&CachedLog>) {
         match op {
             StorageOp::Trim { log, .. } => {
                 lock_unpoisoned(&self.0).unsynced.extend(cached.map(|cached| (number, *log, cached.bounds.start)));
@@ -83,16 +83,16 @@ impl SyncedLogStarts {
         self.0.get(&log).map_or(i64::MIN, |(_, start)| *start)
     }
 
-    /// Whether [`SyncedLogStarts::apply_to`] may leave a batch in a flush.
+    /// Whether [`SyncedLogStarts::drop_deleted_batches`] may leave a batch in a flush.
     pub fn retains_batch(&self, log: LogId, header: &BatchHeader) -> bool {
         header.last_offset() >= self.start_offset(log)
     }
 
     /// Removes the batches before the starts from a flush.
-    pub fn apply_to(&self, changes: &mut FlushChanges) {
+    pub fn drop_deleted_batches(&self, changes: &mut FlushChanges) {
         for (log, (_, start)) in &self.0 {
             if let Some(change) = changes.logs.get_mut(log) {
-                change.trim(*start);
+                change.advance_start_offset(*start);
             }
         }
     }

@@ -83,7 +83,7 @@ impl JournalThread {
             };
             let continues = match job {
                 Ok(JournalJob::Group { ops, seq, sync }) => self.append_queued_ops(ops, seq, sync),
-                Ok(job) => self.handle(job),
+                Ok(job) => self.handle_job(job),
                 Err(RecvTimeoutError::Timeout) => true,
                 Err(RecvTimeoutError::Disconnected) => false,
             };
@@ -99,14 +99,14 @@ impl JournalThread {
         if self.busy_since.is_some() || self.shared.has_failed() {
             return None;
         }
-        self.lock().next_task_at(&self.options, &self.shared, Instant::now())
+        self.lock_journal().next_task_at(&self.options, &self.shared, Instant::now())
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, WriteAheadJournal> {
+    fn lock_journal(&self) -> std::sync::MutexGuard<'_, WriteAheadJournal> {
         lock_unpoisoned(&self.journal)
     }
 
-    fn sync_scope(&self, is_requested: bool) -> FsyncPolicy {
+    fn fsync_policy(&self, is_requested: bool) -> FsyncPolicy {
         match self.options.durability {
             Durability::Sync => FsyncPolicy::Everything,
             _ if is_requested => FsyncPolicy::Votes,
@@ -116,7 +116,7 @@ impl JournalThread {
 
     /// Journals a group and everything that has queued up behind it.
     fn append_queued_ops(&mut self, mut ops: Vec<StorageOp>, mut seq: u64, sync: bool) -> bool {
-        let mut sync = self.sync_scope(sync);
+        let mut sync = self.fsync_policy(sync);
         let mut groups = 1;
         let mut bytes: u64 = ops.iter().map(op_batch_size).sum();
         let mut other = None;
@@ -125,7 +125,7 @@ impl JournalThread {
                 Ok(JournalJob::Group { ops: more, seq: later, sync: wants_sync }) => {
                     bytes += more.iter().map(op_batch_size).sum::<u64>();
                     ops.extend(more);
-                    (seq, sync, groups) = (later, sync.max(self.sync_scope(wants_sync)), groups + 1);
+                    (seq, sync, groups) = (later, sync.max(self.fsync_policy(wants_sync)), groups + 1);
                 }
                 Ok(job) => {
                     other = Some(job);
@@ -136,40 +136,40 @@ impl JournalThread {
         }
         if !self.shared.has_failed() && !self.shared.is_killed() {
             self.shared.sleep_injected_delay();
-            let written = self.lock().append(ops, sync, &self.options, &self.shared);
+            let written = self.lock_journal().append(ops, sync, &self.options, &self.shared);
             match written {
                 Ok(()) => {
                     self.shared.pending_groups.fetch_sub(groups, Ordering::AcqRel);
                     if sync != FsyncPolicy::Nothing {
-                        self.shared.notify_capacity(&self.notify);
+                        self.shared.notify_capacity_available(&self.notify);
                     }
                     (self.notify)(StorageThreadEvent::Persisted { seq });
                 }
-                Err(error) => self.fail(&format!("journal: {error}")),
+                Err(error) => self.mark_disk_failed(&format!("journal: {error}")),
             }
         }
-        other.is_none_or(|job| self.handle(job))
+        other.is_none_or(|job| self.handle_job(job))
     }
 
-    fn handle(&mut self, job: JournalJob) -> bool {
+    fn handle_job(&mut self, job: JournalJob) -> bool {
         match job {
             JournalJob::Group { ops, seq, sync } => return self.append_queued_ops(ops, seq, sync),
             JournalJob::Wake => {}
             JournalJob::Flushed(segments) => {
                 let elapsed = self.busy_since.take().map(|since| since.elapsed());
-                let mut journal = self.lock();
+                let mut journal = self.lock_journal();
                 journal.record_flush_duration(elapsed.unwrap_or_default());
                 journal.recycle_segments(segments, &self.options, &self.shared);
             }
             JournalJob::Synced(first_op) => {
                 self.busy_since = None;
-                self.lock().mark_synced(first_op, &self.shared);
-                self.shared.notify_capacity(&self.notify);
+                self.lock_journal().mark_synced_through(first_op, &self.shared);
+                self.shared.notify_capacity_available(&self.notify);
             }
             JournalJob::Removed => self.busy_since = None,
             JournalJob::CorruptTail => {
-                let path = self.lock().tail_path();
-                drop(crate::faults::corrupt_segment(&path));
+                let path = self.lock_journal().newest_record_path();
+                drop(crate::faults::corrupt_segment_tail(&path));
             }
             JournalJob::Stop { orderly } => {
                 if orderly {
@@ -185,7 +185,7 @@ impl JournalThread {
         if self.busy_since.is_some() || self.shared.has_failed() || self.shared.is_killed() {
             return;
         }
-        let due = self.lock().take_due_task(&self.options, &self.shared, Instant::now());
+        let due = self.lock_journal().take_due_task(&self.options, &self.shared, Instant::now());
         self.start_task(due);
     }
 
@@ -199,7 +199,7 @@ impl JournalThread {
                 self.busy_since = self.tasks.send(task).is_ok().then(Instant::now);
             }
             Ok(None) => {}
-            Err(error) => self.fail(&format!("journal: {error}")),
+            Err(error) => self.mark_disk_failed(&format!("journal: {error}")),
         }
     }
 
@@ -209,20 +209,20 @@ impl JournalThread {
         loop {
             while self.busy_since.is_some() {
                 match self.jobs.recv() {
-                    Ok(job) => drop(self.handle(job)),
+                    Ok(job) => drop(self.handle_job(job)),
                     Err(_) => return,
                 }
             }
             if self.shared.has_failed() {
                 return;
             }
-            let mut journal = self.lock();
+            let mut journal = self.lock_journal();
             if journal.is_empty() {
                 return journal.remove_unused_files();
             }
             if journal.unflushed_bytes() > self.options.flush_bytes / STOP_FLUSH_DIVISOR {
                 if let Err(error) = journal.sync(FsyncPolicy::Everything, &self.shared) {
-                    self.fail(&format!("journal: {error}"));
+                    self.mark_disk_failed(&format!("journal: {error}"));
                 }
                 return journal.remove_unused_files();
             }
@@ -232,7 +232,7 @@ impl JournalThread {
         }
     }
 
-    fn fail(&self, reason: &str) {
+    fn mark_disk_failed(&self, reason: &str) {
         self.shared.mark_failed(reason, &self.notify);
     }
 }
@@ -295,10 +295,10 @@ impl FlushThread {
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
         let (starts, mut ops) = (self.shared.start_offsets.take_for_flush(last_op), Vec::new());
         for of_segment in writes {
-            ops.append(&mut of_segment.read(flushed, &starts).map_err(|error| error.to_string())?);
+            ops.append(&mut of_segment.read_unflushed_ops(flushed, &starts).map_err(|error| error.to_string())?);
         }
         let mut changes = FlushChanges::from_ops(ops, last_op, &self.rows);
-        starts.apply_to(&mut changes);
-        self.database.commit(&changes, &mut self.rows).map_err(|error| error.to_string())
+        starts.drop_deleted_batches(&mut changes);
+        self.database.commit_flush(&changes, &mut self.rows).map_err(|error| error.to_string())
     }
 }

@@ -69,7 +69,7 @@ impl LogOffsetBounds {
     }
 
     /// Moves the start forward. Returns whether it moved.
-    pub fn trim(&mut self, start_offset: i64) -> bool {
+    pub fn advance_start_offset(&mut self, start_offset: i64) -> bool {
         let start = start_offset.min(self.end);
         let moves = start > self.start;
         self.start = self.start.max(start);
@@ -151,12 +151,12 @@ impl CachedLog {
     }
 
     /// The hot batches from the one that holds `from` (or the first after it) on.
-    pub fn cached_from(&self, from: i64) -> impl Iterator<Item = &Batch> {
+    pub fn cached_batches_from(&self, from: i64) -> impl Iterator<Item = &Batch> {
         self.hot.range(self.first_cached_index(from)..).map(|hot| &hot.batch)
     }
 
     /// The hot batches that begin within an offset range.
-    pub fn cached_in(&self, range: &Range<i64>) -> impl Iterator<Item = &CachedLogBatch> {
+    pub fn cached_batches_in(&self, range: &Range<i64>) -> impl Iterator<Item = &CachedLogBatch> {
         self.hot.range(self.cached_indexes(range))
     }
 
@@ -180,7 +180,7 @@ impl CachedLog {
     }
 
     /// The batches that only the journal holds and that end within an offset range.
-    pub fn evicted_in(&self, range: &Range<i64>) -> impl Iterator<Item = &JournalOnlyBatch> {
+    pub fn evicted_batches_in(&self, range: &Range<i64>) -> impl Iterator<Item = &JournalOnlyBatch> {
         let from = self.evicted.partition_point(|spilled| spilled.next_offset <= range.start);
         let to = self.evicted.partition_point(|spilled| spilled.next_offset <= range.end);
         self.evicted.range(from.min(to)..to)
@@ -275,12 +275,12 @@ impl LogStoreCache {
     }
 
     /// What is known of every log.
-    pub fn log_infos(&self) -> Vec<StoreLogSummary> {
+    pub fn log_summaries(&self) -> Vec<StoreLogSummary> {
         self.iter().map(|(id, log)| summarize_log(id, log, log.bounds.end)).collect()
     }
 
     /// What would be known of every log if nothing after write number `op` had happened (truncations stay).
-    pub fn log_infos_at_op(&self, op: WriteSeq) -> Vec<StoreLogSummary> {
+    pub fn log_summaries_at_op(&self, op: WriteSeq) -> Vec<StoreLogSummary> {
         self.iter().map(|(id, log)| summarize_log(id, log, log.end_offset_at_op(op))).collect()
     }
 
@@ -307,9 +307,9 @@ impl LogStoreCache {
             StorageOp::DeleteLog { log } => self.delete_log(*log),
             StorageOp::Append { log, batch } => self.append(*log, batch, number),
             StorageOp::Truncate { log, end_offset } => self.truncate(*log, *end_offset),
-            StorageOp::Trim { log, start_offset } => self.trim(*log, *start_offset),
+            StorageOp::Trim { log, start_offset } => self.advance_start_offset(*log, *start_offset),
             StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
-                self.rewrite(*log, &(*first_offset..*end_offset), batches, number);
+                self.replace_batches(*log, &(*first_offset..*end_offset), batches, number);
             }
             StorageOp::Reset { log, offset } => {
                 if let Some(found) = self.logs.get_mut(log) {
@@ -331,7 +331,7 @@ impl LogStoreCache {
         if let Some(removed) = self.logs.remove(&log) {
             self.hot_bytes -= removed.size_bytes();
             self.evicted_count -= removed.evicted.len();
-            for key in self.meta_keys_with_prefix(&meta_prefix(log)) {
+            for key in self.meta_keys_with_prefix(&meta_key_prefix(log)) {
                 self.meta.remove(&key);
             }
         }
@@ -367,9 +367,9 @@ impl LogStoreCache {
         }
     }
 
-    fn trim(&mut self, log: LogId, start_offset: i64) {
+    fn advance_start_offset(&mut self, log: LogId, start_offset: i64) {
         let Some(found) = self.logs.get_mut(&log) else { return };
-        if found.bounds.trim(start_offset) {
+        if found.bounds.advance_start_offset(start_offset) {
             let start = found.bounds.start;
             let removed = found.first_cached_index(start);
             self.hot_bytes -= found.hot.drain(..removed).map(|hot| batch_size(&hot.batch)).sum::<u64>();
@@ -378,11 +378,11 @@ impl LogStoreCache {
         }
     }
 
-    fn rewrite(&mut self, log: LogId, range: &Range<i64>, batches: &[Batch], number: WriteSeq) {
+    fn replace_batches(&mut self, log: LogId, range: &Range<i64>, batches: &[Batch], number: WriteSeq) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.size_bytes();
         // Replacements of hot batches get the number of the last one, so that the numbers keep rising.
-        let op = found.cached_in(range).last().map(|hot| hot.op);
+        let op = found.cached_batches_in(range).last().map(|hot| hot.op);
         let is_cold = |batch: &&Batch| op.is_none() || batch.header.base_offset < found.hot_start;
         let cold = batches.iter().take_while(is_cold).cloned().collect::<Vec<_>>();
         if let Some(op) = op {
@@ -404,7 +404,7 @@ impl LogStoreCache {
     }
 
     /// Undoes a rewriting of hot batches.
-    pub fn restore_cached(&mut self, log: LogId, range: Range<i64>, batches: Vec<CachedLogBatch>) {
+    pub fn undo_batch_replacement(&mut self, log: LogId, range: Range<i64>, batches: Vec<CachedLogBatch>) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.size_bytes();
         found.replace_cached(&range, batches);
@@ -481,7 +481,11 @@ impl LogStoreCache {
 
 /// Adds batches while their total size stays within `max_bytes`, and the first one in any case. Returns whether all
 /// were added.
-pub fn collect_up_to<'a>(batches: impl Iterator<Item = &'a Batch>, max_bytes: usize, into: &mut Vec<Batch>) -> bool {
+pub fn collect_within_max_bytes<'a>(
+    batches: impl Iterator<Item = &'a Batch>,
+    max_bytes: usize,
+    into: &mut Vec<Batch>,
+) -> bool {
     let mut taken: usize = into.iter().map(Batch::size).sum();
     for batch in batches {
         taken = taken.saturating_add(batch.size());
@@ -505,12 +509,12 @@ pub fn visit_headers<'a>(
 }
 
 /// The prefix of a log's own named values.
-pub fn meta_prefix(log: LogId) -> String {
+pub fn meta_key_prefix(log: LogId) -> String {
     format!("log/{}/", log.0)
 }
 
 /// The log that a named value belongs to, if any.
-pub fn meta_owner(key: &str) -> Option<LogId> {
+pub fn log_for_meta_key(key: &str) -> Option<LogId> {
     key.strip_prefix("log/")?.split_once('/')?.0.parse().ok().map(LogId)
 }
 

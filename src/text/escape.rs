@@ -1,6 +1,6 @@
 //! Keeps text of clients from acting as a command: on a terminal, and in a spreadsheet.
 //!
-//! Invariants: all output goes through [`stdout`], [`stderr`] or [`escape_controls`] (`tests/it/tidy.rs` checks it). A terminal
+//! Invariants: all output goes through [`sanitized_stdout`], [`sanitized_stderr`] or [`escape_controls`] (`tests/it/tidy.rs` checks it). A terminal
 //! gets no control character but line feed and tab from them. Pipes and files get the bytes unchanged.
 //!
 //! Not here: the screens of the console, whose buffer drops control characters.
@@ -17,13 +17,13 @@ pub struct TerminalSanitizingWriter<W> {
 }
 
 /// Standard output.
-pub fn stdout() -> TerminalSanitizingWriter<Stdout> {
+pub fn sanitized_stdout() -> TerminalSanitizingWriter<Stdout> {
     static IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stdout().is_terminal());
     TerminalSanitizingWriter { stream: io::stdout(), is_terminal: *IS_TERMINAL }
 }
 
 /// Standard error.
-pub fn stderr() -> TerminalSanitizingWriter<Stderr> {
+pub fn sanitized_stderr() -> TerminalSanitizingWriter<Stderr> {
     TerminalSanitizingWriter { stream: io::stderr(), is_terminal: io::stderr().is_terminal() }
 }
 

@@ -31,7 +31,7 @@ impl<'de> Deserialize<'de> for OrderedJsonFields<'de> {
 }
 
 /// The bytes of hexadecimal digits; `None` if the text contains anything else.
-pub fn from_hex(digits: &str) -> Option<Bytes> {
+pub fn decode_hex(digits: &str) -> Option<Bytes> {
     hex::decode(digits).ok().map(Bytes::from)
 }
 
@@ -41,10 +41,10 @@ mod tests {
 
     #[test]
     fn only_pairs_of_digits_are_bytes() {
-        assert_eq!(from_hex("00fFa0").as_deref(), Some(&[0, 0xFF, 0xA0][..]));
-        assert_eq!(from_hex("").as_deref(), Some(&[][..]));
+        assert_eq!(decode_hex("00fFa0").as_deref(), Some(&[0, 0xFF, 0xA0][..]));
+        assert_eq!(decode_hex("").as_deref(), Some(&[][..]));
         for wrong in ["0", "+f", "0x", "é", " 1"] {
-            assert_eq!(from_hex(wrong), None, "{wrong}");
+            assert_eq!(decode_hex(wrong), None, "{wrong}");
         }
     }
 }

@@ -18,4 +18,4 @@ pub mod saved_queries;
 pub use csv::ByteRecord;
 pub use csv_rows::{CsvRowReader, MixedCsvSeparatorPolicy, column_name};
 pub use encoding::{BomDecodingReader, UnicodeEncoding, decode_utf8};
-pub use json::{OrderedJsonFields, from_hex};
+pub use json::{OrderedJsonFields, decode_hex};

@@ -35,12 +35,12 @@ fn access_mode_label(view: &ClusterView) -> Option<(&'static str, ColorRole)> {
 /// ` INSECURE `, if the cluster's certificates are not checked.
 fn insecure_badge(view: &ClusterView, theme: &Theme) -> Option<StyledText<'static>> {
     let is_insecure = view.host.attached.as_ref().is_some_and(|attached| attached.is_insecure);
-    is_insecure.then(|| styled(" INSECURE ", theme.badge(ColorRole::Lag)))
+    is_insecure.then(|| styled(" INSECURE ", theme.badge_style(ColorRole::Lag)))
 }
 
 /// The chip without the name, for little room.
 pub fn short_mode_badge(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
-    let label = access_mode_label(view).map(|(label, role)| styled(format!(" {label} "), theme.badge(role)));
+    let label = access_mode_label(view).map(|(label, role)| styled(format!(" {label} "), theme.badge_style(role)));
     insecure_badge(view, theme).into_iter().chain(label).collect()
 }
 
@@ -49,14 +49,14 @@ pub fn access_mode_badge(view: &ClusterView, theme: &Theme, frame: ScreenLayout)
     let Some((label, role)) = access_mode_label(view) else { return Vec::new() };
     let cells = if frame.width == WidthBreakpoint::Narrow { NAME_CELLS_NARROW } else { NAME_CELLS };
     let named = [
-        styled(format!(" {label} {} ", truncate_middle(&view.host.name, cells)), theme.badge(role)),
+        styled(format!(" {label} {} ", truncate_middle(&view.host.name, cells)), theme.badge_style(role)),
         styled(" ", theme.fg(ColorRole::Dim)),
     ];
     insecure_badge(view, theme).into_iter().chain(named).collect()
 }
 
 /// The age of the data, in words.
-pub fn format_response_age(attached: &AttachedClusterStatus) -> String {
+pub fn format_data_age(attached: &AttachedClusterStatus) -> String {
     attached.last_response_age_ms.map_or_else(|| "asks".to_owned(), |ago_ms| format!("{} s ago", ago_ms / 1_000))
 }
 
@@ -78,7 +78,7 @@ pub fn draw_refresh_hint(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until
 }
 
 /// The parts of the data that a screen shows, the most important first.
-fn required_data(screen: Screen) -> &'static [AttachedClusterDataKind] {
+fn screen_data_kinds(screen: Screen) -> &'static [AttachedClusterDataKind] {
     match screen {
         Screen::Cluster => &[
             AttachedClusterDataKind::Topics,
@@ -111,13 +111,13 @@ fn required_data(screen: Screen) -> &'static [AttachedClusterDataKind] {
 /// Whether a screen has data of an attached cluster.
 pub fn supports_screen(screen: Screen) -> bool {
     // The lists of the Access screen show missing data themselves.
-    screen == Screen::Access || !required_data(screen).is_empty()
+    screen == Screen::Access || !screen_data_kinds(screen).is_empty()
 }
 
 /// The missing data, that of this screen first.
 fn missing_data(attached: &AttachedClusterStatus, screen: Screen) -> Vec<&UnavailableClusterData> {
     let index = |part: AttachedClusterDataKind| {
-        required_data(screen).iter().position(|known| *known == part).unwrap_or(usize::MAX)
+        screen_data_kinds(screen).iter().position(|known| *known == part).unwrap_or(usize::MAX)
     };
     let mut all: Vec<&UnavailableClusterData> = attached.missing.iter().collect();
     all.sort_by_key(|missing| index(missing.kind));
@@ -125,7 +125,7 @@ fn missing_data(attached: &AttachedClusterStatus, screen: Screen) -> Vec<&Unavai
 }
 
 /// The row with the missing data.
-pub fn draw_missing_data(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout, y: u16) {
+pub fn draw_missing_data_row(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout, y: u16) {
     let Some(attached) = &view.host.attached else { return };
     let missing = missing_data(attached, model.screen);
     let Some(first) = missing.first() else { return };
@@ -160,11 +160,11 @@ pub fn draw_real_cluster_warning(pen: &mut Pen<'_>, model: &Model, view: &Cluste
     if !may_change || !can {
         return;
     }
-    let style = pen.theme.badge(ColorRole::Dead);
+    let style = pen.theme.badge_style(ColorRole::Dead);
     let row = Rect { y: frame.header + 1, height: 1, ..frame.area };
     let brokers = pluralize(view.brokers.len() as u64, "broker");
     let text = format!("You are changing a real cluster: {}, {brokers}", view.host.name);
-    pen.repeat_glyph(row.x, row.y, row.width, " ", style);
+    pen.draw_repeated_glyph(row.x, row.y, row.width, " ", style);
     pen.draw_styled_centered(row, row.y, &[styled(text, style)]);
 }
 
@@ -230,7 +230,7 @@ pub fn draw_no_data_page(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, b
 }
 
 /// Why an action is impossible on a recording or an attached cluster; `None`: it is possible.
-pub fn unavailable_reason(view: &ClusterView, changes: bool) -> Option<(String, &'static str)> {
+pub fn action_unavailable_reason(view: &ClusterView, changes: bool) -> Option<(String, &'static str)> {
     if view.host.is_replay() {
         return Some(("This is a recording.".to_owned(), "It is read-only."));
     }

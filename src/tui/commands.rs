@@ -62,7 +62,7 @@ pub enum ConsoleOnlyCommand {
 }
 
 /// Parses a line if it begins with one of these commands.
-pub fn parse(line: &str) -> Option<Result<ConsoleOnlyCommand, String>> {
+pub fn parse_console_command(line: &str) -> Option<Result<ConsoleOnlyCommand, String>> {
     let verb = line.split_whitespace().next()?;
     let rest = line.trim_start()[verb.len()..].trim();
     if verb == "help" {
@@ -77,13 +77,13 @@ pub fn parse(line: &str) -> Option<Result<ConsoleOnlyCommand, String>> {
     let command =
         if is_text && !is_quoted { parse_words(&[verb.to_owned(), rest.to_owned()]) } else { parse_line(line) };
     match command {
-        Ok(Command::Console(command)) => Some(from_clap(command)),
+        Ok(Command::Console(command)) => Some(to_console_only_command(command)),
         Ok(_) => None,
         Err(error) => Some(Err(error.to_string())),
     }
 }
 
-fn from_clap(command: ConsoleCommand) -> Result<ConsoleOnlyCommand, String> {
+fn to_console_only_command(command: ConsoleCommand) -> Result<ConsoleOnlyCommand, String> {
     let is_on = |state| state == OnOff::On;
     Ok(match command {
         ConsoleCommand::Theme { name } if name == "16" => ConsoleOnlyCommand::AnsiColors,
@@ -142,7 +142,7 @@ fn parse_save(args: &[String], overwrite: bool) -> Result<ConsoleOnlyCommand, St
 }
 
 /// Completes the arguments of these commands.
-pub fn complete(line: &str) -> Option<LineCompletion> {
+pub fn complete_arguments(line: &str) -> Option<LineCompletion> {
     let (verb, _) = line.split_once(' ')?;
     let values: Vec<&str> = match verb {
         "theme" => ThemeName::ALL.iter().map(|theme| theme.name()).chain(["16"]).collect(),
@@ -187,24 +187,24 @@ mod tests {
     #[test]
     fn every_example_works() {
         for doc in palette_commands(&command_docs()).into_iter().filter(|doc| Command::is_console_verb(&doc.name)) {
-            assert!(matches!(parse(&doc.example), Some(Ok(_))), "{}", doc.example);
+            assert!(matches!(parse_console_command(&doc.example), Some(Ok(_))), "{}", doc.example);
         }
     }
 
     #[test]
     fn other_verbs_belong_to_the_cluster() {
-        assert_eq!(parse("kill 2"), None);
-        assert_eq!(parse(""), None);
+        assert_eq!(parse_console_command("kill 2"), None);
+        assert_eq!(parse_console_command(""), None);
         assert_eq!(
-            (parse("q"), parse("exit")),
+            (parse_console_command("q"), parse_console_command("exit")),
             (Some(Ok(ConsoleOnlyCommand::Quit)), Some(Ok(ConsoleOnlyCommand::Quit)))
         );
-        assert!(matches!(parse("theme pink"), Some(Err(_))));
+        assert!(matches!(parse_console_command("theme pink"), Some(Err(_))));
     }
 
     #[test]
     fn names_of_files_and_filters_may_have_spaces() {
-        let file = |line: &str| parse(line).and_then(Result::ok);
+        let file = |line: &str| parse_console_command(line).and_then(Result::ok);
         assert_eq!(
             file("screenshot my cluster.svg"),
             Some(ConsoleOnlyCommand::Screenshot(PathBuf::from("my cluster.svg")))

@@ -30,12 +30,12 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 
 /// Draws everything into `area` of `buffer`.
-pub fn draw(model: &Model, view: &ClusterView, theme: &Theme, area: Rect, buffer: &mut Buffer) {
+pub fn draw_console(model: &Model, view: &ClusterView, theme: &Theme, area: Rect, buffer: &mut Buffer) {
     let area = area.intersection(buffer.area);
     let mut pen = Pen { buffer, theme };
     pen.clear(area, ThemeBackgroundRole::Canvas);
-    match model.layout_for(area, view) {
-        None => error_pages::draw_too_small(&mut pen, area, view.host.can.pause),
+    match model.layout_for_view(area, view) {
+        None => error_pages::draw_terminal_too_small(&mut pen, area, view.host.can.pause),
         Some(frame) => draw_screen(&mut pen, model, view, frame),
     }
     downgrade_for_terminal(theme, buffer);
@@ -52,7 +52,7 @@ pub fn downgrade_for_terminal(theme: &Theme, buffer: &mut Buffer) {
 fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let lesson = view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
     if let (Some(lesson), true, true) = (lesson, model.is_presenting, model.overlays.is_empty()) {
-        return learn::presenter::draw(pen, model, view, lesson, frame.area);
+        return learn::presenter::draw_presenter_mode(pen, model, view, lesson, frame.area);
     }
     header::draw(pen, model, view, frame);
     match lesson {
@@ -60,8 +60,8 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
         None => draw_headline(pen, view, frame),
     }
     if let Some(y) = frame.ledger {
-        draw_ledger(pen, view, frame, y);
-        attached::draw_missing_data(pen, model, view, frame, y);
+        draw_ledger_row(pen, view, frame, y);
+        attached::draw_missing_data_row(pen, model, view, frame, y);
     }
     if attached::draw_no_data_page(pen, model, view, frame.body) {
         // The cluster has no data for this screen.
@@ -77,7 +77,7 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
         timeline::draw(pen, &frame, view, model.cluster.event, is_focused);
     }
     if matches!(view.clock, ViewTimeMode::Rewound { .. }) {
-        draw_past_marker(pen, frame);
+        draw_past_view_marker(pen, frame);
     }
     draw_hints(pen, model, view, frame);
     draw_dialogs(pen, model, view, frame);
@@ -92,7 +92,7 @@ fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scr
     let above_timeline = Rect { height: frame.timeline.y.saturating_sub(below_header.y), ..below_header };
     let has_form = matches!(model.overlays.last(), Some(Dialog::Form(_)));
     if !has_form {
-        toast::draw(pen, &model.toasts, above_timeline, toast::ToastPosition::Bottom);
+        toast::draw_newest_toasts(pen, &model.toasts, above_timeline, toast::ToastPosition::Bottom);
     }
     for overlay in &model.overlays {
         // A user who produces sees the new record beside the form.
@@ -107,15 +107,15 @@ fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scr
     match beside.filter(|_| has_form) {
         Some(form) => {
             let left = Rect { width: form.x.saturating_sub(above_timeline.x), ..above_timeline };
-            toast::draw(pen, &model.toasts, left, toast::ToastPosition::Bottom);
+            toast::draw_newest_toasts(pen, &model.toasts, left, toast::ToastPosition::Bottom);
         }
-        None if has_form => toast::draw(pen, &model.toasts, below_header, toast::ToastPosition::Top),
+        None if has_form => toast::draw_newest_toasts(pen, &model.toasts, below_header, toast::ToastPosition::Top),
         None => {}
     }
 }
 
 /// Marks a view of the past at the left edge of everything below the headline.
-fn draw_past_marker(pen: &mut Pen<'_>, frame: ScreenLayout) {
+fn draw_past_view_marker(pen: &mut Pen<'_>, frame: ScreenLayout) {
     let style = pen.theme.bold(ColorRole::Lead);
     for y in frame.body.y..frame.hints {
         // The mark of the selected row stays.
@@ -129,7 +129,7 @@ fn draw_past_marker(pen: &mut Pen<'_>, frame: ScreenLayout) {
 fn draw_pressed_key(pen: &mut Pen<'_>, echo: PressedKeyLabel, frame: ScreenLayout) {
     let theme = pen.theme;
     let pieces = [
-        styled(format!("   {}   ", echo.keys), theme.badge(ColorRole::Focus)),
+        styled(format!("   {}   ", echo.keys), theme.badge_style(ColorRole::Focus)),
         styled(format!("  {}", echo.help), theme.bold(ColorRole::Text)),
     ];
     pen.draw_styled(frame.area.x + 1, frame.hints, frame.area.width.saturating_sub(2), &pieces);
@@ -164,11 +164,11 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
     let y = frame.headline;
     let headline = headline::cluster_headline(view);
-    let why_hint = theme.key_hint("w", " why?");
+    let why_hint = theme.styled_key_hint("w", " why?");
     let end = frame.area.right().saturating_sub(1);
     let x = frame.area.x + u16::from(frame.width != WidthBreakpoint::Narrow);
     let chip = format!(" {} ", headline.chip);
-    let at = pen.draw_text(x, y, end.saturating_sub(x), &chip, theme.badge(headline_color(headline.level))) + 1;
+    let at = pen.draw_text(x, y, end.saturating_sub(x), &chip, theme.badge_style(headline_color(headline.level))) + 1;
     let available = end.saturating_sub(at);
     // On a narrow terminal the sentence comes first and `w why?` only where it leaves room.
     let reserve = if frame.width == WidthBreakpoint::Narrow { 0 } else { 7 };
@@ -190,7 +190,7 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
 }
 
 /// The lost, duplicated and reordered records of the program's own clients, and a broken rule of the cluster.
-fn draw_ledger(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout, y: u16) {
+fn draw_ledger_row(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout, y: u16) {
     let Some(ledger) = view.ledger else { return };
     let theme = pen.theme;
     let dim = theme.fg(ColorRole::Dim);

@@ -6,7 +6,7 @@
 //!
 //! Not here: waiting, showing a frame, and commands that need a terminal or a file (the front end, such as `terminal`).
 
-use crate::draw::draw;
+use crate::draw::draw_console;
 use crate::model::Model;
 use crate::msg::{Cmd, CommandEffectPreview, Msg, TOPICS_MAX};
 use crate::theme::Theme;
@@ -91,44 +91,48 @@ impl ConsoleModelDriver {
     /// Handles a key, a mouse event or pasted text.
     pub fn on_input(&mut self, backend: &mut impl ConsoleBackend, msg: Msg, now: Duration) {
         (self.pending_change, self.has_input) = (ViewUpdateKind::State, true);
-        self.dispatch(backend, Msg::Tick(whole_millis(now)));
-        self.dispatch(backend, msg);
+        self.dispatch_message(backend, Msg::Tick(whole_millis(now)));
+        self.dispatch_message(backend, msg);
     }
 
     /// Passes a message to the console, and runs its commands until there are no more.
-    pub fn dispatch(&mut self, backend: &mut impl ConsoleBackend, msg: Msg) {
+    pub fn dispatch_message(&mut self, backend: &mut impl ConsoleBackend, msg: Msg) {
         let mut queue = vec![msg];
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
                 if cmd == Cmd::Quit {
                     return self.outbox.push(cmd);
                 }
-                queue.extend(self.execute(backend, cmd));
+                queue.extend(self.execute_command(backend, cmd));
             }
         }
     }
 
     /// Runs a command of the console. An immediate result goes back to the console.
-    fn execute(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> Option<Msg> {
+    fn execute_command(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> Option<Msg> {
         match &cmd {
             // The tail reads the cluster that the user leaves.
-            Cmd::Lesson(LessonReaderAction::Open(_) | LessonReaderAction::Leave) => self.replace_tail(None, backend),
+            Cmd::Lesson(LessonReaderAction::Open(_) | LessonReaderAction::Leave) => {
+                self.replace_tail_subscription(None, backend)
+            }
             Cmd::Submit(_) => self.outbox.push(cmd.clone()),
             _ => {}
         }
         match execute_on_backend(backend, cmd) {
             CmdDispatchOutcome::Handled(msg) => return msg,
             CmdDispatchOutcome::Unhandled(cmd) => match cmd {
-                Cmd::OpenTail(topic, from) => self.replace_tail(Some(backend.open_tail(&topic, from)), backend),
-                Cmd::Read(request) => self.replace_tail(Some(backend.open_reader(&request)), backend),
-                Cmd::CloseTail | Cmd::StopReading => self.replace_tail(None, backend),
+                Cmd::OpenTail(topic, from) => {
+                    self.replace_tail_subscription(Some(backend.open_tail(&topic, from)), backend)
+                }
+                Cmd::Read(request) => self.replace_tail_subscription(Some(backend.open_tail_reader(&request)), backend),
+                Cmd::CloseTail | Cmd::StopReading => self.replace_tail_subscription(None, backend),
                 cmd => self.outbox.push(cmd),
             },
         }
         None
     }
 
-    fn replace_tail(&mut self, tail: Option<TailId>, backend: &mut impl ConsoleBackend) {
+    fn replace_tail_subscription(&mut self, tail: Option<TailId>, backend: &mut impl ConsoleBackend) {
         if let Some(old) = std::mem::replace(&mut self.tail, tail) {
             backend.close_tail(old);
         }
@@ -138,23 +142,23 @@ impl ConsoleModelDriver {
     pub fn poll_cluster(&mut self, backend: &mut impl ConsoleBackend, now: Duration) {
         for reply in backend.take_replies() {
             self.pending_change = ViewUpdateKind::State;
-            self.dispatch(backend, Msg::Reply(reply));
+            self.dispatch_message(backend, Msg::Reply(reply));
         }
-        if let (Some(tail), capacity @ 1..) = (self.tail, self.model.tail_capacity()) {
+        if let (Some(tail), capacity @ 1..) = (self.tail, self.model.remaining_tail_capacity()) {
             let batch = backend.poll_tail(tail, capacity);
             if !batch.records.is_empty() || batch.skipped > 0 {
                 self.pending_change = self.pending_change.max(ViewUpdateKind::Progress);
             }
-            self.dispatch(backend, Msg::Tail(batch));
+            self.dispatch_message(backend, Msg::Tail(batch));
         }
         if let Some(state) = backend.sql_state().filter(|state| !self.sql.shows_same_as(state)) {
             self.pending_change = self.pending_change.max(ViewUpdateKind::Progress);
             self.sql = state.clone();
-            self.dispatch(backend, Msg::Sql(state));
+            self.dispatch_message(backend, Msg::Sql(state));
         }
         if let Some((line, reply)) = backend.poll_read_only_reply() {
             self.pending_change = self.pending_change.max(ViewUpdateKind::Progress);
-            self.dispatch(backend, Msg::QueryReply(line, reply));
+            self.dispatch_message(backend, Msg::QueryReply(line, reply));
         }
         let change = backend.poll_change();
         if change == ViewUpdateKind::State {
@@ -165,7 +169,7 @@ impl ConsoleModelDriver {
             self.pending_change = ViewUpdateKind::State;
         }
         let shown = (self.model.toasts.len(), self.model.pressed_key);
-        self.dispatch(backend, Msg::Tick(whole_millis(now)));
+        self.dispatch_message(backend, Msg::Tick(whole_millis(now)));
         if (self.model.toasts.len(), self.model.pressed_key) != shown {
             self.pending_change = ViewUpdateKind::State;
         }
@@ -186,7 +190,7 @@ impl ConsoleModelDriver {
             let request = self.model.view_request();
             let view = backend.view(&request);
             self.last_request = Some(request);
-            self.dispatch(backend, Msg::View(view));
+            self.dispatch_message(backend, Msg::View(view));
             if self.last_request.as_ref() == Some(&self.model.view_request()) {
                 break;
             }
@@ -216,7 +220,7 @@ pub enum CmdDispatchOutcome {
 pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDispatchOutcome {
     CmdDispatchOutcome::Handled(match cmd {
         Cmd::Submit(line) => {
-            backend.submit(&line);
+            backend.submit_command(&line);
             None
         }
         Cmd::Produce(draft) => {
@@ -239,7 +243,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             switches_cluster.then(|| Msg::ClusterSwitched(commands::palette_commands(backend.command_docs()).into()))
         }
         Cmd::Refresh => {
-            backend.refresh();
+            backend.request_refresh();
             None
         }
         Cmd::RunSql(query) => {
@@ -268,6 +272,6 @@ pub fn notice_from_result(result: Result<String, String>) -> Msg {
 /// The screen of a model as the content of a file with this name.
 pub fn render_screenshot(model: &Model, file_name: &str) -> String {
     let mut buffer = Buffer::empty(model.area);
-    draw(model, &model.view, &model.theme, model.area, &mut buffer);
+    draw_console(model, &model.view, &model.theme, model.area, &mut buffer);
     screenshot::render_by_extension(&buffer, file_name)
 }

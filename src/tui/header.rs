@@ -31,7 +31,7 @@ fn clock_badge(view: &ClusterView) -> (String, ColorRole) {
     }
     if let (ViewTimeMode::Live { .. }, Some(attached)) = (view.clock, &view.host.attached) {
         // The data of an attached cluster is as old as its last response.
-        return (format!(" {} {} ", glyphs::ALIVE, attached::format_response_age(attached)), ColorRole::Sync);
+        return (format!(" {} {} ", glyphs::ALIVE, attached::format_data_age(attached)), ColorRole::Sync);
     }
     match view.clock {
         ViewTimeMode::Live { speed_permille: 1_000 } => (format!(" {} LIVE ", glyphs::ALIVE), ColorRole::Sync),
@@ -59,7 +59,7 @@ fn is_compact_header(view: &ClusterView, frame: ScreenLayout) -> bool {
 }
 
 /// Whether the bootstrap address fits only if the rest leaves room for it.
-fn needs_address_room(view: &ClusterView, frame: ScreenLayout) -> bool {
+fn must_reserve_address_width(view: &ClusterView, frame: ScreenLayout) -> bool {
     let is_hosted = view.host.attached.is_none() && view.host.world.is_none();
     frame.width == WidthBreakpoint::Narrow && is_hosted && !view.host.bootstrap_servers.is_empty()
 }
@@ -67,8 +67,8 @@ fn needs_address_room(view: &ClusterView, frame: ScreenLayout) -> bool {
 /// The time at the right end.
 fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
     // The address is of more use than the time of day.
-    let is_crowded =
-        frame.width == WidthBreakpoint::Narrow && view.host.attached.is_some() || needs_address_room(view, frame);
+    let is_crowded = frame.width == WidthBreakpoint::Narrow && view.host.attached.is_some()
+        || must_reserve_address_width(view, frame);
     if is_compact_header(view, frame) || is_crowded && !view.is_past() {
         return String::new();
     }
@@ -111,7 +111,7 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<Sc
         let texts: Vec<String> = screens.iter().map(text).collect();
         (is_narrow && texts.iter().map(|text| width(text)).sum::<u16>() + reserved <= available).then_some(texts)
     };
-    let address = view.host.bootstrap_servers.split(',').next().filter(|_| needs_address_room(view, frame));
+    let address = view.host.bootstrap_servers.split(',').next().filter(|_| must_reserve_address_width(view, frame));
     let address = address.map_or(0, |address| width(address) + 2);
     let shown = [(3, address), (2, address), (2, 0)].into_iter().find_map(abbreviated);
     let shown = shown.or_else(|| named.iter().copied().chain([&[][..]]).map(texts).find(fits));
@@ -145,7 +145,7 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenL
     let mut at = x;
     for tab in layout_tabs(model, view, frame) {
         let style = match tab.screen {
-            screen if screen == model.screen => theme.badge(ColorRole::Focus),
+            screen if screen == model.screen => theme.badge_style(ColorRole::Focus),
             // The lesson's tab is bright, so that the user finds the way back.
             Screen::Learn if view.lesson.is_some() => theme.bold(ColorRole::Focus),
             _ => theme.fg(ColorRole::Dim),
@@ -154,7 +154,7 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenL
     }
     let (chip, role) = clock_badge(view);
     let mut right = pen.draw_text_right(at, end, y, &format_header_time(view, frame), theme.bold(ColorRole::Text));
-    right = pen.draw_text_right(at, right, y, &chip, theme.badge(role)).saturating_sub(1);
+    right = pen.draw_text_right(at, right, y, &chip, theme.badge_style(role)).saturating_sub(1);
     let has_key = frame.width >= WidthBreakpoint::Medium && model.past.is_none();
     let (full, bare) = (faults_badge(view, theme, has_key), faults_badge(view, theme, false));
     if let Some(chip) = [&full, &bare].into_iter().find(|chip| at + styled_width(chip) <= right) {
@@ -188,9 +188,9 @@ fn faults_badge(view: &ClusterView, theme: &Theme, has_key: bool) -> Vec<StyledT
         return Vec::new();
     }
     let text = pluralize(view.faults.len() as u64, "fault");
-    let mut chip = vec![styled(format!(" {text} "), theme.badge(ColorRole::Lag))];
+    let mut chip = vec![styled(format!(" {text} "), theme.badge_style(ColorRole::Lag))];
     if has_key {
-        chip.extend(theme.key_hint(" u", " undo "));
+        chip.extend(theme.styled_key_hint(" u", " undo "));
     }
     chip.push(styled(" ", theme.fg(ColorRole::Dim)));
     chip

@@ -181,7 +181,7 @@ impl KeyBinding {
     }
 
     /// Handled by the screen itself.
-    pub(crate) const fn screen_handled(self) -> KeyBinding {
+    pub(crate) const fn handled_by_screen(self) -> KeyBinding {
         KeyBinding { is_screen_handled: true, ..self }
     }
 

@@ -60,11 +60,11 @@ const SHARED: &[KeyBinding] = &[
     clock_binding("Space", "pause, run", KeyBindingRequirement::Pause, time::toggle_pause)
         .with_commands(&["pause", "run"])
         .ignoring_min_size(),
-    clock_binding(".", "a step forward", KeyBindingRequirement::Frames, time::step).with_commands(&["step"]),
+    clock_binding(".", "a step forward", KeyBindingRequirement::Frames, time::step_forward).with_commands(&["step"]),
     clock_binding(",", "a step back", KeyBindingRequirement::Frames, time::step_back),
     clock_binding("[", "a second back", KeyBindingRequirement::Past, time::seek_second_back).with_commands(&["rewind"]),
     clock_binding("]", "a second forward", KeyBindingRequirement::Past, time::seek_second_forward),
-    clock_binding("B", "start a new history here", KeyBindingRequirement::Rewind, time::branch_history)
+    clock_binding("B", "start a new history here", KeyBindingRequirement::Rewind, time::start_new_branch)
         .with_commands(&["branch"]),
     clock_binding("{", "previous event", KeyBindingRequirement::Nothing, |model| {
         time::go_to_adjacent_event(model, false)
@@ -76,7 +76,7 @@ const SHARED: &[KeyBinding] = &[
         .live_only()
         .in_help_section(HelpSection::Unlisted),
     clock_binding("End", "return to the present", KeyBindingRequirement::Nothing, time::go_to_present_or_list_end),
-    clock_binding("'", "go to the message or mark", KeyBindingRequirement::Nothing, time::go_to_toast_target),
+    clock_binding("'", "go to the message or mark", KeyBindingRequirement::Nothing, time::go_to_toast_or_bookmark),
     clock_binding("m", "mark this time", KeyBindingRequirement::Past, time::add_bookmark),
     clock_binding("Z", "length of the timeline", KeyBindingRequirement::Nothing, time::cycle_timeline_span),
 ];
@@ -108,7 +108,7 @@ const MOVES: [(&str, SelectionMove); 8] = [
 ];
 
 /// Kills the selected broker.
-pub const KILL: KeyBinding = key_binding("K", "kill −9", changes::kill_broker)
+pub const KILL: KeyBinding = key_binding("K", "kill −9", changes::kill_selected_broker)
     .with_requirement(KeyBindingRequirement::Faults)
     .with_commands(&["kill"])
     .live_only();
@@ -128,7 +128,7 @@ pub(crate) const POWER_LOSS: KeyBinding = key_binding("O", "power loss", changes
     .with_commands(&["powerloss"])
     .live_only();
 /// Opens the menu of its links to cut.
-pub(crate) const CUT: KeyBinding = key_binding("X", "cut a link, both ways", changes::open_cut_menu)
+pub(crate) const CUT: KeyBinding = key_binding("X", "cut a link, both ways", changes::open_cut_link_menu)
     .with_requirement(KeyBindingRequirement::Faults)
     .with_commands(&["link cut"])
     .live_only();

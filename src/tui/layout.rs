@@ -212,7 +212,7 @@ pub struct ClusterScreenLayoutInput<'a> {
 }
 
 /// The cells beside the matrix, left and right, and the narrowest and widest column, for a width.
-fn column_metrics(width: WidthBreakpoint) -> (u16, u16, u16, u16) {
+fn margins_and_column_widths(width: WidthBreakpoint) -> (u16, u16, u16, u16) {
     match width {
         WidthBreakpoint::Narrow => (18, 0, 12, 20),
         WidthBreakpoint::Medium => (21, 14, 17, 28),
@@ -222,7 +222,7 @@ fn column_metrics(width: WidthBreakpoint) -> (u16, u16, u16, u16) {
 }
 
 /// The width class for columns of names: with few brokers there is room for full names.
-fn breakpoint_for_names(width: WidthBreakpoint, brokers: usize) -> WidthBreakpoint {
+fn name_column_breakpoint(width: WidthBreakpoint, brokers: usize) -> WidthBreakpoint {
     if width == WidthBreakpoint::Full && brokers <= 3 { WidthBreakpoint::Wide } else { width }
 }
 
@@ -240,9 +240,9 @@ impl ClusterScreenLayout {
         let table_y = cards_area.bottom() + u16::from(headings.is_some());
         let legend_rows = u16::from(input.legend && !input.dense && body.bottom() > table_y + 6);
         let table_end = body.bottom().saturating_sub(legend_rows).max(table_y);
-        let names = breakpoint_for_names(frame.width, input.brokers.len());
-        let (left, ..) = column_metrics(names);
-        let (_, right, narrowest, widest) = column_metrics(frame.width);
+        let names = name_column_breakpoint(frame.width, input.brokers.len());
+        let (left, ..) = margins_and_column_widths(names);
+        let (_, right, narrowest, widest) = margins_and_column_widths(frame.width);
         let available = frame.area.width - left - right;
         let fit = usize::from((available / narrowest).max(1));
         let shown = visible_brokers(input, fit);
@@ -304,7 +304,7 @@ impl ClusterScreenLayout {
     }
 
     /// Whether brokers have cards, and not just two rows.
-    pub fn has_cards(&self) -> bool {
+    pub fn has_broker_cards(&self) -> bool {
         self.cards_area.height >= 5
     }
 

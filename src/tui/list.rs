@@ -3,7 +3,7 @@
 //! Invariants: the selection is the name of an item, so it stays with its item when rows change. The selected row is
 //! visible. A window knows only the names of its own rows; beyond it, the next view has them.
 
-use super::text_input::{edit_input, insert_text};
+use super::text_input::{apply_key, insert_text};
 use crate::input::{KeyCode, KeyEvent};
 use tui_input::Input;
 
@@ -22,7 +22,7 @@ pub enum SelectionMove {
 
 impl SelectionMove {
     /// The index after the move, in a list of `total` items with `page` items per page.
-    pub fn apply(self, from: usize, total: usize, page: usize) -> usize {
+    pub fn target_index(self, from: usize, total: usize, page: usize) -> usize {
         let last = total.saturating_sub(1);
         let to = match self {
             SelectionMove::Up | SelectionMove::Left => from.saturating_sub(1),
@@ -125,7 +125,7 @@ impl<K> Default for ListState<K> {
 
 impl<K: PartialEq> ListState<K> {
     /// Selects the item at an index; `None` if its name is not known yet.
-    pub fn select(&mut self, index: usize, item: Option<K>) {
+    pub fn select_index(&mut self, index: usize, item: Option<K>) {
         self.index = index;
         self.is_item_pending = item.is_none();
         self.selected = item.or(self.selected.take());
@@ -140,8 +140,8 @@ impl<K: PartialEq> ListState<K> {
         item_at: impl FnOnce(usize) -> Option<K>,
     ) {
         if total > 0 {
-            let index = to.apply(self.index, total, page);
-            self.select(index, item_at(index));
+            let index = to.target_index(self.index, total, page);
+            self.select_index(index, item_at(index));
         }
     }
 
@@ -158,7 +158,7 @@ impl<K: PartialEq> ListState<K> {
 
     /// Takes the index of the selected item from a new view of `total` items. `None`: it is deleted or filtered out,
     /// and the item at its index is selected. Returns whether the window has to move.
-    pub fn sync_selection(
+    pub fn sync_selection_index(
         &mut self,
         total: usize,
         new_index: Option<usize>,
@@ -177,7 +177,7 @@ impl<K: PartialEq> ListState<K> {
         }
         self.is_index_pending &= !is_known;
         let index = self.index.min(total - 1);
-        self.select(index, item_at(index));
+        self.select_index(index, item_at(index));
         true
     }
 
@@ -228,7 +228,7 @@ impl<K: PartialEq> ListState<K> {
                 self.filter.clear();
                 (self.filter_input, self.is_index_pending) = (None, true);
             }
-            _ if edit_input(input, key) => (self.first, self.index) = (0, 0),
+            _ if apply_key(input, key) => (self.first, self.index) = (0, 0),
             _ => {}
         }
         true
@@ -261,18 +261,18 @@ mod tests {
         let mut list = list_at("abcdef", 'c');
         for rows in ["xxabcdef", "cab", "fedcba"] {
             assert!(
-                !list.sync_selection(rows.len(), rows.find('c'), items_in(rows, 0..9)),
+                !list.sync_selection_index(rows.len(), rows.find('c'), items_in(rows, 0..9)),
                 "the window stays where it is"
             );
             assert_eq!((list.selected, list.index), (Some('c'), rows.find('c').expect("it is there")));
         }
-        assert!(list.sync_selection(4, None, items_in("abde", 0..9)), "it is gone");
+        assert!(list.sync_selection_index(4, None, items_in("abde", 0..9)), "it is gone");
         assert_eq!((list.selected, list.index), (Some('e'), 3), "what took its place is next");
-        assert!(list.sync_selection(2, None, items_in("ab", 0..9)));
+        assert!(list.sync_selection_index(2, None, items_in("ab", 0..9)));
         assert_eq!((list.selected, list.index), (Some('b'), 1), "or the last");
-        assert!(!list.sync_selection(0, None, items_in("", 0..9)));
+        assert!(!list.sync_selection_index(0, None, items_in("", 0..9)));
         assert_eq!(list.selected, None);
-        assert!(list.sync_selection(2, None, items_in("xy", 0..9)));
+        assert!(list.sync_selection_index(2, None, items_in("xy", 0..9)));
         assert_eq!(list.selected, Some('y'), "where it was, as soon as there is something");
     }
 
@@ -283,7 +283,7 @@ mod tests {
         list.move_selection(SelectionMove::Last, 10, 3, items_in(rows, 0..4));
         assert_eq!((list.selected, list.index, list.is_item_pending), (Some('a'), 9, true));
         // The view still has the index of the old one, not of the new selection.
-        assert!(list.sync_selection(10, Some(0), items_in(rows, 6..10)));
+        assert!(list.sync_selection_index(10, Some(0), items_in(rows, 6..10)));
         assert_eq!((list.selected, list.index, list.is_item_pending), (Some('j'), 9, false));
     }
 
@@ -291,10 +291,10 @@ mod tests {
     fn an_item_that_is_jumped_to_brings_the_window_along() {
         let mut list = list_at("abcdef", 'a');
         list.select_item('f');
-        assert!(list.sync_selection(6, Some(5), items_in("abcdef", 0..6)));
+        assert!(list.sync_selection_index(6, Some(5), items_in("abcdef", 0..6)));
         list.scroll_to_selection(6, 2, |_| true);
         assert_eq!((list.index, list.first), (5, 4));
-        assert!(!list.sync_selection(6, Some(5), items_in("abcdef", 0..6)), "once");
+        assert!(!list.sync_selection_index(6, Some(5), items_in("abcdef", 0..6)), "once");
     }
 
     #[test]
@@ -307,11 +307,11 @@ mod tests {
             SelectionMove::First,
             SelectionMove::Last,
         ];
-        let from = |index: usize| keys.map(|to| to.apply(index, 10, 4));
+        let from = |index: usize| keys.map(|to| to.target_index(index, 10, 4));
         assert_eq!(from(0), [0, 1, 0, 4, 0, 9]);
         assert_eq!(from(5), [4, 6, 1, 9, 0, 9]);
         assert_eq!(from(9), [8, 9, 5, 9, 0, 9]);
-        assert_eq!(keys.map(|to| to.apply(3, 0, 4)), [0; 6], "an empty list");
+        assert_eq!(keys.map(|to| to.target_index(3, 0, 4)), [0; 6], "an empty list");
         let mut list = list_at("abcd", 'b');
         list.move_selection_in(SelectionMove::Down, "dcba".chars().collect(), 10);
         assert_eq!(list.selected, Some('a'), "from where it stands now");

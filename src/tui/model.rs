@@ -127,11 +127,11 @@ impl Model {
 
     /// The frame, or `None` where the terminal is too small.
     pub fn layout(&self) -> Option<ScreenLayout> {
-        self.layout_for(self.area, &self.view)
+        self.layout_for_view(self.area, &self.view)
     }
 
     /// The frame for a view. A ledger has a row even at 80 × 24, but not in a lesson, which needs the rows for its text.
-    pub(crate) fn layout_for(&self, area: Rect, view: &ClusterView) -> Option<ScreenLayout> {
+    pub(crate) fn layout_for_view(&self, area: Rect, view: &ClusterView) -> Option<ScreenLayout> {
         let frame = ScreenLayout::new(area, self.timeline_height())?;
         let is_lesson = view.lesson.is_some() && self.screen == Screen::Learn;
         let has_gaps = view.host.attached.as_ref().is_some_and(|attached| !attached.missing.is_empty());
@@ -196,7 +196,7 @@ impl Model {
             strip_samples: usize::from(self.area.width.clamp(60, 240)),
             spark_samples: 32,
             placement: self.overlays.iter().rev().find_map(|overlay| match overlay {
-                Dialog::Form(form) => form.placement_request(),
+                Dialog::Form(form) => form.placement_preview_request(),
                 _ => None,
             }),
             ..ViewRequest::default()
@@ -206,7 +206,7 @@ impl Model {
     }
 
     /// How many records the open tail may deliver now.
-    pub fn tail_capacity(&self) -> usize {
+    pub fn remaining_tail_capacity(&self) -> usize {
         let has_dialog = self.overlays.iter().any(|overlay| matches!(overlay, Dialog::Tail(_)));
         if let Some(query) = self.query.as_ref().filter(|_| !has_dialog) {
             return query.remaining_sample_count();
@@ -248,14 +248,14 @@ impl Model {
                 ExplanationSubject::Partition(row.name.clone())
             }
             _ => match headline::cluster_headline(&self.view).subject {
-                ExplanationSubject::Headline => self.selected_explain_subject().unwrap_or(ExplanationSubject::Headline),
+                ExplanationSubject::Headline => self.explainable_selection().unwrap_or(ExplanationSubject::Headline),
                 about => about,
             },
         }
     }
 
     /// The selected partition or group, if more is known about its clients.
-    fn selected_explain_subject(&self) -> Option<ExplanationSubject> {
+    fn explainable_selection(&self) -> Option<ExplanationSubject> {
         match self.screen {
             Screen::Partition => {
                 let partition =

@@ -155,7 +155,7 @@ pub struct DialogResponse {
 
 impl DialogResponse {
     /// The dialog stays and requests nothing.
-    pub fn stay() -> DialogResponse {
+    pub fn stay_open() -> DialogResponse {
         DialogResponse::default()
     }
 
@@ -165,7 +165,7 @@ impl DialogResponse {
     }
 
     /// The dialog stays and requests something.
-    pub(crate) fn stay_with(cmd: Cmd) -> DialogResponse {
+    pub(crate) fn stay_open_with(cmd: Cmd) -> DialogResponse {
         DialogResponse { close: false, cmds: vec![cmd] }
     }
 

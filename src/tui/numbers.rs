@@ -32,31 +32,31 @@ pub(crate) fn format_offset(value: i64) -> String {
 
 /// A count that is no offset: in full below 10,000, then `31.2k`, `4.1M`.
 pub fn format_count(value: u64) -> String {
-    if value < 10_000 { format_offset(value as i64) } else { format_scaled(value, ["k", "M", "G", "T"]) }
+    if value < 10_000 { format_offset(value as i64) } else { format_with_scaled_unit(value, ["k", "M", "G", "T"]) }
 }
 
 /// A lag in a narrow column: `412`, `3.1k`.
 pub(crate) fn format_lag(value: u64) -> String {
-    if value < 1_000 { value.to_string() } else { format_scaled(value, ["k", "M", "G", "T"]) }
+    if value < 1_000 { value.to_string() } else { format_with_scaled_unit(value, ["k", "M", "G", "T"]) }
 }
 
 /// Bytes: `610 MB`.
 pub(crate) fn format_bytes(value: u64) -> String {
-    if value < 1_000 { format!("{value} B") } else { format_scaled(value, [" kB", " MB", " GB", " TB"]) }
+    if value < 1_000 { format!("{value} B") } else { format_with_scaled_unit(value, [" kB", " MB", " GB", " TB"]) }
 }
 
 /// Bytes without a word, for narrow places: `0.9M`.
 pub(crate) fn format_bytes_narrow(value: u64) -> String {
     match value {
         0 => "0".to_string(),
-        1..100_000 => format_scaled(value.max(100), ["k", "M", "G", "T"]),
+        1..100_000 => format_with_scaled_unit(value.max(100), ["k", "M", "G", "T"]),
         100_000..1_000_000 => format!("0.{}M", value / 100_000),
-        _ => format_scaled(value, ["k", "M", "G", "T"]),
+        _ => format_with_scaled_unit(value, ["k", "M", "G", "T"]),
     }
 }
 
 /// Two or three digits and a unit; `value` may be below 1000, which is then `0.x` of the first unit.
-fn format_scaled(value: u64, units: [&str; 4]) -> String {
+fn format_with_scaled_unit(value: u64, units: [&str; 4]) -> String {
     let mut scale = 1_000;
     let mut unit = 0;
     while unit < 3 && value / scale >= 1_000 {
@@ -82,7 +82,7 @@ pub(crate) fn format_duration(ms: u64) -> String {
 }
 
 /// A span with days: `7 d`, `1 h 30 m`, `250 ms`.
-pub(crate) fn format_long_duration(ms: u64) -> String {
+pub(crate) fn format_duration_with_days(ms: u64) -> String {
     const DAY_MS: u64 = 86_400_000;
     if ms >= DAY_MS && ms.is_multiple_of(DAY_MS) {
         format!("{} d", ms / DAY_MS)

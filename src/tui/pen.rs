@@ -38,16 +38,16 @@ pub(crate) fn styled_width(pieces: &[StyledText<'_>]) -> u16 {
 
 /// `text` in at most `cells` cells, cut in the middle with `…`.
 pub(crate) fn truncate_middle(text: &str, cells: u16) -> Cow<'_, str> {
-    truncate_keeping_tail(text, cells, cells.saturating_sub(1) / 3)
+    truncate_keeping_suffix(text, cells, cells.saturating_sub(1) / 3)
 }
 
 /// A partition's name, cut like a text, but with more of its end: topics often have the same prefix.
 pub(crate) fn truncate_partition_name(name: &str, cells: u16) -> Cow<'_, str> {
-    truncate_keeping_tail(name, cells, cells.saturating_sub(1) * 2 / 3)
+    truncate_keeping_suffix(name, cells, cells.saturating_sub(1) * 2 / 3)
 }
 
 /// Keeps the last `tail_cells` cells, and as much of the beginning as fits.
-fn truncate_keeping_tail(text: &str, cells: u16, tail_cells: u16) -> Cow<'_, str> {
+fn truncate_keeping_suffix(text: &str, cells: u16, tail_cells: u16) -> Cow<'_, str> {
     if width(text) <= cells {
         return Cow::Borrowed(text);
     }
@@ -70,7 +70,7 @@ fn fitting_byte_len(characters: impl Iterator<Item = char>, cells: u16) -> usize
 }
 
 /// The beginning of a sentence: as many words as fit.
-pub(crate) fn truncate_words(text: &str, cells: u16) -> Cow<'_, str> {
+pub(crate) fn truncate_at_word_boundary(text: &str, cells: u16) -> Cow<'_, str> {
     if width(text) <= cells {
         return text.into();
     }
@@ -131,7 +131,7 @@ pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
 
 impl Theme {
     /// A key and its effect, as hints show them.
-    pub(crate) fn key_hint<'t>(
+    pub(crate) fn styled_key_hint<'t>(
         &self,
         key: impl Into<Cow<'t, str>>,
         label: impl Into<Cow<'t, str>>,
@@ -142,17 +142,17 @@ impl Theme {
 
 impl Pen<'_> {
     /// The text for this terminal: ASCII has no character for the key ↵.
-    fn ascii_fallback<'t>(&self, text: &'t str) -> Cow<'t, str> {
+    fn text_for_terminal<'t>(&self, text: &'t str) -> Cow<'t, str> {
         if self.theme.ascii && text.contains(ENTER) { text.replace(ENTER, "Enter").into() } else { text.into() }
     }
 
     /// The width of a text on this terminal, in cells.
-    pub fn width(&self, text: &str) -> u16 {
-        width(&self.ascii_fallback(text))
+    pub fn text_width(&self, text: &str) -> u16 {
+        width(&self.text_for_terminal(text))
     }
 
     fn styled_width(&self, pieces: &[StyledText<'_>]) -> u16 {
-        pieces.iter().fold(0, |sum: u16, (text, _)| sum.saturating_add(self.width(text)))
+        pieces.iter().fold(0, |sum: u16, (text, _)| sum.saturating_add(self.text_width(text)))
     }
 
     /// Writes `text` at (`x`, `y`), cut to `cells` cells. Returns the column after it.
@@ -161,7 +161,7 @@ impl Pen<'_> {
         if y < area.top() || y >= area.bottom() || x < area.left() || x >= area.right() || cells == 0 {
             return x;
         }
-        self.buffer.set_stringn(x, y, self.ascii_fallback(text), cells as usize, style).0
+        self.buffer.set_stringn(x, y, self.text_for_terminal(text), cells as usize, style).0
     }
 
     /// Writes pieces side by side, cut to `cells` cells in all. Returns the column after them.
@@ -193,7 +193,7 @@ impl Pen<'_> {
     }
 
     /// `… 14 more`: the last row of a list that continues below. Nothing if it does not.
-    pub(crate) fn draw_more_line(&mut self, x: u16, y: u16, cells: u16, below: usize) {
+    pub(crate) fn draw_hidden_row_count(&mut self, x: u16, y: u16, cells: u16, below: usize) {
         if below > 0 {
             let text = format!("… {} more", format_count(below as u64));
             self.draw_text(x, y, cells, &text, self.theme.fg(ColorRole::Dim));
@@ -229,7 +229,7 @@ impl Pen<'_> {
     }
 
     /// Repeats a glyph over `cells` cells.
-    pub fn repeat_glyph(&mut self, x: u16, y: u16, cells: u16, glyph: &str, style: Style) -> u16 {
+    pub fn draw_repeated_glyph(&mut self, x: u16, y: u16, cells: u16, glyph: &str, style: Style) -> u16 {
         let end = x.saturating_add(cells).min(self.buffer.area.right());
         for column in x..end {
             self.draw_text(column, y, 1, glyph, style);
@@ -277,7 +277,7 @@ impl Pen<'_> {
         let (right, bottom) = (area.right() - 1, area.bottom() - 1);
         let (horizontal, vertical) = if dashed { ("╌", "╎") } else { ("─", "│") };
         for y in [area.y, bottom] {
-            self.repeat_glyph(area.x + 1, y, area.width - 2, horizontal, border);
+            self.draw_repeated_glyph(area.x + 1, y, area.width - 2, horizontal, border);
         }
         for y in area.y + 1..bottom {
             self.draw_text(area.x, y, 1, vertical, border);
@@ -305,7 +305,13 @@ impl Pen<'_> {
     }
 
     /// Draws a border whose colour shows whether the pane gets the keys. Returns the inside, one column away from the border.
-    pub(crate) fn draw_pane(&mut self, area: Rect, title: &str, details: &[StyledText<'_>], is_focused: bool) -> Rect {
+    pub(crate) fn draw_pane_border(
+        &mut self,
+        area: Rect,
+        title: &str,
+        details: &[StyledText<'_>],
+        is_focused: bool,
+    ) -> Rect {
         let (line, name) =
             if is_focused { (ColorRole::Focus, ColorRole::Focus) } else { (ColorRole::Line, ColorRole::Text) };
         let inside =
@@ -321,11 +327,18 @@ impl Pen<'_> {
         title: impl Into<Cow<'t, str>>,
         details: &[StyledText<'_>],
     ) {
-        self.draw_rule(area.x, area.right(), y, &[styled(title, self.theme.bold(ColorRole::Text))], details);
+        self.draw_titled_rule(area.x, area.right(), y, &[styled(title, self.theme.bold(ColorRole::Text))], details);
     }
 
     /// Draws `Title ──────── details` from column `x` to `end`.
-    pub(crate) fn draw_rule(&mut self, x: u16, end: u16, y: u16, title: &[StyledText<'_>], details: &[StyledText<'_>]) {
+    pub(crate) fn draw_titled_rule(
+        &mut self,
+        x: u16,
+        end: u16,
+        y: u16,
+        title: &[StyledText<'_>],
+        details: &[StyledText<'_>],
+    ) {
         let style = self.theme.fg(ColorRole::Line);
         let mut from = self.draw_styled(x, y, end.saturating_sub(x), title);
         if from > x {
@@ -333,7 +346,7 @@ impl Pen<'_> {
         }
         let details_at = self.draw_styled_right(from, end, y, details);
         let until = if details_at < end { details_at.saturating_sub(1) } else { end };
-        self.repeat_glyph(from, y, until.saturating_sub(from), "─", style);
+        self.draw_repeated_glyph(from, y, until.saturating_sub(from), "─", style);
     }
 }
 

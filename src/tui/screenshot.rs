@@ -55,7 +55,7 @@ pub(crate) fn to_ansi(buffer: &Buffer) -> String {
                             let _ = write!(out, ";{base};5;{index}");
                         }
                         other => {
-                            let (red, green, blue) = to_rgb(other, base == 48);
+                            let (red, green, blue) = color_to_rgb(other, base == 48);
                             let _ = write!(out, ";{base};2;{red};{green};{blue}");
                         }
                     }
@@ -74,7 +74,7 @@ const ATTRIBUTES: [(Modifier, u8); 4] =
     [(Modifier::BOLD, 1), (Modifier::DIM, 2), (Modifier::UNDERLINED, 4), (Modifier::REVERSED, 7)];
 
 /// A colour as numbers. The terminal's own colours are those of a dark terminal.
-fn to_rgb(color: Color, background: bool) -> (u8, u8, u8) {
+fn color_to_rgb(color: Color, background: bool) -> (u8, u8, u8) {
     match color {
         Color::Rgb(red, green, blue) => (red, green, blue),
         Color::Reset if background => (16, 16, 16),
@@ -114,14 +114,14 @@ fn indexed_to_rgb(index: u8) -> (u8, u8, u8) {
     }
 }
 
-fn to_hex(color: Color, background: bool) -> String {
-    let (red, green, blue) = to_rgb(color, background);
+fn color_to_hex(color: Color, background: bool) -> String {
+    let (red, green, blue) = color_to_rgb(color, background);
     format!("#{red:02x}{green:02x}{blue:02x}")
 }
 
 /// Foreground and background of a cell with `REVERSED` resolved.
 fn cell_colors(cell: &Cell) -> (String, String) {
-    let (fg, bg) = (to_hex(cell.fg, false), to_hex(cell.bg, true));
+    let (fg, bg) = (color_to_hex(cell.fg, false), color_to_hex(cell.bg, true));
     if cell.modifier.contains(Modifier::REVERSED) { (bg, fg) } else { (fg, bg) }
 }
 
@@ -129,7 +129,7 @@ fn cell_colors(cell: &Cell) -> (String, String) {
 pub fn to_svg(buffer: &Buffer) -> String {
     let (columns, rows) = (u32::from(buffer.area.width), u32::from(buffer.area.height));
     let (wide, high) = (columns * CELL_SIZE.0 + 16, rows * CELL_SIZE.1 + 16);
-    let canvas = buffer.content.first().map_or("#000000".into(), |cell| to_hex(cell.bg, true));
+    let canvas = buffer.content.first().map_or("#000000".into(), |cell| color_to_hex(cell.bg, true));
     let mut out = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {wide} {high}\" width=\"{wide}\" height=\"{high}\" \
          font-family=\"ui-monospace,SFMono-Regular,Menlo,Consolas,'DejaVu Sans Mono',monospace\" font-size=\"15\">\n\
@@ -178,7 +178,7 @@ fn write_foregrounds(out: &mut String, cells: &[&Cell], y: u32) {
         let x = 8 + at as u32 * CELL_SIZE.0;
         let (color, modifier) = style(cell);
         match kind {
-            Some(shape) => draw_shape(out, shape, x, y, run as u32, &color),
+            Some(shape) => write_shape(out, shape, x, y, run as u32, &color),
             None => {
                 let text: String = cells[at..at + run].iter().map(|cell| cell.symbol()).collect();
                 write_text(out, &text, x, y, &color, modifier);
@@ -273,7 +273,7 @@ fn shape_of_symbol(symbol: &str) -> Option<SvgShape> {
     })
 }
 
-fn draw_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, color: &str) {
+fn write_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, color: &str) {
     let (wide, high) = (run * CELL_SIZE.0, CELL_SIZE.1);
     let mut rect = |x: u32, y: u32, wide: u32, high: u32| {
         let _ = writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{color}\"/>");

@@ -33,7 +33,7 @@ fn to_input_request(key: &KeyEvent) -> Option<InputRequest> {
 }
 
 /// Passes a key to a text field. Returns whether the text changed.
-pub(crate) fn edit_input(input: &mut Input, key: &KeyEvent) -> bool {
+pub(crate) fn apply_key(input: &mut Input, key: &KeyEvent) -> bool {
     let before = input.clone();
     let is_changed = to_input_request(key).and_then(|request| input.handle(request)).is_some_and(|change| change.value);
     let length = |input: &Input| input.value().chars().count();

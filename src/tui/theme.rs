@@ -276,7 +276,7 @@ impl Theme {
     }
 
     /// The same theme with as many colours as the terminal has.
-    pub fn with_depth(self, depth: ColorDepth) -> Theme {
+    pub fn with_color_depth(self, depth: ColorDepth) -> Theme {
         Theme { depth, ..self }
     }
 
@@ -319,7 +319,7 @@ impl Theme {
     }
 
     /// A filled chip: the role's colour as ground, ink on it.
-    pub fn badge(&self, role: ColorRole) -> Style {
+    pub fn badge_style(&self, role: ColorRole) -> Style {
         match self.palette() {
             Some(palette) => Style::new()
                 .fg(rgb(palette.chip_text))
@@ -520,11 +520,11 @@ mod tests {
     /// Every colour of the dark theme has an equivalent of its own kind; only greyed text becomes `DarkGray`.
     #[test]
     fn sixteen_colours_keep_the_roles() {
-        let theme = Theme::new(ThemeName::Dark).with_depth(ColorDepth::Ansi16);
+        let theme = Theme::new(ThemeName::Dark).with_color_depth(ColorDepth::Ansi16);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::Dead).fg.unwrap()), Color::LightRed);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::DeadLow).fg.unwrap()), Color::Red);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.bg(ThemeBackgroundRole::Selection).bg.unwrap()), Color::Blue);
-        assert_eq!(to_ansi16(&DARK_ANSI16, theme.badge(ColorRole::Sync).fg.unwrap()), Color::Black);
+        assert_eq!(to_ansi16(&DARK_ANSI16, theme.badge_style(ColorRole::Sync).fg.unwrap()), Color::Black);
         assert_eq!(to_ansi16(&DARK_ANSI16, Color::Reset), Color::Reset);
     }
 
@@ -539,7 +539,7 @@ mod tests {
     #[test]
     fn each_theme_has_sixteen_colours_of_its_own() {
         let colors_of = |name| {
-            let theme = Theme::new(name).with_depth(ColorDepth::Ansi16);
+            let theme = Theme::new(name).with_color_depth(ColorDepth::Ansi16);
             let mut buffer = Buffer::empty(ratatui::layout::Rect::new(0, 0, 14, 1));
             let style = |role| theme.bg(ThemeBackgroundRole::Canvas).patch(theme.fg(role));
             for (x, role) in (0..).zip(ROLES) {

@@ -128,7 +128,7 @@ impl AnyConsumer {
     }
 
     /// What happened in its group since the last time.
-    pub fn take_events(&mut self) -> Vec<GroupMemberClientEvent> {
+    pub fn take_group_events(&mut self) -> Vec<GroupMemberClientEvent> {
         match self {
             AnyConsumer::Standalone(_) | AnyConsumer::Share(_) => Vec::new(),
             AnyConsumer::Group(consumer) => consumer.take_events(),
@@ -141,7 +141,7 @@ impl AnyConsumer {
             AnyConsumer::Standalone(consumer) => consumer.take_errors(),
             AnyConsumer::Group(consumer) => {
                 let mut errors = consumer.take_errors();
-                errors.extend(consumer.member().failure().cloned());
+                errors.extend(consumer.member().fatal_error().cloned());
                 errors
             }
             AnyConsumer::Share(member) => member.take_errors(),
@@ -163,7 +163,8 @@ impl AnyConsumer {
             AnyConsumer::Standalone(_) => false,
             // Unknown until it has its assignment.
             AnyConsumer::Group(consumer) => {
-                consumer.member().valid_generation().is_some() && consumer.member().owned_partitions().is_empty()
+                consumer.member().owned_partitions_generation().is_some()
+                    && consumer.member().owned_partitions().is_empty()
             }
             AnyConsumer::Share(member) => {
                 member.consumer().epoch_and_partition_count().is_some_and(|(_, partitions)| partitions == 0)
@@ -185,7 +186,7 @@ impl AnyConsumer {
         let AnyConsumer::Group(consumer) = self else { return None };
         consumer
             .member()
-            .valid_generation()
+            .owned_partitions_generation()
             .is_none()
             .then(|| format!("{group} still waits for its other members (REBALANCE_IN_PROGRESS)"))
     }
@@ -200,10 +201,10 @@ impl AnyConsumer {
     }
 
     /// Whether the offsets of all processed records are committed. A reader without a group has nothing to commit.
-    pub fn is_committed(&self) -> bool {
+    pub fn all_offsets_committed(&self) -> bool {
         match self {
             AnyConsumer::Standalone(_) => true,
-            AnyConsumer::Group(consumer) => consumer.member().is_committed(),
+            AnyConsumer::Group(consumer) => consumer.member().has_committed_all(),
             AnyConsumer::Share(member) => member.all_acks_confirmed(),
         }
     }
@@ -212,7 +213,7 @@ impl AnyConsumer {
     pub fn has_left(&self) -> bool {
         match self {
             AnyConsumer::Standalone(_) => true,
-            AnyConsumer::Group(consumer) => consumer.member().has_left(),
+            AnyConsumer::Group(consumer) => consumer.member().has_left_or_failed(),
             AnyConsumer::Share(member) => member.consumer().has_left(),
         }
     }

@@ -66,7 +66,7 @@ pub trait WorkloadClientControl {
 /// Executes `demo`.
 pub fn execute_demo(clients: &mut dyn WorkloadClientControl) -> Reply {
     if clients.start_demo() {
-        return Reply::done(format!(
+        return Reply::success(format!(
             "The demo workload writes orders, payments and clicks; `produce stop {DEMO}` ends it."
         ));
     }
@@ -79,7 +79,7 @@ pub fn format_auto_created(topic: &str) -> String {
 }
 
 /// Adds to the reply of `produce` that its topic did not exist before.
-pub fn note_missing_topic(reply: Reply, command: &ProduceCommand) -> Reply {
+pub fn append_new_topic_note(reply: Reply, command: &ProduceCommand) -> Reply {
     match (reply, command) {
         (Reply::Done { text, data }, ProduceCommand::Records(ProduceCommandArgs { topic, load, .. })) => {
             let note = match load.rate {
@@ -99,8 +99,8 @@ pub fn execute_produce(clients: &mut dyn WorkloadClientControl, command: &Produc
     match command {
         ProduceCommand::Stop { name } => match (name, clients.stop_loads(name.as_deref()).as_slice()) {
             (Some(name), []) => Reply::failed(format!("no load {name} runs")),
-            (None, []) => Reply::done("no load runs"),
-            (_, names) => Reply::done_with_data(
+            (None, []) => Reply::success("no load runs"),
+            (_, names) => Reply::success_with_data(
                 format!("stopped {}; the ledger stays", names.join(", ")),
                 json!({ "stopped": names }),
             ),
@@ -112,7 +112,7 @@ pub fn execute_produce(clients: &mut dyn WorkloadClientControl, command: &Produc
                 return Reply::failed(format!("a load {name} runs already: stop it, or choose another --name"));
             }
             let text = format!("{name} writes {rate} to {topic}; `produce stop {name}` ends it");
-            Reply::done_with_data(text, json!({ "load": name, "topic": topic }))
+            Reply::success_with_data(text, json!({ "load": name, "topic": topic }))
         }
     }
 }
@@ -142,7 +142,7 @@ pub fn execute_consume(clients: &mut dyn WorkloadClientControl, command: &Consum
                 let name = &join.name;
                 return Reply::failed(format!("a reader {name} runs already: stop it, or choose another --name"));
             }
-            return Reply::done_with_data(
+            return Reply::success_with_data(
                 join.started_message(),
                 json!({ "reader": join.name, "topic": join.consume.topic }),
             );
@@ -164,7 +164,7 @@ pub fn execute_consume(clients: &mut dyn WorkloadClientControl, command: &Consum
         }
     };
     if clients.control_consumer(name, action) {
-        return Reply::done_with_data(format!("{name} {done}"), json!({ "reader": name }));
+        return Reply::success_with_data(format!("{name} {done}"), json!({ "reader": name }));
     }
     Reply::failed(action.not_found_message(name))
 }

@@ -65,7 +65,7 @@ impl LedgerConsumer {
 
     /// Whether it has a position in every partition that it knows.
     pub fn has_all_positions(&self) -> bool {
-        self.positions.has_min_positions(self.consumer.positions().count())
+        self.positions.has_at_least_positions(self.consumer.positions().count())
     }
 }
 
@@ -163,17 +163,17 @@ impl RateLimitedConsumer {
     }
 
     /// Processes the records that are due; `log` gets the events of its group.
-    pub fn process_due(&mut self, now: Instant, log: &mut dyn FnMut(Arguments)) {
+    pub fn process_due_records(&mut self, now: Instant, log: &mut dyn FnMut(Arguments)) {
         let limit = match &mut self.rate_limit {
             None => usize::MAX,
             Some((_, pacer)) => {
-                let due = pacer.take_due(now.since(self.last_polled_at), ClockSpeed::default());
+                let due = pacer.take_due_count(now.duration_since(self.last_polled_at), ClockSpeed::default());
                 self.process_at = now + pacer.next_delay(TICK, ClockSpeed::default()).max(Duration::from_millis(1));
                 usize::try_from(due).unwrap_or(usize::MAX)
             }
         };
         self.last_polled_at = now;
-        for event in self.consumer.take_events() {
+        for event in self.consumer.take_group_events() {
             log(format_args!("{}: {event}", self.name));
         }
         for error in self.consumer.take_errors() {

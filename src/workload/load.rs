@@ -135,18 +135,18 @@ impl LoadProducer {
     }
 
     /// Sends the records that are due. `positions`: in how many partitions its reader has a position.
-    pub fn send_due(&mut self, now: Instant, wall_ms: i64, speed: ClockSpeed, positions: usize) {
+    pub fn send_due_records(&mut self, now: Instant, wall_ms: i64, speed: ClockSpeed, positions: usize) {
         if self.stopped_at.is_some() || now < self.next_send_at {
             return;
         }
-        let elapsed = now.since(self.last_polled_at);
+        let elapsed = now.duration_since(self.last_polled_at);
         self.last_polled_at = now;
         if self.last_number == 0 && now < self.start_deadline && positions < self.needed_positions {
             self.next_send_at = now.plus_millis(CHECK_INTERVAL_MS);
             return;
         }
         self.missing_topics.retain(|_, stopped_at| *stopped_at > now);
-        let due = self.pacer.take_due(elapsed, speed);
+        let due = self.pacer.take_due_count(elapsed, speed);
         self.next_send_at = now + self.pacer.next_delay(self.tick, speed);
         for _ in 0..due.min(self.source.record_limit().map_or(u64::MAX, |count| count - self.last_number)) {
             self.last_number += 1;
@@ -179,7 +179,7 @@ impl LoadProducer {
 
     /// Reports the results of records to the ledger, and failed records to `log`.
     pub fn report_deliveries(&mut self, now: Instant, ledger: &mut Ledger, log: &mut dyn FnMut(Arguments)) {
-        for delivery in self.producer.take_deliveries() {
+        for delivery in self.producer.take_delivery_reports() {
             let Some((number, topic)) = self.in_flight.remove(&delivery.record) else { continue };
             match (&delivery.partition, &delivery.outcome) {
                 (Some(partition), Ok(offset)) => {

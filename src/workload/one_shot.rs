@@ -73,7 +73,7 @@ impl OneShotProduceSpec {
         OneShotProduceSpec { acks, count, transaction, template: Box::new(produce.clone()) }
     }
 
-    pub fn from_draft(draft: &ProduceFormInput) -> OneShotProduceSpec {
+    pub fn from_form(draft: &ProduceFormInput) -> OneShotProduceSpec {
         OneShotProduceSpec::from_command(&ProduceCommandArgs::from_form(draft))
     }
 
@@ -148,7 +148,7 @@ impl OneShotProducer {
                 return Ok(());
             }
         };
-        for delivery in producer.take_deliveries() {
+        for delivery in producer.take_delivery_reports() {
             let offset = delivery.outcome?;
             self.summary.count += 1;
             if let Some(partition) = delivery.partition {
@@ -214,7 +214,7 @@ impl ProduceSummary {
             json!({"topic": partition.topic, "partition": partition.partition, "records": count, "last_offset": last})
         };
         let partitions: Vec<Value> = self.partitions.iter().map(entry).collect();
-        Reply::done_with_data(self.to_text(topic), json!({ "records": self.count, "partitions": partitions }))
+        Reply::success_with_data(self.to_text(topic), json!({ "records": self.count, "partitions": partitions }))
     }
 }
 
@@ -257,7 +257,7 @@ pub struct OneShotConsumer {
 impl OneShotConsumer {
     /// A reader that has read nothing. `wall_ms` is the time that a condition such as `time > -5m` refers to.
     pub fn new(reader: AnyConsumer, consume: ConsumeOptions, now: Instant, wall_ms: i64) -> OneShotConsumer {
-        let filter = consume.filter(wall_ms);
+        let filter = consume.parse_filter(wall_ms);
         OneShotConsumer {
             reader,
             consume,
@@ -300,7 +300,7 @@ impl OneShotConsumer {
 
     /// Takes as many fetched records as may still be needed; `None` if there are none.
     pub fn take_fetched(&mut self, now: Instant) -> Option<Vec<ConsumerRecord>> {
-        let wanted = self.consume.fetch_limit(self.max_records() - self.records.len());
+        let wanted = self.consume.records_to_take(self.max_records() - self.records.len());
         let fetched = self.outcome.is_none().then(|| self.reader.take_records(wanted)).filter(|all| !all.is_empty())?;
         self.last_record_at = now;
         Some(fetched)
@@ -325,10 +325,11 @@ impl OneShotConsumer {
             return;
         }
         self.reader.mark_processed();
-        let silence = now.since(self.last_record_at);
+        let silence = now.duration_since(self.last_record_at);
         // Finding the coordinator may have taken long: only then it is a member, and waits for partitions.
         self.unassigned_since = self.reader.has_empty_assignment().then(|| self.unassigned_since.unwrap_or(now));
-        let has_nothing_long = self.unassigned_since.is_some_and(|since| now.since(since) > NO_ASSIGNMENT_TIMEOUT);
+        let has_nothing_long =
+            self.unassigned_since.is_some_and(|since| now.duration_since(since) > NO_ASSIGNMENT_TIMEOUT);
         let is_idle = has_nothing_long && !self.consume.follow;
         let is_at_end = !self.consume.follow && self.reader.is_at_end();
         self.outcome = match self.reader.take_errors().into_iter().next() {
@@ -420,7 +421,7 @@ pub fn records_reply(topic: &str, records: &[DisplayRecord]) -> Reply {
     } else {
         records.iter().map(line).collect::<Vec<_>>().join("\n")
     };
-    Reply::done_with_data(text, Value::Array(records.iter().map(value).collect()))
+    Reply::success_with_data(text, Value::Array(records.iter().map(value).collect()))
 }
 
 #[cfg(test)]
@@ -470,8 +471,9 @@ mod tests {
         ] {
             let record = Record { offset: 3, timestamp: 9, key, value, headers };
             let read = ConsumerRecord { partition: TopicPartition::new("t", 1), record, leader_epoch: 0 };
-            let draft = ProduceFormInput { record: to_display_record(&read).to_bytes(), ..ProduceFormInput::default() };
-            let sent = OneShotProduceSpec::from_draft(&draft).generate_record(1, 5);
+            let draft =
+                ProduceFormInput { record: to_display_record(&read).original_bytes(), ..ProduceFormInput::default() };
+            let sent = OneShotProduceSpec::from_form(&draft).generate_record(1, 5);
             assert_eq!((sent.key, sent.value, sent.headers), (read.record.key, read.record.value, read.record.headers));
         }
     }

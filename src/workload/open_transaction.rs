@@ -67,7 +67,7 @@ impl OpenTxnProducer {
     /// # Errors
     /// Why they will not be.
     pub(super) fn written_counts(&mut self) -> Result<Option<WrittenPerPartition>, DeliveryError> {
-        if let Some(offsets) = self.producer.written_offsets() {
+        if let Some(offsets) = self.producer.written_base_offsets() {
             let entry = |(partition, bases): (TopicPartition, Vec<i64>)| {
                 let count = self.counts.get(&partition).copied().unwrap_or(0);
                 let in_last = (count.max(1) - 1) % BATCH_RECORDS_MAX as u64;

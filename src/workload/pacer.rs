@@ -39,7 +39,7 @@ impl RecordPacer {
     }
 
     /// How many records are due after this much more real time.
-    pub fn take_due(&mut self, elapsed: Duration, speed: ClockSpeed) -> u64 {
+    pub fn take_due_count(&mut self, elapsed: Duration, speed: ClockSpeed) -> u64 {
         self.passed += elapsed.min(CATCH_UP_MAX) * speed.permille / 1_000;
         let due = self.passed.as_nanos() / self.interval.as_nanos();
         let due = u64::try_from(due).unwrap_or(u64::MAX);
@@ -70,7 +70,7 @@ mod tests {
             .iter()
             .cycle()
             .take(600)
-            .map(|step| pacer.take_due(Duration::from_millis(*step), ClockSpeed::default()))
+            .map(|step| pacer.take_due_count(Duration::from_millis(*step), ClockSpeed::default()))
             .sum();
         let passed: u64 = steps.iter().sum::<u64>() * 100;
         assert_eq!(sent, passed / 7 + 1, "the first one is due at once");
@@ -79,8 +79,8 @@ mod tests {
     #[test]
     fn slowed_time_sends_less_and_paused_time_nothing() {
         let mut pacer = RecordPacer::new(Duration::from_millis(10));
-        assert_eq!(pacer.take_due(Duration::from_millis(400), ClockSpeed { permille: 100 }), 5);
-        assert_eq!(pacer.take_due(Duration::from_millis(400), ClockSpeed { permille: 0 }), 0);
+        assert_eq!(pacer.take_due_count(Duration::from_millis(400), ClockSpeed { permille: 100 }), 5);
+        assert_eq!(pacer.take_due_count(Duration::from_millis(400), ClockSpeed { permille: 0 }), 0);
         assert_eq!(
             pacer.next_delay(Duration::from_millis(100), ClockSpeed { permille: 0 }),
             Duration::from_millis(100)
@@ -90,17 +90,17 @@ mod tests {
     #[test]
     fn a_machine_that_slept_causes_no_burst() {
         let mut pacer = RecordPacer::new(Duration::from_millis(1));
-        assert!(pacer.take_due(Duration::from_secs(3_600), ClockSpeed::default()) <= 501);
+        assert!(pacer.take_due_count(Duration::from_secs(3_600), ClockSpeed::default()) <= 501);
     }
 
     #[test]
     fn slow_loads_wait_for_their_next_record_and_fast_ones_for_a_tick() {
         let tick = Duration::from_millis(100);
         let mut slow = RecordPacer::new(Duration::from_millis(400));
-        slow.take_due(Duration::ZERO, ClockSpeed::default());
+        slow.take_due_count(Duration::ZERO, ClockSpeed::default());
         assert_eq!(slow.next_delay(tick, ClockSpeed::default()), Duration::from_millis(400));
         let mut fast = RecordPacer::new(Duration::from_millis(5));
-        fast.take_due(Duration::ZERO, ClockSpeed::default());
+        fast.take_due_count(Duration::ZERO, ClockSpeed::default());
         assert!(fast.next_delay(tick, ClockSpeed::default()) <= tick);
     }
 }

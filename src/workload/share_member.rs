@@ -102,7 +102,7 @@ impl WorkloadShareConsumer {
 
     /// Permanent errors since the last call.
     pub fn take_errors(&mut self) -> Vec<ConsumerError> {
-        self.consumer.take_errors()
+        self.consumer.take_unexpected_errors()
     }
 
     /// Acknowledges what was processed, gives back the rest, and leaves its group.

@@ -183,7 +183,7 @@ fn the_attached_view_equals_the_host_view_also_while_a_broker_is_killed() {
 
 /// Runs a line, and waits for its reply.
 fn run_line(backend: &mut AttachedBackend, line: &str) -> Result<String, String> {
-    let id = backend.submit(line);
+    let id = backend.submit_command(line);
     let reply = eventually(line, || backend.take_replies().into_iter().find(|reply| reply.id == id));
     match reply.outcome {
         ConsoleCommandOutcome::Done { summary, output } => Ok(format!("{summary}{}", output.join("\n"))),

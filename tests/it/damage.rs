@@ -192,7 +192,7 @@ fn read_with_holes(store: &BrokerStore, log: LogId, end: i64) -> (Vec<Batch>, Ve
 
 fn assert_losses_reported(store: &BrokerStore, expected: &ExpectedData, what: &str) -> u64 {
     let losses = StoreDataLoss::read(store);
-    let logs = store.logs();
+    let logs = store.log_summaries();
     let mut missing = 0;
     for (log, (partition, batches)) in &expected.logs {
         let found = logs.iter().find(|info| info.log == *log);
@@ -224,8 +224,8 @@ fn assert_losses_reported(store: &BrokerStore, expected: &ExpectedData, what: &s
         assert!(read.keys().all(known), "{what}: {log:?} has what nobody wrote");
     }
     for (key, value) in &expected.values {
-        let is_there = store.meta(key).as_ref() == Some(value);
-        assert!(is_there || losses.values.is_some(), "{what}: {key} is {:?} and not {value:?}", store.meta(key));
+        let is_there = store.meta_value(key).as_ref() == Some(value);
+        assert!(is_there || losses.values.is_some(), "{what}: {key} is {:?} and not {value:?}", store.meta_value(key));
     }
     missing
 }

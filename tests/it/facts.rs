@@ -348,7 +348,7 @@ fn all_interfaces_report_the_same_state() {
         ClusterUnderTest::new(
             "live",
             "live",
-            cluster.observed_api(),
+            cluster.api_with_recording(),
             Box::new(LiveBackend::open(&cluster).expect("a thread")),
         ),
         ClusterUnderTest::new("simulated", "simulated", world.api(), Box::new(world)),

@@ -6,7 +6,7 @@ use kafkarium_cluster::sim::faults::SimFault;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::plan_file::FaultPlanFile;
 use kafkarium_cluster::sim::run::timeline::SimTimeline;
-use kafkarium_cluster::sim::run::{ASSERTION_RULE, SimOptions, SimPhase, SimRun, run};
+use kafkarium_cluster::sim::run::{ASSERTION_RULE, SimOptions, SimPhase, SimRun, run_seed};
 use kafkarium_cluster::sim::world::ScheduledSimEvent;
 use kafkarium_command::parse_line;
 use kafkarium_engine::mutant::Mutant;
@@ -27,16 +27,16 @@ fn options(seed: u64) -> SimOptions {
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
-    let (first, second) = (run(options(7)), run(options(7)));
+    let (first, second) = (run_seed(options(7)), run_seed(options(7)));
     assert_eq!((first.hash, first.trace_lines), (second.hash, second.trace_lines));
-    assert_ne!(first.hash, run(options(8)).hash);
+    assert_ne!(first.hash, run_seed(options(8)).hash);
 }
 
 #[test]
 fn the_codec_changes_nothing() {
-    let with = run(SimOptions { uses_codec: true, ..options(8) });
+    let with = run_seed(SimOptions { uses_codec: true, ..options(8) });
     assert!(with.failure.is_none(), "kafkarium sim --seed 8 --codec");
-    assert_eq!(with.hash, run(options(8)).hash);
+    assert_eq!(with.hash, run_seed(options(8)).hash);
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn a_plan_that_was_written_gives_the_run_of_its_seed() {
         let options = SimOptions { seconds: Some(seed - 8), has_transfers: seed % 2 == 0, ..options(seed) };
         let file = FaultPlanFile::from_seed(options);
         let read = FaultPlanFile::parse(&file.to_text()).expect("what was written can be read");
-        assert_eq!(read.to_run().run_and_report().hash, run(options).hash, "seed {seed}");
+        assert_eq!(read.to_run().run_and_report().hash, run_seed(options).hash, "seed {seed}");
     }
 }
 
@@ -98,13 +98,13 @@ fn an_assertion_of_the_engine_ends_its_line_of_history_before_it() {
     let execute =
         |timeline: &mut SimTimeline, line| timeline.execute(parse_line(line).expect("a command")).is_success();
     assert!(execute(&mut timeline, "topic create orders --partitions 1 --replicas 3"));
-    timeline.run_to(at(9_000));
+    timeline.run_to_time(at(9_000));
     let broken = timeline.first_violation().expect("the panic is noted").clone();
     assert_eq!((broken.violation.rule, broken.step), (ASSERTION_RULE, timeline.step_count() + 1));
     assert!(timeline.phase() == SimPhase::Done && timeline.now() < at(3_000) && !timeline.is_in_the_past());
     let (steps, hash) = (timeline.step_count(), timeline.world().trace.hash());
-    timeline.go_to(at(1_000));
-    timeline.run_to(at(9_000));
+    timeline.go_to_time(at(1_000));
+    timeline.run_to_time(at(9_000));
     assert_eq!((timeline.step_count(), timeline.world().trace.hash()), (steps, hash));
     assert!(execute(&mut timeline, "expect leader orders-0 != none"), "it can be asked");
     assert!(!execute(&mut timeline, "wait alive = 1 --within 5s"), "a command gets as far as the assertion");
@@ -132,7 +132,7 @@ fn no_seed_that_failed_lately_fails_again() {
     let seeds = text.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty());
     for line in seeds.rev().take(RECENT_SEEDS) {
         let (seed, description) = line.split_once(": ").expect("a seed and its story");
-        let report = run(parse_seed_line(seed));
+        let report = run_seed(parse_seed_line(seed));
         assert!(
             report.failure.is_none(),
             "kafkarium sim --seed {seed} ({description}) fails again: {:?}",
@@ -188,7 +188,7 @@ fn the_rules_hold_and_the_faults_really_happened() {
     let others = ["cuts", "slow disks", "full disks", "failing disks", "torn tails", "logs compacted"];
     let mut missing: Vec<&str> = brokers.into_iter().chain(others).collect();
     for seed in 1..=*SEEDS.end() {
-        let report = run(options(seed));
+        let report = run_seed(options(seed));
         if let Some(failure) = report.failure {
             panic!("kafkarium sim --seed {seed} --seeds 1\n{failure}");
         }

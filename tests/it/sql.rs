@@ -30,7 +30,7 @@ impl RowSink for RowCollector {
         Ok(())
     }
 
-    fn on_written(&mut self, records: u64) {
+    fn on_records_written(&mut self, records: u64) {
         self.0.push(format!("{records} written"));
     }
 }

@@ -222,7 +222,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         let text =
             format!("{name}: {state} · a {kind} group, of which no more is known here · coordinator {coordinator}");
         let data = json!({ "group": name, "state": state, "protocol_type": kind, "coordinator": coordinator });
-        return Ok(Reply::done_with_data(text, data));
+        return Ok(Reply::success_with_data(text, data));
     }
     let offsets = fetch_committed(name, coordinator, transport)?;
     let names = member_display_names(&group.members);
@@ -272,7 +272,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         format_tasks(&group, &names),
     ];
     let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
-    Ok(Reply::done_with_data(text, group_json(name, &group, coordinator, data)))
+    Ok(Reply::success_with_data(text, group_json(name, &group, coordinator, data)))
 }
 
 /// The tasks of each member of a group of Kafka Streams.

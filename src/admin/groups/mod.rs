@@ -12,8 +12,8 @@ mod share_groups;
 pub mod topic_lock;
 
 use super::{
-    AdminError, Transport, check_error, fetch_metadata, format_counted_noun, format_table, from_wire_id, send_request,
-    str_bytes, topics, with_retries,
+    AdminError, Transport, check_error, fetch_metadata, format_counted_noun, format_table, from_wire_broker_id,
+    send_request, str_bytes, topics, with_retries,
 };
 use crate::last_records;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
@@ -46,7 +46,7 @@ pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
         GroupCommand::List => with_retries(transport, list),
         GroupCommand::Describe { name } => with_retries(transport, |transport| describe::describe(name, transport)),
         GroupCommand::Reset { name, topic, to, execute } => {
-            with_retries(transport, |transport| reset(name, topic, *to, *execute, transport))
+            with_retries(transport, |transport| reset_topic_offsets(name, topic, *to, *execute, transport))
         }
         GroupCommand::Delete { name } => with_retries(transport, |transport| delete(name, transport)),
     };
@@ -57,7 +57,7 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let brokers = fetch_metadata(None, transport)?.brokers;
     let mut found = Vec::new();
     for broker in brokers {
-        let to = RequestTarget::Broker(from_wire_id(broker.node_id));
+        let to = RequestTarget::Broker(from_wire_broker_id(broker.node_id));
         let response = send_request!(transport, to, ListGroups, ListGroupsRequest::default())?;
         check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
         found.extend(response.groups.into_iter().map(|group| (group, broker.node_id.0)));
@@ -81,9 +81,9 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     });
     let data = Value::Array(data.collect());
     if rows.is_empty() {
-        return Ok(Reply::done_with_data("no groups", data));
+        return Ok(Reply::success_with_data("no groups", data));
     }
-    Ok(Reply::done_with_data(format_table(&["GROUP", "STATE", "KIND", "PROTOCOL", "COORDINATOR"], &rows), data))
+    Ok(Reply::success_with_data(format_table(&["GROUP", "STATE", "KIND", "PROTOCOL", "COORDINATOR"], &rows), data))
 }
 
 fn find_coordinator(group: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
@@ -91,7 +91,7 @@ fn find_coordinator(group: &str, transport: &mut dyn Transport) -> Result<Broker
     let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
     check_error(group, found.error_code, None)?;
-    Ok(from_wire_id(found.node_id))
+    Ok(from_wire_broker_id(found.node_id))
 }
 
 fn to_group_id(group: &str) -> GroupId {
@@ -129,7 +129,7 @@ fn fetch_topic_metadata(name: &str, transport: &mut dyn Transport) -> Result<Met
     check_error(name, topic.error_code, None).map(|()| topic)
 }
 
-fn reset(
+fn reset_topic_offsets(
     name: &str,
     topic: &str,
     to: ConsumeStartPosition,
@@ -138,7 +138,7 @@ fn reset(
 ) -> Result<Reply, AdminError> {
     let coordinator = find_coordinator(name, transport)?;
     let is_share = require_no_members(name, coordinator, transport)?;
-    let before = fetch_positions(name, is_share, coordinator, transport)?;
+    let before = fetch_group_offsets(name, is_share, coordinator, transport)?;
     let found = fetch_topic_metadata(topic, transport)?;
     let after = resolve_reset_offsets(&found, to, transport)?;
     if after.len() < found.partitions.len() {
@@ -146,13 +146,13 @@ fn reset(
     }
     let after = after.into_iter().map(|(part, offset)| ((topic.to_owned(), part), offset)).collect();
     if execute {
-        set_positions(name, is_share, &after, coordinator, transport)?;
+        alter_group_offsets(name, is_share, &after, coordinator, transport)?;
     }
     Ok(offset_reset_reply(name, &before, &after, execute))
 }
 
 /// The committed offsets of a group, or the start offsets of a share group.
-fn fetch_positions(
+fn fetch_group_offsets(
     name: &str,
     is_share: bool,
     coordinator: BrokerId,
@@ -164,8 +164,8 @@ fn fetch_positions(
     }
 }
 
-/// Changes what [`fetch_positions`] returns.
-fn set_positions(
+/// Changes what [`fetch_group_offsets`] returns.
+fn alter_group_offsets(
     name: &str,
     is_share: bool,
     offsets: &OffsetsByPartition,
@@ -174,7 +174,7 @@ fn set_positions(
 ) -> Result<(), AdminError> {
     match is_share {
         true => share_groups::alter_start_offsets(name, offsets, coordinator, transport),
-        false => commit(name, offsets, coordinator, transport),
+        false => commit_offsets(name, offsets, coordinator, transport),
     }
 }
 
@@ -203,7 +203,7 @@ fn offset_reset_reply(name: &str, before: &OffsetsByPartition, after: &OffsetsBy
     let text = format!("{}\n{last}", format_table(&["PARTITION", "BEFORE", "AFTER"], &rows));
     let partition = |(at, offset): (&(String, i32), &i64)| json!({"topic": at.0, "partition": at.1, "before": before.get(at), "after": offset});
     let partitions: Vec<Value> = after.iter().map(partition).collect();
-    Reply::done_with_data(text, json!({"group": name, "executed": execute, "partitions": partitions}))
+    Reply::success_with_data(text, json!({"group": name, "executed": execute, "partitions": partitions}))
 }
 
 /// The new offset of each partition, within its log.
@@ -220,7 +220,7 @@ fn resolve_reset_offsets(
             (to, starts.get(&number), ends.get(&number))
         {
             let source = (&TopicPartition::new(name, number), BrokerId(part.leader_id.0));
-            last_starts.insert(number, last_records::find_start(source, *start..*end, count, transport)?);
+            last_starts.insert(number, last_records::find_start_offset(source, *start..*end, count, transport)?);
         }
     }
     let timestamp_ms = match to {
@@ -251,7 +251,7 @@ fn resolve_reset_offsets(
     Ok(ends.into_iter().filter_map(target).collect())
 }
 
-fn commit(
+fn commit_offsets(
     name: &str,
     offsets: &OffsetsByPartition,
     coordinator: BrokerId,
@@ -311,6 +311,6 @@ fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError
             format!("{name} has members: stop them first"),
         )),
         _ => check_error(name, error, None)
-            .map(|()| Reply::done_with_data(format!("{name} is deleted."), json!({"group": name}))),
+            .map(|()| Reply::success_with_data(format!("{name} is deleted."), json!({"group": name}))),
     }
 }

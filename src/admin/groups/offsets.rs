@@ -5,8 +5,8 @@
 use super::super::{AdminError, Transport, check_error, format_counted_noun, send_request, topics, with_retries};
 use super::topic_lock::MemberIdAndGeneration;
 use super::{
-    OffsetsByPartition, commit_with_metadata, fetch_committed, fetch_positions, find_coordinator, offset_reset_reply,
-    require_no_members, resolve_reset_offsets, set_positions, to_group_id,
+    OffsetsByPartition, alter_group_offsets, commit_with_metadata, fetch_committed, fetch_group_offsets,
+    find_coordinator, offset_reset_reply, require_no_members, resolve_reset_offsets, to_group_id,
 };
 use kafka_protocol::messages::OffsetFetchRequest;
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
@@ -63,11 +63,11 @@ pub fn fetch_stable_offsets(
     partitions: &[TopicPartition],
     transport: &mut dyn Transport,
 ) -> Result<Option<OffsetsAndMetadata>, String> {
-    with_retries(transport, |transport| try_fetch_stable(group, partitions, transport))
+    with_retries(transport, |transport| try_fetch_stable_offsets(group, partitions, transport))
         .map_err(|error| error.into_message(transport))
 }
 
-fn try_fetch_stable(
+fn try_fetch_stable_offsets(
     group: &str,
     partitions: &[TopicPartition],
     transport: &mut dyn Transport,
@@ -143,7 +143,7 @@ fn try_reset_all_topics(
 ) -> Result<Reply, AdminError> {
     let coordinator = find_coordinator(group, transport)?;
     let is_share = require_no_members(group, coordinator, transport)?;
-    let before = fetch_positions(group, is_share, coordinator, transport)?;
+    let before = fetch_group_offsets(group, is_share, coordinator, transport)?;
     let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
     if names.is_empty() {
         return Err(AdminError::new(format!("{group} has committed no offsets: name a topic")));
@@ -158,7 +158,7 @@ fn try_reset_all_topics(
         after.extend(offsets.into_iter().map(|(part, offset)| ((name.to_owned(), part), offset)));
     }
     if execute {
-        set_positions(group, is_share, &after, coordinator, transport)?;
+        alter_group_offsets(group, is_share, &after, coordinator, transport)?;
     }
     Ok(offset_reset_reply(group, &before, &after, execute))
 }
@@ -183,7 +183,7 @@ fn try_reset_to_offsets(
 ) -> Result<Reply, AdminError> {
     let coordinator = find_coordinator(group, transport)?;
     let is_share = require_no_members(group, coordinator, transport)?;
-    let before = fetch_positions(group, is_share, coordinator, transport)?;
+    let before = fetch_group_offsets(group, is_share, coordinator, transport)?;
     let names: BTreeSet<&str> = offsets.keys().map(|at| at.topic.as_str()).collect();
     let mut after = OffsetsByPartition::new();
     for name in names {
@@ -201,7 +201,7 @@ fn try_reset_to_offsets(
         }
     }
     if execute {
-        set_positions(group, is_share, &after, coordinator, transport)?;
+        alter_group_offsets(group, is_share, &after, coordinator, transport)?;
     }
     Ok(offset_reset_reply(group, &before, &after, execute))
 }

@@ -64,11 +64,11 @@ pub(super) fn fetch_start_offsets(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<OffsetsByPartition, AdminError> {
-    fetch_starts_and_lags(group, coordinator, transport).map(|(starts, _)| starts)
+    fetch_offsets_and_lags(group, coordinator, transport).map(|(starts, _)| starts)
 }
 
 /// The start offsets, and the lags that the coordinator knows (KIP-1226).
-fn fetch_starts_and_lags(
+fn fetch_offsets_and_lags(
     group: &str,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
@@ -128,7 +128,7 @@ pub(super) fn describe(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let (starts, lags) = fetch_starts_and_lags(name, coordinator, transport)?;
+    let (starts, lags) = fetch_offsets_and_lags(name, coordinator, transport)?;
     let names = member_display_names(&group.members);
     let mut readers: BTreeMap<(String, i32), Vec<&MemberDescription>> = BTreeMap::new();
     for member in &group.members {
@@ -165,5 +165,5 @@ pub(super) fn describe(
     };
     let text = format!("{}\n{partitions}", format_heading(name, group, coordinator));
     let data: Vec<Value> = data;
-    Ok(Reply::done_with_data(text, group_json(name, group, coordinator, data)))
+    Ok(Reply::success_with_data(text, group_json(name, group, coordinator, data)))
 }

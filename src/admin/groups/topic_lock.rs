@@ -216,7 +216,7 @@ impl TopicLockGroupMember {
             .with_member_id(str_bytes(&self.membership.member_id))
             .with_protocol_type(Some(str_bytes(PROTOCOL_TYPE)))
             .with_protocol_name(Some(str_bytes(PROTOCOL)))
-            .with_assignments(assign_topics(members).into_iter().map(assignment).collect());
+            .with_assignments(assign_all_or_none(members).into_iter().map(assignment).collect());
         let response = send_request!(transport, RequestTarget::Coordinator(coordinator), SyncGroup, request)?;
         Ok(match self.classify_error(response.error_code)? {
             CoordinatorRequestOutcome::Done => {
@@ -262,7 +262,7 @@ impl TopicLockGroupMember {
 }
 
 /// Assigns each member all its partitions, or none. Members that hold a lock come first, then the others by their ids.
-fn assign_topics(members: &[(String, ConsumerSubscription)]) -> BTreeMap<&str, TopicPartitionList> {
+fn assign_all_or_none(members: &[(String, ConsumerSubscription)]) -> BTreeMap<&str, TopicPartitionList> {
     let mut order: Vec<&(String, ConsumerSubscription)> = members.iter().collect();
     order.sort_by_key(|(id, subscription)| (subscription.generation < 0, subscription.generation, id));
     let mut taken: BTreeSet<&str> = BTreeSet::new();
@@ -289,7 +289,7 @@ mod tests {
             (id.to_owned(), ConsumerSubscription { topics, owned, generation })
         };
         let winners = |members: &[(String, ConsumerSubscription)]| -> Vec<String> {
-            let assigned = assign_topics(members);
+            let assigned = assign_all_or_none(members);
             assigned.iter().filter(|(_, assigned)| !assigned.is_empty()).map(|(id, _)| (*id).to_owned()).collect()
         };
         let (old, new) = (member("z", 3, &["orders"]), member("a", -1, &["orders", "payments"]));

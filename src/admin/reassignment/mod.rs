@@ -14,10 +14,12 @@ mod reassigner;
 mod tests;
 mod throttle;
 
-pub(super) use progress::list;
+pub(super) use progress::list_ongoing_reassignments;
 pub use reassigner::{ReassignmentOutcome, ReassignmentProgress, ReassignmentRunner, ReassignmentStateMachine};
 
-use super::{AdminError, Transport, fetch_metadata, format_counted_noun, from_wire_id, partitions, with_retries};
+use super::{
+    AdminError, Transport, fetch_metadata, format_counted_noun, from_wire_broker_id, partitions, with_retries,
+};
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafkarium_command::placement::{
     ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
@@ -37,7 +39,7 @@ type StartedReassignment = (Reply, Option<ReassignmentStateMachine>);
 
 /// Runs a command that moves partitions or cancels moves. `None`: it is another one. The caller has to drive the reassigner until it has
 /// ended.
-pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<StartedReassignment> {
+pub fn start_command(command: &Command, transport: &mut dyn Transport) -> Option<StartedReassignment> {
     let outcome = match command {
         Command::Reassign(ReassignCommand::Cancel { partitions }) => {
             with_retries(transport, |transport| cancel(partitions, transport))
@@ -53,22 +55,22 @@ pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<Started
             let started = with_retries(transport, |transport| match &request {
                 _ if moving.plan => {
                     let (layout, moves) = plan_moves(&request, true, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).detect_obstacles(&layout);
-                    Ok((Reply::done_with_data(plan.to_text(), plan.to_json()), None))
+                    let plan = ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
+                    Ok((Reply::success_with_data(plan.to_text(), plan.to_json()), None))
                 }
                 ReassignmentGoal::Explicit { partitions, to } if is_plain => {
-                    Ok((partitions::reassign(partitions, Some(&to.to_vec()), transport)?, None))
+                    Ok((partitions::start_or_cancel_moves(partitions, Some(&to.to_vec()), transport)?, None))
                 }
                 ReassignmentGoal::Drain { brokers, only_leaders } => {
                     let (layout, moves) = plan_moves(&request, false, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).detect_obstacles(&layout);
+                    let plan = ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
                     BrokerDrainOptions { brokers, only_leaders: *only_leaders, waits: is_plain }
-                        .start(&layout, plan, transport)
+                        .start_drain(&layout, plan, transport)
                 }
                 _ => {
                     let is_old = matches!(request, ReassignmentGoal::Spread { over: Some(_), .. });
                     let (layout, moves) = plan_moves(&request, !is_old, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).detect_obstacles(&layout);
+                    let plan = ReassignmentPlan::new(moves, moving).with_detected_obstacles(&layout);
                     if let ReassignmentGoal::Spread { topics, over: None } = &request {
                         elect_preferred_leaders(&layout, topics, transport);
                     }
@@ -82,7 +84,7 @@ pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<Started
             });
             started.map(|(reply, reassigner)| match (reply, left) {
                 (Reply::Done { text, data, .. }, Some(left)) => {
-                    (Reply::done_with_data(format!("{text} {left}"), data), reassigner)
+                    (Reply::success_with_data(format!("{text} {left}"), data), reassigner)
                 }
                 (reply, _) => (reply, reassigner),
             })
@@ -104,7 +106,7 @@ fn append_warnings((reply, reassigner): StartedReassignment) -> StartedReassignm
     let reply = match reply {
         reply if warnings.is_empty() => reply,
         Reply::Done { text, .. } if rejections.is_some() => Reply::failed(format!("{text} {}", warnings.join(" "))),
-        Reply::Done { text, data, .. } => Reply::done_with_data(format!("{text} {}", warnings.join(" ")), data),
+        Reply::Done { text, data, .. } => Reply::success_with_data(format!("{text} {}", warnings.join(" ")), data),
         failed @ Reply::Failed { .. } => failed,
     };
     (reply, reassigner)
@@ -116,16 +118,17 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterReplicaPlacem
     for topic in partitions::list_reassignments(transport)? {
         for part in topic.partitions {
             let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
-            leaving.insert(partition, part.removing_replicas.into_iter().map(from_wire_id).collect());
+            leaving.insert(partition, part.removing_replicas.into_iter().map(from_wire_broker_id).collect());
         }
     }
     let found = fetch_metadata(None, transport)?;
     let placed = |name: &str, part: MetadataResponsePartition| {
         let partition = PartitionArg { topic: name.to_owned(), partition: part.partition_index };
         let leaves = leaving.get(&partition).map_or(&[][..], Vec::as_slice);
-        let replica_ids = part.replica_nodes.into_iter().map(from_wire_id).filter(|replica| !leaves.contains(replica));
-        let in_sync = part.isr_nodes.into_iter().map(from_wire_id).filter(|replica| !leaves.contains(replica));
-        let leader = Some(from_wire_id(part.leader_id)).filter(|leader| leader.0 >= 0);
+        let replica_ids =
+            part.replica_nodes.into_iter().map(from_wire_broker_id).filter(|replica| !leaves.contains(replica));
+        let in_sync = part.isr_nodes.into_iter().map(from_wire_broker_id).filter(|replica| !leaves.contains(replica));
+        let leader = Some(from_wire_broker_id(part.leader_id)).filter(|leader| leader.0 >= 0);
         CurrentPartitionPlacement {
             replicas: replica_ids.collect(),
             in_sync: in_sync.collect(),
@@ -141,7 +144,7 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterReplicaPlacem
     }
     partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
     let brokers = found.brokers.into_iter();
-    let brokers = brokers.map(|broker| (from_wire_id(broker.node_id), broker.rack.map(|rack| rack.to_string())));
+    let brokers = brokers.map(|broker| (from_wire_broker_id(broker.node_id), broker.rack.map(|rack| rack.to_string())));
     Ok(ClusterReplicaPlacement { brokers: brokers.collect(), partitions })
 }
 
@@ -177,7 +180,7 @@ fn remove_stale_throttles(transport: &mut dyn Transport) -> Option<&'static str>
     // Without the right to read settings we have set none.
     let left = throttle::fetch(transport).ok().filter(|left| !left.is_empty())?;
     // With `--batch`, nothing moves for a moment between two batches.
-    if !transport.wait(progress::BATCH_GAP) || !is_quiet(transport) {
+    if !transport.wait_before_retry(progress::BATCH_GAP) || !is_quiet(transport) {
         return None;
     }
     throttle::remove(&left, transport).ok().map(|()| "An earlier move had left its throttles: they are removed.")
@@ -220,7 +223,7 @@ fn started_reply(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> Reply 
             moving => format!("{what}: {} moving, spread over {}.", format_partitions_are(moving), join_ids(&to)),
         };
         let to: Vec<i32> = to.iter().map(|id| id.0).collect();
-        return Reply::done_with_data(message, json!({"topics": topics, "to": to, "moving": moving}));
+        return Reply::success_with_data(message, json!({"topics": topics, "to": to, "moving": moving}));
     }
     let sentence = match (moving, goal) {
         (0, ReassignmentGoal::Spread { .. }) => "Spread evenly already: nothing has to move.".to_owned(),
@@ -230,7 +233,7 @@ fn started_reply(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> Reply 
         (0, _) => "Nothing has to move.".to_owned(),
         _ => format!("{} `reassign list` shows how far they are.", plan.summary()[0]),
     };
-    Reply::done_with_data(sentence, json!({"moving": moving, "bytes": plan.bytes_to_copy()}))
+    Reply::success_with_data(sentence, json!({"moving": moving, "bytes": plan.bytes_to_copy()}))
 }
 
 fn format_replica_count(number: usize) -> String {
@@ -247,8 +250,8 @@ fn cancel(named: &[PartitionArg], transport: &mut dyn Transport) -> Result<Start
         named
     };
     let reply = match selected {
-        [] => Reply::done_with_data("no reassignment in progress", json!({"partitions": [], "to": Value::Null})),
-        selected => partitions::reassign(selected, None, transport)?,
+        [] => Reply::success_with_data("no reassignment in progress", json!({"partitions": [], "to": Value::Null})),
+        selected => partitions::start_or_cancel_moves(selected, None, transport)?,
     };
     Ok((reply, Some(ReassignmentStateMachine::new_cleanup_only())))
 }
@@ -262,7 +265,7 @@ struct BrokerDrainOptions<'a> {
 }
 
 impl BrokerDrainOptions<'_> {
-    fn start(
+    fn start_drain(
         &self,
         layout: &ClusterReplicaPlacement,
         plan: ReassignmentPlan,
@@ -287,10 +290,11 @@ impl BrokerDrainOptions<'_> {
         let touched = layout.partitions.iter().filter(is_touched).count();
         let leaves = |to: &[BrokerId]| !to.iter().any(|replica| self.brokers.contains(replica));
         let moved = plan.moves.iter().filter(|planned| leaves(&planned.to)).count();
-        let (reply, is_over) = self.await_progress((moved, touched - moved), transport)?;
+        let (reply, is_over) = self.wait_until_drained((moved, touched - moved), transport)?;
         // A mover with throttles has to stay until they are removed.
-        reassigner
-            .take_if(|reassigner| is_over && reassigner.rejection_summary().is_none() && !reassigner.has_throttled());
+        reassigner.take_if(|reassigner| {
+            is_over && reassigner.rejection_summary().is_none() && !reassigner.has_set_throttles()
+        });
         Ok((reply, reassigner))
     }
 
@@ -306,7 +310,7 @@ impl BrokerDrainOptions<'_> {
     }
 
     /// Reports the progress, and whether all is done, after waiting if required. `planned`: the partitions that move, and those that stay.
-    fn await_progress(
+    fn wait_until_drained(
         &self,
         planned: (usize, usize),
         transport: &mut dyn Transport,
@@ -320,10 +324,10 @@ impl BrokerDrainOptions<'_> {
             let in_progress = partitions::list_reassignments(transport)?;
             let parts = in_progress.iter().flat_map(|topic| &topic.partitions);
             let copies = parts
-                .filter(|part| part.removing_replicas.iter().any(|id| drained.contains(&from_wire_id(*id))))
+                .filter(|part| part.removing_replicas.iter().any(|id| drained.contains(&from_wire_broker_id(*id))))
                 .count();
             let is_settled = leads == 0 && (copies == 0 || !self.waits);
-            if is_settled || !transport.wait(POLL_INTERVAL) {
+            if is_settled || !transport.wait_before_retry(POLL_INTERVAL) {
                 break (leads, if self.waits { copies } else { moved });
             }
         };
@@ -347,7 +351,7 @@ impl BrokerDrainOptions<'_> {
         }
         let brokers: Vec<i32> = drained.iter().map(|id| id.0).collect();
         let data = json!({"brokers": brokers, "leads": leads, "copying": copies, "moved": moved - copies.min(moved), "kept": kept});
-        Ok((Reply::done_with_data(text, data), copies == 0))
+        Ok((Reply::success_with_data(text, data), copies == 0))
     }
 }
 

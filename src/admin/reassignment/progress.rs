@@ -5,7 +5,7 @@
 //!
 //! Not here: moving partitions.
 
-use super::super::{AdminError, Transport, format_counted_noun, format_ids, partitions, topics};
+use super::super::{AdminError, Transport, format_broker_ids, format_counted_noun, partitions, topics};
 use super::throttle;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -81,9 +81,13 @@ fn fetch_ongoing_reassignments(transport: &mut dyn Transport) -> Result<Vec<Ongo
         for part in &topic.partitions {
             let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
             let list = |ids: &[kafka_protocol::messages::BrokerId]| ids.iter().map(|id| id.0).collect::<Vec<_>>();
-            let (adding, removing) = (format_ids(&part.adding_replicas), format_ids(&part.removing_replicas));
+            let (adding, removing) =
+                (format_broker_ids(&part.adding_replicas), format_broker_ids(&part.removing_replicas));
             all.push(OngoingReassignment {
-                replicas: format!("replicas {} · adding {adding} · removing {removing}", format_ids(&part.replicas)),
+                replicas: format!(
+                    "replicas {} · adding {adding} · removing {removing}",
+                    format_broker_ids(&part.replicas)
+                ),
                 fields: json!({
                     "partition": partition.to_string(),
                     "replicas": list(&part.replicas),
@@ -105,7 +109,7 @@ fn fetch_ongoing_reassignments(transport: &mut dyn Transport) -> Result<Vec<Ongo
 }
 
 /// The reply without moves. Any throttles are leftovers.
-fn clean_up_and_reply(stale: &throttle::ConfiguredReplicationThrottles, transport: &mut dyn Transport) -> Reply {
+fn clean_up_idle_throttles(stale: &throttle::ConfiguredReplicationThrottles, transport: &mut dyn Transport) -> Reply {
     let text = match () {
         () if stale.is_empty() => "no reassignment in progress".to_owned(),
         () if !transport.allows_cleanup() => {
@@ -121,21 +125,21 @@ fn clean_up_and_reply(stale: &throttle::ConfiguredReplicationThrottles, transpor
             }
         },
     };
-    Reply::done_with_data(text, json!([]))
+    Reply::success_with_data(text, json!([]))
 }
 
 /// Lists the moves in progress.
-pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+pub(crate) fn list_ongoing_reassignments(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let mut all = fetch_ongoing_reassignments(transport)?;
     if all.is_empty() {
         // Without the right to read settings, the moves are still listed.
         let left = throttle::fetch(transport).unwrap_or_default();
         // With `--batch`, nothing moves for a moment between two batches.
-        if !left.is_empty() && transport.wait(BATCH_GAP) {
+        if !left.is_empty() && transport.wait_before_retry(BATCH_GAP) {
             all = fetch_ongoing_reassignments(transport)?;
         }
         if all.is_empty() {
-            return Ok(clean_up_and_reply(&left, transport));
+            return Ok(clean_up_idle_throttles(&left, transport));
         }
     }
     let replicas = all.iter().flat_map(|moving| {
@@ -147,7 +151,7 @@ pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
         copied.fold((0, 0), |(done, of), (copied, total_bytes)| (done + copied, of + total_bytes))
     };
     let before = fetch_replica_sizes(&replicas, transport);
-    let now = if total(&before).1 > 0 && transport.wait(MEASUREMENT_WINDOW) {
+    let now = if total(&before).1 > 0 && transport.wait_before_retry(MEASUREMENT_WINDOW) {
         fetch_replica_sizes(&replicas, transport)
     } else {
         before.clone()
@@ -184,5 +188,5 @@ pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
         let (moving, estimate) = (format_counted_noun(all.len(), "partition"), estimate.unwrap_or_default());
         lines.push(format!("{moving} · {} of {} to copy{estimate}", format_bytes(left), format_bytes(total_bytes)));
     }
-    Ok(Reply::done_with_data(lines.join("\n"), Value::Array(data)))
+    Ok(Reply::success_with_data(lines.join("\n"), Value::Array(data)))
 }

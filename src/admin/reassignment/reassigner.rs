@@ -168,7 +168,7 @@ impl ReassignmentStateMachine {
     }
 
     /// Whether it has set throttles.
-    pub fn has_throttled(&self) -> bool {
+    pub fn has_set_throttles(&self) -> bool {
         self.throttled.is_some()
     }
 
@@ -183,7 +183,7 @@ impl ReassignmentStateMachine {
     }
 
     /// Whether the last check found moves of others.
-    pub fn waits_for_others(&self) -> bool {
+    pub fn has_other_moves(&self) -> bool {
         self.has_other_moves
     }
 
@@ -199,11 +199,11 @@ impl ReassignmentStateMachine {
         }
     }
 
-    fn partition(&self, index: usize) -> &PartitionArg {
+    fn partition_of_move(&self, index: usize) -> &PartitionArg {
         &self.plan.moves[index].current.partition
     }
 
-    fn indexes_in_state(&self, wanted: PartitionMoveState) -> Vec<usize> {
+    fn move_indexes_in_state(&self, wanted: PartitionMoveState) -> Vec<usize> {
         (0..self.states.len()).filter(|index| self.states[*index] == wanted).collect()
     }
 
@@ -214,7 +214,7 @@ impl ReassignmentStateMachine {
         next.record_ended_moves(&in_progress, transport)?;
         let moving = next.progress().moving;
         let chosen: Vec<usize> = next
-            .indexes_in_state(PartitionMoveState::Pending)
+            .move_indexes_in_state(PartitionMoveState::Pending)
             .into_iter()
             .take(next.plan.batch_size.saturating_sub(moving))
             .collect();
@@ -238,13 +238,13 @@ impl ReassignmentStateMachine {
             })
             .collect();
         let ended: Vec<usize> =
-            started.iter().copied().filter(|index| !in_progress.contains(self.partition(*index))).collect();
+            started.iter().copied().filter(|index| !in_progress.contains(self.partition_of_move(*index))).collect();
         if ended.is_empty() {
             return Ok(());
         }
         let now = self.fetch_current_replicas(&ended, transport)?;
         for index in ended {
-            let replicas = now.get(self.partition(index));
+            let replicas = now.get(self.partition_of_move(index));
             self.states[index] = match self.states[index] {
                 _ if replicas.is_some_and(|replicas| same_brokers(replicas, &self.plan.moves[index].to)) => {
                     PartitionMoveState::Done
@@ -266,7 +266,7 @@ impl ReassignmentStateMachine {
         indexes: &[usize],
         transport: &mut dyn Transport,
     ) -> Result<BTreeMap<PartitionArg, Vec<BrokerId>>, AdminError> {
-        let names: BTreeSet<&String> = indexes.iter().map(|index| &self.partition(*index).topic).collect();
+        let names: BTreeSet<&String> = indexes.iter().map(|index| &self.partition_of_move(*index).topic).collect();
         topics::fetch_replicas(&names.into_iter().cloned().collect::<Vec<_>>(), transport)
     }
 
@@ -279,7 +279,7 @@ impl ReassignmentStateMachine {
     ) -> Result<(), AdminError> {
         let known = self.fetch_current_replicas(chosen, transport)?;
         let (chosen, deleted): (Vec<usize>, Vec<usize>) =
-            chosen.iter().partition(|index| known.contains_key(self.partition(**index)));
+            chosen.iter().partition(|index| known.contains_key(self.partition_of_move(**index)));
         deleted.iter().for_each(|index| self.states[*index] = PartitionMoveState::TopicDeleted);
         if chosen.is_empty() {
             return Ok(());
@@ -300,8 +300,10 @@ impl ReassignmentStateMachine {
             let throttled = throttled.collect::<Vec<_>>();
             self.throttled = Some(throttle::set(rate, &throttled, is_only_move, self.throttled.as_ref(), transport)?);
         }
-        let moves: Vec<_> =
-            chosen.iter().map(|index| (self.partition(*index), Some(self.plan.moves[*index].to.as_slice()))).collect();
+        let moves: Vec<_> = chosen
+            .iter()
+            .map(|index| (self.partition_of_move(*index), Some(self.plan.moves[*index].to.as_slice())))
+            .collect();
         let rejected = partitions::alter_reassignments(&moves, transport);
         if rejected.is_err() && is_only_move && self.plan.throttle.is_some() {
             // The throttles are for moves that did not start.
@@ -309,7 +311,7 @@ impl ReassignmentStateMachine {
         }
         let rejected = rejected?;
         for index in chosen {
-            let is_refused = rejected.contains_key(self.partition(index));
+            let is_refused = rejected.contains_key(self.partition_of_move(index));
             self.states[index] = if is_refused { PartitionMoveState::Rejected } else { PartitionMoveState::InProgress };
         }
         self.rejected.extend(rejected);
@@ -339,9 +341,9 @@ impl ReassignmentStateMachine {
             self.removed_stale_throttles = self.throttled.is_none() && !found.is_empty();
         }
         let done: Vec<PartitionArg> = self
-            .indexes_in_state(PartitionMoveState::Done)
+            .move_indexes_in_state(PartitionMoveState::Done)
             .into_iter()
-            .map(|index| self.partition(index).clone())
+            .map(|index| self.partition_of_move(index).clone())
             .collect();
         if !done.is_empty() {
             // Kafka elects the others later, when it checks for an imbalance.
@@ -405,7 +407,7 @@ impl ReassignmentRunner {
         (self.runner.is_none() && !self.is_done()).then_some(self.next_poll_ms)
     }
 
-    fn collect_result(&mut self, now_ms: u64) {
+    fn collect_poll_result(&mut self, now_ms: u64) {
         let Some(mut runner) = self.runner.take_if(|runner| runner.reply.is_some()) else { return };
         self.last_request_id = runner.next_request_id();
         self.reassigner = runner.reply.take().expect("just seen");
@@ -415,7 +417,7 @@ impl ReassignmentRunner {
 
 impl Client for ReassignmentRunner {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
-        self.collect_result(now_ms);
+        self.collect_poll_result(now_ms);
         if self.is_done() {
             return ClientStateMachineOutput::default();
         }
@@ -429,7 +431,7 @@ impl Client for ReassignmentRunner {
             return output;
         };
         let mut output = runner.poll(now_ms);
-        self.collect_result(now_ms);
+        self.collect_poll_result(now_ms);
         if let Some(next_ms) = self.next_poll_ms() {
             output.wake_at(next_ms);
         }

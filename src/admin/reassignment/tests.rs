@@ -172,7 +172,7 @@ impl FakeCluster {
 
     fn start_command(&mut self, line: &str) -> (String, Option<ReassignmentStateMachine>) {
         let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
-        match start(&command, self).expect("it moves") {
+        match start_command(&command, self).expect("it moves") {
             (Reply::Done { text, .. }, rest) => (text, rest),
             (Reply::Failed { reason, .. }, _) => panic!("{line}: {reason}"),
         }
@@ -202,7 +202,7 @@ impl Transport for FakeCluster {
         })
     }
 
-    fn wait(&mut self, _: Duration) -> bool {
+    fn wait_before_retry(&mut self, _: Duration) -> bool {
         self.waits += 1;
         self.waits < 3
     }
@@ -262,7 +262,7 @@ fn a_cancelled_move_is_not_started_again() {
 
 #[test]
 fn listing_removes_stale_throttles() {
-    let list = |fake: &mut FakeCluster| match super::list(fake) {
+    let list = |fake: &mut FakeCluster| match super::list_ongoing_reassignments(fake) {
         Ok(Reply::Done { text, .. }) => text,
         _ => panic!("failed"),
     };
@@ -299,7 +299,7 @@ fn a_move_without_a_throttle_removes_what_an_earlier_one_has_left() {
 }
 
 fn expect_failure(fake: &mut FakeCluster, line: &str) -> (String, Option<ReassignmentStateMachine>) {
-    match start(&parse_line(line).expect("a command"), fake).expect("it moves") {
+    match start_command(&parse_line(line).expect("a command"), fake).expect("it moves") {
         (Reply::Failed { reason, .. }, rest) => (reason, rest),
         (reply, _) => panic!("{line}: {reply:?}"),
     }
@@ -376,7 +376,7 @@ fn a_plan_reports_what_blocks_it() {
     assert!(output.contains("Broker 3 does not run: 1 replica waits for it."), "{output}");
     let (output, rest) = fake.start_command("reassign start orders-1 --to 1,3 --batch 1");
     assert!(output.ends_with("1 replica waits for it.") && rest.is_some(), "{output}");
-    let listed = match super::list(&mut fake) {
+    let listed = match super::list_ongoing_reassignments(&mut fake) {
         Ok(Reply::Done { text, .. }) => text,
         _ => panic!("failed"),
     };

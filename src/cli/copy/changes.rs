@@ -52,7 +52,7 @@ impl CopySourceChanges {
     }
 
     /// Returns whether a restart was requested, and clears the request.
-    pub fn take_restart(&self) -> bool {
+    pub fn take_restart_request(&self) -> bool {
         self.needs_restart.swap(false, Ordering::AcqRel)
     }
 
@@ -72,7 +72,7 @@ impl CopySourceChanges {
 ///
 /// # Errors
 /// If some are gone, unless that is allowed: then the copy continues after them.
-pub fn check_gaps(
+pub fn check_source_data_loss(
     partitions: &mut BTreeMap<TopicPartition, PartitionCopySpec>,
     allows_gaps: bool,
     from: &ConnectionArgs,
@@ -116,7 +116,7 @@ pub fn check_gaps(
 }
 
 /// Adds partitions to the topics of the copy, as many as the source has.
-pub fn add_partitions(plan: &CrossClusterCopyPlan, target: &ConnectionArgs) -> CliResult {
+pub fn add_target_partitions(plan: &CrossClusterCopyPlan, target: &ConnectionArgs) -> CliResult {
     for topic in plan.topics.iter().filter(|topic| topic.lacks_partitions) {
         let (name, partitions) = (topic.to.clone(), i32::try_from(topic.partition_count).ok());
         let command = Command::Topic(TopicCommand::Alter { name, partitions, config: Vec::new() });

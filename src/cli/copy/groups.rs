@@ -113,7 +113,7 @@ impl GroupOffsetSync {
     }
 
     /// The copy has ended.
-    pub fn close(&self) {
+    pub fn on_copy_ended(&self) {
         *self.lock_state() = OffsetTranslationState::Closed;
         self.changed.notify_all();
     }
@@ -128,7 +128,7 @@ impl GroupOffsetSync {
                 return;
             }
             let Ok(groups) = fetch() else { continue };
-            let Some(translated) = self.request_translation(groups) else { return };
+            let Some(translated) = self.translate_and_wait(groups) else { return };
             for (name, offsets) in translated {
                 if put.get(&name) == Some(&offsets) {
                     continue;
@@ -142,7 +142,7 @@ impl GroupOffsetSync {
     }
 
     /// Waits until the copy has translated these offsets; `None` once it has ended.
-    fn request_translation(&self, groups: OffsetsByGroup) -> Option<OffsetsByGroup> {
+    fn translate_and_wait(&self, groups: OffsetsByGroup) -> Option<OffsetsByGroup> {
         let mut slot = self.lock_state();
         if matches!(*slot, OffsetTranslationState::Closed) {
             return None;
@@ -163,6 +163,6 @@ pub struct OffsetSyncStopGuard<'a>(pub Option<&'a GroupOffsetSync>);
 
 impl Drop for OffsetSyncStopGuard<'_> {
     fn drop(&mut self) {
-        self.0.iter().for_each(|sync| sync.close());
+        self.0.iter().for_each(|sync| sync.on_copy_ended());
     }
 }

@@ -132,7 +132,7 @@ impl CopyArgs {
     /// partitions or topics.
     pub fn run(&self) -> CliResult {
         self.run_once()?;
-        while self.changes.take_restart() {
+        while self.changes.take_restart_request() {
             output::print_notice(
                 "The original has other topics or partitions than before: the copy continues with them.",
             );
@@ -143,7 +143,7 @@ impl CopyArgs {
 
     fn run_once(&self) -> CliResult {
         let text = self.condition.as_deref().unwrap_or_default();
-        let filter = record_filter::parse(text, wall_ms(), 0).map_err(CliError::usage)?;
+        let filter = record_filter::parse_record_filter(text, wall_ms(), 0).map_err(CliError::usage)?;
         let clusters = SourceAndTargetClusters {
             from: ConnectionArgs::from_name_or_address(&self.from, self.from_config.as_ref(), self.insecure)?,
             to: ConnectionArgs::from_name_or_address(&self.to, self.to_config.as_ref(), self.insecure)?,
@@ -238,7 +238,7 @@ impl CopyArgs {
             (from.clone(), copy)
         };
         let mut copies = plan.partition_pairs().map(copy).collect();
-        if changes::check_gaps(&mut copies, self.allow_gaps, &clusters.from)? {
+        if changes::check_source_data_loss(&mut copies, self.allow_gaps, &clusters.from)? {
             self.changes.request_restart();
         }
         Ok(copies)
@@ -290,31 +290,32 @@ impl CopyArgs {
         loop {
             options.transactional_id.clone_from(&lock.transactional_id);
             let mut copier = TopicCopier::new(self.build_partition_tasks(plan, groups, clusters)?);
-            let before = offset_sum(&copier);
+            let before = sum_next_offsets(&copier);
             let mut on_progress = |status: TopicCopyTaskStatus<'_>| {
-                progress.update(status, start, self.follow);
-                sync.iter().for_each(|sync| sync.translate_pending(|from| status.copier.task(from)));
+                progress.print_if_due(status, start, self.follow);
+                sync.iter().for_each(|sync| sync.translate_pending(|from| status.copier.partition_copy(from)));
             };
-            let end = runtime.block_on(copy::run(&options, &mut copier, &lock.topic_lock, &shutdown, &mut on_progress));
+            let end =
+                runtime.block_on(copy::run_copy(&options, &mut copier, &lock.topic_lock, &shutdown, &mut on_progress));
             output::clear_progress();
             match end {
                 CopyOrResendOutcome::Done | CopyOrResendOutcome::Interrupted => {
-                    let copies = copier.tasks().map(|(from, copy)| (from.clone(), copy.clone())).collect();
+                    let copies = copier.partition_copies().map(|(from, copy)| (from.clone(), copy.clone())).collect();
                     return Ok((copies, end));
                 }
                 CopyOrResendOutcome::Failed(reason) => {
-                    return Err(resumable_error(&permissions::explain_missing_acl(plan, clusters, reason)));
+                    return Err(error_with_resume_hint(&permissions::explain_missing_acl(plan, clusters, reason)));
                 }
                 CopyOrResendOutcome::Replaced if lock.topic_lock.is_held() => {
-                    return Err(resumable_error(&format!(
+                    return Err(error_with_resume_hint(&format!(
                         "another producer has the transactional id {}",
                         lock.transactional_id
                     )));
                 }
                 CopyOrResendOutcome::Aborted(reason) => {
-                    attempts = if offset_sum(&copier) == before { attempts + 1 } else { 1 };
+                    attempts = if sum_next_offsets(&copier) == before { attempts + 1 } else { 1 };
                     if attempts > ATTEMPTS_MAX {
-                        return Err(resumable_error(&format!("{reason}, {ATTEMPTS_MAX} times")));
+                        return Err(error_with_resume_hint(&format!("{reason}, {ATTEMPTS_MAX} times")));
                     }
                     std::thread::sleep(RETRY_BACKOFF);
                 }
@@ -381,17 +382,17 @@ impl CopyArgs {
 }
 
 /// The failure of a copy that has started.
-fn resumable_error(reason: &str) -> CliError {
+fn error_with_resume_hint(reason: &str) -> CliError {
     CliError::failed(format!("{reason}\nRun the same command again to resume the copy."))
 }
 
-fn offset_sum(copier: &TopicCopier) -> i64 {
-    copier.tasks().map(|(_, copy)| copy.progress.next_offset).sum()
+fn sum_next_offsets(copier: &TopicCopier) -> i64 {
+    copier.partition_copies().map(|(_, copy)| copy.progress.next_offset).sum()
 }
 
 /// Creates the missing topics in the target.
 fn create_missing_topics(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> CliResult {
-    changes::add_partitions(plan, to)?;
+    changes::add_target_partitions(plan, to)?;
     for topic in plan.topics.iter().filter(|topic| !topic.exists) {
         let partitions = i32::try_from(topic.partition_count).unwrap_or(i32::MAX);
         let replicas = i16::try_from(topic.replication_factor).unwrap_or(i16::MAX);

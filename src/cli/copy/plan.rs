@@ -73,7 +73,7 @@ impl CrossClusterCopyPlan {
         let exists = |(_, to): &(String, String)| target.topics.contains_key(to);
         let (old, new): (Vec<_>, Vec<_>) = pairs.iter().cloned().partition(exists);
         let names = |topics: Vec<(String, String)>| topics.into_iter().map(|(name, _)| name).collect::<Vec<_>>();
-        let mut settings = topic_copy::fetch_all_configs(&names(new), &mut from.open_retrying_transport()?)
+        let mut settings = topic_copy::fetch_topic_configs(&names(new), &mut from.open_retrying_transport()?)
             .map_err(CliError::failed)?;
         // An existing topic keeps its settings, so these are not needed.
         settings.extend(
@@ -107,7 +107,7 @@ impl CrossClusterCopyPlan {
             });
         }
         if copy.replication_factor.is_none() {
-            print_fewer_replicas(&topics, &source, &target);
+            warn_if_fewer_replicas(&topics, &source, &target);
         }
         let offset_ranges = fetch_offset_ranges(copy, &selected, from)?;
         let origin = source.id.map_or_else(|| from.connection_config().map(|config| config.bootstrap_servers()), Ok)?;
@@ -227,7 +227,7 @@ fn resolve_target_names(
 }
 
 /// Says if new topics get fewer replicas than their originals have.
-fn print_fewer_replicas(topics: &[TopicCopyPlan], source: &TopicCopyClusterInfo, target: &TopicCopyClusterInfo) {
+fn warn_if_fewer_replicas(topics: &[TopicCopyPlan], source: &TopicCopyClusterInfo, target: &TopicCopyClusterInfo) {
     let fewer = topics
         .iter()
         .filter(|topic| !topic.exists && topic.replication_factor < source.topics[&topic.from].replication_factor);
@@ -273,7 +273,7 @@ fn fetch_offset_ranges(
     };
     let at = |position: ConsumeStartPosition| match position {
         ConsumeStartPosition::Last(count) => {
-            let offsets = topic_copy::last_record_offsets(names, count, &mut from.open_retrying_transport()?);
+            let offsets = topic_copy::last_records_start_offsets(names, count, &mut from.open_retrying_transport()?);
             offsets.map(Some).map_err(CliError::failed)
         }
         _ => moment(position).map(|at_ms| list_offsets(OffsetSpec::Timestamp(at_ms))).transpose(),

@@ -13,7 +13,7 @@ pub struct CopyProgressPrinter {
 }
 
 /// The copied and the total offsets of a partition. Without an end offset, the total is the current position.
-fn copied_and_total(copy: &PartitionCopySpec, start: i64) -> (u64, u64) {
+fn copied_and_total_offsets(copy: &PartitionCopySpec, start: i64) -> (u64, u64) {
     let done = u64::try_from(copy.progress.next_offset - start).unwrap_or(0);
     let all = copy.end.map_or(done, |end| u64::try_from(end - start).unwrap_or(0));
     if copy.is_done() { (all, all) } else { (done, all) }
@@ -27,15 +27,16 @@ impl CopyProgressPrinter {
     }
 
     /// Prints the progress, if it is time. `start` is the first offset of each partition.
-    pub fn update(
+    pub fn print_if_due(
         &mut self,
         status: TopicCopyTaskStatus<'_>,
         start: impl Fn(&PartitionCopySpec) -> i64,
         follows: bool,
     ) {
-        let copies = || status.copier.tasks().map(|(_, copy)| copy);
-        let (done, all) =
-            copies().map(|copy| copied_and_total(copy, start(copy))).fold((0, 0), |a, b| (a.0 + b.0, a.1 + b.1));
+        let copies = || status.copier.partition_copies().map(|(_, copy)| copy);
+        let (done, all) = copies()
+            .map(|copy| copied_and_total_offsets(copy, start(copy)))
+            .fold((0, 0), |a, b| (a.0 + b.0, a.1 + b.1));
         self.initial_done = self.initial_done.min(done);
         self.stall.report_if_stalled(status.received + done, || status.last_error.map(str::to_owned));
         self.timer.print_if_due(|elapsed| {

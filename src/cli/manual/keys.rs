@@ -31,7 +31,7 @@ pub(super) fn screens_section() -> String {
             .keys
             .help_rows()
             .filter(|(_, key_label, help)| screens_with_key(key_label, help).len() < SHARED_SCREENS_MIN);
-        write_table(
+        write_key_table(
             &mut text,
             own.map(|(requirement, key_label, help)| key_cells(*requirement, key_label, help)).collect(),
         );
@@ -59,7 +59,7 @@ pub(super) fn global_keys_section() -> String {
     for (title, group) in [("On every screen", HelpSection::Everywhere), ("Time", HelpSection::Time)] {
         let _ = write!(text, "### {title}\n\n");
         let rows = KEYMAP.iter().filter(|binding| binding.group == group && !binding.help.is_empty());
-        write_table(
+        write_key_table(
             &mut text,
             rows.map(|binding| key_cells(binding.requirement, binding.keys, binding.help)).collect(),
         );
@@ -68,7 +68,7 @@ pub(super) fn global_keys_section() -> String {
 }
 
 /// Keys with their effects, several to a row.
-fn write_table(text: &mut String, keys: Vec<String>) {
+fn write_key_table(text: &mut String, keys: Vec<String>) {
     let columns = PER_ROW.min(keys.len());
     let _ = writeln!(text, "|{}\n|{}", " key | effect |".repeat(columns), "---|---|".repeat(columns));
     for row in keys.chunks(PER_ROW) {

@@ -57,8 +57,8 @@ impl CompletionsArgs {
     /// Writes the script to standard output.
     pub fn run(&self) -> CliResult {
         let mut script = Vec::new();
-        clap_complete::generate(self.shell, &mut super::build_grammar(), "kafkarium", &mut script);
-        escape::stdout().write_all(&script).map_err(CliError::from)
+        clap_complete::generate(self.shell, &mut super::build_clap_command(), "kafkarium", &mut script);
+        escape::sanitized_stdout().write_all(&script).map_err(CliError::from)
     }
 }
 
@@ -85,11 +85,11 @@ impl ManArgs {
                 .try_for_each(|(path, text)| std::fs::write(path, text).map_err(CliError::from));
         }
         match &self.dir {
-            None if self.markdown => output::print_text(&reference::render_page(&super::build_grammar())),
-            None => escape::stdout().write_all(&render_main_page()?).map_err(CliError::from),
+            None if self.markdown => output::print_text(&reference::render_page(&super::build_clap_command())),
+            None => escape::sanitized_stdout().write_all(&render_main_page()?).map_err(CliError::from),
             Some(folder) => {
                 std::fs::create_dir_all(folder)?;
-                let mut grammar = super::build_grammar().disable_help_subcommand(true);
+                let mut grammar = super::build_clap_command().disable_help_subcommand(true);
                 grammar.build();
                 write_man_pages(&grammar, &page_date(), folder)?;
                 std::fs::write(folder.join("kafkarium.1"), render_main_page()?).map_err(CliError::from)
@@ -115,7 +115,7 @@ fn write_man_pages(command: &clap::Command, date: &str, folder: &Path) -> io::Re
 }
 
 fn render_main_page() -> Result<Vec<u8>, CliError> {
-    let manual = clap_mangen::Man::new(super::build_grammar()).date(page_date());
+    let manual = clap_mangen::Man::new(super::build_clap_command()).date(page_date());
     let mut page = Vec::new();
     manual.render_title(&mut page)?;
     manual.render_name_section(&mut page)?;

@@ -14,7 +14,7 @@ type GeneratedDocSection = (&'static str, &'static str, fn() -> String);
 
 /// Every part that is generated.
 const PARTS: [GeneratedDocSection; 8] = [
-    ("compatibility.md", "apis", settings::api_table),
+    ("compatibility.md", "apis", settings::api_versions_table),
     ("console.md", "screens", keys::screens_section),
     ("console.md", "everywhere", keys::global_keys_section),
     ("http.md", "endpoints", http::endpoints_table),
@@ -30,7 +30,7 @@ const PARTS: [GeneratedDocSection; 8] = [
 /// If a page cannot be read, or lacks the markers of one of its parts.
 pub fn generate_pages(folder: &Path) -> Result<Vec<(PathBuf, String)>, CliError> {
     let mut pages = vec![
-        (folder.join("commands.md"), reference::render_page(&crate::cli::build_grammar())),
+        (folder.join("commands.md"), reference::render_page(&crate::cli::build_clap_command())),
         (folder.join("terms.md"), terms::render_page()),
         (folder.join("openapi.json"), kafkarium_http::OPENAPI_JSON.to_owned()),
     ];
@@ -45,7 +45,7 @@ pub fn generate_pages(folder: &Path) -> Result<Vec<(PathBuf, String)>, CliError>
                 pages.len() - 1
             }
         };
-        let filled = replace_part(&pages[at].1, part, &text()).ok_or_else(|| {
+        let filled = replace_generated_part(&pages[at].1, part, &text()).ok_or_else(|| {
             let reason = format!(
                 "{} has no lines `{}` and `{}`",
                 path.display(),
@@ -68,7 +68,7 @@ fn format_end_marker(part: &str) -> String {
 }
 
 /// A page with other text between the markers of a part; `None` if they are not there.
-fn replace_part(page: &str, part: &str, text: &str) -> Option<String> {
+fn replace_generated_part(page: &str, part: &str, text: &str) -> Option<String> {
     let (before, rest) = page.split_once(&format_begin_marker(part))?;
     let (_, after) = rest.split_once(&format_end_marker(part))?;
     Some(format!("{before}{}\n\n{}\n\n{}{after}", format_begin_marker(part), text.trim(), format_end_marker(part)))
@@ -81,9 +81,13 @@ mod tests {
     #[test]
     fn only_what_stands_between_the_markers_is_replaced() {
         let page = "# Keys\n<!-- generated: keys -->\nold\n<!-- end: keys -->\nby hand\n";
-        let filled = replace_part(page, "keys", "new\n").expect("the markers are there");
+        let filled = replace_generated_part(page, "keys", "new\n").expect("the markers are there");
         assert_eq!(filled, "# Keys\n<!-- generated: keys -->\n\nnew\n\n<!-- end: keys -->\nby hand\n");
-        assert_eq!(replace_part(&filled, "keys", "new").as_ref(), Some(&filled), "writing twice changes nothing");
-        assert_eq!(replace_part(page, "settings", "new"), None);
+        assert_eq!(
+            replace_generated_part(&filled, "keys", "new").as_ref(),
+            Some(&filled),
+            "writing twice changes nothing"
+        );
+        assert_eq!(replace_generated_part(page, "settings", "new"), None);
     }
 }

@@ -460,7 +460,7 @@ mod tests {
 
     #[test]
     fn an_option_of_several_commands_is_described_once() {
-        let page = render_page(&crate::cli::build_grammar());
+        let page = render_page(&crate::cli::build_clap_command());
         for option in ["--bootstrap-server HOST:PORT", "--theme NAME", "--durability MODE", "--throttle SIZE/s"] {
             assert_eq!(page.matches(&format!("{option}` |")).count(), 1, "{option}");
         }

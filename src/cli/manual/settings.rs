@@ -7,7 +7,7 @@ use crate::cli::grouped_help::wrapping_options;
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
 use kafkarium_engine::controller::config_ignored::IGNORED_CONFIGS;
-use kafkarium_engine::controller::config_table::{BROKER_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS, find};
+use kafkarium_engine::controller::config_table::{BROKER_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS, find_config_def};
 use kafkarium_engine::controller::static_config::{self, StaticConfigError};
 use kafkarium_protocol::api::ApiKey;
 use std::fmt::Write as _;
@@ -46,7 +46,7 @@ pub(super) fn broker_settings_table() -> String {
 }
 
 /// Every API that is served, with its versions.
-pub(super) fn api_table() -> String {
+pub(super) fn api_versions_table() -> String {
     let one = |api: &ApiKey| {
         let (first, last) = (api.min_version(), api.max_version());
         let versions = if first == last { first.to_string() } else { format!("{first} to {last}") };
@@ -98,7 +98,7 @@ fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
 fn quote_setting_names(doc: &str) -> String {
     let is_name = |word: &str| {
         word.starts_with("__")
-            || [ConfigScope::Topic, ConfigScope::Broker].iter().any(|scope| find(*scope, word).is_some())
+            || [ConfigScope::Topic, ConfigScope::Broker].iter().any(|scope| find_config_def(*scope, word).is_some())
     };
     let mark = |word: &str| {
         let bare = word.trim_end_matches(['.', ',', ';', ':']);
@@ -133,7 +133,8 @@ fn has_kafka_default(def: &ConfigDef) -> bool {
 
 /// The brokers' configurations with the default of a topic's or a group's, in the order in which they count.
 fn format_synonyms(def: &ConfigDef) -> String {
-    let of_broker = |name| find(ConfigScope::Broker, name).filter(|def| def.update == ConfigUpdateMode::ReadOnly);
+    let of_broker =
+        |name| find_config_def(ConfigScope::Broker, name).filter(|def| def.update == ConfigUpdateMode::ReadOnly);
     let one = |name| format!("`{name}`{}", if of_broker(name).is_some() { " (at start)" } else { "" });
     def.synonyms.iter().map(|synonym| one(synonym.name)).collect::<Vec<_>>().join(", ")
 }
@@ -149,7 +150,7 @@ fn is_cluster_assigned(def: &ConfigDef) -> bool {
         return false;
     }
     let mut scratch = ClusterConfig::for_timing(Timing::Lab, "", BROKERS);
-    matches!(static_config::set_static(&mut scratch, def.name, ""), Err(StaticConfigError::Reserved { .. }))
+    matches!(static_config::set_static_config(&mut scratch, def.name, ""), Err(StaticConfigError::Reserved { .. }))
 }
 
 /// The default with `--timing lab`, and with `--timing kafka`.
@@ -224,7 +225,7 @@ mod tests {
 
     #[test]
     fn defaults_are_those_that_a_cluster_starts_with() {
-        let of = |scope, name| default_values(find(scope, name).expect("it is in the table"));
+        let of = |scope, name| default_values(find_config_def(scope, name).expect("it is in the table"));
         assert_eq!(of(ConfigScope::Broker, "broker.session.timeout.ms"), ["`600`", "`9000`"]);
         assert_eq!(of(ConfigScope::Topic, "min.insync.replicas"), ["`2`", "`2`"], "the brokers' value, not Kafka's");
         assert_eq!(of(ConfigScope::Group, "consumer.session.timeout.ms"), ["`10000`", "`45000`"]);
@@ -233,14 +234,15 @@ mod tests {
 
     #[test]
     fn settings_without_effect_are_recognized() {
-        let idle = |name| has_no_effect(find(ConfigScope::Broker, name).expect("it is in the table"));
+        let idle = |name| has_no_effect(find_config_def(ConfigScope::Broker, name).expect("it is in the table"));
         assert!(idle("num.network.threads") && idle("log.index.interval.bytes"), "also as the default of a topic's");
         assert!(!idle("log.retention.ms") && !idle("min.insync.replicas") && !idle("num.partitions"));
     }
 
     #[test]
     fn only_differences_from_kafka_have_a_row() {
-        let is_listed = |name| has_kafka_default(find(ConfigScope::Broker, name).expect("it is in the table"));
+        let is_listed =
+            |name| has_kafka_default(find_config_def(ConfigScope::Broker, name).expect("it is in the table"));
         assert!(is_listed("max.connections") && is_listed("connections.max.idle.ms"));
         assert!(!is_listed("broker.session.timeout.ms"), "its default is shorter than Kafka's");
         assert!(!is_listed("leader.imbalance.per.broker.percentage"), "its text names a difference");

@@ -67,7 +67,7 @@ impl RowSink for ChartPrinter<'_> {
         self.out.flush()
     }
 
-    fn on_written(&mut self, records: u64) {
+    fn on_records_written(&mut self, records: u64) {
         print_written_count(records);
     }
 }

@@ -211,11 +211,11 @@ fn print_query_warnings(monitor: &SqlQueryProgressHandle) {
         output::print_notice(&format!(
             "{some} of {values} {is} no JSON: -> and ->> give null for {them}, and json_each no rows."
         ));
-        if monitor.needs_registry() {
+        if monitor.needs_schema_registry() {
             output::print_notice("Some values have a schema: use --schema-registry to decode them.");
         }
     }
-    if monitor.is_partial() {
+    if monitor.is_result_partial() {
         let (read, percent) = (monitor.progress().read, monitor.progress().percent());
         output::print_notice(&format!("Interrupted: the result is of {read} records, {percent} % of what there is."));
     }

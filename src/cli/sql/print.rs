@@ -24,7 +24,7 @@ pub(super) struct SqlStdout<'a> {
 
 impl<'a> SqlStdout<'a> {
     pub fn new(ticker: &'a QueryProgressPrinter) -> SqlStdout<'a> {
-        SqlStdout { ticker, stdout: BufWriter::with_capacity(1 << 16, escape::stdout()) }
+        SqlStdout { ticker, stdout: BufWriter::with_capacity(1 << 16, escape::sanitized_stdout()) }
     }
 
     /// Writes, after the progress line was cleared.
@@ -118,7 +118,7 @@ impl RowSink for TableRowPrinter<'_> {
         self.out.flush()
     }
 
-    fn on_written(&mut self, records: u64) {
+    fn on_records_written(&mut self, records: u64) {
         print_written_count(records);
     }
 }
@@ -179,7 +179,7 @@ impl RowSink for JsonRowPrinter<'_> {
         self.out.flush()
     }
 
-    fn on_written(&mut self, records: u64) {
+    fn on_records_written(&mut self, records: u64) {
         print_written_count(records);
     }
 }
@@ -221,7 +221,7 @@ impl RowSink for CsvRowPrinter<'_> {
         self.out.flush()
     }
 
-    fn on_written(&mut self, records: u64) {
+    fn on_records_written(&mut self, records: u64) {
         print_written_count(records);
     }
 }

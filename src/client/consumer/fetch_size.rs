@@ -43,7 +43,7 @@ impl AdaptiveFetchSize {
     }
 
     /// The first partition of a request, or the first one after it.
-    pub fn rotation_start(&self) -> &TopicPartition {
+    pub fn first_partition_to_fetch(&self) -> &TopicPartition {
         &self.first_partition
     }
 
@@ -93,8 +93,8 @@ mod tests {
     fn partitions_rotate_when_one_fills_the_response() {
         let mut sizer = AdaptiveFetchSize::new(1 << 20);
         sizer.on_response(5, 100, Some(&TopicPartition::new("t", 3)));
-        assert_eq!(sizer.rotation_start(), &TopicPartition::new("", 0));
+        assert_eq!(sizer.first_partition_to_fetch(), &TopicPartition::new("", 0));
         sizer.on_response(5, 1 << 20, Some(&TopicPartition::new("t", 3)));
-        assert_eq!(sizer.rotation_start(), &TopicPartition::new("t", 4));
+        assert_eq!(sizer.first_partition_to_fetch(), &TopicPartition::new("t", 4));
     }
 }

@@ -39,7 +39,7 @@ impl LastRecordsSearch {
         LastRecordsSearch { range: from..log.end, next: from, log_start: log.start, missing, found: VecDeque::new() }
     }
 
-    pub fn step(&self) -> LastRecordsSearchStep {
+    pub fn next_step(&self) -> LastRecordsSearchStep {
         // From the start of the log on, every record is needed.
         let needs_all = self.range.start <= self.log_start && self.range.end - self.range.start <= self.missing as i64;
         match self.found.front() {
@@ -74,17 +74,17 @@ impl LastRecordsSearch {
 }
 
 impl Consumer {
-    pub(super) fn on_search_response(&mut self, partition: TopicPartition, part: &FetchReplyPartition) {
+    pub(super) fn on_last_records_response(&mut self, partition: TopicPartition, part: &FetchReplyPartition) {
         if let Some(mut search) = self.searches.remove(&partition) {
             search.on_fetched(part, self.options.read_committed);
-            self.continue_search(partition, search);
+            self.continue_last_records_search(partition, search);
         }
     }
 
     /// Moves the position to the offset that the search needs, or has found.
-    pub(super) fn continue_search(&mut self, partition: TopicPartition, search: LastRecordsSearch) {
+    pub(super) fn continue_last_records_search(&mut self, partition: TopicPartition, search: LastRecordsSearch) {
         let Some(position) = self.positions.get_mut(&partition) else { return };
-        let step @ (LastRecordsSearchStep::Fetch(offset) | LastRecordsSearchStep::Found(offset)) = search.step();
+        let step @ (LastRecordsSearchStep::Fetch(offset) | LastRecordsSearchStep::Found(offset)) = search.next_step();
         position.next = Some(offset);
         if step == LastRecordsSearchStep::Fetch(offset) {
             self.searches.insert(partition, search);

@@ -235,7 +235,7 @@ impl Consumer {
             assignment_count: 0,
             positions: BTreeMap::new(),
             searches: BTreeMap::new(),
-            calls: InFlightRequests::with_last_id(0),
+            calls: InFlightRequests::starting_after_id(0),
             fetching_from: BTreeSet::new(),
             throttled: ThrottleDeadlines::default(),
             needs_metadata: true,
@@ -280,7 +280,7 @@ impl Consumer {
     }
 
     /// Whether a partition is assigned.
-    pub fn has_partition(&self, partition: &TopicPartition) -> bool {
+    pub fn is_assigned(&self, partition: &TopicPartition) -> bool {
         self.positions.contains_key(partition)
     }
 
@@ -391,7 +391,7 @@ impl Consumer {
     }
 
     /// Requests the start offsets from the leaders.
-    fn request_offsets(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
+    fn request_start_offsets(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut by_leader: BTreeMap<BrokerId, Vec<(TopicPartition, i64, i32)>> = BTreeMap::new();
         for (partition, position) in &mut self.positions {
             if position.next.is_some() || position.is_in_flight {
@@ -456,14 +456,14 @@ impl Consumer {
                             StartOffset::BeforeEnd(records) => (offset - records).max(0),
                             StartOffset::LastRecords(count) => {
                                 let search = LastRecordsSearch::new(0..offset, count);
-                                self.continue_search(partition, search);
+                                self.continue_last_records_search(partition, search);
                                 continue;
                             }
                             // The search has asked for an offset that was deleted.
                             StartOffset::Earliest if self.searches.contains_key(&partition) => {
                                 let Some(mut search) = self.searches.remove(&partition) else { continue };
                                 search.set_log_start(offset);
-                                self.continue_search(partition, search);
+                                self.continue_last_records_search(partition, search);
                                 continue;
                             }
                             // No record is that new: starts at the end.
@@ -496,7 +496,8 @@ impl Consumer {
     fn send_fetches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut by_leader: BTreeMap<BrokerId, Vec<FetchTopic>> = BTreeMap::new();
         let mut requested: BTreeMap<BrokerId, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
-        let (first, max_bytes) = (self.sizer.rotation_start(), i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX));
+        let (first, max_bytes) =
+            (self.sizer.first_partition_to_fetch(), i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX));
         let later = self.positions.range::<TopicPartition, _>((Bound::Included(first), Bound::Unbounded));
         for (partition, position) in later.chain(self.positions.range::<TopicPartition, _>(..first)) {
             let Some(next) = position.next else { continue };
@@ -581,13 +582,13 @@ impl Consumer {
                     // (`FetchCollector.handleInitializeErrors`).
                     continue;
                 }
-                let is_follower = self.is_follower(&partition, from);
+                let is_follower = self.is_from_follower(&partition, from);
                 let preferred = part.preferred_read_replica;
                 match part.error {
                     ErrorCode::None if self.searches.contains_key(&partition) && preferred.is_none() => {
                         // Other partitions may have filled the response.
                         if is_empty || !part.records.is_empty() {
-                            self.on_search_response(partition, &part);
+                            self.on_last_records_response(partition, &part);
                         }
                     }
                     ErrorCode::None => {
@@ -601,7 +602,7 @@ impl Consumer {
                     // Only the leader can confirm that.
                     ErrorCode::OffsetOutOfRange if is_follower => {
                         self.set_preferred_replica(now_ms, &partition, None);
-                        self.back_off(now_ms, &partition);
+                        self.back_off_partition(now_ms, &partition);
                     }
                     error => {
                         self.set_preferred_replica(now_ms, &partition, None);
@@ -663,7 +664,7 @@ impl Consumer {
     }
 
     /// Delays the next request for a partition.
-    fn back_off(&mut self, now_ms: u64, partition: &TopicPartition) {
+    fn back_off_partition(&mut self, now_ms: u64, partition: &TopicPartition) {
         if let Some(position) = self.positions.get_mut(partition) {
             position.not_before_ms = now_ms + RETRY_BACKOFF_MS;
         }
@@ -717,7 +718,7 @@ impl Client for Consumer {
             addresses: std::mem::take(&mut self.addresses),
             ..ClientStateMachineOutput::default()
         };
-        self.request_offsets(now_ms, &mut output);
+        self.request_start_offsets(now_ms, &mut output);
         self.validate_positions(now_ms, &mut output);
         self.send_fetches(now_ms, &mut output);
         let is_in_flight = self.calls.any(|pending| *pending == ConsumerRequestKind::Metadata);

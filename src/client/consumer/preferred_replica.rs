@@ -38,7 +38,7 @@ impl Consumer {
     }
 
     /// Whether a response is from a follower.
-    pub(super) fn is_follower(&self, partition: &TopicPartition, broker: BrokerId) -> bool {
+    pub(super) fn is_from_follower(&self, partition: &TopicPartition, broker: BrokerId) -> bool {
         self.options.rack.is_some() && self.metadata.leader(partition) != Some(broker)
     }
 

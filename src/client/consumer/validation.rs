@@ -36,7 +36,7 @@ pub(super) struct PositionValidation {
 
 impl PositionValidation {
     /// Whether the position and its assignment are unchanged.
-    fn matches(&self, position: &ConsumerPartitionFetchState) -> bool {
+    fn is_position_unchanged(&self, position: &ConsumerPartitionFetchState) -> bool {
         position.assignment == self.assignment
             && position.next == Some(self.next)
             && position.leader_epoch == self.leader_epoch
@@ -46,10 +46,10 @@ impl PositionValidation {
 impl Consumer {
     /// Whether the known leader of a partition has the position in its log.
     pub(super) fn is_position_valid(&self, partition: &TopicPartition, position: &ConsumerPartitionFetchState) -> bool {
-        position.validated_with.is_some() && position.validated_with == self.current_leader(partition)
+        position.validated_with.is_some() && position.validated_with == self.leader_and_epoch(partition)
     }
 
-    fn current_leader(&self, partition: &TopicPartition) -> Option<LeaderAndEpoch> {
+    fn leader_and_epoch(&self, partition: &TopicPartition) -> Option<LeaderAndEpoch> {
         Some((self.metadata.leader(partition)?, self.metadata.leader_epoch(partition)))
     }
 
@@ -61,7 +61,7 @@ impl Consumer {
         };
         let due: Vec<TopicPartition> = self.positions.iter().filter(is_new).map(|(one, _)| one.clone()).collect();
         for partition in due {
-            let Some(leadership) = self.current_leader(&partition) else { continue };
+            let Some(leadership) = self.leader_and_epoch(&partition) else { continue };
             let position = self.positions.get_mut(&partition).expect("just listed");
             // The new leader names the nearest replica.
             position.preferred_replica = None;
@@ -118,7 +118,7 @@ impl Consumer {
                 continue;
             }
             position.is_in_flight = false;
-            if !pending.matches(position) {
+            if !pending.is_position_unchanged(position) {
                 continue;
             }
             match results.get(partition) {

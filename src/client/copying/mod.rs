@@ -148,7 +148,11 @@ impl TopicCopier {
     }
 
     /// Adds fetched batches; `position` returns the offset up to which a partition was read.
-    pub fn add_fetched(&mut self, batches: Vec<FetchedBatch>, position: impl Fn(&TopicPartition) -> Option<i64>) {
+    pub fn add_fetched_batches(
+        &mut self,
+        batches: Vec<FetchedBatch>,
+        position: impl Fn(&TopicPartition) -> Option<i64>,
+    ) {
         for read in batches {
             if let Some(state) = self.partitions.get_mut(&read.partition) {
                 self.buffered_bytes += read.batch.size();
@@ -199,7 +203,7 @@ impl TopicCopier {
 
     /// Takes the offsets of the transaction's written batches. Returns the group's new offsets, and the metadata for
     /// them.
-    pub fn on_written(
+    pub fn on_batches_written(
         &mut self,
         at: &BTreeMap<TopicPartition, Vec<i64>>,
     ) -> (BTreeMap<TopicPartition, OffsetAndEpoch>, BTreeMap<TopicPartition, String>) {
@@ -211,7 +215,7 @@ impl TopicCopier {
             for (sources, base_offset) in in_flight.sources.iter().zip(offsets) {
                 let mut target = *base_offset;
                 for (source, count) in sources {
-                    offset_map.add(*source, target, *count);
+                    offset_map.add_range(*source, target, *count);
                     target += count;
                 }
             }
@@ -240,12 +244,12 @@ impl TopicCopier {
     }
 
     /// The copy of a partition, with its progress.
-    pub fn task(&self, from: &TopicPartition) -> Option<&PartitionCopySpec> {
+    pub fn partition_copy(&self, from: &TopicPartition) -> Option<&PartitionCopySpec> {
         self.partitions.get(from).map(|state| &state.copy)
     }
 
     /// All source partitions, each with its copy and progress.
-    pub fn tasks(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionCopySpec)> {
+    pub fn partition_copies(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionCopySpec)> {
         self.partitions.iter().map(|(from, state)| (from, &state.copy))
     }
 }
@@ -271,7 +275,7 @@ impl PartitionCopyState {
             // A group whose offset was deleted in the source may read copied records again.
             read.from = read.from.max(next_offset);
             if read.batch.header.base_offset < end && read.batch.header.next_offset() > next_offset {
-                next_offset = packer.add(&read, end)?;
+                next_offset = packer.add_batch(&read, end)?;
             }
         }
         if packer.is_full() {

@@ -51,7 +51,7 @@ pub struct CopyOffsetMap {
 
 impl CopyOffsetMap {
     /// Adds records that were copied from offset `source` on to `target` on. Calls are in the order of offsets.
-    pub fn add(&mut self, source: i64, target: i64, length: i64) {
+    pub fn add_range(&mut self, source: i64, target: i64, length: i64) {
         match self.runs.last_mut() {
             Some(last) if last.source_end() == source && last.target_end() == target => last.length += length,
             last => {
@@ -178,9 +178,9 @@ mod tests {
         let mut map = CopyOffsetMap::default();
         assert_eq!(map.translate(5), None);
         // 100 to 109 became 0 to 9; 10 is a marker; 110 to 119 were omitted; 120 to 124 became 11 to 15.
-        map.add(100, 0, 4);
-        map.add(104, 4, 6);
-        map.add(120, 11, 5);
+        map.add_range(100, 0, 4);
+        map.add_range(104, 4, 6);
+        map.add_range(120, 11, 5);
         assert_eq!(map.len(), 2, "consecutive offsets are one run");
         for (source, target) in [(0, 0), (100, 0), (107, 7), (109, 9), (110, 11), (119, 11), (120, 11), (124, 15)] {
             assert_eq!(map.translate(source), exact_offset(target), "{source}");
@@ -201,7 +201,7 @@ mod tests {
             let (mut source, mut target) = (3, 0);
             for (source_gap, target_gap, length) in steps {
                 (source, target) = (source + source_gap, target + target_gap);
-                map.add(source, target, length);
+                map.add_range(source, target, length);
                 pairs.extend((0..length).map(|step| (source + step, target + step)));
                 (source, target) = (source + length, target + length);
             }

@@ -57,7 +57,7 @@ impl<'a> CopyBatchPacker<'a> {
     ///
     /// # Errors
     /// If the batch cannot be read: its position and the reason.
-    pub fn add(&mut self, read: &FetchedBatch, end: i64) -> Result<i64, String> {
+    pub fn add_batch(&mut self, read: &FetchedBatch, end: i64) -> Result<i64, String> {
         let header = &read.batch.header;
         let wrong = |reason: String| format!("{} at {}: {reason}", read.partition, header.base_offset);
         if !read.batch.crc_is_valid() {
@@ -65,7 +65,7 @@ impl<'a> CopyBatchPacker<'a> {
         }
         let count = i64::from(header.record_count);
         if self.filter.is_none()
-            && is_reusable(read, end)
+            && can_write_unchanged(read, end)
             && count.unsigned_abs() <= self.remaining
             && self.can_pass_through(&read.batch)
         {
@@ -86,7 +86,7 @@ impl<'a> CopyBatchPacker<'a> {
             let fetched =
                 ConsumerRecord { partition: read.partition.clone(), record, leader_epoch: header.leader_epoch };
             if self.filter.is_none_or(|matches| matches(&fetched)) {
-                self.push(compression, &fetched.record).map_err(|error| wrong(error.to_string()))?;
+                self.push_record(compression, &fetched.record).map_err(|error| wrong(error.to_string()))?;
                 if self.remaining == 0 {
                     return Ok(fetched.record.offset + 1);
                 }
@@ -100,12 +100,13 @@ impl<'a> CopyBatchPacker<'a> {
         (SMALL_BYTES..=self.bytes_max).contains(&batch.size())
     }
 
-    fn push(&mut self, compression: Compression, record: &Record) -> Result<(), records::BatchBodyError> {
+    fn push_record(&mut self, compression: Compression, record: &Record) -> Result<(), records::BatchBodyError> {
         let bytes = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
         let headers = record.headers.iter().map(|(name, value)| name.len() + bytes(value) + 10).sum::<usize>();
         let size = bytes(&record.key) + bytes(&record.value) + headers + OVERHEAD_BYTES;
         let is_full = self.open.as_ref().is_some_and(|open| {
-            open.compression != compression || open.builder.size_in_bytes() + size > JOINED_BYTES.min(self.bytes_max)
+            open.compression != compression
+                || open.builder.uncompressed_size() + size > JOINED_BYTES.min(self.bytes_max)
         });
         if is_full {
             self.close_batch()?;
@@ -152,7 +153,7 @@ impl<'a> CopyBatchPacker<'a> {
 }
 
 /// Whether a batch can be written unchanged: all of its records are needed, and brokers accept it from a producer.
-fn is_reusable(read: &FetchedBatch, end: i64) -> bool {
+fn can_write_unchanged(read: &FetchedBatch, end: i64) -> bool {
     let header = &read.batch.header;
     header.base_offset >= read.from
         && header.next_offset() <= end
@@ -195,9 +196,9 @@ mod tests {
     fn a_large_batch_is_passed_through_and_small_ones_are_joined() {
         let large = read(10, 20, 1_000, Compression::None, 0);
         let mut packer = CopyBatchPacker::new(None, u64::MAX, 1 << 20);
-        assert_eq!(packer.add(&read(0, 3, 10, Compression::Lz4, 0), 100), Ok(3));
-        assert_eq!(packer.add(&read(5, 5, 10, Compression::Lz4, 0), 100), Ok(10));
-        assert_eq!(packer.add(&large, 100), Ok(30));
+        assert_eq!(packer.add_batch(&read(0, 3, 10, Compression::Lz4, 0), 100), Ok(3));
+        assert_eq!(packer.add_batch(&read(5, 5, 10, Compression::Lz4, 0), 100), Ok(10));
+        assert_eq!(packer.add_batch(&large, 100), Ok(30));
         assert_eq!(packer.record_count(), 28);
         let packed = packer.finish().expect("packs");
         assert_eq!(packed.len(), 2);
@@ -219,7 +220,7 @@ mod tests {
         ];
         for (filter, left, end, next, expected) in cases {
             let mut packer = CopyBatchPacker::new(filter, left, 1 << 20);
-            assert_eq!(packer.add(&batch, end), Ok(next));
+            assert_eq!(packer.add_batch(&batch, end), Ok(next));
             assert_eq!(packer.is_full(), left == 3);
             assert_eq!(offsets(&packer.finish().expect("packs")), expected);
         }
@@ -238,7 +239,7 @@ mod tests {
         for (batch, count) in [(compacted, 13), (appended, 20)] {
             let read = FetchedBatch { partition: TopicPartition::new("orders", 0), batch, from: 0 };
             let mut packer = CopyBatchPacker::new(None, u64::MAX, 4_000);
-            assert_eq!(packer.add(&read, 100), Ok(20));
+            assert_eq!(packer.add_batch(&read, 100), Ok(20));
             let packed = packer.finish().expect("packs");
             assert!(packed.len() > 3 && packed.iter().all(|one| one.batch.size() <= 4_000), "as the topic takes them");
             for TopicCopyBatch { batch, .. } in &packed {
@@ -263,7 +264,7 @@ mod tests {
         let mut bytes = read.batch.to_bytes().to_vec();
         *bytes.last_mut().expect("a byte") ^= 1;
         read.batch = Batch::parse(&bytes.into(), 0).expect("a batch");
-        let error = CopyBatchPacker::new(None, u64::MAX, 1 << 20).add(&read, 100).expect_err("it is damaged");
+        let error = CopyBatchPacker::new(None, u64::MAX, 1 << 20).add_batch(&read, 100).expect_err("it is damaged");
         assert_eq!(error, "orders-0 at 0: the batch's CRC is wrong");
     }
 }

@@ -88,7 +88,7 @@ fn empty_assignments(members: &[&ClientAssignorMember]) -> GroupAssignment {
     members.iter().map(|subscriber| (subscriber.member_id.clone(), Vec::new())).collect()
 }
 
-fn assign_to(assignments: &mut GroupAssignment, member: &str, partition: TopicPartition) {
+fn assign_to_member(assignments: &mut GroupAssignment, member: &str, partition: TopicPartition) {
     assignments.get_mut(member).expect("every member is there").push(partition);
 }
 
@@ -105,7 +105,7 @@ fn assign_range(members: &[&ClientAssignorMember], partitions: &BTreeMap<String,
         for (index, candidate) in (0..).zip(candidates) {
             let end = next + per_member + i32::from(index < extra);
             (next..end).for_each(|number| {
-                assign_to(&mut assignments, &candidate.member_id, TopicPartition::new(topic, number))
+                assign_to_member(&mut assignments, &candidate.member_id, TopicPartition::new(topic, number))
             });
             next = end;
         }
@@ -122,7 +122,7 @@ fn assign_round_robin(members: &[&ClientAssignorMember], partitions: &BTreeMap<S
         }
         for number in 0..*count {
             let candidate = cycle.find(|subscriber| subscriber.subscribes_to(topic)).expect("somebody wants the topic");
-            assign_to(&mut assignments, &candidate.member_id, TopicPartition::new(topic, number));
+            assign_to_member(&mut assignments, &candidate.member_id, TopicPartition::new(topic, number));
         }
     }
     assignments
@@ -148,7 +148,7 @@ fn assign_sticky(members: &[&ClientAssignorMember], partitions: &BTreeMap<String
             let is_held = matches!(owned.get(&partition), Some(PartitionOwnerClaim::One { index, .. })
                 if members[*index].member_id != subscriber.member_id);
             if !is_held {
-                assign_to(&mut assignments, &subscriber.member_id, partition);
+                assign_to_member(&mut assignments, &subscriber.member_id, partition);
             }
         }
     }

@@ -178,11 +178,11 @@ impl GroupMember {
         if self.handle_response_status(now_ms, CoordinatorResponseStatus::from_code(response.error_code)) {
             self.member_id = response.member_id.to_string();
             self.generation = response.generation_id;
-            self.begin_sync(&response);
+            self.enter_sync_phase(&response);
         }
     }
 
-    fn begin_sync(&mut self, response: &JoinGroupResponse) {
+    fn enter_sync_phase(&mut self, response: &JoinGroupResponse) {
         let name = response.protocol_name.as_deref().unwrap_or_default();
         let Some(assignor) = ClientSideAssignor::from_name(name) else {
             return self
@@ -234,7 +234,7 @@ impl GroupMember {
         let partitions = self.read_partition_counts(&topics, &response);
         let ClassicMemberPhase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else { return };
         self.classic.phase = ClassicMemberPhase::Syncing(assignor.assign(&candidates, &partitions));
-        let check_at_ms = now_ms + self.watch_interval_ms(&topics, &partitions);
+        let check_at_ms = now_ms + self.topic_watch_interval_ms(&topics, &partitions);
         self.classic.watched = Some(LastAssignmentTopicMetadata { topics, partitions: Some(partitions), check_at_ms });
     }
 
@@ -246,7 +246,7 @@ impl GroupMember {
         topics.iter().map(|topic| (topic.clone(), count(topic))).filter(|(_, count)| *count > 0).collect()
     }
 
-    fn watch_interval_ms(&self, topics: &[String], partitions: &BTreeMap<String, i32>) -> u64 {
+    fn topic_watch_interval_ms(&self, topics: &[String], partitions: &BTreeMap<String, i32>) -> u64 {
         let is_complete = topics.iter().all(|topic| partitions.contains_key(topic));
         let age_ms = self.options.metadata_max_age_ms;
         if is_complete { age_ms } else { age_ms.min(MISSING_TOPIC_MS) }
@@ -350,7 +350,7 @@ impl GroupMember {
     }
 
     /// Whether it is between two generations and commits processed offsets.
-    pub(super) fn is_leaving_generation(&self) -> bool {
+    pub(super) fn is_revoking_before_rejoin(&self) -> bool {
         matches!(self.classic.phase, ClassicMemberPhase::Releasing { .. })
     }
 
@@ -377,7 +377,7 @@ impl GroupMember {
         });
     }
 
-    pub(super) fn on_heartbeat(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
+    pub(super) fn on_classic_heartbeat_response(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
         if generation != self.generation || !self.is_in_classic_generation() {
             return;
         }
@@ -439,7 +439,7 @@ impl GroupMember {
         }
     }
 
-    pub(super) fn on_watched_metadata(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
+    pub(super) fn on_watched_topics_metadata(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
         if generation != self.generation || self.classic.phase != ClassicMemberPhase::Stable {
             return;
         }
@@ -447,7 +447,7 @@ impl GroupMember {
         if let Some(response) = response {
             let found = self.read_partition_counts(&watched.topics, &response);
             let has_changed = watched.partitions.as_ref().is_some_and(|before| *before != found);
-            watched.check_at_ms = now_ms + self.watch_interval_ms(&watched.topics, &found);
+            watched.check_at_ms = now_ms + self.topic_watch_interval_ms(&watched.topics, &found);
             watched.partitions = Some(found);
             if has_changed {
                 self.classic.rejoin_reason = "topics have other partitions than before";

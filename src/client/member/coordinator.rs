@@ -53,7 +53,7 @@ impl CoordinatorResponseStatus {
 
 impl GroupMember {
     /// Looks for the coordinator if it is unknown; returns whether it is known.
-    pub(super) fn find_coordinator(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) -> bool {
+    pub(super) fn ensure_coordinator_known(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) -> bool {
         if self.coordinator.is_some() {
             return true;
         }
@@ -102,7 +102,7 @@ impl GroupMember {
         match outcome {
             CoordinatorResponseStatus::Success => return true,
             CoordinatorResponseStatus::Retry => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
-            CoordinatorResponseStatus::StaleEpoch => self.reconciling.mark_stale(),
+            CoordinatorResponseStatus::StaleEpoch => self.reconciling.mark_epoch_stale(),
             CoordinatorResponseStatus::NotCoordinator => self.mark_coordinator_unknown(now_ms),
             CoordinatorResponseStatus::Fenced | CoordinatorResponseStatus::UnknownMember
                 if self.uses_consumer_protocol() =>

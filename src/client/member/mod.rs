@@ -222,7 +222,7 @@ impl GroupMember {
         };
         GroupMember {
             options,
-            calls: InFlightRequests::with_last_id(0),
+            calls: InFlightRequests::starting_after_id(0),
             coordinator: None,
             not_before_ms: 0,
             addresses: Vec::new(),
@@ -271,7 +271,7 @@ impl GroupMember {
 
     /// The generation of the partitions in `owned` (with KIP-848 the epoch); `None` if other members
     /// may already have them.
-    pub fn valid_generation(&self) -> Option<i32> {
+    pub fn owned_partitions_generation(&self) -> Option<i32> {
         self.is_in_generation().then_some(self.generation)
     }
 
@@ -288,7 +288,7 @@ impl GroupMember {
     }
 
     /// The committed offset that the coordinator returned last for a partition; −1: none is committed.
-    pub fn last_fetched_commit(&self, partition: &TopicPartition) -> Option<i64> {
+    pub fn last_fetched_committed_offset(&self, partition: &TopicPartition) -> Option<i64> {
         self.fetched_offsets.get(partition).copied()
     }
 
@@ -303,12 +303,12 @@ impl GroupMember {
     }
 
     /// Whether all processed offsets are committed.
-    pub fn is_committed(&self) -> bool {
+    pub fn has_committed_all(&self) -> bool {
         !self.has_uncommitted() && !self.calls.any(|pending| matches!(pending, GroupMemberRequestKind::Commit { .. }))
     }
 
     /// Leaves the group: commits, unless the caller does, and sends a LeaveGroup request unless the member is static.
-    /// It has ended when [`GroupMember::has_left`] is true, after `within_ms` milliseconds at most.
+    /// It has ended when [`GroupMember::has_left_or_failed`] is true, after `within_ms` milliseconds at most.
     pub fn leave(&mut self, now_ms: u64, within_ms: u64) {
         if self.leaving == GroupLeaveState::Staying {
             self.leaving = GroupLeaveState::Until(now_ms + within_ms);
@@ -316,12 +316,12 @@ impl GroupMember {
     }
 
     /// Whether it has ended: it has left, or [`failure`](GroupMember::failure) has the reason why it cannot be a member.
-    pub fn has_left(&self) -> bool {
+    pub fn has_left_or_failed(&self) -> bool {
         self.leaving == GroupLeaveState::Left
     }
 
     /// Why it cannot be a member.
-    pub fn failure(&self) -> Option<&ConsumerError> {
+    pub fn fatal_error(&self) -> Option<&ConsumerError> {
         self.failure.as_ref()
     }
 
@@ -359,7 +359,7 @@ impl GroupMember {
     /// Whether the coordinator accepts its commits and heartbeats.
     fn is_in_generation(&self) -> bool {
         if self.uses_consumer_protocol() {
-            self.generation > 0 && !self.reconciling.is_stale()
+            self.generation > 0 && !self.reconciling.has_stale_epoch()
         } else {
             self.is_in_classic_generation()
         }
@@ -367,7 +367,7 @@ impl GroupMember {
 
     /// Whether it still commits processed records before it continues.
     fn is_revoking(&self) -> bool {
-        if self.uses_consumer_protocol() { self.reconciling.is_revoking() } else { self.is_leaving_generation() }
+        if self.uses_consumer_protocol() { self.reconciling.is_revoking() } else { self.is_revoking_before_rejoin() }
     }
 
     /// Forgets the revoked partitions.
@@ -397,7 +397,7 @@ impl GroupMember {
     /// Commits processed offsets until a time in milliseconds; true when that is done or no longer possible.
     fn commit_before_revocation(&mut self, now_ms: u64, until_ms: u64, output: &mut ClientStateMachineOutput) -> bool {
         let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
-        if commits && !self.is_committed() && now_ms < until_ms {
+        if commits && !self.has_committed_all() && now_ms < until_ms {
             output.wake_at(until_ms);
             self.commit_processed(now_ms, output);
             return false;
@@ -421,7 +421,7 @@ impl GroupMember {
     fn advance_leave(&mut self, now_ms: u64, until_ms: u64, output: &mut ClientStateMachineOutput) {
         let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
         let is_past_deadline = now_ms >= until_ms;
-        if self.is_in_generation() && commits && !self.is_committed() && !is_past_deadline {
+        if self.is_in_generation() && commits && !self.has_committed_all() && !is_past_deadline {
             output.wake_at(until_ms);
             return self.commit_processed(now_ms, output);
         }
@@ -470,13 +470,13 @@ impl Client for GroupMember {
         match self.leaving {
             GroupLeaveState::Left => return output,
             GroupLeaveState::Until(until_ms) => {
-                self.find_coordinator(now_ms, &mut output);
+                self.ensure_coordinator_known(now_ms, &mut output);
                 self.advance_leave(now_ms, until_ms, &mut output);
                 return output;
             }
             GroupLeaveState::Staying => {}
         }
-        if self.find_coordinator(now_ms, &mut output) {
+        if self.ensure_coordinator_known(now_ms, &mut output) {
             if self.uses_consumer_protocol() {
                 self.reconcile(now_ms, &mut output);
             } else {
@@ -490,7 +490,7 @@ impl Client for GroupMember {
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
-        if self.has_left() {
+        if self.has_left_or_failed() {
             return;
         }
         let response: Option<Response> = match result {
@@ -512,18 +512,22 @@ impl Client for GroupMember {
             GroupMemberRequestKind::Join => self.on_join_response(now_ms, response),
             GroupMemberRequestKind::Topics => self.on_topic_metadata(now_ms, response),
             GroupMemberRequestKind::Sync => self.on_sync_response(now_ms, response),
-            GroupMemberRequestKind::Heartbeat { generation } => self.on_heartbeat(now_ms, generation, response),
-            GroupMemberRequestKind::ConsumerHeartbeat { epoch, owned } => {
-                self.on_consumer_heartbeat(now_ms, epoch, owned, response)
+            GroupMemberRequestKind::Heartbeat { generation } => {
+                self.on_classic_heartbeat_response(now_ms, generation, response)
             }
-            GroupMemberRequestKind::TopicNames => self.on_topic_names(now_ms, response),
+            GroupMemberRequestKind::ConsumerHeartbeat { epoch, owned } => {
+                self.on_consumer_heartbeat_response(now_ms, epoch, owned, response)
+            }
+            GroupMemberRequestKind::TopicNames => self.on_topic_names_response(now_ms, response),
             GroupMemberRequestKind::OffsetFetch { generation, partitions } => {
                 self.on_offset_fetch_response(now_ms, generation, &partitions, response)
             }
             GroupMemberRequestKind::Commit { generation, positions } => {
                 self.on_commit_response(now_ms, generation, positions, response)
             }
-            GroupMemberRequestKind::Watch { generation } => self.on_watched_metadata(now_ms, generation, response),
+            GroupMemberRequestKind::Watch { generation } => {
+                self.on_watched_topics_metadata(now_ms, generation, response)
+            }
             GroupMemberRequestKind::DescribeGroup { generation } => {
                 self.on_group_described(now_ms, generation, response)
             }

@@ -119,7 +119,7 @@ impl GroupMember {
         if !self.is_in_generation() {
             return;
         }
-        if self.is_commit_requested && self.is_committed() {
+        if self.is_commit_requested && self.has_committed_all() {
             self.is_commit_requested = false;
         }
         let is_due = self.is_commit_requested || now_ms >= self.commit_at_ms;

@@ -50,12 +50,12 @@ impl ClientConsumerProtocolState {
         self.release_until_ms.is_some()
     }
 
-    pub(super) fn is_stale(&self) -> bool {
+    pub(super) fn has_stale_epoch(&self) -> bool {
         self.is_stale
     }
 
     /// Requests its new epoch at once.
-    pub(super) fn mark_stale(&mut self) {
+    pub(super) fn mark_epoch_stale(&mut self) {
         self.is_stale = true;
         self.heartbeat_at_ms = 0;
     }
@@ -117,7 +117,7 @@ impl GroupMember {
         self.owned = assigned;
     }
 
-    pub(super) fn on_topic_names(&mut self, now_ms: u64, response: Option<Response>) {
+    pub(super) fn on_topic_names_response(&mut self, now_ms: u64, response: Option<Response>) {
         if let Some(response) = response {
             self.addresses.extend(self.reconciling.topics.update(&response));
         }
@@ -142,7 +142,7 @@ impl GroupMember {
         }
         let owned = (is_full || has_moved).then(|| self.owned_and_revoking());
         let request =
-            self.build_heartbeat_request(if joins { JOIN_EPOCH } else { self.generation }, is_full, owned.as_ref());
+            self.build_consumer_heartbeat(if joins { JOIN_EPOCH } else { self.generation }, is_full, owned.as_ref());
         let pending = GroupMemberRequestKind::ConsumerHeartbeat { epoch: self.generation, owned };
         self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
     }
@@ -152,7 +152,7 @@ impl GroupMember {
         self.owned.union(&self.revoking).cloned().collect()
     }
 
-    fn build_heartbeat_request(&self, epoch: i32, is_full: bool, owned: Option<&BTreeSet<TopicPartition>>) -> Request {
+    fn build_consumer_heartbeat(&self, epoch: i32, is_full: bool, owned: Option<&BTreeSet<TopicPartition>>) -> Request {
         let mut request = ConsumerGroupHeartbeatRequest::default()
             .with_group_id(self.wire_group_id())
             .with_member_id(to_str_bytes(&self.member_id))
@@ -179,7 +179,7 @@ impl GroupMember {
         Request::ConsumerGroupHeartbeat(request)
     }
 
-    pub(super) fn on_consumer_heartbeat(
+    pub(super) fn on_consumer_heartbeat_response(
         &mut self,
         now_ms: u64,
         epoch: i32,
@@ -203,7 +203,7 @@ impl GroupMember {
         };
         if let CoordinatorResponseStatus::Fatal(error) = outcome {
             let message = response.error_message.map(|message| format!(": {message}")).unwrap_or_default();
-            let message = format!("{}: {}{message}", self.options.group, format_error(error));
+            let message = format!("{}: {}{message}", self.options.group, format_heartbeat_error(error));
             return self.fail(ConsumerError { kind: ConsumerErrorKind::Broker(error), message });
         }
         if outcome != CoordinatorResponseStatus::Success {
@@ -245,12 +245,12 @@ impl GroupMember {
 
     pub(super) fn build_leave_heartbeat(&self) -> Request {
         let epoch = if self.options.instance_id.is_some() { STATIC_LEAVE_EPOCH } else { LEAVE_EPOCH };
-        self.build_heartbeat_request(epoch, false, None)
+        self.build_consumer_heartbeat(epoch, false, None)
     }
 }
 
 /// The error of a heartbeat, as text if its name does not explain it.
-fn format_error(error: ErrorCode) -> String {
+fn format_heartbeat_error(error: ErrorCode) -> String {
     match error {
         ErrorCode::UnreleasedInstanceId => "another member of this instance id is in the group".to_owned(),
         error => error.to_string(),

@@ -74,7 +74,7 @@ pub struct ProducerRecord {
 
 impl ProducerRecord {
     /// The approximate size in a batch.
-    pub fn size(&self) -> usize {
+    pub fn estimated_size(&self) -> usize {
         let of = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
         let headers = self.headers.iter().map(|(name, value)| name.len() + of(value) + 4).sum::<usize>();
         of(&self.key) + of(&self.value) + headers + RECORD_OVERHEAD_BYTES
@@ -165,7 +165,7 @@ impl PartitionSendQueue {
             timestamp_ms: record.timestamp,
         };
         let records: Vec<ProducerRecord> = records.into_iter().map(record).collect();
-        self.batch_bytes_max = Some(records.iter().map(ProducerRecord::size).sum::<usize>() / 2);
+        self.batch_bytes_max = Some(records.iter().map(ProducerRecord::estimated_size).sum::<usize>() / 2);
         self.next_sequence = sealed.batch.header.base_sequence.max(0);
         for (number, record) in sealed.records.into_iter().zip(records).rev() {
             self.open.push_front((number, record, sealed.deadline_ms));
@@ -230,7 +230,7 @@ impl Producer {
             topics: Vec::new(),
             queues: BTreeMap::new(),
             unrouted: VecDeque::new(),
-            calls: InFlightRequests::with_last_id(0),
+            calls: InFlightRequests::starting_after_id(0),
             last_record: 0,
             round_robin: 0,
             producer: None,
@@ -260,7 +260,7 @@ impl Producer {
     }
 
     /// The delivery reports since the last call.
-    pub fn take_deliveries(&mut self) -> Vec<DeliveryReport> {
+    pub fn take_delivery_reports(&mut self) -> Vec<DeliveryReport> {
         std::mem::take(&mut self.deliveries)
     }
 
@@ -308,7 +308,7 @@ impl Producer {
         self.calls.send(output, to, request, self.options.request_timeout_ms, expects_response.then_some(pending));
     }
 
-    fn route_records(&mut self) {
+    fn route_to_partitions(&mut self) {
         let mut unknown = VecDeque::new();
         for (number, record, deadline_ms) in std::mem::take(&mut self.unrouted) {
             let partitions = self.metadata.partitions(&record.topic);
@@ -456,7 +456,7 @@ impl Producer {
             let (mut records, mut last_deadline_ms) = (Vec::new(), 0);
             let limit = queue.batch_bytes_max.unwrap_or(self.options.batch_bytes_max);
             while let Some((_, next, _)) = queue.open.front()
-                && (records.is_empty() || builder.size_in_bytes() + next.size() <= limit)
+                && (records.is_empty() || builder.uncompressed_size() + next.estimated_size() <= limit)
             {
                 let (number, record, deadline_ms) = queue.open.pop_front().expect("just seen");
                 builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
@@ -571,7 +571,7 @@ impl Client for Producer {
             ..ClientStateMachineOutput::default()
         };
         self.expire_records(now_ms);
-        self.route_records();
+        self.route_to_partitions();
         if self.pending_count() == 0 {
             return output;
         }

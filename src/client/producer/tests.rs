@@ -57,7 +57,7 @@ fn after_a_batch_expired_sequences_restart_in_the_next_epoch() {
         ClientRequestResult::Failed(ClientRequestError::connection_failed("no answer in time")),
     );
     let calls = producer.poll(1_250).requests;
-    let response = producer.take_deliveries();
+    let response = producer.take_delivery_reports();
     assert_eq!(
         response.iter().map(|delivery| &delivery.outcome).collect::<Vec<_>>(),
         [&Err(DeliveryError::TimedOut(None))]
@@ -85,7 +85,7 @@ fn a_batch_that_is_too_large_is_split() {
         respond(&mut producer, 0, &call, response_with(ErrorCode::None));
     }
     assert_eq!(sequences, [1, 3], "two and two");
-    let response = producer.take_deliveries();
+    let response = producer.take_delivery_reports();
     assert!(
         response.iter().map(|delivery| delivery.record).eq(1..=5)
             && response.iter().all(|response| response.outcome.is_ok())
@@ -134,7 +134,7 @@ fn out_of_order(
             }
         }
     }
-    assert_eq!(producer.take_deliveries(), []);
+    assert_eq!(producer.take_delivery_reports(), []);
     (times, epoch_and_sequence(&call), call.to)
 }
 
@@ -207,7 +207,7 @@ fn an_authorization_error_fails_at_once_and_an_election_is_retried() {
             respond(&mut producer, 0, &call, if is_metadata { metadata(1) } else { Response::InitProducerId(refused) });
         }
         assert_eq!(producer.last_error(), Some(error), "the last error is available during the wait");
-        producer.take_deliveries().into_iter().map(|delivery| delivery.outcome).collect::<Vec<_>>()
+        producer.take_delivery_reports().into_iter().map(|delivery| delivery.outcome).collect::<Vec<_>>()
     };
     let error = ErrorCode::ClusterAuthorizationFailed;
     assert_eq!(refused_with(error), [Err(DeliveryError::Rejected(error))]);

@@ -179,7 +179,7 @@ impl ShareConsumer {
     pub fn new(options: ShareConsumerOptions, last_call: u64) -> ShareConsumer {
         ShareConsumer {
             options,
-            calls: InFlightRequests::with_last_id(last_call),
+            calls: InFlightRequests::starting_after_id(last_call),
             last_session: 0,
             coordinator: None,
             not_before_ms: 0,
@@ -251,7 +251,7 @@ impl ShareConsumer {
     }
 
     /// Errors that a correct cluster never returns.
-    pub fn take_errors(&mut self) -> Vec<ConsumerError> {
+    pub fn take_unexpected_errors(&mut self) -> Vec<ConsumerError> {
         std::mem::take(&mut self.errors)
     }
 
@@ -587,7 +587,7 @@ impl ShareConsumer {
         }
     }
 
-    fn on_heartbeat(&mut self, now_ms: u64, epoch: i32, response: Option<ShareGroupHeartbeatResponse>) {
+    fn on_heartbeat_response(&mut self, now_ms: u64, epoch: i32, response: Option<ShareGroupHeartbeatResponse>) {
         self.has_heartbeat_response = response.as_ref().is_some_and(|response| response.error_code == 0);
         let Some(response) = response else {
             self.coordinator = None;
@@ -668,7 +668,7 @@ impl Client for ShareConsumer {
                     Some(Response::ShareGroupHeartbeat(response)) => Some(response),
                     _ => None,
                 };
-                self.on_heartbeat(now_ms, epoch, response);
+                self.on_heartbeat_response(now_ms, epoch, response);
             }
             pending @ ShareConsumerRequestKind::Session { .. } => self.on_session_response(now_ms, pending, response),
         }

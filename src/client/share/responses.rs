@@ -48,7 +48,7 @@ impl ShareConsumer {
                 let codes = codes.collect::<BTreeMap<_, _>>();
                 if response.error_code == 0 {
                     let had = self.unacknowledged.len();
-                    self.collect_acquired(now_ms, broker, number, requested_ms, &response);
+                    self.collect_acquired_records(now_ms, broker, number, requested_ms, &response);
                     let is_empty = self.unacknowledged.len() == had;
                     if let Some(session) = self.sessions.get_mut(&broker) {
                         session.empty_responses = if is_empty { session.empty_responses + 1 } else { 0 };
@@ -108,7 +108,7 @@ impl ShareConsumer {
         self.complete_acks(now_ms, invalidated, |_| ShareAckStatus::Invalid);
     }
 
-    fn collect_acquired(
+    fn collect_acquired_records(
         &mut self,
         now_ms: u64,
         broker: BrokerId,

@@ -101,16 +101,16 @@ impl TransactionalProducer {
         // The others failed only because of one invalid partition.
         let worst =
             codes.filter(|error| !error.is_none()).min_by_key(|error| *error == ErrorCode::OperationNotAttempted);
-        self.on_add_result(now_ms, worst, |active| active.are_partitions_added = true);
+        self.on_add_to_txn_result(now_ms, worst, |active| active.are_partitions_added = true);
     }
 
     pub(super) fn on_add_offsets_response(&mut self, now_ms: u64, response: &Response) {
         let Response::AddOffsetsToTxn(response) = response else { return };
         let error = Some(ErrorCode::from_code(response.error_code)).filter(|error| !error.is_none());
-        self.on_add_result(now_ms, error, |active| active.is_group_added = true);
+        self.on_add_to_txn_result(now_ms, error, |active| active.is_group_added = true);
     }
 
-    fn on_add_result(
+    fn on_add_to_txn_result(
         &mut self,
         now_ms: u64,
         error: Option<ErrorCode>,
@@ -123,7 +123,7 @@ impl TransactionalProducer {
                 }
             }
             Some(error) if self.on_coordinator_error(now_ms, error) => {}
-            Some(error) => self.fail(error),
+            Some(error) => self.fail_transaction(error),
         }
     }
 }

@@ -12,7 +12,7 @@ use kafkarium_protocol::batch::Batch;
 use std::collections::BTreeMap;
 
 impl TransactionalProducer {
-    /// Starts a transaction that writes these batches, in order within a partition, and then waits for [`set_offsets`](Self::set_offsets). It commits.
+    /// Starts a transaction that writes these batches, in order within a partition, and then waits for [`set_offsets_to_commit`](Self::set_offsets_to_commit). It commits.
     ///
     /// # Panics
     /// If another transaction has not ended.
@@ -30,8 +30,8 @@ impl TransactionalProducer {
     }
 
     /// The first offset of each batch in the current transaction, when all are written and it waits for
-    /// [`set_offsets`](Self::set_offsets).
-    pub fn written_offsets(&self) -> Option<BTreeMap<TopicPartition, Vec<i64>>> {
+    /// [`set_offsets_to_commit`](Self::set_offsets_to_commit).
+    pub fn written_base_offsets(&self) -> Option<BTreeMap<TopicPartition, Vec<i64>>> {
         let active = self.active.as_ref().filter(|active| active.awaits_offsets)?;
         // Before the first turn the batches are not prepared.
         let is_split = active.raw_batches.len() == active.parts.len();
@@ -43,7 +43,7 @@ impl TransactionalProducer {
     ///
     /// # Panics
     /// If no transaction waits for offsets.
-    pub fn set_offsets(&mut self, offsets: TxnGroupOffsets) {
+    pub fn set_offsets_to_commit(&mut self, offsets: TxnGroupOffsets) {
         let active =
             self.active.as_mut().filter(|active| active.awaits_offsets).expect("a transaction waits for offsets");
         active.awaits_offsets = false;
@@ -52,7 +52,7 @@ impl TransactionalProducer {
 }
 
 /// The batches with a producer id and epoch, and sequence numbers from the first one on.
-pub(super) fn stamp_batches(
+pub(super) fn with_producer_and_sequences(
     raw_batches: &BTreeMap<TopicPartition, Vec<Batch>>,
     (id, epoch): (i64, i16),
 ) -> BTreeMap<TopicPartition, TxnPartitionBatches> {
@@ -171,11 +171,11 @@ mod tests {
                 let response = broker.handle(&call.request);
                 producer.on_result(now_ms, call.id, ClientRequestResult::Response(Box::new(response)));
             }
-            if let Some(written_offsets) = producer.written_offsets() {
+            if let Some(written_offsets) = producer.written_base_offsets() {
                 assert_eq!(written_offsets, [(at.clone(), (0..9).map(|number| 100 + 3 * number).collect())].into());
                 let positions = [(at.clone(), OffsetAndEpoch { offset: 5, leader_epoch: -1 })].into();
                 let (group, member_id) = ("copy".to_owned(), String::new());
-                producer.set_offsets(TxnGroupOffsets {
+                producer.set_offsets_to_commit(TxnGroupOffsets {
                     group,
                     member_id,
                     instance_id: None,

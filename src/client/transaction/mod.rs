@@ -202,7 +202,7 @@ impl TransactionalProducer {
             group_coordinator: None,
             producer: None,
             active: None,
-            calls: InFlightRequests::with_last_id(0),
+            calls: InFlightRequests::starting_after_id(0),
             needs_metadata: true,
             metadata_not_before_ms: 0,
             not_before_ms: 0,
@@ -328,7 +328,7 @@ impl TransactionalProducer {
         let active = self.active.as_mut().expect("there is something to do");
         if active.parts.is_empty() {
             active.parts = build_batches(&active.transaction.records, producer);
-            active.parts.extend(batches::stamp_batches(&active.raw_batches, producer));
+            active.parts.extend(batches::with_producer_and_sequences(&active.raw_batches, producer));
         }
         let is_written = active.parts.values().all(|part| part.is_written());
         if !is_written && !active.is_ending {
@@ -461,7 +461,7 @@ impl TransactionalProducer {
         );
     }
 
-    fn on_offsets_response(&mut self, now_ms: u64, response: &Response) {
+    fn on_offset_commit_response(&mut self, now_ms: u64, response: &Response) {
         let Response::TxnOffsetCommit(response) = response else { return };
         let codes = response.topics.iter().flat_map(|topic| &topic.partitions).map(|part| part.error_code);
         let worst = codes.map(ErrorCode::from_code).find(|error| *error != ErrorCode::None);
@@ -487,7 +487,7 @@ impl TransactionalProducer {
             }
             Some(ErrorCode::ConcurrentTransactions | ErrorCode::CoordinatorLoadInProgress) => self.back_off(now_ms),
             Some(error) if is_retriable(error) => self.back_off(now_ms),
-            Some(error) => self.fail(error),
+            Some(error) => self.fail_transaction(error),
         }
     }
 
@@ -506,7 +506,7 @@ impl TransactionalProducer {
     }
 
     /// The coordinator has ended this transaction: a new epoch aborts an open one.
-    fn fail(&mut self, error: ErrorCode) {
+    fn fail_transaction(&mut self, error: ErrorCode) {
         let Some(active) = &self.active else { return };
         let may_be_committed = active.is_ending && active.transaction.commits;
         self.abort_reason = Some(error);
@@ -570,7 +570,7 @@ impl TransactionalProducer {
         if matches!(error, ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId) {
             self.unexpected_error.get_or_insert(error);
         }
-        self.fail(error);
+        self.fail_transaction(error);
     }
 
     fn schedule_write_retry(&mut self, now_ms: u64, partition: &TopicPartition) {
@@ -622,7 +622,7 @@ impl TransactionalProducer {
                 self.on_add_partitions_response(now_ms, &response)
             }
             (TransactionalProducerRequestKind::AddOffsets, response) => self.on_add_offsets_response(now_ms, &response),
-            (TransactionalProducerRequestKind::Offsets, response) => self.on_offsets_response(now_ms, &response),
+            (TransactionalProducerRequestKind::Offsets, response) => self.on_offset_commit_response(now_ms, &response),
             (TransactionalProducerRequestKind::End, Response::EndTxn(response)) => {
                 match ErrorCode::from_code(response.error_code) {
                     ErrorCode::None => {
@@ -642,17 +642,17 @@ impl TransactionalProducer {
                     }
                     error => {
                         if !self.on_coordinator_error(now_ms, error) {
-                            self.fail(error);
+                            self.fail_transaction(error);
                         }
                     }
                 }
             }
             // A response of another type counts as a failure.
-            (pending, _) => self.on_failure(now_ms, pending),
+            (pending, _) => self.on_request_failure(now_ms, pending),
         }
     }
 
-    fn on_failure(&mut self, now_ms: u64, pending: TransactionalProducerRequestKind) {
+    fn on_request_failure(&mut self, now_ms: u64, pending: TransactionalProducerRequestKind) {
         match pending {
             TransactionalProducerRequestKind::Metadata => {
                 self.needs_metadata = true;
@@ -708,7 +708,7 @@ impl Client for TransactionalProducer {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
         match result {
             ClientRequestResult::Response(response) => self.on_response(now_ms, pending, *response),
-            ClientRequestResult::Failed(_) => self.on_failure(now_ms, pending),
+            ClientRequestResult::Failed(_) => self.on_request_failure(now_ms, pending),
         }
     }
 }

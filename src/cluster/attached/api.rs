@@ -28,7 +28,7 @@ impl ClusterApi for AttachedCluster {
         reply
     }
 
-    fn recording(&self) -> Result<Vec<u8>, String> {
+    fn recording_file_bytes(&self) -> Result<Vec<u8>, String> {
         let recording = self.inner.lock_state().build_recording();
         recording.to_bytes()
     }
@@ -48,7 +48,7 @@ impl ClusterApi for AttachedCluster {
                 coverage.knows_start_offsets,
             )
         };
-        let mut report = copy.report(scope);
+        let mut report = copy.cluster_report(scope);
         for broker in &mut report.brokers {
             broker.address = addresses.get(&BrokerId(broker.id)).cloned();
         }

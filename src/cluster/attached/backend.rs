@@ -60,7 +60,7 @@ impl AttachedBackend {
     }
 
     /// The age of the view, in full seconds.
-    fn view_age_s(&self) -> Option<u64> {
+    fn view_age_seconds(&self) -> Option<u64> {
         let now_ms = self.cluster.inner.now_ms();
         let last_response_ms = self.cluster.inner.lock_state().coverage.last_response_ms?;
         Some(now_ms.saturating_sub(self.paused_at_ms.unwrap_or(last_response_ms)) / 1_000)
@@ -75,7 +75,7 @@ impl Drop for AttachedBackend {
 
 impl ConsoleBackend for AttachedBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
-        self.shown_age_s = self.view_age_s();
+        self.shown_age_s = self.view_age_seconds();
         let now_ms = self.cluster.inner.now_ms();
         let is_paused = request.at_ms.is_none() && self.paused_at_ms.is_some();
         let effective = ViewRequest { at_ms: request.at_ms.or(self.paused_at_ms), ..request.clone() };
@@ -93,11 +93,11 @@ impl ConsoleBackend for AttachedBackend {
 
     fn poll_change(&mut self) -> ViewUpdateKind {
         let change = self.cluster.inner.lock_state().observer.change_since_last_view();
-        let has_aged = self.shown_age_s != self.view_age_s();
+        let has_aged = self.shown_age_s != self.view_age_seconds();
         if has_aged { change.max(ViewUpdateKind::Progress) } else { change }
     }
 
-    fn submit(&mut self, line: &str) -> ConsoleCommandId {
+    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
         let done = |summary: &str| ConsoleCommandOutcome::Done { summary: summary.to_owned(), output: Vec::new() };
         match parse_line(line) {
             Ok(Command::Pause) => {
@@ -110,7 +110,7 @@ impl ConsoleBackend for AttachedBackend {
             }
             Ok(command) => {
                 let cluster = self.cluster.clone();
-                self.requests.spawn_command(line, move || cluster.execute(command).into_outcome())
+                self.requests.spawn_command(line, move || cluster.execute(command).into_console_outcome())
             }
             Err(error) => self
                 .requests
@@ -139,7 +139,7 @@ impl ConsoleBackend for AttachedBackend {
         self.cluster.preview_if_destructive(&parse_line(line).ok()?)
     }
 
-    fn refresh(&mut self) {
+    fn request_refresh(&mut self) {
         self.cluster.request_refresh();
     }
 
@@ -148,7 +148,7 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn export_recording(&self) -> Result<Vec<u8>, String> {
-        self.cluster.recording()
+        self.cluster.recording_file_bytes()
     }
 
     fn command_docs(&self) -> &[CommandDoc] {
@@ -163,7 +163,7 @@ impl ConsoleBackend for AttachedBackend {
         self.requests.produce(&self.cluster.inner.workload, draft, self.cluster.read_only_reason())
     }
 
-    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId {
+    fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {
         self.requests.open_tail(&self.cluster.inner.workload, request)
     }
 
@@ -186,10 +186,9 @@ impl ConsoleBackend for AttachedBackend {
 
     fn set_password(&mut self, new: &NewScramCredential) -> Option<ConsoleCommandId> {
         let (cluster, new) = (self.cluster.clone(), new.clone());
-        Some(
-            self.requests
-                .spawn_command(&format!("user {}", new.user), move || cluster.set_password(&new).into_outcome()),
-        )
+        Some(self.requests.spawn_command(&format!("user {}", new.user), move || {
+            cluster.set_scram_password(&new).into_console_outcome()
+        }))
     }
 
     fn set_sql_query(&mut self, query: Option<&str>) {

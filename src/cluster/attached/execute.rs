@@ -87,7 +87,7 @@ impl AttachedCluster {
     }
 
     /// Why a command is refused here.
-    pub(super) fn rejection_reason(&self, command: &Command) -> Option<String> {
+    pub(super) fn command_rejection_reason(&self, command: &Command) -> Option<String> {
         match unsupported_reason(command) {
             Some(reason) => Some(format!("{} is not hosted by kafkarium: {reason}", self.inner.options.name)),
             None => self.read_only_reason().filter(|_| is_mutating(command)),
@@ -123,13 +123,13 @@ impl AttachedCluster {
                     // A broker that does not respond gives no client stale metadata.
                     _ => true,
                 };
-            while !is_known(&mut transport) && transport.wait(POLL_INTERVAL) {}
+            while !is_known(&mut transport) && transport.wait_before_retry(POLL_INTERVAL) {}
         }
     }
 
     /// Executes a command, and waits for its result.
     pub fn execute_command(&self, command: Command) -> Reply {
-        if let Some(reason) = self.rejection_reason(&command) {
+        if let Some(reason) = self.command_rejection_reason(&command) {
             return Reply::unavailable(reason);
         }
         let pinned = resolve_selector(command, |selector| self.resolve_brokers(selector));
@@ -147,7 +147,7 @@ impl AttachedCluster {
             Command::Expect { predicate } => self.with_predicate_polled(predicate, || {
                 let PredicateResult { holds, observed } = predicate.evaluate_on(&self.inner.lock_state().observer);
                 match holds {
-                    true => Reply::done_with_data(format!("{observed}."), json!({ "seen": observed })),
+                    true => Reply::success_with_data(format!("{observed}."), json!({ "seen": observed })),
                     false => Reply::failed(format!("expected {predicate}, but {observed}")),
                 }
             }),
@@ -168,10 +168,10 @@ impl AttachedCluster {
             },
             other => match self.open_transport() {
                 Ok(mut transport) => {
-                    if other.cancels_all_moves() {
+                    if other.cancels_all_reassignments() {
                         clients.stop_reassigners();
                     }
-                    if let Some((reply, rest)) = kafkarium_admin::reassignment::start(other, &mut transport) {
+                    if let Some((reply, rest)) = kafkarium_admin::reassignment::start_command(other, &mut transport) {
                         rest.into_iter().for_each(|reassigner| clients.start_reassigner(reassigner));
                         return reply;
                     }
@@ -185,7 +185,7 @@ impl AttachedCluster {
     }
 
     /// Sets a user's SCRAM password.
-    pub(super) fn set_password(&self, new: &NewScramCredential) -> Reply {
+    pub(super) fn set_scram_password(&self, new: &NewScramCredential) -> Reply {
         match (self.read_only_reason(), self.open_transport()) {
             (Some(reason), _) => Reply::unavailable(reason),
             (None, Ok(transport)) => transport.set_scram_password(new, DEFAULT_ITERATIONS),
@@ -226,7 +226,7 @@ impl AttachedCluster {
             holds
         });
         match is_satisfied {
-            true => Reply::done_with_data(format!("{last}."), json!({ "seen": last })),
+            true => Reply::success_with_data(format!("{last}."), json!({ "seen": last })),
             false => Reply::timed_out(format!("{predicate} is still false: {last}")),
         }
     }

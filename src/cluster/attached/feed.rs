@@ -79,8 +79,8 @@ impl PolledClusterEventEmitter {
         observer.set_time(ClusterTime { at_ms: now_ms, wall_ms, clock });
         self.report_nodes(&poller.remote, observer);
         self.report_liveness(poller, observer);
-        let has_changed = self.report_metadata(poller, observer, now_ms);
-        self.report_controller(&poller.remote, observer, now_ms);
+        let has_changed = self.report_metadata_if_new(poller, observer, now_ms);
+        self.report_controller_change(&poller.remote, observer, now_ms);
         for text in std::mem::take(&mut poller.remote.config_changes) {
             observer.record_host_event(HostEventDescription {
                 kind: TimelineKind::ConfigChanged,
@@ -113,8 +113,8 @@ impl PolledClusterEventEmitter {
             }
         }
         if has_changed {
-            poller.remote.prune();
-            poller.poll_faster(now_ms);
+            poller.remote.prune_stale_replicas();
+            poller.poll_faster_temporarily(now_ms);
         }
     }
 
@@ -137,7 +137,7 @@ impl PolledClusterEventEmitter {
         }
         for id in remote.quorum.iter().flat_map(|quorum| quorum.members.keys()) {
             if !known.contains(id) && !remote.nodes.contains_key(id) && !hosts.contains(id) {
-                observer.add_controller(*id);
+                observer.add_controller_only_node(*id);
             }
         }
     }
@@ -194,7 +194,7 @@ impl PolledClusterEventEmitter {
     }
 
     /// Reports the events between the previous and the newest metadata, then the metadata. Returns whether it is new.
-    fn report_metadata(&mut self, poller: &ClusterPoller, observer: &mut Observer, now_ms: u64) -> bool {
+    fn report_metadata_if_new(&mut self, poller: &ClusterPoller, observer: &mut Observer, now_ms: u64) -> bool {
         let remote = &poller.remote;
         let before = std::mem::replace(&mut self.image, Arc::clone(&remote.image));
         let metadata_ms = std::mem::replace(&mut self.metadata_ms, remote.metadata_ms);
@@ -207,7 +207,7 @@ impl PolledClusterEventEmitter {
             self.report_metadata_changes(&before, poller, observer);
             observer.set_earliest_event_time(None);
         }
-        observer.set_image(Arc::clone(&self.image));
+        observer.set_metadata_image(Arc::clone(&self.image));
         true
     }
 
@@ -292,7 +292,7 @@ impl PolledClusterEventEmitter {
     }
 
     /// Reports a new controller.
-    fn report_controller(&mut self, remote: &PolledClusterState, observer: &mut Observer, now_ms: u64) {
+    fn report_controller_change(&mut self, remote: &PolledClusterState, observer: &mut Observer, now_ms: u64) {
         let Some(quorum) = &remote.quorum else { return };
         let now = quorum.leader.map(|leader| (leader, quorum.epoch));
         let known = now.or(self.controller);

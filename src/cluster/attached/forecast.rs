@@ -11,7 +11,7 @@ use kafkarium_observer::view::{CommandEffectSeverity, PredictedCommandEffect};
 impl AttachedCluster {
     /// What a command would do now, or why it is refused.
     pub(super) fn predict_effect(&self, command: &Command) -> Option<PredictedCommandEffect> {
-        if let Some(reason) = self.rejection_reason(command) {
+        if let Some(reason) = self.command_rejection_reason(command) {
             return Some(PredictedCommandEffect {
                 severity: CommandEffectSeverity::Refused,
                 text: format!("{reason}."),

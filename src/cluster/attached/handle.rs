@@ -260,7 +260,7 @@ async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDrive
         {
             let Some(inner) = inner.upgrade() else { break };
             if std::mem::take(&mut inner.lock_state().needs_refresh) {
-                driver.client.refresh();
+                driver.client.mark_all_polls_due();
                 // Callers that wait learn at once that responses are awaited.
                 updated_at = None;
             }
@@ -329,13 +329,14 @@ impl AttachedObserverState {
         let groups = remote.groups.values().flatten();
         let groups = groups.filter(|(_, group)| group.offsets_ms.is_some() || !poller.can_fetch_offsets(group.kind));
         coverage.groups_with_offsets = groups.map(|(name, _)| Arc::clone(name)).collect();
-        (coverage.knows_groups, coverage.knows_topics) = (poller.knows_groups(), remote.metadata_ms.is_some());
+        (coverage.knows_groups, coverage.knows_topics) = (poller.has_listed_all_groups(), remote.metadata_ms.is_some());
         if self.polls_everything {
             let address = |(id, node): (&BrokerId, &PolledBroker)| (*id, format_host_port(&node.host, node.port));
             coverage.addresses = remote.nodes.iter().map(address).collect();
             coverage.knows_start_offsets = remote.knows_start_offsets();
         }
-        coverage.unsized_topics = self.scope.topics.iter().filter(|name| !remote.knows_sizes(name)).cloned().collect();
+        coverage.unsized_topics =
+            self.scope.topics.iter().filter(|name| !remote.knows_log_sizes(name)).cloned().collect();
     }
 
     /// Polls the data that decides a predicate from now on. Returns an id for `unwatch_predicate`.
@@ -419,7 +420,7 @@ impl AttachedObserverState {
             ClusterView { recorded, ..self.observer.view(request) }
         });
         if is_present {
-            self.update_scope(request, &view);
+            self.record_data_in_view(request, &view);
         }
         view.groups.iter_mut().for_each(|groups| self.mask_unknown_group_values(groups, is_present));
         view.topics.iter_mut().for_each(|topics| self.mask_unknown_topic_values(topics));
@@ -437,7 +438,7 @@ impl AttachedObserverState {
     }
 
     /// Remembers what is in view, so that it is requested.
-    fn update_scope(&mut self, request: &ViewRequest, view: &ClusterView) {
+    fn record_data_in_view(&mut self, request: &ViewRequest, view: &ClusterView) {
         let groups = view.groups.as_ref().map(|groups| {
             let detail = groups.detail.iter().map(|detail| Arc::clone(&detail.name));
             let names: BTreeSet<Arc<str>> = detail.chain(groups.rows.iter().map(|row| Arc::clone(&row.name))).collect();

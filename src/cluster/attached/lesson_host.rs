@@ -186,7 +186,7 @@ impl AttachedLessonHost {
     }
 
     /// Waits until the cluster shows that a broker runs, or that it does not.
-    fn wait_for_state(&mut self, broker: BrokerId, runs: bool) -> Result<(), String> {
+    fn wait_for_broker_state(&mut self, broker: BrokerId, runs: bool) -> Result<(), String> {
         let (until, mut last) = (Instant::now() + WAIT_TIMEOUT, 0);
         while self.broker_state(broker).is_none_or(|state| (state == BrokerState::Running) != runs) {
             if Instant::now() > until {
@@ -208,7 +208,7 @@ impl AttachedLessonHost {
         predicate.and_then(|predicate| predicate.parse().ok()).map(|predicate| self.check_predicate(&predicate));
     }
 
-    fn apply_action(&mut self, action: AttachedBrokerProcessAction, broker: BrokerId) -> Result<(), String> {
+    fn apply_process_action(&mut self, action: AttachedBrokerProcessAction, broker: BrokerId) -> Result<(), String> {
         match (action, self.downed.get(&broker)) {
             (AttachedBrokerProcessAction::Start, None) => return Err(format!("broker {broker} runs already")),
             (AttachedBrokerProcessAction::Resume, held) if held != Some(&AttachedBrokerProcessAction::Resume) => {
@@ -232,13 +232,13 @@ impl AttachedLessonHost {
             AttachedBrokerProcessAction::Suspend => _ = self.downed.insert(broker, AttachedBrokerProcessAction::Resume),
             AttachedBrokerProcessAction::Resume | AttachedBrokerProcessAction::Start => _ = self.downed.remove(&broker),
         }
-        self.wait_for_state(
+        self.wait_for_broker_state(
             broker,
             matches!(action, AttachedBrokerProcessAction::Resume | AttachedBrokerProcessAction::Start),
         )
     }
 
-    fn apply_actions(
+    fn apply_process_actions(
         &mut self,
         actions: &[AttachedBrokerProcessAction],
         selector: &BrokerSelector,
@@ -251,12 +251,15 @@ impl AttachedLessonHost {
         for broker in &brokers {
             // `restart` starts one that is down.
             let is_down = actions.len() > 1 && self.downed.contains_key(broker);
-            actions.iter().skip(usize::from(is_down)).try_for_each(|action| self.apply_action(*action, *broker))?;
+            actions
+                .iter()
+                .skip(usize::from(is_down))
+                .try_for_each(|action| self.apply_process_action(*action, *broker))?;
         }
         let names = brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let verb = actions.last().map_or("", |action| action.verb());
         let ids: Vec<i32> = brokers.iter().map(|broker| broker.0).collect();
-        Ok(Reply::done_with_data(format!("{verb}: {names}"), json!({ "brokers": ids })))
+        Ok(Reply::success_with_data(format!("{verb}: {names}"), json!({ "brokers": ids })))
     }
 
     /// Executes a command, and repeats it as long as members of a group are still leaving.
@@ -282,7 +285,7 @@ impl AttachedLessonHost {
         }
         let downed = self.downed.clone().into_iter();
         let mut left: Vec<String> =
-            downed.filter_map(|(broker, action)| self.apply_action(action, broker).err()).collect();
+            downed.filter_map(|(broker, action)| self.apply_process_action(action, broker).err()).collect();
         let recovered = parse_line("wait under-replicated = 0").expect("a command");
         let topics = self.topics.iter().map(|name| Command::Topic(TopicCommand::Delete { name: name.clone() }));
         let groups = self.groups.iter().map(|name| Command::Group(GroupCommand::Delete { name: name.clone() }));
@@ -360,7 +363,7 @@ fn with_sorted_isr(output: &str) -> String {
 impl LessonHost for AttachedLessonHost {
     fn execute(&mut self, command: Command) -> Reply {
         if let Some((actions, selector)) = AttachedBrokerProcessAction::from_command(&command) {
-            return self.apply_actions(actions, selector).unwrap_or_else(Reply::failed);
+            return self.apply_process_actions(actions, selector).unwrap_or_else(Reply::failed);
         }
         if let Command::Produce(ProduceCommand::Records(produce)) = &command {
             self.has_load |= produce.load.rate.is_some();

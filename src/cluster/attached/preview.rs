@@ -39,7 +39,7 @@ fn format_coordinator(name: &str) -> String {
 
 /// The receiver of requests that only the controller executes.
 fn format_controller_route(observer: &Observer) -> String {
-    let controller = observer.controller().map_or(String::new(), |controller| format!(", {controller}"));
+    let controller = observer.active_controller().map_or(String::new(), |controller| format!(", {controller}"));
     format!("any broker, which passes it on to the controller{controller}")
 }
 
@@ -64,7 +64,7 @@ fn preview_config_change(command: &Command, observer: &Observer, server: &str) -
     let options =
         [("--add-config", &values), ("--delete-config", &deleted)].into_iter().filter(|(_, list)| !list.is_empty());
     let options = options.map(|(option, list)| format!("{option} {list}")).collect::<Vec<_>>().join(" ");
-    let users = if let ConfigEntity::Topic(name) = &entity { observer.describe_topic_users(name) } else { Vec::new() };
+    let users = if let ConfigEntity::Topic(name) = &entity { observer.describe_topic_usage(name) } else { Vec::new() };
     let without = if deleted.is_empty() { String::new() } else { format!(" without {deleted}") };
     let values = if values.is_empty() { String::new() } else { format!(" {values}") };
     Some(DeleteCommandPreview {
@@ -79,7 +79,11 @@ fn preview_config_change(command: &Command, observer: &Observer, server: &str) -
 }
 
 /// A transaction that another client than its producer ends.
-fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str) -> Option<DeleteCommandPreview> {
+fn preview_transaction_abort(
+    command: &TransactionCommand,
+    observer: &Observer,
+    server: &str,
+) -> Option<DeleteCommandPreview> {
     Some(match command {
         TransactionCommand::Abort { name: Some(name), .. } => DeleteCommandPreview {
             name: name.clone(),
@@ -105,7 +109,7 @@ fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str
 }
 
 /// The preview of a command; `None`: it is not destructive.
-fn preview_command(command: &Command, observer: &Observer, server: &str) -> Option<DeleteCommandPreview> {
+fn preview_destructive_command(command: &Command, observer: &Observer, server: &str) -> Option<DeleteCommandPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
     let controller = || format_controller_route(observer);
     if command.may_expire_records() {
@@ -114,14 +118,14 @@ fn preview_command(command: &Command, observer: &Observer, server: &str) -> Opti
     Some(match command {
         Command::Topic(TopicCommand::Delete { name }) => DeleteCommandPreview {
             name: name.clone(),
-            users: observer.describe_topic_users(name),
+            users: observer.describe_topic_usage(name),
             request: format!("DeleteTopics {name}"),
             to: controller(),
             same_as: tool("kafka-topics", format!("--delete --topic {name}")),
         },
         Command::Topic(TopicCommand::DeleteRecords { partition, before }) => DeleteCommandPreview {
             name: partition.to_string(),
-            users: observer.describe_topic_users(&partition.topic),
+            users: observer.describe_topic_usage(&partition.topic),
             request: format!(
                 "DeleteRecords {partition} before {}",
                 before.map_or("its high watermark".to_owned(), |before| before.to_string())
@@ -156,7 +160,7 @@ fn preview_command(command: &Command, observer: &Observer, server: &str) -> Opti
                 format!("--reset-offsets --group {name} --topic {topic} {} --execute", format_reset_flag(to)),
             ),
         },
-        Command::Transaction(transaction) => return preview_abort(transaction, observer, server),
+        Command::Transaction(transaction) => return preview_transaction_abort(transaction, observer, server),
         command => return preview_access_change(command, observer, server),
     })
 }
@@ -250,7 +254,7 @@ impl AttachedCluster {
         let now_ms = self.inner.now_ms();
         let mut observed = self.inner.lock_state();
         let server = self.inner.options.config.kafka_tool_options();
-        let mut preview = preview_command(command, &observed.observer, &server)?;
+        let mut preview = preview_destructive_command(command, &observed.observer, &server)?;
         preview.users.extend(observed.unknown_consumers_warning(command));
         // Groups are requested from now on, and are not known yet.
         observed.coverage.attached.is_loading |= observed.all_groups_until_ms <= now_ms;
@@ -283,7 +287,7 @@ mod tests {
             self.0.push(request);
             Err(ClientRequestError::connection_failed("recorded"))
         }
-        fn wait(&mut self, _: Duration) -> bool {
+        fn wait_before_retry(&mut self, _: Duration) -> bool {
             false
         }
     }
@@ -316,14 +320,14 @@ mod tests {
         ] {
             let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
             assert!(command.is_destructive() || command.may_expire_records(), "{line}");
-            let preview =
-                preview_command(&command, &observer, "kafka:9092").unwrap_or_else(|| panic!("{line} has no preview"));
+            let preview = preview_destructive_command(&command, &observer, "kafka:9092")
+                .unwrap_or_else(|| panic!("{line} has no preview"));
             assert_eq!(preview.name, name, "{line}");
             assert!(preview.same_as.is_empty() || preview.same_as.contains("--bootstrap-server kafka:9092"));
         }
         let tool = |line: &str| {
             let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
-            preview_command(&command, &observer, "kafka:9092")
+            preview_destructive_command(&command, &observer, "kafka:9092")
                 .unwrap_or_else(|| panic!("{line} has no preview"))
                 .same_as
         };
@@ -343,6 +347,9 @@ mod tests {
         let command = parse_line("topic delete payments").expect("a command");
         kafkarium_admin::run(&command, &mut transport).expect("for any cluster");
         let sent = transport.0[0].api().name();
-        assert!(preview_command(&command, &observer, "").expect("it destroys").request.starts_with(sent), "{sent}");
+        assert!(
+            preview_destructive_command(&command, &observer, "").expect("it destroys").request.starts_with(sent),
+            "{sent}"
+        );
     }
 }

@@ -50,7 +50,10 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     };
     let (controller, under_replicated) = {
         let observed = cluster.inner.lock_state();
-        (observed.observer.controller(), observed.observer.cluster_metric(ClusterMetric::UnderReplicated).unwrap_or(0))
+        (
+            observed.observer.active_controller(),
+            observed.observer.cluster_metric(ClusterMetric::UnderReplicated).unwrap_or(0),
+        )
     };
     let headline = match (health, controller) {
         (ClusterHealth::Unreachable, _) if attached.is_login_refused => format!("{name}: login refused"),
@@ -85,7 +88,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     data["health"] = json!(health.name());
     data["silence"] = errors.collect();
     data["not_seen"] = unavailable.into();
-    (health, with_http_url(Reply::done_with_data(lines.join("\n"), data), view.host.http.as_deref()))
+    (health, with_http_url(Reply::success_with_data(lines.join("\n"), data), view.host.http.as_deref()))
 }
 
 /// The progress of the reassignment; `None`: there is none.
@@ -104,7 +107,7 @@ fn describe_unavailable_data(cluster: &AttachedCluster, attached: &AttachedClust
     let config = &cluster.inner.options.config;
     let line = |unseen: &UnavailableClusterData| match missing_rights.get(&unseen.kind) {
         Some(right) => {
-            format!("not seen: {}, for want of {right}:\n  {}", unseen.kind.label(), config.grant_command(right))
+            format!("not seen: {}, for want of {right}:\n  {}", unseen.kind.label(), config.acl_grant_command(right))
         }
         None => format!("not seen: {}, {}", unseen.kind.label(), unseen.reason),
     };
@@ -114,7 +117,7 @@ fn describe_unavailable_data(cluster: &AttachedCluster, attached: &AttachedClust
             "part": unseen.kind.label(),
             "why": unseen.reason,
             "right": right.map(ToString::to_string),
-            "grant": right.map(|right| config.grant_command(right)),
+            "grant": right.map(|right| config.acl_grant_command(right)),
         })
     };
     (attached.missing.iter().map(line).collect(), attached.missing.iter().map(data).collect())
@@ -138,7 +141,7 @@ impl AttachedCluster {
             let is_settled =
                 self.inner.now_ms() >= started_ms + STALL_TREND_MS && !observed.coverage.attached.is_loading;
             let is_unreachable = observed.coverage.last_response_ms.is_none();
-            is_unreachable || duration.is_none() && is_settled && !observed.observer.has_group_lag()
+            is_unreachable || duration.is_none() && is_settled && !observed.observer.any_group_has_lag()
         });
         let (health, status) = cluster_status(self);
         if health == ClusterHealth::Unreachable {

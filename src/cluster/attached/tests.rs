@@ -355,13 +355,13 @@ fn denied_data_is_marked_unavailable_and_the_rest_is_shown() {
 fn a_quorum_that_cannot_be_described_has_no_controller() {
     let mut harness = PollerHarness::new(FakeCluster { controller: Some(2), ..FakeCluster::new(3) }, 20);
     harness.advance(3_000);
-    assert_eq!(harness.observer.controller(), Some(BrokerId(2)));
+    assert_eq!(harness.observer.active_controller(), Some(BrokerId(2)));
     harness.cluster.refused.insert(ApiKey::DescribeQuorum, ErrorCode::RequestTimedOut);
     harness.advance(12_000);
-    assert_eq!(harness.observer.controller(), None);
+    assert_eq!(harness.observer.active_controller(), None);
     harness.cluster.refused = BTreeMap::new();
     harness.advance(6_000);
-    assert_eq!(harness.observer.controller(), Some(BrokerId(2)));
+    assert_eq!(harness.observer.active_controller(), Some(BrokerId(2)));
 }
 
 #[test]

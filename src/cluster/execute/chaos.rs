@@ -78,7 +78,7 @@ fn fault_schedule(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = Chaos
 }
 
 /// Injects faults for this long.
-pub(super) fn run(host: &mut impl ClusterCommandHost, seed: Option<u64>, total: Duration) -> CommandResult {
+pub(super) fn run_chaos(host: &mut impl ClusterCommandHost, seed: Option<u64>, total: Duration) -> CommandResult {
     let started_at = host.cluster_time();
     // It is random on a live cluster. In a simulated cluster it is the same in every run.
     let seed = seed.unwrap_or(started_at.0 / 1_000 % RANDOM_SEED_MAX);
@@ -86,13 +86,13 @@ pub(super) fn run(host: &mut impl ClusterCommandHost, seed: Option<u64>, total: 
     let (heals, mut done, mut planned) = (host.heal_count(), Vec::new(), Duration::ZERO);
     wait_for_recovery(host, heals, seed, "the beginning")?;
     for ChaosFault { pause, inject_command, duration, heal_command } in fault_schedule(seed, &brokers) {
-        let passed = host.cluster_time().since(started_at);
+        let passed = host.cluster_time().duration_since(started_at);
         // It also ends where time is paused.
         if passed.max(planned) + pause + duration > total || !host.sleep_unless_healed(pause, heals) {
             break;
         }
         planned += pause + duration;
-        let at = host.cluster_time().since(started_at);
+        let at = host.cluster_time().duration_since(started_at);
         if execute_line(host, &inject_command).is_err() {
             // The host has no disks, or another command has ended that broker.
             continue;
@@ -149,7 +149,7 @@ fn build_report(seed: u64, total: Duration, done: &[(Duration, String)]) -> Repl
     }
     let ms = |at: &Duration| u64::try_from(at.as_millis()).unwrap_or(u64::MAX);
     let faults: Vec<_> = done.iter().map(|(at, line)| json!({ "at_ms": ms(at), "line": line })).collect();
-    Reply::done_with_data(text, json!({ "seed": seed, "faults": faults }))
+    Reply::success_with_data(text, json!({ "seed": seed, "faults": faults }))
 }
 
 #[cfg(test)]

@@ -10,18 +10,18 @@ use kafkarium_protocol::ids::PartitionId;
 use serde_json::json;
 
 /// Executes `link …`.
-pub(super) fn execute_link(host: &mut impl ClusterCommandHost, command: &LinkFaultCommand) -> CommandResult {
+pub(super) fn execute_link_fault(host: &mut impl ClusterCommandHost, command: &LinkFaultCommand) -> CommandResult {
     let mut ends =
         command.link_selector().from.iter().chain(&command.link_selector().to).filter(|end| **end != CLIENTS);
     if let Some(unknown) = ends.find(|id| host.process_state(**id).is_none()) {
         return Err(Reply::failed(format!("there is no broker {unknown}")));
     }
     host.apply_link_command(command);
-    Ok(Reply::done(format!("`{}` is done.", Command::Link(command.clone()))))
+    Ok(Reply::success(format!("`{}` is done.", Command::Link(command.clone()))))
 }
 
 /// Executes `disk …`.
-pub(super) fn execute_disk(host: &mut impl ClusterCommandHost, command: &DiskFaultCommand) -> CommandResult {
+pub(super) fn execute_disk_fault(host: &mut impl ClusterCommandHost, command: &DiskFaultCommand) -> CommandResult {
     let (selector, fault) = match command {
         DiskFaultCommand::Slow { who: selector, by } => (selector, DiskFault::Slow(*by)),
         DiskFaultCommand::Full { who: selector } => (selector, DiskFault::Full),
@@ -58,31 +58,31 @@ fn execute_corrupt(
     } else {
         damaged.join("\n")
     };
-    Ok(Reply::done_with_data(text, data))
+    Ok(Reply::success_with_data(text, data))
 }
 
 /// Executes `cert …`.
-pub(super) fn execute_cert(host: &mut impl ClusterCommandHost, command: &CertCommand) -> CommandResult {
+pub(super) fn execute_cert_command(host: &mut impl ClusterCommandHost, command: &CertCommand) -> CommandResult {
     let (selector, is_expired) = match command {
         CertCommand::Expire { who: selector } => (selector, true),
         CertCommand::Renew { who: selector } => (selector, false),
         CertCommand::Rotate => {
             host.reissue_certificates(None, false)?;
-            return Ok(Reply::done("Every broker has a new certificate."));
+            return Ok(Reply::success("Every broker has a new certificate."));
         }
     };
     let ids = host.resolve_brokers(selector)?;
     host.reissue_certificates(Some(&ids), is_expired)?;
-    Ok(Reply::done_with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
+    Ok(Reply::success_with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
 }
 
 /// Executes `heal`, and starts brokers that are down.
 pub(super) fn execute_heal(host: &mut impl ClusterCommandHost) -> CommandResult {
     host.heal();
-    host.clear_undo();
+    host.clear_undo_stack();
     if let Ok(down) = host.resolve_brokers(&BrokerSelector::Killed) {
         lifecycle::start_brokers(host, &down)?;
     }
-    host.restore_users()?;
-    Ok(Reply::done("Every fault has ended."))
+    host.restore_user_logins()?;
+    Ok(Reply::success("Every fault has ended."))
 }

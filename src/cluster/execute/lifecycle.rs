@@ -50,7 +50,7 @@ pub(super) fn execute_lifecycle(
             _ => host.stop_broker(*id, BrokerStopMode::Stop),
         }
     }
-    Ok(Reply::done_with_data(format!("{} {state}.", format_brokers_are(&ids)), brokers_json(&ids)))
+    Ok(Reply::success_with_data(format!("{} {state}.", format_brokers_are(&ids)), brokers_json(&ids)))
 }
 
 /// Starts brokers and waits until all of them serve.
@@ -61,7 +61,7 @@ pub(super) fn start_brokers(host: &mut impl ClusterCommandHost, ids: &[BrokerId]
     for id in ids {
         host.wait_serving(*id)?;
     }
-    Ok(Reply::done_with_data(format!("{} up.", format_brokers_are(ids)), brokers_json(ids)))
+    Ok(Reply::success_with_data(format!("{} up.", format_brokers_are(ids)), brokers_json(ids)))
 }
 
 /// Whether a broker is in a state in which the command makes sense.
@@ -99,19 +99,19 @@ fn check_quorum_survives(host: &mut impl ClusterCommandHost, wiped: &[BrokerId])
 }
 
 /// Executes `broker …`.
-pub(super) fn execute_broker(host: &mut impl ClusterCommandHost, command: &BrokerCommand) -> CommandResult {
+pub(super) fn execute_broker_command(host: &mut impl ClusterCommandHost, command: &BrokerCommand) -> CommandResult {
     match command {
         BrokerCommand::Add => {
             let id = host.add_broker()?;
             host.wait_serving(id)?;
-            Ok(Reply::done_with_data(format!("{} up.", format_brokers_are(&[id])), brokers_json(&[id])))
+            Ok(Reply::success_with_data(format!("{} up.", format_brokers_are(&[id])), brokers_json(&[id])))
         }
         BrokerCommand::Remove { who } => {
             let ids = host.resolve_brokers(who)?;
             for id in &ids {
                 remove_broker(host, *id)?;
             }
-            Ok(Reply::done_with_data(
+            Ok(Reply::success_with_data(
                 format!("{} no longer part of the cluster.", format_brokers_are(&ids)),
                 brokers_json(&ids),
             ))
@@ -134,7 +134,7 @@ fn broker_list_reply(brokers: &[BrokerListEntry]) -> Reply {
         })
     };
     let text = brokers.iter().map(line).collect::<Vec<_>>().join("\n");
-    Reply::done_with_data(text, json!(brokers.iter().map(data).collect::<Vec<_>>()))
+    Reply::success_with_data(text, json!(brokers.iter().map(data).collect::<Vec<_>>()))
 }
 
 /// Removes a broker without replicas that is not a voter.

@@ -86,7 +86,7 @@ pub trait ClusterCommandHost {
     /// The causes of the present problems; `None` if nothing observes this cluster.
     fn diagnose(&mut self) -> Option<ClusterDiagnosisReport>;
     /// What clients do with topics.
-    fn pipelines(&mut self) -> PipelineGraph;
+    fn pipeline_graph(&mut self) -> PipelineGraph;
     /// Reads existing records, `max` at most, and waits for none.
     ///
     /// # Errors
@@ -186,7 +186,7 @@ pub trait ClusterCommandHost {
     ///
     /// # Errors
     /// If the brokers do not do it.
-    fn restore_users(&mut self) -> Result<(), String> {
+    fn restore_user_logins(&mut self) -> Result<(), String> {
         Ok(())
     }
     /// Ends every fault, except that brokers are down, and faults of users.
@@ -202,9 +202,9 @@ pub trait ClusterCommandHost {
     ///
     /// # Errors
     /// Why it cannot be taken back now: time is paused, and it needs time.
-    fn take_undo(&mut self) -> Result<Option<Command>, String>;
+    fn take_undo_command(&mut self) -> Result<Option<Command>, String>;
     /// Forgets what could be undone.
-    fn clear_undo(&mut self);
+    fn clear_undo_stack(&mut self);
 
     /// The clients that commands start.
     fn workload_clients(&mut self) -> Box<dyn WorkloadClientControl + '_>;
@@ -249,25 +249,25 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         | Command::Resume { who }
         | Command::Start { who }
         | Command::Restart { who } => lifecycle::execute_lifecycle(host, command, who),
-        Command::Broker(command) => lifecycle::execute_broker(host, command),
-        Command::Link(command) => faults::execute_link(host, command),
+        Command::Broker(command) => lifecycle::execute_broker_command(host, command),
+        Command::Link(command) => faults::execute_link_fault(host, command),
         Command::Drop(drop) => {
             host.drop_next_messages(drop);
-            Ok(Reply::done(format!("`{command}` is set.")))
+            Ok(Reply::success(format!("`{command}` is set.")))
         }
-        Command::Disk(command) => faults::execute_disk(host, command),
+        Command::Disk(command) => faults::execute_disk_fault(host, command),
         Command::Clock(ClockSkewCommand::Skew(skew)) => for_each_broker(host, &skew.brokers, |host, id| {
             host.skew_clock(id, skew.skew.millis);
             Ok(())
         }),
-        Command::Cert(command) => faults::execute_cert(host, command),
+        Command::Cert(command) => faults::execute_cert_command(host, command),
         Command::User(command) if !matches!(command, UserAccountCommand::Scram(_)) => {
             host.apply_user_command(command)?;
-            Ok(Reply::done(format!("`{}` is done.", Command::User(command.clone()))))
+            Ok(Reply::success(format!("`{}` is done.", Command::User(command.clone()))))
         }
-        Command::Chaos { seed, lasts } => chaos::run(host, *seed, *lasts),
+        Command::Chaos { seed, lasts } => chaos::run_chaos(host, *seed, *lasts),
         Command::Heal => faults::execute_heal(host),
-        Command::Undo => match host.take_undo()? {
+        Command::Undo => match host.take_undo_command()? {
             Some(undo) => Ok(label_undo_reply(&undo, execute(host, &undo))),
             None => Err(Reply::failed("there is nothing to undo")),
         },
@@ -279,7 +279,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         Command::Status { why: false } => Ok(status::execute_status(host)),
         Command::Status { why: true } => status::execute_status_with_diagnosis(host),
         Command::Pipelines { name, tapping } => {
-            let observed = host.pipelines();
+            let observed = host.pipeline_graph();
             let read = &mut |request: &TopicTailRequest, max| host.read_records(request, max);
             pipelines::execute_pipelines(&observed, name.as_deref(), tapping, read)
         }
@@ -290,11 +290,11 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
                 // Before the deletion, so that none of our loads creates it again.
                 host.workload_clients().on_topic_deleted(name);
             }
-            if other.cancels_all_moves() {
+            if other.cancels_all_reassignments() {
                 host.workload_clients().stop_reassigners();
             }
             let mut transport = host.new_transport()?;
-            if let Some((reply, rest)) = kafkarium_admin::reassignment::start(other, &mut *transport) {
+            if let Some((reply, rest)) = kafkarium_admin::reassignment::start_command(other, &mut *transport) {
                 drop(transport);
                 rest.into_iter().for_each(|reassigner| host.workload_clients().start_reassigner(reassigner));
                 return Ok(reply);
@@ -332,13 +332,13 @@ fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceCommand)
         ProduceCommand::Stop { .. } => false,
     };
     let reply = commands::execute_produce(&mut *host.workload_clients(), command);
-    if is_missing { commands::note_missing_topic(reply, command) } else { reply }
+    if is_missing { commands::append_new_topic_note(reply, command) } else { reply }
 }
 
 fn execute_wait(host: &mut impl ClusterCommandHost, predicate: &ClusterPredicate, within: Duration) -> Reply {
     let PredicateResult { holds, observed } = host.wait_until(predicate, within);
     if holds {
-        return Reply::done_with_data(format!("{observed}."), json!({ "seen": observed }));
+        return Reply::success_with_data(format!("{observed}."), json!({ "seen": observed }));
     }
     Reply::timed_out(format!("{predicate} is still false: {observed}"))
 }
@@ -364,7 +364,7 @@ fn execute_expect(host: &mut impl ClusterCommandHost, predicate: &ClusterPredica
     let PredicateResult { holds, observed } =
         host.query_state(&required_report_scope(predicate), |cluster| predicate.evaluate_on(cluster));
     if holds {
-        return Reply::done_with_data(format!("{observed}."), json!({ "seen": observed }));
+        return Reply::success_with_data(format!("{observed}."), json!({ "seen": observed }));
     }
     Reply::failed(format!("expected {predicate}, but {observed}"))
 }
@@ -379,7 +379,7 @@ fn for_each_broker<H: ClusterCommandHost>(
     for id in &ids {
         act(host, *id)?;
     }
-    Ok(Reply::done_with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
+    Ok(Reply::success_with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
 }
 
 fn resolve_partition(host: &mut impl ClusterCommandHost, named: &PartitionArg) -> Result<PartitionId, String> {

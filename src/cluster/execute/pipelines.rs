@@ -5,7 +5,7 @@ use kafkarium_admin::format_table;
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{PipelineRecordsArgs, Reply};
 use kafkarium_engine::time::format_duration;
-use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineGraph, format_client_metrics};
+use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineGraph, labeled_client_metrics};
 use serde_json::{Value, json};
 
 /// The text for an unknown value.
@@ -31,7 +31,7 @@ pub fn execute_pipelines(
     if records_args.records {
         record_sample::execute_sample(pipelines, one, records_args, read)
     } else {
-        Ok(Reply::done_with_data(format_application(one), to_json(one)))
+        Ok(Reply::success_with_data(format_application(one), to_json(one)))
     }
 }
 
@@ -41,7 +41,7 @@ fn to_json(value: impl serde::Serialize) -> Value {
 
 fn overview_reply(pipelines: &PipelineGraph) -> Reply {
     if pipelines.applications.is_empty() {
-        return Reply::done_with_data("No client has written or read in the last minute.", to_json(pipelines));
+        return Reply::success_with_data("No client has written or read in the last minute.", to_json(pipelines));
     }
     let mut rows = Vec::new();
     for one in &pipelines.applications {
@@ -57,7 +57,7 @@ fn overview_reply(pipelines: &PipelineGraph) -> Reply {
     let throttled = throttled
         .map(|one| format!("{} has used up a quota: it waits up to {}.", one.name, format_duration(one.throttle_ms)));
     let lines: Vec<String> = slow.into_iter().chain(throttled).chain([format_table(&heading, &rows)]).collect();
-    Reply::done_with_data(lines.join("\n"), to_json(pipelines))
+    Reply::success_with_data(lines.join("\n"), to_json(pipelines))
 }
 
 fn edge_row(name: String, access: &str, edge: &PipelineEdge) -> Vec<String> {
@@ -88,7 +88,7 @@ fn format_application(one: &PipelineApplication) -> String {
         (one.throttle_ms > 0)
             .then(|| format!("throttled for up to {}: it has used up a quota", format_duration(one.throttle_ms))),
         (!one.measured.is_empty()).then(|| {
-            let metrics = format_client_metrics(&one.measured);
+            let metrics = labeled_client_metrics(&one.measured);
             metrics.iter().map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>().join(", ")
         }),
     ];

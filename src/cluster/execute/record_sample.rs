@@ -48,7 +48,7 @@ pub fn execute_sample(
     let mut notes = Vec::new();
     let reads = select_topics(one, TopicAccessKind::Read, &options.reads, &mut notes)?;
     let writes = select_topics(one, TopicAccessKind::Write, &options.writes, &mut notes)?;
-    let mut sampler = PipelineRecordSampler { read, notes, lag_ms: lag_ms(pipelines, one) };
+    let mut sampler = PipelineRecordSampler { read, notes, lag_ms: record_age_ms(pipelines, one) };
     let pairs = match (reads.is_empty(), writes.is_empty()) {
         (_, true) => sampler.sample_inputs(&reads, options.max),
         (true, false) => {
@@ -58,7 +58,7 @@ pub fn execute_sample(
                 options.max,
             )
         }
-        (false, false) => sampler.sample_pairs(&reads, &writes, options.max),
+        (false, false) => sampler.sample_input_output_pairs(&reads, &writes, options.max),
     };
     sampler.notes.extend(writes.iter().filter_map(|topic| {
         let others: Vec<String> = pipelines
@@ -76,7 +76,7 @@ pub fn execute_sample(
         notes: sampler.notes,
     };
     let data = serde_json::to_value(&sample).unwrap_or_else(|error| json!({ "error": error.to_string() }));
-    Ok(Reply::done_with_data(format_sample(&sample), data))
+    Ok(Reply::success_with_data(format_sample(&sample), data))
 }
 
 /// The topics to read: those that are named, else the busiest ones that pass data on.
@@ -114,7 +114,7 @@ struct PipelineRecordSampler<'a> {
 }
 
 /// How old records are when an application reads them. It follows from the group's lag, because clients fetch ahead.
-fn lag_ms(pipelines: &PipelineGraph, one: &PipelineApplication) -> i64 {
+fn record_age_ms(pipelines: &PipelineGraph, one: &PipelineApplication) -> i64 {
     let of_edge = |edge: &PipelineEdge| {
         let topic = pipelines.topics.iter().find(|topic| topic.name == edge.topic)?;
         (edge.waits? * 1_000).checked_div(topic.records_per_s)
@@ -174,7 +174,12 @@ impl PipelineRecordSampler<'_> {
     }
 
     /// The last written records, each with its input.
-    fn sample_pairs(&mut self, reads: &[String], writes: &[String], max: usize) -> Vec<PipelineRecordPair> {
+    fn sample_input_output_pairs(
+        &mut self,
+        reads: &[String],
+        writes: &[String],
+        max: usize,
+    ) -> Vec<PipelineRecordPair> {
         let written = self.sample_outputs(writes);
         let with_key = written.iter().filter(|record| record.key.is_some()).count();
         let (mut best, mut is_truncated) = (InputOutputRecordPairing::default(), false);

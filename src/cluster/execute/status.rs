@@ -119,5 +119,5 @@ pub(super) fn execute_status(host: &mut impl ClusterCommandHost) -> Reply {
     data["records"] = json!(ledger.map(|(acked, [lost, duplicated, reordered])| {
         json!({ "acked": acked, "lost": lost, "duplicated": duplicated, "reordered": reordered })
     }));
-    Reply::done_with_data(lines.join("\n"), data)
+    Reply::success_with_data(lines.join("\n"), data)
 }

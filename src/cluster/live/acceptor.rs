@@ -114,7 +114,7 @@ mod tests {
             let port = bind(reserved.address).expect("nobody listens there");
             start_accepting(port, &service, None).expect("it accepts");
             service.shut_down(true);
-            service.await_closed();
+            service.wait_ports_closed();
         }
     }
 }

@@ -97,7 +97,7 @@ impl AckAuditPendingBatches {
         response: &ProduceResponse,
     ) {
         for topic in &response.responses {
-            let by_name = || broker.image().topic_by_name(topic.name.as_str()).map(|topic| topic.id);
+            let by_name = || broker.metadata_image().topic_by_name(topic.name.as_str()).map(|topic| topic.id);
             let by_id = Some(topic.topic_id).filter(|id| !id.is_nil()).map(kafkarium_protocol::ids::TopicId);
             let Some(id) = by_id.or_else(by_name) else { continue };
             for partition in
@@ -106,7 +106,7 @@ impl AckAuditPendingBatches {
                 let id = PartitionId::new(id, partition.index);
                 let own = self.remove(id, partition.base_offset);
                 let repeated =
-                    || batch_at(broker, store, id, partition.base_offset).filter(|it| !audit.contains(id, *it));
+                    || batch_at(broker, store, id, partition.base_offset).filter(|it| !audit.was_batch_acked(id, *it));
                 if let Some(fingerprint) = own.or_else(repeated) {
                     audit.track_batch(id, fingerprint);
                 }
@@ -202,7 +202,7 @@ impl AckAudit {
     }
 
     /// Whether a batch was acknowledged before.
-    fn contains(&self, id: PartitionId, fingerprint: BatchOffsetsAndChecksum) -> bool {
+    fn was_batch_acked(&self, id: PartitionId, fingerprint: BatchOffsetsAndChecksum) -> bool {
         let partitions = self.lock_partitions();
         partitions.get(&id).is_some_and(|audit| {
             // A repeated batch is among the last.
@@ -327,18 +327,18 @@ fn batch_at(
         });
         ControlFlow::Break(())
     };
-    store.scan_headers(broker.leader_log_status(id)?.log, base_offset, visit).ok()?;
+    store.scan_headers(broker.leader_log_cleanup_progress(id)?.log, base_offset, visit).ok()?;
     found.filter(|fingerprint| fingerprint.base_offset == base_offset)
 }
 
 /// Looks for acknowledged batches in a broker's log; `None`: it is not the leader, or cannot read.
-fn check_partition(
+fn audit_partition_log(
     broker: &Broker,
     store: &BrokerStore,
     id: PartitionId,
     fingerprints: &[BatchOffsetsAndChecksum],
 ) -> Option<AckAuditResult> {
-    let led = broker.leader_log_status(id)?;
+    let led = broker.leader_log_cleanup_progress(id)?;
     let statuses =
         find_batches(fingerprints, led.clean_end, |from, visit| store.scan_headers(led.log, from, visit).is_ok())?;
     Some(AckAuditResult { epoch: led.leader_epoch, statuses })
@@ -373,14 +373,14 @@ fn find_batches(
 
 impl Supervisor {
     /// What was acknowledged and what of it is lost, after checking for up to `limit`.
-    pub(super) fn audit_acked(&self, limit: Duration) -> Vec<TopicLedger> {
+    pub(super) fn audit_acked_records(&self, limit: Duration) -> Vec<TopicLedger> {
         let ack_audit = &self.host.ack_audit;
         let _one = ack_audit.checking.lock().unwrap_or_else(PoisonError::into_inner);
         let until = Instant::now() + limit;
         let (mut is_first, mut silent, mut responded) = (true, BTreeSet::new(), BTreeSet::new());
         loop {
-            self.refresh_groups(Some(Vec::new()));
-            let image = std::sync::Arc::clone(self.host.lock_observer().observer.image());
+            self.refresh_group_snapshots(Some(Vec::new()));
+            let image = std::sync::Arc::clone(self.host.lock_observer().observer.metadata_image());
             ack_audit.prune(&image);
             let requests = ack_audit.build_audit_requests(&image, is_first, &silent);
             silent.extend(requests.values().flatten().map(|(id, _)| *id));
@@ -410,7 +410,7 @@ impl Supervisor {
         let check = move |broker: &Broker, store: &BrokerStore| {
             let compared = request
                 .into_iter()
-                .filter_map(|(id, fingerprints)| Some((id, check_partition(broker, store, id, &fingerprints)?)));
+                .filter_map(|(id, fingerprints)| Some((id, audit_partition_log(broker, store, id, &fingerprints)?)));
             // The caller may have given up.
             drop(reply.send(compared.collect()));
         };

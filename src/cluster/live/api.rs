@@ -32,8 +32,8 @@ struct LiveClusterApi {
 }
 
 impl LiveCluster {
-    /// Access for the control socket. Unlike [`LiveCluster::observed_api`], it starts no recording and no audit of acknowledgements.
-    pub fn control_api(&self) -> Arc<dyn ClusterApi> {
+    /// Access for the control socket. Unlike [`LiveCluster::api_with_recording`], it starts no recording and no audit of acknowledgements.
+    pub fn control_socket_api(&self) -> Arc<dyn ClusterApi> {
         Arc::new(LiveClusterApi {
             cluster: self.clone(),
             max_connections: 0,
@@ -43,7 +43,7 @@ impl LiveCluster {
     }
 
     /// Access for other programs.
-    pub fn observed_api(&self) -> Arc<dyn ClusterApi> {
+    pub fn api_with_recording(&self) -> Arc<dyn ClusterApi> {
         let max_connections = self.inner.host.connection_limit.reserve_for_api(CONNECTIONS_MAX);
         self.inner.host.ack_audit.enable();
         let _observer = self.ensure_observer_thread().ok();
@@ -56,7 +56,7 @@ impl ClusterApi for LiveClusterApi {
         self.cluster.execute(command)
     }
 
-    fn recording(&self) -> Result<Vec<u8>, String> {
+    fn recording_file_bytes(&self) -> Result<Vec<u8>, String> {
         self.cluster.encode_recording()
     }
 
@@ -66,13 +66,13 @@ impl ClusterApi for LiveClusterApi {
 
     fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
         let supervisor = &self.cluster.inner;
-        supervisor.refresh_scope(scope);
-        let mut report = if scope.is_bounded() {
-            supervisor.host.lock_observer().observer.report(scope)
+        supervisor.refresh_scoped_snapshots(scope);
+        let mut report = if scope.has_bounded_cost() {
+            supervisor.host.lock_observer().observer.cluster_report(scope)
         } else {
             // On a copy: no other thread waits for it.
             let copy = supervisor.host.lock_observer().observer.clone_for_recording();
-            copy.report(scope)
+            copy.cluster_report(scope)
         };
         let host = supervisor.options.advertised_host();
         let slots = supervisor.lock_brokers();
@@ -87,13 +87,13 @@ impl ClusterApi for LiveClusterApi {
         report
     }
 
-    fn ledger(&self) -> Option<Vec<TopicLedger>> {
-        Some(self.cluster.inner.audit_acked(AUDIT_TIMEOUT))
+    fn topic_ledgers(&self) -> Option<Vec<TopicLedger>> {
+        Some(self.cluster.inner.audit_acked_records(AUDIT_TIMEOUT))
     }
 
     fn events_after(&self, after: u64, timeout: Duration) -> EventPage {
         let history = &self.cluster.inner.host.history;
-        let (until, mut version) = (Instant::now() + timeout, history.version());
+        let (until, mut version) = (Instant::now() + timeout, history.change_count());
         let (events, has_gap) = loop {
             let (events, has_gap) = history.events_after(after);
             let left = until.saturating_duration_since(Instant::now());

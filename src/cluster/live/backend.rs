@@ -70,7 +70,7 @@ impl LiveBackend {
     }
 
     /// Records messages only while they are in view.
-    fn set_capturing(&mut self, is_enabled: bool) {
+    fn set_message_capture(&mut self, is_enabled: bool) {
         let recorder = &self.cluster.inner.host.wire;
         match (std::mem::replace(&mut self.captures_messages, is_enabled), is_enabled) {
             (false, true) => recorder.add_watcher(),
@@ -82,7 +82,7 @@ impl LiveBackend {
 
 impl Drop for LiveBackend {
     fn drop(&mut self) {
-        self.set_capturing(false);
+        self.set_message_capture(false);
         self.requests.close_all_tails(&self.cluster.inner.workload);
     }
 }
@@ -126,7 +126,7 @@ impl LiveCluster {
 
 impl ConsoleBackend for LiveBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
-        self.set_capturing(request.wire.is_some());
+        self.set_message_capture(request.wire.is_some());
         let host = &self.cluster.inner.host;
         let mut view = host.lock_observer().view(request);
         if let Some(request) = &request.wire {
@@ -155,10 +155,10 @@ impl ConsoleBackend for LiveBackend {
         self.cluster.inner.host.lock_observer().observer.change_since_last_view()
     }
 
-    fn submit(&mut self, line: &str) -> ConsoleCommandId {
+    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
         let cluster = self.cluster.clone();
         match parse_line(line) {
-            Ok(command) => self.requests.spawn_command(line, move || cluster.execute(command).into_outcome()),
+            Ok(command) => self.requests.spawn_command(line, move || cluster.execute(command).into_console_outcome()),
             Err(error) => self
                 .requests
                 .reply_now(line, ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() }),
@@ -198,7 +198,7 @@ impl ConsoleBackend for LiveBackend {
             topics,
             brokers: inner.options.brokers,
             seed: None,
-            entries: inner.lock_faults().history().to_vec(),
+            entries: inner.lock_faults().command_history().to_vec(),
             now: Duration::from_millis(inner.host.clock.now().as_millis()),
         })
     }
@@ -221,7 +221,7 @@ impl ConsoleBackend for LiveBackend {
         self.requests.produce(&inner.workload, draft, rejection)
     }
 
-    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId {
+    fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {
         self.requests.open_tail(&self.cluster.inner.workload, request)
     }
 
@@ -244,10 +244,9 @@ impl ConsoleBackend for LiveBackend {
 
     fn set_password(&mut self, new: &NewScramCredential) -> Option<ConsoleCommandId> {
         let (cluster, new) = (self.cluster.clone(), new.clone());
-        Some(
-            self.requests
-                .spawn_command(&format!("user {}", new.user), move || cluster.set_scram_password(&new).into_outcome()),
-        )
+        Some(self.requests.spawn_command(&format!("user {}", new.user), move || {
+            cluster.set_scram_password(&new).into_console_outcome()
+        }))
     }
 
     fn set_sql_query(&mut self, query: Option<&str>) {

@@ -215,10 +215,10 @@ struct BrokerThread {
 impl BrokerThread {
     fn recover(&mut self, config: BrokerConfig, cause: Option<CausalEventId>) -> Result<(), BrokerLoopExit> {
         self.host.add_broker(self.id, Arc::clone(&self.mailbox));
-        let recovered = Broker::recover(config, self.broker_and_ctx(cause).1);
+        let recovered = Broker::recover_from_store(config, self.broker_and_ctx(cause).1);
         self.broker = Some(recovered.map_err(|error| BrokerLoopExit::Crash(error.to_string()))?);
         self.execute_effects();
-        self.step_persisted();
+        self.report_persisted_writes();
         self.publish_status();
         Ok(())
     }
@@ -231,11 +231,11 @@ impl BrokerThread {
             self.mailbox.receive(&mut items, wake.map(|wake| wake.at), &self.host.clock);
             let mut checked_at = Instant::now();
             for item in items.drain(..) {
-                if let Some(end) = self.handle_controls() {
+                if let Some(end) = self.handle_control_messages() {
                     return BrokerLoopExit::Requested(end);
                 }
                 self.handle_mailbox_item(item);
-                self.handle_urgent();
+                self.handle_urgent_inputs();
                 if checked_at.elapsed() >= TIMER_CHECK_INTERVAL {
                     self.wake_if_due();
                     checked_at = Instant::now();
@@ -247,7 +247,7 @@ impl BrokerThread {
                     return BrokerLoopExit::ShutdownComplete;
                 }
             }
-            if let Some(end) = self.handle_controls() {
+            if let Some(end) = self.handle_control_messages() {
                 return BrokerLoopExit::Requested(end);
             }
             if !self.host.clock.is_paused() && !self.status.is_suspended() && self.is_timer_due() {
@@ -272,7 +272,7 @@ impl BrokerThread {
     }
 
     /// Processes urgent inputs first.
-    fn handle_urgent(&mut self) {
+    fn handle_urgent_inputs(&mut self) {
         for item in self.mailbox.take_urgent() {
             self.handle_mailbox_item(item);
         }
@@ -283,8 +283,8 @@ impl BrokerThread {
     }
 
     /// Handles snapshots and ends, which wait for nothing.
-    fn handle_controls(&mut self) -> Option<BrokerExitMode> {
-        for control in self.mailbox.take_controls() {
+    fn handle_control_messages(&mut self) -> Option<BrokerExitMode> {
+        for control in self.mailbox.take_control_messages() {
             match control {
                 BrokerControlMessage::Exit(end) => return Some(end),
                 BrokerControlMessage::Inspect(inspect) => {
@@ -307,7 +307,7 @@ impl BrokerThread {
     fn handle_mailbox_item(&mut self, item: BrokerMailboxItem) {
         match item {
             BrokerMailboxItem::Request { connection, token, header, mut request } => {
-                let is_lost = self.host.consume_client_drop(self.id, false, request.api().name());
+                let is_lost = self.host.consume_client_drop_rule(self.id, false, request.api().name());
                 if self.host.wire.is_enabled() {
                     let captured = CapturedRequest { header: &header, request: &request };
                     self.host.wire.record_request(self.host.clock.now(), self.id, connection.id, captured, is_lost);
@@ -316,7 +316,7 @@ impl BrokerThread {
                     return connection.close(true);
                 }
                 if matches!(request, Request::SaslAuthenticate(_))
-                    && let Some(keys) = self.host.jwks.latest()
+                    && let Some(keys) = self.host.jwks.latest_validator()
                 {
                     self.step(None, Input::ProviderKeys(keys));
                 }
@@ -324,7 +324,7 @@ impl BrokerThread {
                 let id = connection.id;
                 if let Some(broker) = &self.broker {
                     let now = self.host.clock.now();
-                    self.client_counters.on_request((id, token), &header, &request, broker.image(), now);
+                    self.client_counters.on_request((id, token), &header, &request, broker.metadata_image(), now);
                 }
                 self.in_flight.insert(token, connection);
                 let pending = BrokerQueuedRequest { token, connection: id, header, request };
@@ -372,7 +372,7 @@ impl BrokerThread {
     }
 
     fn has_store_capacity(&self) -> bool {
-        self.store.as_ref().is_some_and(BrokerStore::has_client_capacity)
+        self.store.as_ref().is_some_and(BrokerStore::has_client_write_capacity)
     }
 
     fn handle_request(&mut self, pending: BrokerQueuedRequest) {
@@ -389,7 +389,7 @@ impl BrokerThread {
         self.seqs.event += 1;
         let id = CausalEventId { broker: self.id, seq: self.seqs.event };
         let kind = EventKind::StorageFailed { reason: reason.clone() };
-        if self.host.history.add_event(BrokerEvent { id, cause: None, at: self.host.clock.now(), kind }) {
+        if self.host.history.add_broker_event(BrokerEvent { id, cause: None, at: self.host.clock.now(), kind }) {
             self.host.history.notify_waiters();
         }
         self.failure = Some(reason);
@@ -410,11 +410,11 @@ impl BrokerThread {
         let (broker, cx) = self.broker_and_ctx(cause);
         broker.as_mut().expect("recovered before anything else").step(cx, input);
         self.execute_effects();
-        self.step_persisted();
+        self.report_persisted_writes();
     }
 
     /// Reports writes that were persisted at once, until no more follow.
-    fn step_persisted(&mut self) {
+    fn report_persisted_writes(&mut self) {
         while let Some(seq) = self.persisted.take() {
             let (broker, cx) = self.broker_and_ctx(None);
             broker.as_mut().expect("recovered before anything else").step(cx, Input::Persisted { seq });
@@ -465,7 +465,7 @@ impl BrokerThread {
                     if self.host.ack_audit.is_enabled() {
                         self.unacked.on_event(&event.kind);
                     }
-                    has_events |= self.host.history.add_event(event);
+                    has_events |= self.host.history.add_broker_event(event);
                 }
                 Effect::ShutdownComplete => self.is_done = true,
             }
@@ -478,9 +478,9 @@ impl BrokerThread {
 
     fn respond(&mut self, token: RequestToken, response: &Response) {
         let Some(connection) = self.in_flight.remove(&token) else { return };
-        let is_lost = self.host.consume_client_drop(self.id, true, response.api().name());
+        let is_lost = self.host.consume_client_drop_rule(self.id, true, response.api().name());
         if self.host.wire.is_enabled()
-            && let Some(header) = connection.header_of(token)
+            && let Some(header) = connection.in_flight_header(token)
         {
             let reported = CapturedResponse { header: &header, response };
             self.host.wire.record_response(self.host.clock.now(), self.id, connection.id, reported, is_lost);
@@ -503,7 +503,12 @@ impl BrokerThread {
 
     fn record_response(&mut self, connection: ConnectionId, token: RequestToken, response: Option<&Response>) {
         if let Some(broker) = &self.broker {
-            self.client_counters.on_response((connection, token), response, broker.image(), self.host.clock.now());
+            self.client_counters.on_response(
+                (connection, token),
+                response,
+                broker.metadata_image(),
+                self.host.clock.now(),
+            );
         }
     }
 
@@ -516,8 +521,9 @@ impl BrokerThread {
 
     fn publish_status(&mut self) {
         let broker = self.broker();
-        if !Arc::ptr_eq(&self.quotas, &broker.image().quotas) {
-            let (quotas, windows) = (Arc::clone(&broker.image().quotas), broker.config().cluster.clients.quota);
+        if !Arc::ptr_eq(&self.quotas, &broker.metadata_image().quotas) {
+            let (quotas, windows) =
+                (Arc::clone(&broker.metadata_image().quotas), broker.config().cluster.clients.quota);
             self.service.connection_limiter.update(&quotas, windows);
             self.quotas = quotas;
         }
@@ -551,7 +557,7 @@ impl BrokerThread {
         self.close_connections(&loop_exit);
         self.mailbox.close();
         let store = self.store.take().expect("open until the end");
-        let store_logs = store.logs();
+        let store_logs = store.log_summaries();
         let (reason, ended) = match loop_exit {
             BrokerLoopExit::ShutdownComplete | BrokerLoopExit::Requested(BrokerExitMode::Close) => {
                 (BrokerExitReason::Stopped, store.close().map(|memory| (store_logs, memory)))

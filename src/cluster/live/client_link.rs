@@ -42,8 +42,9 @@ impl BrokerClientNetworkLink {
 
     /// Reads the faults again.
     pub fn reload_faults(&self) {
-        let (inbound, outbound) =
-            self.host.with_links(|links| (links.faults((CLIENTS, self.broker)), links.faults((self.broker, CLIENTS))));
+        let (inbound, outbound) = self
+            .host
+            .with_link_faults(|links| (links.faults((CLIENTS, self.broker)), links.faults((self.broker, CLIENTS))));
         let healthy = LinkFaults::default();
         self.is_faulty.store(inbound != healthy || outbound != healthy, Ordering::SeqCst);
         self.is_outbound_stopped.store(outbound.is_blocked(), Ordering::SeqCst);
@@ -66,13 +67,13 @@ impl BrokerClientNetworkLink {
     }
 
     /// When a client's frame of this size arrives if it is sent now.
-    pub fn request_arrival(&self, bytes: usize) -> Instant {
-        self.host.client_arrival_time((CLIENTS, self.broker), bytes)
+    pub fn request_arrival_time(&self, bytes: usize) -> Instant {
+        self.host.client_frame_arrival_time((CLIENTS, self.broker), bytes)
     }
 
     /// When a frame of this size reaches its client if it is sent now.
-    pub fn response_arrival(&self, bytes: usize) -> Instant {
-        self.host.client_arrival_time((self.broker, CLIENTS), bytes)
+    pub fn response_arrival_time(&self, bytes: usize) -> Instant {
+        self.host.client_frame_arrival_time((self.broker, CLIENTS), bytes)
     }
 
     /// Cluster time now.

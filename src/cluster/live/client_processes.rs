@@ -68,7 +68,7 @@ impl ClientProcessResolver {
     }
 
     /// Whether reports wait for the next search.
-    pub fn has_pending(&self) -> bool {
+    pub fn has_pending_reports(&self) -> bool {
         !self.waiting.is_empty()
     }
 

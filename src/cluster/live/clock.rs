@@ -94,7 +94,7 @@ impl LiveClock {
             return None;
         }
         let real = RealInstant::now();
-        let left = at.since(state.time_at(real));
+        let left = at.duration_since(state.time_at(real));
         Some(real + left * NORMAL_SPEED / state.speed_permille)
     }
 

@@ -145,7 +145,7 @@ impl ClientConnection {
         }
     }
 
-    pub(super) fn lock(&self) -> MutexGuard<'_, ResponseQueue> {
+    pub(super) fn lock_response_queue(&self) -> MutexGuard<'_, ResponseQueue> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -174,12 +174,12 @@ impl ClientConnection {
 
     /// The requests that wait for their answers.
     pub fn in_flight_tokens(&self) -> Vec<RequestToken> {
-        self.lock().slots.iter().map(|slot| slot.token).collect()
+        self.lock_response_queue().slots.iter().map(|slot| slot.token).collect()
     }
 
     /// The header of a request that waits for its answer.
-    pub fn header_of(&self, token: RequestToken) -> Option<RequestHeader> {
-        let state = self.lock();
+    pub fn in_flight_header(&self, token: RequestToken) -> Option<RequestHeader> {
+        let state = self.lock_response_queue();
         let at = state.slots.binary_search_by_key(&token, |slot| slot.token).ok()?;
         state.slots[at].header.clone()
     }
@@ -190,7 +190,7 @@ impl ClientConnection {
         let renamed = endpoint_response
             .and_then(|(endpoint, response)| advertised::rewrite_addresses(&endpoint.listener, response));
         let response = renamed.as_ref().or(response);
-        let mut state = self.lock();
+        let mut state = self.lock_response_queue();
         let Ok(at) = state.slots.binary_search_by_key(&token, |slot| slot.token) else { return };
         let slot = &mut state.slots[at];
         let header = slot.header.take();
@@ -198,7 +198,7 @@ impl ClientConnection {
             self.requests.record_response(header.api, slot.received_at);
         }
         let encoded = match slot.is_raw {
-            true => Ok(response.and_then(login::encode_raw_response)),
+            true => Ok(response.and_then(login::encode_raw_sasl_response)),
             false => response.zip(header).map(|(response, header)| encode_response(&header, response)).transpose(),
         };
         match encoded {
@@ -221,7 +221,7 @@ impl ClientConnection {
             if let Some(ResponseSlot { reply: ResponseReadiness::Ready(Some(frame)), .. }) = state.slots.pop_front() {
                 if self.link.is_faulty() || !state.delayed.is_empty() {
                     let before = state.delayed.back().map_or(Instant::ZERO, |(at, _)| *at);
-                    let at = self.link.response_arrival(frame.size()).max(before);
+                    let at = self.link.response_arrival_time(frame.size()).max(before);
                     state.delayed.push_back((at, frame));
                 } else {
                     state.enqueue(frame);
@@ -323,7 +323,7 @@ impl ClientConnection {
     /// Whether responses have to be written before more requests are read. Otherwise memory fills up if a client does not read, or sends many large requests
     /// behind a Fetch that waits.
     pub(super) fn needs_backpressure(&self, is_fetch: bool) -> bool {
-        let state = self.lock();
+        let state = self.lock_response_queue();
         state.slots.len() + state.delayed.len() >= MAX_REQUESTS
             || state.out_bytes >= MAX_UNSENT_BYTES
             || is_fetch && state.slots.iter().any(|slot| slot.is_fetch)
@@ -331,11 +331,11 @@ impl ClientConnection {
 
     /// When a request arrives that is sent now; `None`: at once.
     pub(super) fn schedule_arrival(&self, bytes: usize) -> Option<Instant> {
-        let mut state = self.lock();
+        let mut state = self.lock_response_queue();
         if state.delayed_until == Instant::ZERO && !self.link.is_faulty() {
             return None;
         }
-        let at = self.link.request_arrival(bytes).max(state.delayed_until);
+        let at = self.link.request_arrival_time(bytes).max(state.delayed_until);
         let is_late = at > self.link.now();
         state.delayed_until = if is_late { at } else { Instant::ZERO };
         is_late.then_some(at)

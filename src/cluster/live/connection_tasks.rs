@@ -38,8 +38,11 @@ pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<Client
     service.lock_connections().insert(connection.id, Arc::clone(&connection));
     let writing = write_loop(&connection);
     let reading = read_loop(&service, &connection);
-    let is_delayed =
-        || service.read_gate.is_closed() || connection.link.is_faulty() || !connection.lock().slots.is_empty();
+    let is_delayed = || {
+        service.read_gate.is_closed()
+            || connection.link.is_faulty()
+            || !connection.lock_response_queue().slots.is_empty()
+    };
     let outcome = tokio::select! {
         outcome = reading => outcome,
         outcome = writing => outcome.map_err(ClientDisconnectReason::from),
@@ -58,7 +61,7 @@ pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<Client
         }
     }
     service.lock_connections().remove(&connection.id);
-    let encode_error = connection.lock().encode_error.take().map(|error| error.to_string());
+    let encode_error = connection.lock_response_queue().encode_error.take().map(|error| error.to_string());
     let reason = match outcome {
         Err(ClientDisconnectReason::InvalidInput(reason)) => Some(reason),
         _ => encode_error,
@@ -67,11 +70,11 @@ pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<Client
         service.host.emit(BrokerHostEvent::ClientRefused { peer: connection.peer, reason });
     }
     connection.close(false);
-    let delayed_until = connection.lock().delayed_until;
+    let delayed_until = connection.lock_response_queue().delayed_until;
     let is_late = delayed_until > connection.link.now();
     let closed = BrokerMailboxItem::ConnectionClosed(connection);
     if is_late {
-        service.mailbox.push_at(delayed_until, closed);
+        service.mailbox.push_delayed(delayed_until, closed);
     } else {
         service.mailbox.push_all(&mut vec![closed], &service.host.clock);
     }
@@ -85,7 +88,7 @@ async fn wait_idle_timeout(service: &SocketServer, connection: &ClientConnection
         let over = active + idle_max;
         if std::time::Instant::now() < over {
             tokio::time::sleep_until(over.into()).await;
-        } else if service.read_gate.is_closed() || !connection.lock().slots.is_empty() {
+        } else if service.read_gate.is_closed() || !connection.lock_response_queue().slots.is_empty() {
             connection.record_activity();
         } else {
             return;
@@ -121,7 +124,7 @@ async fn write_loop(connection: &ClientConnection) -> io::Result<()> {
         }
         while link.is_writable() {
             let (is_done, next) = {
-                let mut state = connection.lock();
+                let mut state = connection.lock_response_queue();
                 state.release_delayed(link.now());
                 (connection.write_some(&mut state)?, state.delayed.front().map(|(at, _)| *at))
             };
@@ -150,7 +153,7 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
     let mut is_new = true;
     loop {
         while let Some(frame) = connection
-            .current_splitter(service)
+            .current_frame_splitter(service)
             .next_frame(&mut buffer)
             .map_err(|error| ClientDisconnectReason::InvalidInput(error.to_string()))?
         {
@@ -172,18 +175,19 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
                     service.budget.acquire(frame.len()).await
                 }
             };
-            await_responses(service, connection, &mut items, || connection.needs_backpressure(is_fetch)).await?;
+            submit_and_await_responses(service, connection, &mut items, || connection.needs_backpressure(is_fetch))
+                .await?;
             handle_frame(service, connection, frame, bytes, &mut items)?;
             // During a login, the response decides the format and the size limit of the next frame.
-            let is_undecided = || connection.login.is_pending() && !connection.lock().slots.is_empty();
-            await_responses(service, connection, &mut items, is_undecided).await?;
+            let is_undecided = || connection.login.is_pending() && !connection.lock_response_queue().slots.is_empty();
+            submit_and_await_responses(service, connection, &mut items, is_undecided).await?;
         }
         service.mailbox.push_all(&mut items, &service.host.clock);
         let length = buffer.first_chunk::<LENGTH_SIZE>().map_or(0, |length| u32::from_be_bytes(*length) as usize);
         if announced.is_none() && length > LARGE_FRAME_BYTES {
             announced = service.budget.reserve_for_frame(length).await;
         }
-        let capacity = connection.current_splitter(service).next_read_size(&buffer, announced.is_some());
+        let capacity = connection.current_frame_splitter(service).next_read_size(&buffer, announced.is_some());
         let capacity = capacity.map_err(|error| ClientDisconnectReason::InvalidInput(error.to_string()))?;
         if buffer.is_empty() {
             // An idle client needs no buffer.
@@ -201,7 +205,7 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
                 Ok(_) => {
                     connection.record_activity();
                     if std::mem::take(&mut is_new) {
-                        items.extend(connection.opened_event());
+                        items.extend(connection.opened_mailbox_item());
                     }
                     break;
                 }
@@ -213,7 +217,7 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
 }
 
 /// Passes the requests that were read to the broker, and waits for responses while `has_to_wait`.
-async fn await_responses(
+async fn submit_and_await_responses(
     service: &SocketServer,
     connection: &ClientConnection,
     items: &mut Vec<BrokerMailboxItem>,
@@ -250,11 +254,11 @@ fn handle_frame(
     bytes: Option<OwnedSemaphorePermit>,
     items: &mut Vec<BrokerMailboxItem>,
 ) -> Result<(), ClientDisconnectReason> {
-    let (token, received_at) = (service.host.next_token(), std::time::Instant::now());
+    let (token, received_at) = (service.host.next_request_token(), std::time::Instant::now());
     let arrival = connection.schedule_arrival(frame.len());
     let frame = if frame.len() <= COPY_BYTES { Bytes::copy_from_slice(&frame) } else { frame };
-    let is_raw = connection.login.is_raw();
-    match connection.login.decode(frame) {
+    let is_raw = connection.login.expects_raw_sasl();
+    match connection.login.decode_request(frame) {
         Ok((header, request)) => {
             let header = RequestHeader { client_host: Some(connection.peer.ip()), ..header };
             service.request_metrics.record_request(header.api);
@@ -262,21 +266,21 @@ fn handle_frame(
             let (stored_header, reply) = (Some(header.clone()), ResponseReadiness::Pending);
             let slot =
                 ResponseSlot { token, received_at, is_fetch, is_raw, header: stored_header, reply, _bytes: bytes };
-            connection.lock().slots.push_back(slot);
+            connection.lock_response_queue().slots.push_back(slot);
             let item = BrokerMailboxItem::Request { connection: Arc::clone(connection), token, header, request };
             match arrival {
                 None => items.push(item),
                 Some(at) => {
                     // Earlier requests arrive first.
                     service.mailbox.push_all(items, &service.host.clock);
-                    service.mailbox.push_at(at, item);
+                    service.mailbox.push_delayed(at, item);
                 }
             }
         }
         Err(error) => {
             let response = unsupported_version_response(&error)
                 .ok_or_else(|| ClientDisconnectReason::InvalidInput(error.to_string()))?;
-            let mut state = connection.lock();
+            let mut state = connection.lock_response_queue();
             let reply = ResponseReadiness::Ready(Some(response));
             state.slots.push_back(ResponseSlot {
                 token,
@@ -295,14 +299,14 @@ fn handle_frame(
 
 impl ClientConnection {
     /// The announcement to the broker before its first request; `None`: there is none.
-    fn opened_event(&self) -> Option<BrokerMailboxItem> {
+    fn opened_mailbox_item(&self) -> Option<BrokerMailboxItem> {
         let certificate = self.tls.as_ref().and_then(|tls| tls.client_subject());
         let arrival = self.endpoint.as_ref()?.connection_info(self.peer.ip(), certificate)?;
         Some(BrokerMailboxItem::ConnectionOpened { connection: self.id, arrival })
     }
 
     /// The splitter with the size limit for its next frame.
-    fn current_splitter(&self, service: &SocketServer) -> FrameSplitter {
+    fn current_frame_splitter(&self, service: &SocketServer) -> FrameSplitter {
         if self.login.is_pending() { service.login_splitter } else { service.splitter }
     }
 }
@@ -355,7 +359,7 @@ mod tests {
         let (connection, _client) = connected().await;
         let token = RequestToken(1);
         let slot = pending_slot(token, true, None);
-        connection.lock().slots.push_back(slot);
+        connection.lock_response_queue().slots.push_back(slot);
         assert!(connection.needs_backpressure(true) && !connection.needs_backpressure(false));
         connection.respond(token, None);
         assert!(!connection.needs_backpressure(true));
@@ -369,7 +373,7 @@ mod tests {
         let _all_there_is = service.budget.acquire(PERMIT_BYTES).await;
         client.write_all(&[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 9, 0xFF, 0xFF]).expect("written");
         let is_read = async {
-            while connection.lock().slots.is_empty() {
+            while connection.lock_response_queue().slots.is_empty() {
                 tokio::task::yield_now().await;
             }
         };
@@ -386,7 +390,7 @@ mod tests {
         let service = test_service(idle_max);
         let token = RequestToken(1);
         let slot = pending_slot(token, false, None);
-        connection.lock().slots.push_back(slot);
+        connection.lock_response_queue().slots.push_back(slot);
         let was_checked = async {
             while connection.active_ms.load(Ordering::Relaxed) == 0 {
                 tokio::task::yield_now().await;
@@ -412,11 +416,11 @@ mod tests {
             client_host: None,
         };
         let slot = pending_slot(token, false, Some(header));
-        connection.lock().slots.push_back(slot);
+        connection.lock_response_queue().slots.push_back(slot);
         let response = Response::ElectLeaders(ElectLeadersResponse::default().with_error_code(7));
         connection.respond(token, Some(&response));
         assert!(connection.is_closed());
-        assert_eq!(connection.lock().encode_error.as_ref().map(|error| error.version), Some(0));
+        assert_eq!(connection.lock_response_queue().encode_error.as_ref().map(|error| error.version), Some(0));
         let mut received = Vec::new();
         client.read_to_end(&mut received).expect("closed in the usual way");
         assert!(received.is_empty());

@@ -92,7 +92,7 @@ fn broker_event_json<'n>(
 /// The line of an event of the host itself. `event` is always `host`, and `fact` is the name. `what` has all in one string, for programs from before there were
 /// fields.
 pub fn host_event_json(id: CausalEventId, cause: Option<CausalEventId>, at: Instant, event: &BrokerHostEvent) -> Value {
-    let (name, fields) = host_event_parts(event);
+    let (name, fields) = host_event_name_and_fields(event);
     let mut line = json!({
         "at_ms": at.as_millis(), "event": "host", "fact": name, "id": event_id_json(id), "what": legacy_what_field(event),
     });
@@ -106,7 +106,7 @@ pub fn host_event_json(id: CausalEventId, cause: Option<CausalEventId>, at: Inst
 }
 
 /// A host event's name and fields; `subject` is the broker that it is about, as in the brokers' own events.
-fn host_event_parts(event: &BrokerHostEvent) -> (&'static str, Value) {
+fn host_event_name_and_fields(event: &BrokerHostEvent) -> (&'static str, Value) {
     let millis = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     match event {
         BrokerHostEvent::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),

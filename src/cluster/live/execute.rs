@@ -13,7 +13,7 @@ use crate::execute::{LAG_TREND, STALL_TREND_MS};
 use crate::live::handle::LiveCluster;
 use crate::live::history::BrokerExitReason;
 use crate::live::status::BrokerThreadLifecycleState;
-use crate::live::supervisor::is_alive;
+use crate::live::supervisor::is_broker_alive;
 use crate::options::Durability;
 use kafkarium_admin::Transport;
 use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
@@ -84,7 +84,7 @@ impl LiveCluster {
     }
 
     pub(super) fn encode_recording(&self) -> Result<Vec<u8>, String> {
-        self.inner.refresh_groups(None);
+        self.inner.refresh_group_snapshots(None);
         let recording = self.inner.host.lock_observer().recording();
         recording
             .ok_or("nothing is recorded: a cluster records only while it has a console, or runs with --http")?
@@ -92,7 +92,7 @@ impl LiveCluster {
     }
 
     pub(super) fn recent_events(&self) -> Result<Vec<Value>, String> {
-        self.inner.refresh_groups(Some(Vec::new()));
+        self.inner.refresh_group_snapshots(Some(Vec::new()));
         Ok(self.inner.host.lock_observer().observer.event_log_json())
     }
 
@@ -110,17 +110,17 @@ impl LiveCluster {
         // While the cluster is watched, the known controller is recent.
         let watching = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
         if watching.is_none() {
-            self.inner.refresh_scope(&ClusterReportScope::BROKERS);
+            self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
         }
-        let controller = self.inner.host.lock_observer().observer.controller();
+        let controller = self.inner.host.lock_observer().observer.active_controller();
         let servers = self.inner.internal_bootstrap_preferring(controller);
         TcpTransport::new(&servers, "kafkarium").map_err(|error| error.to_string())
     }
 
     fn execute_pause(&self, is_paused: bool) -> Reply {
         let state = if is_paused { "paused" } else { "running" };
-        let already = if self.inner.set_paused(is_paused) { "" } else { " already" };
-        Reply::done(format!("The cluster is{already} {state}."))
+        let already = if self.inner.set_time_paused(is_paused) { "" } else { " already" };
+        Reply::success(format!("The cluster is{already} {state}."))
     }
 
     fn execute_speed(&self, permille: u32) -> Reply {
@@ -128,13 +128,13 @@ impl LiveCluster {
             return Reply::unavailable("a live cluster runs at 1 to 0.1: slower worlds are simulated ones");
         }
         self.inner.set_speed(permille);
-        Reply::done(format!("Time runs at {}.", f64::from(permille) / 1_000.0))
+        Reply::success(format!("Time runs at {}.", f64::from(permille) / 1_000.0))
     }
 
     /// Checks the cluster until a condition holds, for `within` at most.
     fn poll_until<T>(&self, within: Duration, mut check: impl FnMut(&LiveCluster) -> (bool, T)) -> T {
         let until = Instant::now() + within;
-        let mut version = self.inner.host.history.version();
+        let mut version = self.inner.host.history.change_count();
         loop {
             let (is_done, found) = check(self);
             let left = until.saturating_duration_since(Instant::now());
@@ -176,7 +176,7 @@ impl ClusterCommandHost for LiveCluster {
         let timeout = if is_elected { ELECTION_TIMEOUT } else { Duration::ZERO };
         let ids = self.poll_until(timeout, |cluster| {
             if !matches!(selector, BrokerSelector::Ids(_)) {
-                cluster.inner.refresh_scope(&ClusterReportScope::BROKERS);
+                cluster.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
             }
             let found = cluster.inner.host.lock_observer().observer.resolve_brokers(selector);
             (found.is_ok() || cluster.inner.host.clock.is_paused(), found)
@@ -185,7 +185,7 @@ impl ClusterCommandHost for LiveCluster {
     }
 
     fn query_state<T>(&mut self, scope: &ClusterReportScope, check: impl FnOnce(&dyn PredicateValueSource) -> T) -> T {
-        self.inner.refresh_scope(scope);
+        self.inner.refresh_scoped_snapshots(scope);
         check(&self.inner.host.lock_observer().observer)
     }
 
@@ -194,18 +194,18 @@ impl ClusterCommandHost for LiveCluster {
         // Without a console, nothing has sampled offsets and I/O yet.
         let started_at = Instant::now();
         Some(self.poll_until(if is_watched { Duration::ZERO } else { LAG_TREND }, |cluster| {
-            cluster.inner.refresh_groups(None);
+            cluster.inner.refresh_group_snapshots(None);
             let observer = &cluster.inner.host.lock_observer().observer;
             (
-                started_at.elapsed().as_millis() > STALL_TREND_MS.into() && !observer.has_group_lag(),
+                started_at.elapsed().as_millis() > STALL_TREND_MS.into() && !observer.any_group_has_lag(),
                 observer.diagnosis_report(),
             )
         }))
     }
 
-    fn pipelines(&mut self) -> PipelineGraph {
+    fn pipeline_graph(&mut self) -> PipelineGraph {
         self.poll_until(RATES_TIMEOUT, |cluster| {
-            cluster.inner.refresh_groups(None);
+            cluster.inner.refresh_group_snapshots(None);
             let watch = cluster.inner.host.lock_observer();
             (watch.observer.has_client_rates(), watch.observer.pipeline_graph(0))
         })
@@ -215,7 +215,7 @@ impl ClusterCommandHost for LiveCluster {
         if self.inner.host.clock.is_paused() {
             return Err(PAUSED_ERROR.to_owned());
         }
-        self.inner.workload.read_existing(request, max)
+        self.inner.workload.read_existing_records(request, max)
     }
 
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
@@ -227,12 +227,12 @@ impl ClusterCommandHost for LiveCluster {
     }
 
     fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
-        self.inner.refresh_scope(&ClusterReportScope::BROKERS);
-        Some(Arc::clone(self.inner.host.lock_observer().observer.image()))
+        self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
+        Some(Arc::clone(self.inner.host.lock_observer().observer.metadata_image()))
     }
 
     fn process_state(&mut self, id: BrokerId) -> Option<CommandTargetProcessState> {
-        self.inner.lock_brokers().get(&id).map(|slot| match (is_alive(slot), slot.status.is_suspended()) {
+        self.inner.lock_brokers().get(&id).map(|slot| match (is_broker_alive(slot), slot.status.is_suspended()) {
             (false, _) => CommandTargetProcessState::Ended,
             (true, true) => CommandTargetProcessState::Suspended,
             (true, false) => CommandTargetProcessState::Running,
@@ -245,7 +245,7 @@ impl ClusterCommandHost for LiveCluster {
     }
 
     fn list_brokers(&mut self) -> Vec<BrokerListEntry> {
-        self.inner.refresh_scope(&ClusterReportScope::BROKERS);
+        self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
         let cards = self.inner.host.lock_observer().observer.broker_cards(1);
         let listed = |card: &BrokerCard| BrokerListEntry {
             id: card.id,
@@ -261,22 +261,22 @@ impl ClusterCommandHost for LiveCluster {
     fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode) {
         match mode {
             BrokerStopMode::Stop => self.inner.stop_broker(id),
-            BrokerStopMode::Kill => self.inner.kill(id),
+            BrokerStopMode::Kill => self.inner.kill_broker(id),
             BrokerStopMode::PowerLoss => self.inner.cut_power(id),
         };
     }
 
     fn set_suspended(&mut self, id: BrokerId, is_suspended: bool) {
         if is_suspended {
-            self.inner.suspend(id)
+            self.inner.suspend_broker(id)
         } else {
-            self.inner.resume(id)
+            self.inner.resume_broker(id)
         };
     }
 
     fn replace_disk(&mut self, id: BrokerId) -> Result<(), String> {
-        self.inner.kill(id);
-        self.inner.wipe(id).map_err(|error| format!("broker {id}: {error}"))
+        self.inner.kill_broker(id);
+        self.inner.wipe_disk(id).map_err(|error| format!("broker {id}: {error}"))
     }
 
     fn start_broker(&mut self, id: BrokerId) -> Result<(), String> {
@@ -284,7 +284,7 @@ impl ClusterCommandHost for LiveCluster {
     }
 
     fn wait_serving(&mut self, id: BrokerId) -> Result<(), Reply> {
-        if LiveCluster::wait_serving(self, id, START_TIMEOUT) {
+        if LiveCluster::wait_broker_serving(self, id, START_TIMEOUT) {
             return Ok(());
         }
         let phase = self.inner.lock_brokers().get(&id).map(|slot| slot.status.phase());
@@ -357,8 +357,8 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.apply_user_command(command)
     }
 
-    fn restore_users(&mut self) -> Result<(), String> {
-        self.inner.restore_users()
+    fn restore_user_logins(&mut self) -> Result<(), String> {
+        self.inner.restore_user_logins()
     }
 
     fn heal(&mut self) {
@@ -380,7 +380,7 @@ impl ClusterCommandHost for LiveCluster {
         })
     }
 
-    fn take_undo(&mut self) -> Result<Option<Command>, String> {
+    fn take_undo_command(&mut self) -> Result<Option<Command>, String> {
         let mut faults = self.inner.lock_faults();
         let needs_time = faults.peek_undo().is_some_and(Command::needs_running_clock);
         if needs_time && self.inner.host.clock.is_paused() {
@@ -389,8 +389,8 @@ impl ClusterCommandHost for LiveCluster {
         Ok(faults.pop_undo())
     }
 
-    fn clear_undo(&mut self) {
-        self.inner.lock_faults().clear_undo();
+    fn clear_undo_stack(&mut self) {
+        self.inner.lock_faults().clear_undo_stack();
     }
 
     fn workload_clients(&mut self) -> Box<dyn WorkloadClientControl + '_> {

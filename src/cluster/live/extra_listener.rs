@@ -160,7 +160,7 @@ impl ExtraListener {
     }
 
     /// The host names in its certificates; `None`: it speaks plain text.
-    pub fn certificate_names(&self) -> Option<&[String]> {
+    pub fn certificate_host_names(&self) -> Option<&[String]> {
         let ListenerSecurity { tls: Some(_), names, .. } = self.security.as_ref()? else { return None };
         Some(names)
     }

@@ -7,7 +7,7 @@
 use crate::live::faults::LiveDiskFaultState;
 use crate::live::history::{BrokerExitReason, BrokerHostEvent, FaultCategory};
 use crate::live::status::BrokerThreadLifecycleState;
-use crate::live::supervisor::{Supervisor, is_alive};
+use crate::live::supervisor::{Supervisor, is_broker_alive};
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults, MessageDropRule};
 use kafkarium_command::values::{LinkSelector, SkewMillis, format_duration_arg};
 use kafkarium_command::{Command, DropMessageCommand, LinkFaultCommand, RequestOrResponse, parse_line};
@@ -25,7 +25,7 @@ impl Supervisor {
     /// Executes a command about links.
     pub(super) fn apply_link_command(&self, command: &LinkFaultCommand) {
         for link in command.link_selector().directed_links() {
-            self.host.change_link(link, |faults| command.apply_to(faults));
+            self.host.update_link_faults(link, |faults| command.apply_to(faults));
         }
         let touches_clients =
             command.link_selector().directed_links().iter().any(|(from, to)| [*from, *to].contains(&CLIENTS));
@@ -39,7 +39,7 @@ impl Supervisor {
             _ => FaultCategory::LinkLossy,
         };
         let text = Command::Link(command.clone()).to_string();
-        self.host.lock_observer().end_faults(|fault| self.has_fault_ended(fault));
+        self.host.lock_observer().end_faults(|fault| self.has_link_fault_ended(fault));
         self.emit(match command {
             LinkFaultCommand::Release { .. } | LinkFaultCommand::Heal { .. } => {
                 BrokerHostEvent::FaultEnded { text, broker: None }
@@ -52,8 +52,8 @@ impl Supervisor {
     }
 
     /// Whether the link fault that a command began has ended, by any command.
-    pub(super) fn has_fault_ended(&self, fault: &str) -> bool {
-        self.host.with_links(|links| match parse_line(fault) {
+    pub(super) fn has_link_fault_ended(&self, fault: &str) -> bool {
+        self.host.with_link_faults(|links| match parse_line(fault) {
             Ok(Command::Link(began)) => began
                 .link_selector()
                 .directed_links()
@@ -153,7 +153,7 @@ impl Supervisor {
         }
         let store = match self.lock_brokers().get(&id) {
             None => return Err(format!("there is no broker {id}")),
-            Some(slot) if !is_alive(slot) => None,
+            Some(slot) if !is_broker_alive(slot) => None,
             Some(slot) => Some(slot.status.store_fault_control().ok_or_else(|| format!("broker {id} is starting"))?),
         };
         let damaged = match store {
@@ -194,12 +194,12 @@ impl Supervisor {
             .filter(|replica| partition.is_none_or(|selected| selected == replica.partition));
         let replica = selected.max_by_key(|replica| replica.size_bytes);
         let replica = replica.ok_or_else(|| format!("broker {id} has no such replica"))?;
-        let damaged = store.corrupt_batch(replica.log, offset).map_err(|error| error.to_string())?;
+        let damaged = store.corrupt_flushed_batch(replica.log, offset).map_err(|error| error.to_string())?;
         if damaged.is_none() {
             if partition.is_some() {
                 return Err("no such batch is flushed: its next flush is what can be damaged".to_owned());
             }
-            store.corrupt_tail(replica.log);
+            store.corrupt_journal_tail(replica.log);
         }
         let topic = broker_state.image.topics.get(&replica.partition.topic).map_or("?", |topic| topic.name.as_str());
         let partition = replica.partition.partition;
@@ -214,10 +214,14 @@ impl Supervisor {
         offset: Option<i64>,
     ) -> Result<Option<CorruptedBatch>, String> {
         let directory = self.broker_directory(id);
-        if partition.is_none() && kafkarium_storage::corrupt_tail(&directory).map_err(|error| error.to_string())? {
+        if partition.is_none()
+            && kafkarium_storage::corrupt_journal_tail(&directory).map_err(|error| error.to_string())?
+        {
             return Ok(None);
         }
-        match kafkarium_storage::corrupt_flushed(&directory, partition, offset).map_err(|error| error.to_string())? {
+        match kafkarium_storage::corrupt_flushed_batch(&directory, partition, offset)
+            .map_err(|error| error.to_string())?
+        {
             Some(damaged) => Ok(Some(damaged)),
             None => Err(format!("no such batch is flushed on the disk of {id}")),
         }
@@ -241,9 +245,9 @@ impl Supervisor {
     /// Ends every fault of links, messages, disks and clocks, and resumes suspended brokers.
     pub(super) fn heal(&self) {
         self.lock_faults().heal_count += 1;
-        let links: Vec<_> = self.host.with_links(|links| links.faulty_links().map(|(link, _)| link).collect());
+        let links: Vec<_> = self.host.with_link_faults(|links| links.faulty_links().map(|(link, _)| link).collect());
         for link in links {
-            self.host.change_link(link, |faults| *faults = LinkFaults::default());
+            self.host.update_link_faults(link, |faults| *faults = LinkFaults::default());
         }
         for service in self.lock_brokers().values().filter_map(|slot| slot.service.as_ref()) {
             service.reload_link_faults();
@@ -255,7 +259,7 @@ impl Supervisor {
         }
         let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
         for id in &ids {
-            self.resume(*id);
+            self.resume_broker(*id);
             let skew = self.lock_brokers().get(id).map_or(0, |slot| slot.skew_ms.load(Ordering::Relaxed));
             if skew != 0 {
                 self.skew_clock(*id, 0);
@@ -268,8 +272,8 @@ impl Supervisor {
 
     /// Every active fault, the newest first, with its text on the brokers' cards.
     pub(super) fn active_faults(&self) -> Vec<DisplayedFault> {
-        let mut found = self.process_faults();
-        found.extend(self.host.with_links(active_faults::describe_link_faults));
+        let mut found = self.active_process_faults();
+        found.extend(self.host.with_link_faults(active_faults::describe_link_faults));
         for (id, disk) in self.lock_faults().faulty_disks() {
             let undo = format!("disk heal {id}");
             if disk.is_full {
@@ -297,11 +301,11 @@ impl Supervisor {
         let mut faults = self.lock_faults();
         let names: Vec<String> = found.iter().map(|found| found.text.clone()).collect();
         faults.prune_start_times(&names);
-        let since = |text: &str| faults.ensure_start_time(text, now).as_millis();
+        let since = |text: &str| faults.get_or_insert_start_time(text, now).as_millis();
         active_faults::to_displayed_faults(found, since)
     }
 
-    fn process_faults(&self) -> Vec<ActiveFaultDescription> {
+    fn active_process_faults(&self) -> Vec<ActiveFaultDescription> {
         let mut found = Vec::new();
         for (id, slot) in self.lock_brokers().iter() {
             let down = match slot.status.phase() {

@@ -70,7 +70,7 @@ impl LiveFaultState {
     }
 
     /// When a fault began; `now` if it is new.
-    pub fn ensure_start_time(&mut self, name: &str, now: Instant) -> Instant {
+    pub fn get_or_insert_start_time(&mut self, name: &str, now: Instant) -> Instant {
         *self.since.entry(name.to_owned()).or_insert(now)
     }
 
@@ -105,7 +105,7 @@ impl LiveFaultState {
     }
 
     /// What was done, the oldest first.
-    pub fn history(&self) -> &[CommandHistoryEntry] {
+    pub fn command_history(&self) -> &[CommandHistoryEntry] {
         &self.history
     }
 
@@ -115,7 +115,7 @@ impl LiveFaultState {
     }
 
     /// Forgets what could be undone.
-    pub fn clear_undo(&mut self) {
+    pub fn clear_undo_stack(&mut self) {
         self.undo.clear();
     }
 }

@@ -66,10 +66,10 @@ pub fn raise_fd_limit() -> usize {
             break;
         }
     }
-    getrlimit(Resource::Nofile).current.map_or(Semaphore::MAX_PERMITS, connections_for_files)
+    getrlimit(Resource::Nofile).current.map_or(Semaphore::MAX_PERMITS, max_connections_for_fd_limit)
 }
 
-fn connections_for_files(files: u64) -> usize {
+fn max_connections_for_fd_limit(files: u64) -> usize {
     let left = files - (files / 2).min(RESERVED_FILES);
     usize::try_from(left).unwrap_or(usize::MAX).min(Semaphore::MAX_PERMITS)
 }
@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn some_file_descriptors_are_always_reserved() {
-        assert_eq!([10, 256, 1_024, u64::MAX].map(connections_for_files), [5, 128, 768, Semaphore::MAX_PERMITS]);
+        assert_eq!([10, 256, 1_024, u64::MAX].map(max_connections_for_fd_limit), [5, 128, 768, Semaphore::MAX_PERMITS]);
         assert!(raise_fd_limit() > 0);
     }
 

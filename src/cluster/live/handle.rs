@@ -153,7 +153,7 @@ impl LiveCluster {
 
     /// Waits until a broker answers on its port and is unfenced. False if that took longer than `limit`, or it has
     /// ended.
-    pub fn wait_serving(&self, id: BrokerId, limit: Duration) -> bool {
+    pub fn wait_broker_serving(&self, id: BrokerId, limit: Duration) -> bool {
         let is_serving = || self.inner.lock_brokers().get(&id).is_some_and(|slot| slot.status.is_serving());
         let has_ended = || {
             self.inner

@@ -130,7 +130,7 @@ impl LiveClusterEventHistory {
     /// Adds an event of a broker, unless it is progress. Returns whether it was added: then
     /// [`LiveClusterEventHistory::notify_waiters`] has to follow, once for many.
     #[must_use]
-    pub fn add_event(&self, event: BrokerEvent) -> bool {
+    pub fn add_broker_event(&self, event: BrokerEvent) -> bool {
         let is_stored = event.kind.is_state_change();
         if is_stored {
             self.add(event.id, event.cause, event.at, BrokerOrHostEvent::Broker(event.kind));
@@ -163,7 +163,7 @@ impl LiveClusterEventHistory {
     }
 
     /// The number of changes, to be compared.
-    pub fn version(&self) -> u64 {
+    pub fn change_count(&self) -> u64 {
         self.lock().version
     }
 
@@ -177,7 +177,7 @@ impl LiveClusterEventHistory {
     /// Events after a number, oldest first, and whether some in between are no longer kept.
     pub fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
         let buffer = self.lock();
-        (buffer.events.after(number).cloned().collect(), buffer.events.missed_count_after(number) > 0)
+        (buffer.events.events_after(number).cloned().collect(), buffer.events.missed_count_after(number) > 0)
     }
 }
 

@@ -89,7 +89,7 @@ impl LiveHostState {
     }
 
     /// Returns a new request token; the tokens of one connection increase.
-    pub fn next_token(&self) -> RequestToken {
+    pub fn next_request_token(&self) -> RequestToken {
         RequestToken(self.next_unique_id())
     }
 
@@ -101,7 +101,7 @@ impl LiveHostState {
     /// Reports an event of the host, with its cause.
     pub fn emit_with_cause(&self, event: BrokerHostEvent, cause: Option<CausalEventId>) -> CausalEventId {
         let mut observer = self.lock_observer();
-        observer.catch_up(&self.clock, &self.history, None);
+        observer.observe_new_events(&self.clock, &self.history, None);
         let id = observer.on_host_event(&event, cause);
         self.history.add_host_event(id, self.clock.now(), cause, event);
         id
@@ -159,22 +159,22 @@ impl LiveHostState {
         });
         let Some(mailbox) = self.mailbox(to) else {
             self.record_lost_message(key, from, "no listener");
-            return self.refuse_connection(from, to);
+            return self.refuse_peer_connection(from, to);
         };
         if !self.has_faults.load(Ordering::Acquire) {
-            return mailbox.push_peer(from, message, &self.clock);
+            return mailbox.push_peer_message(from, message, &self.clock);
         }
         let now = self.clock.now();
         let mut guard = self.lock_link_faults();
         let (links, rng) = &mut *guard;
-        if links.are_healthy(now) {
+        if links.are_all_links_healthy(now) {
             self.has_faults.store(false, Ordering::Release);
         }
         // Under the lock, so that two messages of a link keep their order.
         match links.decide_delivery((from, to), message, now, rng) {
-            LinkDeliveryDecision::Now(message) => mailbox.push_peer(from, message, &self.clock),
+            LinkDeliveryDecision::Now(message) => mailbox.push_peer_message(from, message, &self.clock),
             LinkDeliveryDecision::At(at, message) | LinkDeliveryDecision::Overtaken(at, message) => {
-                mailbox.push_at(at, BrokerMailboxItem::Peer { from, message })
+                mailbox.push_delayed(at, BrokerMailboxItem::Peer { from, message })
             }
             LinkDeliveryDecision::Held => key.into_iter().for_each(|key| self.wire.record_peer_held(now, from, key)),
             LinkDeliveryDecision::Lost => self.record_lost_message(key, from, "lost on the link"),
@@ -182,7 +182,7 @@ impl LiveHostState {
     }
 
     /// Refuses a connection, because there is no process. The machine does so if it has power and the links let it.
-    fn refuse_connection(&self, from: BrokerId, to: BrokerId) {
+    fn refuse_peer_connection(&self, from: BrokerId, to: BrokerId) {
         let is_stopped = |link| self.lock_link_faults().0.faults(link).is_blocked();
         let has_faults = self.has_faults.load(Ordering::Acquire);
         if has_faults && (is_stopped((from, to)) || is_stopped((to, from))) {
@@ -207,7 +207,7 @@ impl LiveHostState {
     }
 
     /// Changes a link's faults; what it held arrives if it holds no longer.
-    pub fn change_link(&self, link: Link, change: impl FnOnce(&mut LinkFaults)) {
+    pub fn update_link_faults(&self, link: Link, change: impl FnOnce(&mut LinkFaults)) {
         let mut guard = self.lock_link_faults();
         let released = guard.0.update_faults(link, change);
         self.has_faults.store(true, Ordering::Release);
@@ -218,7 +218,7 @@ impl LiveHostState {
         }
         if let Some(mailbox) = self.mailbox(link.1) {
             for message in released {
-                mailbox.push_peer(link.0, message, &self.clock);
+                mailbox.push_peer_message(link.0, message, &self.clock);
             }
         }
     }
@@ -236,12 +236,12 @@ impl LiveHostState {
 
     /// Whether a client's message has to be dropped. `by` is the broker that receives the request or sends the
     /// response.
-    pub fn consume_client_drop(&self, by: BrokerId, is_response: bool, api: &str) -> bool {
-        self.has_faults.load(Ordering::Acquire) && self.lock_link_faults().0.consume_drop(by, is_response, api)
+    pub fn consume_client_drop_rule(&self, by: BrokerId, is_response: bool, api: &str) -> bool {
+        self.has_faults.load(Ordering::Acquire) && self.lock_link_faults().0.apply_drop_rule(by, is_response, api)
     }
 
     /// When a frame of this size between a broker and a client arrives if it is sent now.
-    pub fn client_arrival_time(&self, link: Link, bytes: usize) -> Instant {
+    pub fn client_frame_arrival_time(&self, link: Link, bytes: usize) -> Instant {
         let now = self.clock.now();
         let mut guard = self.lock_link_faults();
         let (links, rng) = &mut *guard;
@@ -260,7 +260,7 @@ impl LiveHostState {
             .collect()
     }
 
-    pub fn with_links<R>(&self, inspect: impl FnOnce(&LinkFaultTable) -> R) -> R {
+    pub fn with_link_faults<R>(&self, inspect: impl FnOnce(&LinkFaultTable) -> R) -> R {
         inspect(&self.lock_link_faults().0)
     }
 
@@ -312,9 +312,9 @@ mod tests {
             matches!(items[..], [BrokerMailboxItem::LinkDown { peer: BrokerId(2), .. }])
         };
         assert!(gets_link_down(), "it was never started");
-        host.change_link((two, one), |faults| faults.is_cut = true);
+        host.update_link_faults((two, one), |faults| faults.is_cut = true);
         assert!(!gets_link_down(), "the refusal is lost");
-        host.change_link((two, one), |faults| faults.is_cut = false);
+        host.update_link_faults((two, one), |faults| faults.is_cut = false);
         host.add_broker(two, receiver);
         assert!(!gets_link_down(), "it lives");
         host.remove_broker(two, false, None);

@@ -32,7 +32,7 @@ pub struct JwksCache {
 
 impl JwksCache {
     /// The keys of the last refresh.
-    pub fn latest(&self) -> Option<Arc<JwtValidator>> {
+    pub fn latest_validator(&self) -> Option<Arc<JwtValidator>> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

@@ -52,7 +52,7 @@ impl LiveCluster {
         let (reply, response) = channel();
         let respond = move |broker: &Broker, _: &BrokerStore| {
             // The caller may have given up.
-            drop(reply.send(query(broker.image())));
+            drop(reply.send(query(broker.metadata_image())));
         };
         let mailbox = {
             let slots = self.inner.lock_brokers();
@@ -65,14 +65,14 @@ impl LiveCluster {
 
     /// Restores the preferred leaders of a cluster that has just started, as soon as every replica is in sync. It does nothing while time is paused, and gives
     /// up once a broker has ended. Returns at once, and keeps no handle of the cluster.
-    pub fn spawn_leader_restore(&self) {
+    pub fn spawn_preferred_leader_restore(&self) {
         let (inner, until) = (Arc::downgrade(&self.inner), Instant::now() + RESTORE_TIMEOUT);
         let mut last_seen = self.events_after(0).0.last().map_or(0, |event| event.number);
         let waiting = move || {
             while let Some(cluster) = Weak::upgrade(&inner).map(|inner| LiveCluster { inner })
                 && Instant::now() < until
                 && !cluster.poll_broker_ended(&mut last_seen)
-                && !cluster.try_restore_leaders()
+                && !cluster.try_restore_preferred_leaders()
             {
                 drop(cluster);
                 std::thread::sleep(POLL_INTERVAL);
@@ -90,7 +90,7 @@ impl LiveCluster {
     }
 
     /// Asks the controller to elect them. Returns whether it was asked.
-    fn elect_preferred(&self, partitions: &[PartitionArg]) -> bool {
+    fn request_preferred_election(&self, partitions: &[PartitionArg]) -> bool {
         let elect = |partitions: &[PartitionArg]| {
             let command = Command::Elect(ElectCommand::Preferred { partitions: partitions.to_vec() });
             self.clone()
@@ -100,10 +100,12 @@ impl LiveCluster {
         partitions.chunks(ELECTION_BATCH_SIZE).all(elect)
     }
 
-    fn try_restore_leaders(&self) -> bool {
+    fn try_restore_preferred_leaders(&self) -> bool {
         let imbalanced =
             self.query_metadata(|image| is_fully_in_sync(image).then(|| imbalanced_partitions(image))).flatten();
-        imbalanced.is_some_and(|partitions| !self.inner.host.clock.is_paused() && self.elect_preferred(&partitions))
+        imbalanced.is_some_and(|partitions| {
+            !self.inner.host.clock.is_paused() && self.request_preferred_election(&partitions)
+        })
     }
 }
 

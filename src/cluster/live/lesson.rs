@@ -110,8 +110,8 @@ fn run_lesson(
         *shared_view.lock().unwrap_or_else(PoisonError::into_inner) =
             SharedLessonView { view: progress.view(), is_new: true };
     };
-    if progress.show_until_stop(host) {
-        advance(&mut progress, host, &show);
+    if progress.show_text_until_stop(host) {
+        play_until_stop(&mut progress, host, &show);
     }
     show(&progress);
     while let Ok(action) = actions.recv() {
@@ -119,8 +119,8 @@ fn run_lesson(
             (LessonReaderAction::Choose(choice), _) => progress.choose_answer(choice),
             (LessonReaderAction::Next, LessonState::Asking) => progress.reveal_answer(),
             (LessonReaderAction::Next, LessonState::Waiting) => {
-                progress.mark_read();
-                advance(&mut progress, host, &show);
+                progress.mark_all_read();
+                play_until_stop(&mut progress, host, &show);
                 // Keys that were pressed too early were not meant for the next step.
                 while actions.try_recv().is_ok() {}
             }
@@ -131,7 +131,7 @@ fn run_lesson(
 }
 
 /// Executes the next lines and shows the text after them, up to the next stop.
-fn advance(progress: &mut LessonSession, host: &mut LiveLessonHost, show: &impl Fn(&LessonSession)) {
+fn play_until_stop(progress: &mut LessonSession, host: &mut LiveLessonHost, show: &impl Fn(&LessonSession)) {
     loop {
         while progress.begin_line().is_some() {
             show(progress);
@@ -140,7 +140,7 @@ fn advance(progress: &mut LessonSession, host: &mut LiveLessonHost, show: &impl 
                 return;
             }
         }
-        if !progress.show_until_stop(host) {
+        if !progress.show_text_until_stop(host) {
             return;
         }
     }

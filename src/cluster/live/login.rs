@@ -50,7 +50,7 @@ impl BrokerConnectionLoginState {
     }
 
     /// Whether the next frame is a SASL message without a header.
-    pub fn is_raw(&self) -> bool {
+    pub fn expects_raw_sasl(&self) -> bool {
         self.is_raw.load(Ordering::Acquire)
     }
 
@@ -58,8 +58,8 @@ impl BrokerConnectionLoginState {
     ///
     /// # Errors
     /// If the frame is no request that is served.
-    pub fn decode(&self, frame: Bytes) -> Result<(RequestHeader, Request), RequestDecodeError> {
-        if self.is_raw() {
+    pub fn decode_request(&self, frame: Bytes) -> Result<(RequestHeader, Request), RequestDecodeError> {
+        if self.expects_raw_sasl() {
             let api = ApiKey::SaslAuthenticate;
             let header = RequestHeader { api, version: 0, correlation_id: 0, client_id: None, client_host: None };
             return Ok((header, Request::SaslAuthenticate(SaslAuthenticateRequest::default().with_auth_bytes(frame))));
@@ -73,7 +73,7 @@ impl BrokerConnectionLoginState {
 }
 
 /// The response to a raw SASL message; `None` for a refusal, which the client sees only as a closed connection.
-pub fn encode_raw_response(response: &Response) -> Option<EncodedFrame> {
+pub fn encode_raw_sasl_response(response: &Response) -> Option<EncodedFrame> {
     let Response::SaslAuthenticate(response) = response else { return None };
     let length = u32::try_from(response.auth_bytes.len()).ok().filter(|_| response.error_code == 0)?;
     Some(EncodedFrame { chunks: vec![[&length.to_be_bytes()[..], &response.auth_bytes].concat().into()] })

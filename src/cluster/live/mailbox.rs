@@ -223,7 +223,7 @@ impl BrokerMailbox {
     }
 
     /// Adds a peer's message, after delayed inputs that are due.
-    pub fn push_peer(&self, from: BrokerId, message: PeerMessage, clock: &LiveClock) {
+    pub fn push_peer_message(&self, from: BrokerId, message: PeerMessage, clock: &LiveClock) {
         let mut inner = self.lock();
         if inner.is_closed {
             return;
@@ -242,7 +242,7 @@ impl BrokerMailbox {
     }
 
     /// Adds a message that arrives at a given time.
-    pub fn push_at(&self, at: Instant, item: BrokerMailboxItem) {
+    pub fn push_delayed(&self, at: Instant, item: BrokerMailboxItem) {
         let mut inner = self.lock();
         if !inner.is_closed {
             inner.last_number += 1;
@@ -288,7 +288,7 @@ impl BrokerMailbox {
     }
 
     /// Returns new controls without waiting, between two steps.
-    pub fn take_controls(&self) -> Vec<BrokerControlMessage> {
+    pub fn take_control_messages(&self) -> Vec<BrokerControlMessage> {
         if !self.has_control.load(Ordering::Acquire) {
             return Vec::new();
         }
@@ -392,11 +392,11 @@ mod tests {
     fn delayed_messages_that_are_due_come_first() {
         let (mailbox, clock) = (BrokerMailbox::default(), LiveClock::default());
         let soon = clock.now();
-        mailbox.push_at(soon, peer(1));
-        mailbox.push_at(soon, peer(2));
-        mailbox.push_peer(BrokerId(2), message(3), &clock);
+        mailbox.push_delayed(soon, peer(1));
+        mailbox.push_delayed(soon, peer(2));
+        mailbox.push_peer_message(BrokerId(2), message(3), &clock);
         assert_eq!(taken(&mailbox, &clock), [1, 2, 3]);
-        mailbox.push_at(clock.now() + Duration::from_millis(5), peer(4));
+        mailbox.push_delayed(clock.now() + Duration::from_millis(5), peer(4));
         assert_eq!(taken(&mailbox, &clock), [4], "waits for it");
     }
 
@@ -408,12 +408,12 @@ mod tests {
             body: PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(body.clone())),
             ..message(n)
         };
-        mailbox.push_peer(BrokerId(2), message(1), &clock);
-        mailbox.push_peer(BrokerId(2), urgent(2), &clock);
+        mailbox.push_peer_message(BrokerId(2), message(1), &clock);
+        mailbox.push_peer_message(BrokerId(2), urgent(2), &clock);
         assert_eq!(taken(&mailbox, &clock), [2, 1]);
-        mailbox.push_peer(BrokerId(2), message(3), &clock);
+        mailbox.push_peer_message(BrokerId(2), message(3), &clock);
         assert!(mailbox.take_urgent().is_empty());
-        mailbox.push_peer(BrokerId(2), urgent(4), &clock);
+        mailbox.push_peer_message(BrokerId(2), urgent(4), &clock);
         assert_eq!(mailbox.take_urgent().len(), 1, "between two steps");
         assert_eq!(taken(&mailbox, &clock), [3]);
     }
@@ -422,12 +422,12 @@ mod tests {
     fn a_suspended_mailbox_delivers_only_controls() {
         let (mailbox, clock) = (BrokerMailbox::default(), LiveClock::default());
         mailbox.set_suspended(true);
-        mailbox.push_peer(BrokerId(2), message(1), &clock);
+        mailbox.push_peer_message(BrokerId(2), message(1), &clock);
         assert!(mailbox.send_control(BrokerControlMessage::Exit(BrokerExitMode::Kill)));
         let mut items = Vec::new();
         mailbox.receive(&mut items, Some(Instant::ZERO), &clock);
         assert!(items.is_empty());
-        assert_eq!(mailbox.take_controls().len(), 1);
+        assert_eq!(mailbox.take_control_messages().len(), 1);
         mailbox.set_suspended(false);
         assert_eq!(taken(&mailbox, &clock), [1]);
         mailbox.close();

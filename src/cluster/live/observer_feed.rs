@@ -77,7 +77,7 @@ impl LiveObserver {
     }
 
     /// Reports the time and all new broker events to the observer. `newest` is the newest known metadata: events about a topic without a name wait for it.
-    pub fn catch_up(
+    pub fn observe_new_events(
         &mut self,
         clock: &LiveClock,
         history: &LiveClusterEventHistory,
@@ -92,10 +92,10 @@ impl LiveObserver {
         self.observer.set_time(moment);
         let (mut events, has_gap) = history.events_after(self.last_event);
         if let Some(index) = events.iter().position(|event| self.has_unknown_topic(event)) {
-            let known = self.observer.image();
+            let known = self.observer.metadata_image();
             match newest {
                 Some(newest) if (newest.epoch, newest.end_offset) > (known.epoch, known.end_offset) => {
-                    self.observer.set_image(Arc::clone(newest));
+                    self.observer.set_metadata_image(Arc::clone(newest));
                 }
                 Some(_) => {}
                 None => events.truncate(index),
@@ -120,7 +120,7 @@ impl LiveObserver {
         else {
             return false;
         };
-        !self.observer.image().topics.contains_key(&partition.topic)
+        !self.observer.metadata_image().topics.contains_key(&partition.topic)
     }
 
     /// Records an event of the host, and returns its id.
@@ -152,7 +152,7 @@ impl LiveObserver {
                 };
                 let id = self.observer.record_host_event(note);
                 if let Some(again) = self.active_faults.insert(text.clone(), id) {
-                    self.observer.end_event(again);
+                    self.observer.end_host_event(again);
                 }
                 id
             }
@@ -162,7 +162,7 @@ impl LiveObserver {
             }
             BrokerHostEvent::MachineStalled { by } => {
                 let text = format!("machine stalled {:.1} s", by.as_secs_f64());
-                self.observer.set_notice(Some(text.clone()));
+                self.observer.set_machine_notice(Some(text.clone()));
                 self.record_host_note(TimelineEventKind::Clock, text, None, cause, false)
             }
             BrokerHostEvent::Paused { is_paused } => {
@@ -200,7 +200,7 @@ impl LiveObserver {
     /// Ends all faults that were reported so far.
     pub fn end_all_faults(&mut self) {
         for id in std::mem::take(&mut self.active_faults).into_values() {
-            self.observer.end_event(id);
+            self.observer.end_host_event(id);
         }
     }
 
@@ -209,7 +209,7 @@ impl LiveObserver {
         let over: Vec<String> = self.active_faults.keys().filter(|text| has_ended(text)).cloned().collect();
         for text in over {
             if let Some(id) = self.active_faults.remove(&text) {
-                self.observer.end_event(id);
+                self.observer.end_host_event(id);
             }
         }
     }
@@ -240,29 +240,29 @@ impl Supervisor {
     /// Passes snapshots of all brokers to the observer: in a large cluster of what is in view, and of the rest in turn. Takes as long as the slowest broker's
     /// step, 200 ms at most.
     pub(super) fn refresh_snapshots(&self) {
-        self.refresh_with_scopes(Observer::next_snapshot_scope);
+        self.refresh_snapshots_with(Observer::next_snapshot_scope);
     }
 
     /// The same with these groups, or with all.
-    pub(super) fn refresh_groups(&self, groups: Option<Vec<Arc<str>>>) {
-        self.refresh_with_scopes(|observer, id| BrokerSnapshotScope {
+    pub(super) fn refresh_group_snapshots(&self, groups: Option<Vec<Arc<str>>>) {
+        self.refresh_snapshots_with(|observer, id| BrokerSnapshotScope {
             groups: groups.clone(),
             ..observer.next_snapshot_scope(id)
         });
     }
 
     /// The same with everything that is to be counted.
-    pub(super) fn refresh_scope(&self, report_scope: &ClusterReportScope) {
+    pub(super) fn refresh_scoped_snapshots(&self, report_scope: &ClusterReportScope) {
         let scope = self.host.lock_observer().observer.snapshot_scope_for_report(report_scope);
-        self.refresh_with_scopes(|_, _| scope.clone());
+        self.refresh_snapshots_with(|_, _| scope.clone());
         // A group may have committed offsets in further partitions, whose ends its lag needs.
         let wider = self.host.lock_observer().observer.snapshot_scope_for_report(report_scope);
         if scope.partitions.is_some() && wider != scope {
-            self.refresh_with_scopes(|_, _| wider.clone());
+            self.refresh_snapshots_with(|_, _| wider.clone());
         }
     }
 
-    fn refresh_with_scopes(&self, scope: impl Fn(&mut Observer, BrokerId) -> BrokerSnapshotScope) {
+    fn refresh_snapshots_with(&self, scope: impl Fn(&mut Observer, BrokerId) -> BrokerSnapshotScope) {
         // One refresh at a time.
         let mut owners = self.client_processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
@@ -279,31 +279,31 @@ impl Supervisor {
             if matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)) && !slot.logs.is_empty() {
                 dead.push((*id, Arc::clone(&slot.logs)));
             }
-            disks.extend(slot.status.store_fault_control().map(|store| (*id, store.size_bytes())));
+            disks.extend(slot.status.store_fault_control().map(|store| (*id, store.store_size_bytes())));
         }
         let faults = self.active_faults();
         let passed = self.host.link_traffic();
-        let links = self.host.with_links(|links| active_faults::link_reports(links, &passed));
+        let links = self.host.with_link_faults(|links| active_faults::link_reports(links, &passed));
         let report = self.workload.ledger_report();
         let count = u64::from(self.options.brokers.max(1));
         let limit = self.options.memory_limit.filter(|_| self.options.durability == Durability::Memory);
         let mut observed = self.host.lock_observer();
         let newest =
             snapshots.iter().map(|snapshot| &snapshot.image).max_by_key(|image| (image.epoch, image.end_offset));
-        observed.catch_up(&self.host.clock, &self.host.history, newest);
+        observed.observe_new_events(&self.host.clock, &self.host.history, newest);
         // The last message that was to be dropped may have been.
-        observed.end_faults(|fault| fault.starts_with("drop ") && self.has_fault_ended(fault));
+        observed.end_faults(|fault| fault.starts_with("drop ") && self.has_link_fault_ended(fault));
         let LiveObserver { observer, reported_dead_logs, .. } = &mut *observed;
         for snapshot in &snapshots {
             observer.apply_snapshot(snapshot);
         }
         observer.apply_client_counts(&activity, |connection| owners.process_of(connection));
         // Repeated only after new metadata, which may have more partitions.
-        let end_offset = observer.image().end_offset;
+        let end_offset = observer.metadata_image().end_offset;
         let reported = std::mem::take(reported_dead_logs);
         for (id, logs) in dead {
             if !reported.iter().any(|(before, of)| Arc::ptr_eq(before, &logs) && *of == end_offset) {
-                observer.apply_stored_logs(id, &logs);
+                observer.apply_stored_log_offsets(id, &logs);
             }
             reported_dead_logs.push((logs, end_offset));
         }
@@ -334,7 +334,7 @@ impl Supervisor {
         for (service, _) in &services {
             activity.append(&mut service.take_client_reports());
         }
-        if activity.is_empty() && !client_processes.has_pending() {
+        if activity.is_empty() && !client_processes.has_pending_reports() {
             return activity;
         }
         let mut addrs = BTreeMap::new();

@@ -9,7 +9,7 @@ use std::net::{SocketAddr, TcpListener as StdListener};
 /// Connections that the kernel keeps until they are accepted.
 const BACKLOG: i32 = 1024;
 
-/// Binds a port; 0 takes a free one. A dead broker's port can be bound again after `SocketServer::await_closed`.
+/// Binds a port; 0 takes a free one. A dead broker's port can be bound again after `SocketServer::wait_ports_closed`.
 ///
 /// # Errors
 /// The error of the operating system, above all `AddrInUse`.

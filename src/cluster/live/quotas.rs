@@ -65,7 +65,7 @@ impl ConnectionRateLimiter {
     pub fn update(&self, quotas: &Arc<QuotaImage>, windows: QuotaWindows) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         (state.0, state.1) = (Arc::clone(quotas), windows);
-        self.is_limited.store(quotas.has_quota(QuotaType::ConnectionCreationRate), Ordering::Relaxed);
+        self.is_limited.store(quotas.has_quota_of_type(QuotaType::ConnectionCreationRate), Ordering::Relaxed);
     }
 
     /// An address has opened a connection. How long it is held before it is closed; `None`: it is served.

@@ -102,7 +102,7 @@ impl ClusterMembershipFile {
         contents.brokers.sort_by_key(|member| member.id);
         if let Some(racks) = &options.racks {
             let members = contents.brokers.iter_mut().enumerate();
-            members.for_each(|(index, member)| member.rack = racks.rack_at(index).cloned());
+            members.for_each(|(index, member)| member.rack = racks.rack_for_broker_index(index).cloned());
         }
         let log_dirs = options.log_dirs.unwrap_or(contents.log_dirs);
         if log_dirs < contents.log_dirs {

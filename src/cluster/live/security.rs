@@ -66,7 +66,7 @@ impl Supervisor {
 
 impl LiveCluster {
     /// Where secured clients connect, and the folder with their settings; `None`: nothing is secured.
-    pub fn secure_servers_and_folder(&self) -> Option<(String, PathBuf)> {
+    pub fn secure_bootstrap_and_config_dir(&self) -> Option<(String, PathBuf)> {
         Some((self.inner.secure_bootstrap_servers()?, self.inner.security.as_ref()?.folder.clone()))
     }
 
@@ -75,8 +75,8 @@ impl LiveCluster {
     /// # Errors
     /// If the cluster has no such user.
     pub fn set_workload_user(&self, user: &str) -> Result<(), String> {
-        let (_, folder) = self.secure_servers_and_folder().ok_or(NOT_SECURED_ERROR)?;
-        let settings = ClientProperties::read(&folder.join(user).join(ClientLibrary::Java.settings_file_name()))?;
+        let (_, folder) = self.secure_bootstrap_and_config_dir().ok_or(NOT_SECURED_ERROR)?;
+        let settings = ClientProperties::from_file(&folder.join(user).join(ClientLibrary::Java.settings_file_name()))?;
         let options =
             ClientConfigOverrides { servers: None, fallback_servers: None, client_id: "kafkarium", is_insecure: false };
         self.inner.workload.set_connection_config(settings.connection_config(options)?);
@@ -87,7 +87,7 @@ impl LiveCluster {
     pub fn https_config(&self) -> Option<HttpsConfig> {
         let authority = Arc::clone(self.inner.security.as_ref()?.authority());
         let trusted = authority.certificate().clone();
-        let hosts = self.inner.extra_listeners.iter().find_map(|listener| listener.certificate_names())?.to_vec();
+        let hosts = self.inner.extra_listeners.iter().find_map(|listener| listener.certificate_host_names())?.to_vec();
         let resolver = CertResolver::new(authority, "kafkarium".to_owned(), hosts, SslClientAuth::None);
         Some(HttpsConfig { config: resolver.server_config(), trusted })
     }
@@ -152,7 +152,7 @@ impl Supervisor {
         let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
         let shows = |id: &BrokerId| {
             let mut resolvers = self.extra_listeners.iter().filter_map(|listener| listener.ensure_cert_resolver(*id));
-            resolvers.any(|resolver| resolver.cert_state() == CertExpiryStatus::Expired)
+            resolvers.any(|resolver| resolver.expiry_status() == CertExpiryStatus::Expired)
         };
         ids.into_iter().filter(shows).collect()
     }
@@ -171,7 +171,7 @@ impl Supervisor {
     /// # Errors
     /// If there is no such user, or the brokers do not do it.
     pub(super) fn apply_user_command(&self, command: &UserAccountCommand) -> Result<(), String> {
-        let name = command.name();
+        let name = command.user_name();
         let passwords = self.security.as_ref().map(|security| &security.passwords);
         let passwords = passwords.filter(|passwords| !passwords.is_empty());
         let passwords = passwords.ok_or("the cluster has no users: start it with --secure")?;
@@ -215,7 +215,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// If the brokers do not do it.
-    pub(super) fn restore_users(&self) -> Result<(), String> {
+    pub(super) fn restore_user_logins(&self) -> Result<(), String> {
         let names: Vec<String> = self.lock_faults().users.keys().cloned().collect();
         names.into_iter().try_for_each(|name| self.apply_user_command(&UserAccountCommand::Restore { name }))
     }

@@ -25,7 +25,7 @@ const CLOSE_TIME: Duration = Duration::from_secs(5);
 const LOGIN_FRAME_BYTES: usize = 512 * 1024;
 
 /// The splitter for the frames of a client that has not logged in.
-pub fn login_splitter(config: &ClusterConfig) -> FrameSplitter {
+pub fn login_frame_splitter(config: &ClusterConfig) -> FrameSplitter {
     let limit = config.properties.get("sasl.server.max.receive.size").and_then(|bytes| bytes.parse().ok());
     FrameSplitter::new(limit.unwrap_or(LOGIN_FRAME_BYTES))
 }
@@ -123,7 +123,7 @@ impl SocketServer {
     }
 
     /// Waits until the ports of a service that was shut are closed: the runtime does that in its own time.
-    pub fn await_closed(&self) {
+    pub fn wait_ports_closed(&self) {
         for (_, closed) in std::mem::take(&mut *self.lock_acceptors()) {
             // Nothing is ever sent: it ends with the sender, or the port is reported as in use.
             let _ = closed.recv_timeout(CLOSE_TIME);

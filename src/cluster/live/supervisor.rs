@@ -19,7 +19,7 @@ use crate::live::history::{BrokerExitReason, BrokerHostEvent};
 use crate::live::host::LiveHostState;
 use crate::live::mailbox::{BrokerControlMessage, BrokerExitMode, BrokerMailbox, BrokerMailboxItem};
 use crate::live::roster::{self, ClusterMembershipFile, ManifestBroker};
-use crate::live::socket_server::{SocketServer, login_splitter};
+use crate::live::socket_server::{SocketServer, login_frame_splitter};
 use crate::live::start_error::ClusterStartError;
 use crate::live::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
 use crate::live::{jwks, login, ports};
@@ -28,7 +28,7 @@ use crate::racks::Racks;
 use crate::security::state::{ClusterSecrets, SECURE_DEFAULTS, add_anonymous_super_user};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
-use kafkarium_engine::controller::static_config::{set_static, validate_timeouts};
+use kafkarium_engine::controller::static_config::{set_static_config, validate_timeouts};
 use kafkarium_engine::io::{StoreLogSummary, WriteAndEventSequences};
 use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
 use kafkarium_engine::prng::Prng;
@@ -165,7 +165,7 @@ impl Supervisor {
         supervisor.start_ticker()?;
         let members = supervisor.lock_manifest().brokers().to_vec();
         for (member, ports) in members.into_iter().zip(listeners) {
-            supervisor.launch_broker(member, ports)?;
+            supervisor.register_and_spawn_broker(member, ports)?;
         }
         supervisor.publish_addresses();
         supervisor.write_client_configs().map_err(ClusterStartError::Security)?;
@@ -211,7 +211,7 @@ impl Supervisor {
     }
 
     /// Adds a broker with bound ports to this host, and starts it.
-    fn launch_broker(&self, mut member: ManifestBroker, ports: BrokerSockets) -> io::Result<()> {
+    fn register_and_spawn_broker(&self, mut member: ManifestBroker, ports: BrokerSockets) -> io::Result<()> {
         let address = ports.first.local_addr()?;
         member.port = address.port();
         self.lock_manifest().set_port(member.id, member.port);
@@ -241,7 +241,7 @@ impl Supervisor {
         let id = slot.member.id;
         let cause = self.host.emit(BrokerHostEvent::BrokerStarting { broker: id });
         (slot.status, slot.mailbox, slot.logs) = (Arc::default(), Arc::default(), Arc::default());
-        let splitter = login_splitter(&self.config);
+        let splitter = login_frame_splitter(&self.config);
         let link = Arc::new(BrokerClientNetworkLink::new(Arc::clone(&self.host), id));
         let (host, mailbox) = (Arc::clone(&self.host), Arc::clone(&slot.mailbox));
         let idle_limit = idle_timeout(&self.config);
@@ -357,7 +357,7 @@ impl Supervisor {
     }
 
     /// Ends a broker as `kill -9` does. False if it is down.
-    pub fn kill(&self, id: BrokerId) -> bool {
+    pub fn kill_broker(&self, id: BrokerId) -> bool {
         self.end_broker(id, BrokerExitMode::Kill, BrokerExitReason::Killed)
     }
 
@@ -368,7 +368,7 @@ impl Supervisor {
 
     fn end_broker(&self, id: BrokerId, mode: BrokerExitMode, reason: BrokerExitReason) -> bool {
         let mut slots = self.lock_brokers();
-        let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot)) else { return false };
+        let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot)) else { return false };
         let cause = self.host.emit(BrokerHostEvent::BrokerEnded { broker: id, reason });
         if let Some(service) = &slot.service {
             match mode {
@@ -388,7 +388,7 @@ impl Supervisor {
     pub fn stop_broker(&self, id: BrokerId) -> bool {
         let status = {
             let slots = self.lock_brokers();
-            let Some(slot) = slots.get(&id).filter(|slot| is_alive(slot)) else { return false };
+            let Some(slot) = slots.get(&id).filter(|slot| is_broker_alive(slot)) else { return false };
             let cause = self.host.emit(BrokerHostEvent::BrokerStopping { broker: id });
             slot.mailbox.push(BrokerMailboxItem::ControlledShutdown { cause: Some(cause) });
             Arc::clone(&slot.status)
@@ -404,9 +404,9 @@ impl Supervisor {
     }
 
     /// Suspends a broker. False if it is down or suspended.
-    pub fn suspend(&self, id: BrokerId) -> bool {
+    pub fn suspend_broker(&self, id: BrokerId) -> bool {
         let mut slots = self.lock_brokers();
-        let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot) && !slot.status.is_suspended()) else {
+        let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot) && !slot.status.is_suspended()) else {
             return false;
         };
         slot.status.set_suspended(true);
@@ -420,9 +420,9 @@ impl Supervisor {
     }
 
     /// Resumes a suspended broker. False if it is not suspended.
-    pub fn resume(&self, id: BrokerId) -> bool {
+    pub fn resume_broker(&self, id: BrokerId) -> bool {
         let mut slots = self.lock_brokers();
-        let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot) && slot.status.is_suspended()) else {
+        let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot) && slot.status.is_suspended()) else {
             return false;
         };
         self.host.emit(BrokerHostEvent::Resumed { broker: id });
@@ -442,13 +442,13 @@ impl Supervisor {
     pub fn start_stopped_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
         let mut slots = self.lock_brokers();
         let port_count = slots.len();
-        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
+        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else { return Ok(false) };
         self.join_thread(slot);
         if let Some(service) = slot.service.take() {
             // Clients of a machine without power see the reset when the machine is back.
             service.shut_down(true);
             service.read_gate.set_closed(false);
-            service.await_closed();
+            service.wait_ports_closed();
         }
         let address = slot.address;
         let first = ports::bind(address).map_err(|error| bind_error(id, address, port_count, error))?;
@@ -465,9 +465,9 @@ impl Supervisor {
     ///
     /// # Errors
     /// If it is running, or the files cannot be removed.
-    pub fn wipe(&self, id: BrokerId) -> io::Result<()> {
+    pub fn wipe_disk(&self, id: BrokerId) -> io::Result<()> {
         let mut slots = self.lock_brokers();
-        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else {
+        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else {
             return Err(io::Error::other(format!("broker {id} lives")));
         };
         self.join_thread(slot);
@@ -508,7 +508,7 @@ impl Supervisor {
         let rack = Racks::least_used(self.lock_manifest().brokers().iter().map(|member| member.rack.as_ref()));
         let member = ManifestBroker { id, port: ports.first.local_addr()?.port(), directory, rack };
         self.lock_manifest().add(member.clone())?;
-        self.launch_broker(member, ports)?;
+        self.register_and_spawn_broker(member, ports)?;
         self.publish_addresses();
         Ok(id)
     }
@@ -519,12 +519,12 @@ impl Supervisor {
     /// If the files cannot be removed.
     pub fn remove_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
         let mut slots = self.lock_brokers();
-        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
+        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else { return Ok(false) };
         self.join_thread(slot);
         if let Some(service) = slot.service.take() {
             service.shut_down(true);
             // The next broker may get its port.
-            service.await_closed();
+            service.wait_ports_closed();
         }
         slots.remove(&id);
         let directory = self.random_directory_id();
@@ -538,7 +538,7 @@ impl Supervisor {
     }
 
     /// Pauses or resumes time. False if nothing changes.
-    pub fn set_paused(&self, is_paused: bool) -> bool {
+    pub fn set_time_paused(&self, is_paused: bool) -> bool {
         if !self.host.clock.set_paused(is_paused) {
             return false;
         }
@@ -600,7 +600,7 @@ impl Supervisor {
     /// Waits until a condition holds, and checks it after every change. Returns whether it holds in time.
     pub fn wait_until(&self, limit: Duration, is_true: impl Fn() -> bool) -> bool {
         let until = std::time::Instant::now() + limit;
-        let mut version = self.host.history.version();
+        let mut version = self.host.history.change_count();
         loop {
             if is_true() {
                 return true;
@@ -653,7 +653,7 @@ impl Drop for Supervisor {
     }
 }
 
-pub(super) fn is_alive(slot: &BrokerHandle) -> bool {
+pub(super) fn is_broker_alive(slot: &BrokerHandle) -> bool {
     slot.thread.is_some() && !matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_))
 }
 
@@ -698,7 +698,7 @@ fn cluster_config(
     // With racks, consumers read from the replica in theirs.
     config.clients.selects_by_rack = manifest.brokers().iter().any(|member| member.rack.is_some());
     for setting in secured.chain(options.settings.iter().cloned()) {
-        set_static(&mut config, &setting.key, &setting.value)
+        set_static_config(&mut config, &setting.key, &setting.value)
             .map_err(|error| ClusterStartError::Setting { name: setting.key.clone(), reason: error.to_string() })?;
     }
     add_anonymous_super_user(options, &mut config.access.super_users).map_err(ClusterStartError::Settings)?;

@@ -168,9 +168,8 @@ fn describe_tls_error(error: &Error) -> String {
         Error::NoCertificatesPresented => {
             format!("it shows no certificate, and this listener requires one, with a key of {SUPPORTED_KEYS}")
         }
-        Error::InvalidCertificate(reason) => {
-            x509::explain_unsupported(reason).unwrap_or_else(|| format!("its certificate is not accepted ({reason})"))
-        }
+        Error::InvalidCertificate(reason) => x509::explain_unsupported_certificate(reason)
+            .unwrap_or_else(|| format!("its certificate is not accepted ({reason})")),
         error => format!("TLS failed: {error}"),
     }
 }

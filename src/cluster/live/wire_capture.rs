@@ -227,7 +227,7 @@ impl WireRecorder {
         captured
             .ring
             .drop_in_flight(now, |to| matches!(to, CapturedMessageEndpoint::Broker(id) if !running.contains(id)));
-        let mut view = captured.ring.view(request, is_paused);
+        let mut view = captured.ring.messages_view(request, is_paused);
         (view.at_us, view.lost) = (now.0 / 1_000, captured.lost);
         view
     }

@@ -8,7 +8,7 @@ use crate::sim::run::plan_file::FaultPlanFile;
 use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
 use kafkarium_command::{ClusterPredicate, Command, Reply};
-use kafkarium_engine::controller::static_config::set_static;
+use kafkarium_engine::controller::static_config::set_static_config;
 use kafkarium_observer::lesson_model::{Lesson, LessonScriptLine};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -54,7 +54,8 @@ pub fn initial_sim_run(lesson: &Lesson) -> SimRun {
         Some(plan) => FaultPlanFile::parse(plan).expect("a plan that was read with its demo").to_run(),
         None => SimRun::interactive_with_config(lesson.seed, i32::from(lesson.brokers), |config| {
             for setting in &lesson.settings {
-                set_static(config, &setting.key, &setting.value).expect("settings that were read with their demo");
+                set_static_config(config, &setting.key, &setting.value)
+                    .expect("settings that were read with their demo");
             }
         }),
     };

@@ -48,8 +48,8 @@ impl ClusterApi for SwitchableClusterApi {
         self.current().execute(command)
     }
 
-    fn recording(&self) -> Result<Vec<u8>, String> {
-        self.current().recording()
+    fn recording_file_bytes(&self) -> Result<Vec<u8>, String> {
+        self.current().recording_file_bytes()
     }
 
     fn recent_events(&self) -> Result<Vec<Value>, String> {
@@ -109,14 +109,14 @@ impl<P: ConsoleBackend> LessonBackend<P> {
         Ok(())
     }
 
-    fn current(&self) -> &dyn ConsoleBackend {
+    fn active_backend(&self) -> &dyn ConsoleBackend {
         match &self.lesson_sim {
             Some(lesson_sim) => lesson_sim,
             None => &self.base,
         }
     }
 
-    fn current_mut(&mut self) -> &mut dyn ConsoleBackend {
+    fn active_backend_mut(&mut self) -> &mut dyn ConsoleBackend {
         match &mut self.lesson_sim {
             Some(lesson_sim) => lesson_sim,
             None => &mut self.base,
@@ -132,99 +132,99 @@ impl<P: ConsoleBackend> LessonBackend<P> {
 impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.has_switched = false;
-        self.current_mut().view(request)
+        self.active_backend_mut().view(request)
     }
 
     fn poll_change(&mut self) -> ViewUpdateKind {
-        if self.has_switched { ViewUpdateKind::State } else { self.current_mut().poll_change() }
+        if self.has_switched { ViewUpdateKind::State } else { self.active_backend_mut().poll_change() }
     }
 
-    fn submit(&mut self, line: &str) -> ConsoleCommandId {
-        self.current_mut().submit(line)
+    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
+        self.active_backend_mut().submit_command(line)
     }
 
     fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
         let mut replies = std::mem::take(&mut self.replies);
-        replies.extend(self.current_mut().take_replies());
+        replies.extend(self.active_backend_mut().take_replies());
         replies
     }
 
     fn await_reply(&mut self, limit: Duration) {
         if self.replies.is_empty() {
-            self.current_mut().await_reply(limit);
+            self.active_backend_mut().await_reply(limit);
         }
     }
 
     fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
-        self.current().predict_effect(line)
+        self.active_backend().predict_effect(line)
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {
-        self.current().inverse_command(line)
+        self.active_backend().inverse_command(line)
     }
 
     fn preview_deletion(&self, line: &str) -> Option<DeleteCommandPreview> {
-        self.current().preview_deletion(line)
+        self.active_backend().preview_deletion(line)
     }
 
-    fn refresh(&mut self) {
-        self.current_mut().refresh();
+    fn request_refresh(&mut self) {
+        self.active_backend_mut().request_refresh();
     }
 
     fn complete_line(&self, line: &str) -> LineCompletion {
-        self.current().complete_line(line)
+        self.active_backend().complete_line(line)
     }
 
     fn command_docs(&self) -> &[CommandDoc] {
-        self.current().command_docs()
+        self.active_backend().command_docs()
     }
 
     fn command_history(&self) -> Result<ClusterCommandHistory, String> {
-        self.current().command_history()
+        self.active_backend().command_history()
     }
 
     fn export_recording(&self) -> Result<Vec<u8>, String> {
-        self.current().export_recording()
+        self.active_backend().export_recording()
     }
 
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
-        self.current().topics(containing, limit)
+        self.active_backend().topics(containing, limit)
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
-        self.current_mut().produce(draft)
+        self.active_backend_mut().produce(draft)
     }
 
-    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId {
-        self.current_mut().open_reader(request)
+    fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {
+        self.active_backend_mut().open_tail_reader(request)
     }
 
     fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
-        self.current_mut().poll_tail(tail, limit)
+        self.active_backend_mut().poll_tail(tail, limit)
     }
 
     fn close_tail(&mut self, tail: TailId) {
-        self.current_mut().close_tail(tail);
+        self.active_backend_mut().close_tail(tail);
     }
 
     fn submit_read_only(&mut self, line: &str) {
-        self.current_mut().submit_read_only(line);
+        self.active_backend_mut().submit_read_only(line);
     }
 
     fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
-        self.current_mut().poll_read_only_reply()
+        self.active_backend_mut().poll_read_only_reply()
     }
 
     fn set_password(&mut self, new: &NewScramCredential) -> Option<ConsoleCommandId> {
-        self.current_mut().set_password(new)
+        self.active_backend_mut().set_password(new)
     }
 
     fn set_sql_query(&mut self, query: Option<&str>) {
-        self.current_mut().set_sql_query(query);
+        self.active_backend_mut().set_sql_query(query);
     }
 
     fn sql_state(&self) -> Option<SqlQueryState> {
-        self.current().sql_state()
+        self.active_backend().sql_state()
     }
 
     fn apply_lesson_action(&mut self, action: LessonReaderAction) {
@@ -242,7 +242,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
                 self.switch_api(None);
                 self.has_switched = true;
             }
-            action => self.current_mut().apply_lesson_action(action),
+            action => self.active_backend_mut().apply_lesson_action(action),
         }
     }
 }

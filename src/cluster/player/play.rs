@@ -131,7 +131,7 @@ impl LessonPlayer {
     }
 
     /// The kind of the next step.
-    pub fn peek_step(&self) -> LessonStepKind<'_> {
+    pub fn next_step_kind(&self) -> LessonStepKind<'_> {
         let Some(step) = self.steps.get(self.play_next) else { return LessonStepKind::End };
         match *step {
             LessonStepIndex::Scene(_) => LessonStepKind::Scene,
@@ -164,13 +164,13 @@ impl LessonPlayer {
     /// # Errors
     /// If a rule was broken meanwhile.
     pub fn mark_line_played(&mut self, host: &dyn LessonHost) -> Option<Result<ShownLessonPart, LessonMismatch>> {
-        let LessonStepKind::Line(line) = self.peek_step() else { return None };
+        let LessonStepKind::Line(line) = self.next_step_kind() else { return None };
         let shown = ShownLessonPart::Command { line: line.clone(), output: String::new() };
         self.play_next += 1;
-        Some(self.check_violation(shown, host))
+        Some(self.fail_on_violation(shown, host))
     }
 
-    fn check_violation(
+    fn fail_on_violation(
         &self,
         shown: ShownLessonPart,
         host: &dyn LessonHost,
@@ -207,7 +207,7 @@ impl LessonPlayer {
                 self.play_line(block, line, host)
             }
         };
-        let shown = shown.and_then(|shown| self.check_violation(shown, host));
+        let shown = shown.and_then(|shown| self.fail_on_violation(shown, host));
         Some(shown.and_then(|shown| self.verify_asides(host).map(|()| shown)))
     }
 

@@ -50,7 +50,7 @@ impl LessonSession {
     }
 
     /// Marks everything so far as read.
-    pub fn mark_read(&mut self) {
+    pub fn mark_all_read(&mut self) {
         self.has_unread = false;
     }
 
@@ -80,7 +80,7 @@ impl LessonSession {
 
     /// Begins the next line, and returns it; `None` if text comes next.
     pub fn begin_line(&mut self) -> Option<LessonScriptLine> {
-        let LessonStepKind::Line(line) = self.player.peek_step() else { return None };
+        let LessonStepKind::Line(line) = self.player.next_step_kind() else { return None };
         let line = line.clone();
         match &line.action {
             LessonScriptAction::LessonFocus(focus) => self.focus = focus.clone(),
@@ -109,9 +109,9 @@ impl LessonSession {
     }
 
     /// Shows text up to the next stop. True if there is nothing to read: the lesson continues with the next line.
-    pub fn show_until_stop(&mut self, host: &mut dyn LessonHost) -> bool {
+    pub fn show_text_until_stop(&mut self, host: &mut dyn LessonHost) -> bool {
         loop {
-            match self.player.peek_step() {
+            match self.player.next_step_kind() {
                 LessonStepKind::Line(_) => {
                     self.state = LessonState::Waiting;
                     return !self.has_unread;

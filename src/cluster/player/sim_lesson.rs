@@ -66,8 +66,8 @@ impl SimLesson {
             saved_timeline: None,
             allows_changes: false,
         };
-        if lesson.progress.show_until_stop(timeline) {
-            lesson.advance(timeline);
+        if lesson.progress.show_text_until_stop(timeline) {
+            lesson.play_until_stop(timeline);
         }
         lesson
     }
@@ -104,9 +104,9 @@ impl SimLesson {
     }
 
     /// Executes the next lines and shows the text after them, up to the next stop or until time has to pass.
-    fn advance(&mut self, timeline: &mut SimTimeline) {
+    fn play_until_stop(&mut self, timeline: &mut SimTimeline) {
         loop {
-            if !self.run_lines(timeline) || !self.progress.show_until_stop(timeline) {
+            if !self.run_lines(timeline) || !self.progress.show_text_until_stop(timeline) {
                 return;
             }
         }
@@ -154,7 +154,7 @@ impl SimLessonDriver for SimLesson {
         self.allows_changes && self.should_pause()
     }
 
-    fn suspend(&mut self, timeline: &SimTimeline) {
+    fn save_state_and_suspend(&mut self, timeline: &SimTimeline) {
         self.saved_timeline.get_or_insert_with(|| Box::new(timeline.clone()));
     }
 
@@ -179,8 +179,8 @@ impl SimLessonDriver for SimLesson {
                 }
                 LessonState::Waiting => {
                     self.save_checkpoint(timeline);
-                    self.progress.mark_read();
-                    self.advance(timeline);
+                    self.progress.mark_all_read();
+                    self.play_until_stop(timeline);
                 }
                 LessonState::Running(_) => self.finish_line(timeline),
                 LessonState::Finished | LessonState::Broken(_) => {}
@@ -196,7 +196,7 @@ impl SimLessonDriver for SimLesson {
     }
 
     fn speed_permille(&self, now: Instant) -> u32 {
-        let so_far_ms = now.since(self.line_started_at).as_millis();
+        let so_far_ms = now.duration_since(self.line_started_at).as_millis();
         let speedup =
             u64::try_from(so_far_ms).unwrap_or(u64::MAX).saturating_sub(SPEEDUP_AFTER_MS).saturating_add(1_000);
         let permille = speedup.min(SPEED_MAX_PERMILLE) * u64::from(self.progress.pace_permille()) / 1_000;
@@ -221,7 +221,7 @@ impl SimLessonDriver for SimLesson {
             };
             if !has_come {
                 // Time passes also while nothing happens.
-                timeline.run_to(due.max(timeline.now()));
+                timeline.run_to_time(due.max(timeline.now()));
                 return;
             }
             let has_passed = matches!(self.pending.take(), Some(LessonWait::Time(_)));
@@ -231,7 +231,7 @@ impl SimLessonDriver for SimLesson {
                 self.progress.play_line(timeline);
             }
             if self.progress.is_line_running() {
-                self.advance(timeline);
+                self.play_until_stop(timeline);
             }
         }
     }

@@ -107,8 +107,9 @@ impl CertAuthority {
     }
 
     fn has_expired(&self) -> bool {
-        x509::parse(&self.certificate)
-            .is_some_and(|parsed| x509::verify_validity(&parsed, UnixTime::now()) == Err(CertificateError::Expired))
+        x509::parse(&self.certificate).is_some_and(|parsed| {
+            x509::verify_validity_period(&parsed, UnixTime::now()) == Err(CertificateError::Expired)
+        })
     }
 
     /// Its own certificate, which clients trust.
@@ -317,7 +318,7 @@ mod tests {
         let chain = [certified.certificate.clone(), authority.certificate().clone()];
         let password = Secret::from("changeit");
         let stored = keystore::build_keystore("app", &certified.key, &chain, "changeit");
-        let found = keystores::parse_identity(&stored, Some(&password), None).expect("opened");
+        let found = keystores::parse_client_identity(&stored, Some(&password), None).expect("opened");
         assert_eq!((found.key, found.chain), (certified.private_key(), chain.to_vec()));
         let (trusted, ca) = (keystore::build_truststore(authority.certificate(), "changeit"), authority.certificate());
         assert_eq!(keystores::parse_certificates(&trusted, Some(&password)), Ok(vec![ca.clone()]));

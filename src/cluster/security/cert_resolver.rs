@@ -79,7 +79,7 @@ impl CertResolver {
     }
 
     /// The state of its certificate.
-    pub fn cert_state(&self) -> CertExpiryStatus {
+    pub fn expiry_status(&self) -> CertExpiryStatus {
         self.lock().0
     }
 

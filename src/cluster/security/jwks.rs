@@ -29,7 +29,7 @@ pub fn load_validator(config: &ClusterConfig) -> Result<Option<JwtValidator>, St
             let path = path.strip_prefix("//").unwrap_or(path);
             std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?
         }
-        None => fetch(url)?,
+        None => fetch_key_set(url)?,
     };
     let audiences = setting("sasl.oauthbearer.expected.audience").map(String::as_str).unwrap_or_default();
     let clock_skew_s = setting("sasl.oauthbearer.clock.skew.seconds").and_then(|seconds| seconds.parse().ok());
@@ -42,7 +42,7 @@ pub fn load_validator(config: &ClusterConfig) -> Result<Option<JwtValidator>, St
     JwtValidator::from_jwks(&text, expected).map(Some).map_err(|reason| format!("{url}: {reason}"))
 }
 
-fn fetch(url: &str) -> Result<String, String> {
+fn fetch_key_set(url: &str) -> Result<String, String> {
     if !url.starts_with("http://") && !url.starts_with("https://") {
         return Err(format!("{url} begins with none of https://, http:// and file:"));
     }

@@ -74,7 +74,7 @@ fn format_attribute(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
     })
 }
 
-fn format_name(name: &X509Name<'_>) -> Option<String> {
+fn format_x509_name(name: &X509Name<'_>) -> Option<String> {
     let mut parts = Vec::new();
     for part in name.iter() {
         parts.push(part.iter().map(format_attribute).collect::<Option<Vec<_>>>()?.join("+"));
@@ -85,7 +85,7 @@ fn format_name(name: &X509Name<'_>) -> Option<String> {
 
 /// The subject's distinguished name, with the last part first. `None`: the certificate is invalid.
 pub fn distinguished_name(certificate: &[u8]) -> Option<String> {
-    format_name(x509::parse(certificate)?.subject())
+    format_x509_name(x509::parse(certificate)?.subject())
 }
 
 #[cfg(test)]
@@ -118,7 +118,7 @@ mod tests {
         ] {
             let bytes = hex::decode(der).expect("hexadecimal");
             let (_, name) = X509Name::from_der(&bytes).expect(der);
-            assert_eq!(format_name(&name).as_deref(), Some(expected), "{der}");
+            assert_eq!(format_x509_name(&name).as_deref(), Some(expected), "{der}");
         }
         assert_eq!(distinguished_name(b"\x30\x03abc"), None);
     }

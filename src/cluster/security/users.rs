@@ -119,7 +119,7 @@ pub fn provision_users(
 ) -> Result<(), String> {
     let known = scram_users::describe_credentials(connection)?;
     // A locked user cannot log in, and is known by its rights.
-    let described = connection.send(&acls::build_describe_request(&AclResourceFilter::default(), None))?;
+    let described = connection.send_and_receive(&acls::build_describe_request(&AclResourceFilter::default(), None))?;
     let acls = || described.resources.iter().flat_map(|resource| &resource.acls);
     let is_new = |user: &str| {
         !known.iter().any(|credential| credential.user == user)
@@ -139,7 +139,7 @@ pub fn provision_users(
     let rights: Vec<_> = DEFAULT_ACLS.iter().filter(|(user, ..)| is_new(user)).map(right).collect();
     if !rights.is_empty() {
         // First: a user that can log in before that would be refused.
-        let response = connection.send(&CreateAclsRequest::default().with_creations(rights))?;
+        let response = connection.send_and_receive(&CreateAclsRequest::default().with_creations(rights))?;
         for result in response.results {
             match ErrorCode::from_code(result.error_code) {
                 ErrorCode::None => {}

@@ -122,12 +122,12 @@ impl ClusterApi for SimClusterApi {
         reply.unwrap_or_else(|| Reply::failed(PANICKED_ERROR))
     }
 
-    fn recording(&self) -> Result<Vec<u8>, String> {
+    fn recording_file_bytes(&self) -> Result<Vec<u8>, String> {
         Err(NO_RECORDING_ERROR.to_owned())
     }
 
     fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
-        self.0.lock_sim().report(scope)
+        self.0.lock_sim().cluster_report(scope)
     }
 
     fn events_after(&self, after: u64, _timeout: Duration) -> EventPage {
@@ -187,10 +187,10 @@ impl ConsoleBackend for SimConsoleBackend {
         self.shared.lock_sim().poll_change()
     }
 
-    fn submit(&mut self, line: &str) -> ConsoleCommandId {
-        let id = self.shared.try_with_sim(|sim| sim.submit(line));
+    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
+        let id = self.shared.try_with_sim(|sim| sim.submit_command(line));
         self.shared.woken.notify_all();
-        id.unwrap_or_else(|| self.shared.lock_sim().reject(line, PANICKED_ERROR))
+        id.unwrap_or_else(|| self.shared.lock_sim().reject_command(line, PANICKED_ERROR))
     }
 
     fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
@@ -227,11 +227,11 @@ impl ConsoleBackend for SimConsoleBackend {
 
     fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
         let id = self.shared.try_with_sim(|sim| sim.produce(draft));
-        id.unwrap_or_else(|| self.shared.lock_sim().reject("produce", PANICKED_ERROR))
+        id.unwrap_or_else(|| self.shared.lock_sim().reject_command("produce", PANICKED_ERROR))
     }
 
-    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId {
-        self.shared.lock_sim().open_reader(request)
+    fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {
+        self.shared.lock_sim().open_tail_reader(request)
     }
 
     fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {

@@ -42,7 +42,7 @@ impl ReplicaCountsPerBroker {
     }
 
     /// The number on a broker, for a topic and in total.
-    fn topic_and_total(&self, topic: usize, broker: BrokerId) -> (usize, usize) {
+    fn topic_and_total_counts(&self, topic: usize, broker: BrokerId) -> (usize, usize) {
         (broker_load(&self.by_topic[topic], broker), broker_load(&self.total, broker))
     }
 }
@@ -124,10 +124,10 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// The best broker for another replica of a partition.
-    fn best_broker(&self, index: usize, is_eligible: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
+    fn best_broker_for_replica(&self, index: usize, is_eligible: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
         let free = self.allowed.iter().copied().filter(|broker| !self.assignments[index].contains(broker));
         let cost = |broker: &BrokerId| {
-            let (of_topic, all) = self.replicas.topic_and_total(self.topic_of[index], *broker);
+            let (of_topic, all) = self.replicas.topic_and_total_counts(self.topic_of[index], *broker);
             (self.is_rack_taken(index, *broker, None), of_topic, all)
         };
         free.filter(|broker| is_eligible(*broker)).min_by_key(cost)
@@ -136,7 +136,7 @@ impl<'a> ReplicaBalancer<'a> {
     /// Adds replicas until there are `count`, or until no broker is left.
     pub(super) fn add_replicas(&mut self, index: usize, count: usize) {
         while self.assignments[index].len() < count {
-            let Some(next) = self.best_broker(index, |_| true) else { return };
+            let Some(next) = self.best_broker_for_replica(index, |_| true) else { return };
             self.replicas.add(self.topic_of[index], next);
             self.assignments[index].push(next);
         }
@@ -148,7 +148,7 @@ impl<'a> ReplicaBalancer<'a> {
             let leader = current.leader.filter(|leader| self.assignments[index].contains(leader));
             let leader = leader.unwrap_or(self.assignments[index][0]);
             let cost = |broker: &&BrokerId| {
-                let (of_topic, all) = self.replicas.topic_and_total(self.topic_of[index], **broker);
+                let (of_topic, all) = self.replicas.topic_and_total_counts(self.topic_of[index], **broker);
                 let is_behind = !current.in_sync.contains(*broker);
                 (is_behind, self.is_rack_taken(index, **broker, Some(**broker)), of_topic, all)
             };
@@ -160,7 +160,7 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// Moves all replicas to the allowed brokers.
-    pub(super) fn move_to_allowed(&mut self) {
+    pub(super) fn move_to_allowed_brokers(&mut self) {
         for index in &mut self.assignments {
             index.retain(|broker| self.allowed.contains(broker));
         }
@@ -173,7 +173,7 @@ impl<'a> ReplicaBalancer<'a> {
 
     /// The new replicas of a partition on drained brokers: remaining ones first, beginning with one that can lead at once. With too few other
     /// brokers, or if only leaders move, the drained replicas stay.
-    pub(super) fn reassign_drained(
+    pub(super) fn replicas_after_drain(
         &mut self,
         index: usize,
         current: &CurrentPartitionPlacement,
@@ -195,7 +195,7 @@ impl<'a> ReplicaBalancer<'a> {
         if leads_on {
             *leader_counts.entry(replicas[0]).or_default() += 1;
         } else {
-            put_leader_first(replicas, may_lead, leader_counts);
+            choose_preferred_leader(replicas, may_lead, leader_counts);
         }
         let missing = current.replicas.len() - replicas.len();
         let rest: Vec<BrokerId> = current.replicas.iter().copied().filter(|old| !replicas.contains(old)).collect();
@@ -213,7 +213,8 @@ impl<'a> ReplicaBalancer<'a> {
                 let is_first = |broker: &BrokerId| self.assignments[index].first() == Some(broker);
                 let from = crowded.max_by_key(|broker| (!is_first(broker), broker_load(&self.replicas.total, *broker)));
                 let Some(from) = from else { break };
-                let Some(to) = self.best_broker(index, |broker| !self.is_rack_taken(index, broker, None)) else {
+                let Some(to) = self.best_broker_for_replica(index, |broker| !self.is_rack_taken(index, broker, None))
+                else {
                     break;
                 };
                 self.move_replica(index, from, to);
@@ -237,7 +238,7 @@ impl<'a> ReplicaBalancer<'a> {
     pub(super) fn balance(&mut self) {
         for target in [PartitionBalanceKind::Replicas, PartitionBalanceKind::Leaders] {
             for topic in 0..self.topic_partitions.len() {
-                while self.balance_topic(target, topic) {}
+                while self.try_topic_balance_step(target, topic) {}
             }
             while self.balance_totals(target) {}
         }
@@ -278,10 +279,12 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// A step for a topic. Whether one was possible.
-    fn balance_topic(&mut self, target: PartitionBalanceKind, topic: usize) -> bool {
+    fn try_topic_balance_step(&mut self, target: PartitionBalanceKind, topic: usize) -> bool {
         [true, false].into_iter().any(|only_first| {
-            let pairs =
-                self.unbalanced_pairs(|broker| self.counts_of_kind(target).topic_and_total(topic, broker), only_first);
+            let pairs = self.unbalanced_pairs(
+                |broker| self.counts_of_kind(target).topic_and_total_counts(topic, broker),
+                only_first,
+            );
             pairs.into_iter().any(|(from, to)| self.move_replica_or_leader(target, topic, from, to))
         })
     }
@@ -291,18 +294,18 @@ impl<'a> ReplicaBalancer<'a> {
         [true, false].into_iter().any(|only_first| {
             let pairs = self
                 .unbalanced_pairs(|broker| (broker_load(&self.counts_of_kind(target).total, broker), 0), only_first);
-            pairs.into_iter().any(|(from, to)| self.balance_pair(target, from, to))
+            pairs.into_iter().any(|(from, to)| self.balance_broker_pair(target, from, to))
         })
     }
 
-    fn balance_pair(&mut self, target: PartitionBalanceKind, from: BrokerId, to: BrokerId) -> bool {
+    fn balance_broker_pair(&mut self, target: PartitionBalanceKind, from: BrokerId, to: BrokerId) -> bool {
         let mut has_stepped = false;
         for topic in 0..self.topic_partitions.len() {
             let shares = self.counts_of_kind(target);
             if broker_load(&shares.total, from) < broker_load(&shares.total, to) + 2 {
                 break;
             }
-            let is_uneven = shares.topic_and_total(topic, from).0 > shares.topic_and_total(topic, to).0;
+            let is_uneven = shares.topic_and_total_counts(topic, from).0 > shares.topic_and_total_counts(topic, to).0;
             has_stepped |= is_uneven && self.move_replica_or_leader(target, topic, from, to);
         }
         has_stepped
@@ -374,7 +377,7 @@ impl ReplicaBalancer<'_> {
 }
 
 /// Puts one of the first `may_lead` replicas first: on the broker with the fewest leaders.
-fn put_leader_first(replicas: &mut [BrokerId], may_lead: usize, leader_counts: &mut CountPerBroker) {
+fn choose_preferred_leader(replicas: &mut [BrokerId], may_lead: usize, leader_counts: &mut CountPerBroker) {
     let best = (0..may_lead.min(replicas.len())).min_by_key(|index| broker_load(leader_counts, replicas[*index]));
     if let Some(index) = best {
         replicas[..=index].rotate_right(1);

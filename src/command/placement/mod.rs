@@ -102,7 +102,7 @@ impl ClusterReplicaPlacement {
     /// Why it is impossible.
     pub fn plan_moves(&self, goal: &ReassignmentGoal<'_>) -> Result<Vec<PartitionMove>, String> {
         let placed: Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)> = match goal {
-            ReassignmentGoal::Spread { topics, over } => self.plan_spread(topics, *over)?,
+            ReassignmentGoal::Spread { topics, over } => self.plan_even_spread(topics, *over)?,
             ReassignmentGoal::Drain { brokers, only_leaders } => self.plan_drain(brokers, *only_leaders)?,
             ReassignmentGoal::ReplicationFactor { topic, count } => self.plan_replication_factor(topic, *count)?,
             ReassignmentGoal::Explicit { partitions, to } => {
@@ -124,7 +124,7 @@ impl ClusterReplicaPlacement {
         Ok(moves.map(|(current, to)| PartitionMove { current: current.clone(), to }).collect())
     }
 
-    fn plan_spread(
+    fn plan_even_spread(
         &self,
         topics: &[String],
         over: Option<&[BrokerId]>,
@@ -156,7 +156,7 @@ impl ClusterReplicaPlacement {
                 let topic = &most.partition.topic;
                 return Err(format!("{topic} has {replicas} of each partition: {brokers} cannot hold them"));
             }
-            balancer.move_to_allowed();
+            balancer.move_to_allowed_brokers();
         }
         balancer.spread_across_racks();
         balancer.balance();
@@ -187,7 +187,7 @@ impl ClusterReplicaPlacement {
         }
         let touched: Vec<usize> = (0..all.len()).filter(|index| is_touched(all[*index])).collect();
         let without =
-            |index: usize| (all[index], balancer.reassign_drained(index, all[index], !only_leaders, &mut leads));
+            |index: usize| (all[index], balancer.replicas_after_drain(index, all[index], !only_leaders, &mut leads));
         Ok(touched.into_iter().map(without).collect())
     }
 

@@ -56,7 +56,7 @@ pub fn format_bytes(bytes: u64) -> String {
 }
 
 /// `orders-0, orders-1`, `orders-0, orders-1, orders-2 and 4 more`.
-fn format_names(names: &[String]) -> String {
+fn format_partition_names(names: &[String]) -> String {
     match names.len().checked_sub(NAMES_MAX) {
         None | Some(0) => names.join(", "),
         Some(more) => format!("{} and {more} more", names[..NAMES_MAX].join(", ")),
@@ -72,7 +72,7 @@ impl ReassignmentPlan {
     }
 
     /// The same plan with its obstacles: new replicas on brokers that are down, and partitions without a leader.
-    pub fn detect_obstacles(self, layout: &ClusterReplicaPlacement) -> ReassignmentPlan {
+    pub fn with_detected_obstacles(self, layout: &ClusterReplicaPlacement) -> ReassignmentPlan {
         let mut absent = BTreeMap::<BrokerId, usize>::new();
         for broker in self
             .moves
@@ -90,8 +90,9 @@ impl ReassignmentPlan {
             self.moves.iter().filter(|one| one.current.leader.is_none() && one.added_replicas().next().is_some());
         let leaderless: Vec<String> = leaderless.map(|one| one.current.partition.to_string()).collect();
         let have = if leaderless.len() == 1 { "has" } else { "have" };
-        let no_leader = (!leaderless.is_empty())
-            .then(|| format!("{} {have} no leader: nothing is copied until there is one.", format_names(&leaderless)));
+        let no_leader = (!leaderless.is_empty()).then(|| {
+            format!("{} {have} no leader: nothing is copied until there is one.", format_partition_names(&leaderless))
+        });
         ReassignmentPlan { obstacles: absent.into_iter().map(waits).chain(no_leader).collect(), ..self }
     }
 
@@ -110,7 +111,7 @@ impl ReassignmentPlan {
     }
 
     /// The duration if no broker sends or receives more than `rate` bytes per second, in milliseconds. `None` if a size is unknown.
-    pub(crate) fn duration_ms(&self, rate: u64) -> Option<u64> {
+    pub(crate) fn estimated_duration_ms(&self, rate: u64) -> Option<u64> {
         self.bytes_to_copy()?;
         let batch = self.batch_size.clamp(1, self.moves.len().max(1));
         let busiest = |moves: &[PartitionMove]| {
@@ -129,7 +130,7 @@ impl ReassignmentPlan {
     }
 
     /// Partitions with too few in-sync replicas until the new ones have caught up: the present number, and the wanted one.
-    pub fn under_replicated(&self) -> Vec<(&PartitionArg, usize, usize)> {
+    pub fn under_replicated_partitions(&self) -> Vec<(&PartitionArg, usize, usize)> {
         let shortage = |planned: &PartitionMove| {
             let wanted = planned.to.len();
             let in_sync = planned.current.in_sync.len();
@@ -172,7 +173,7 @@ impl ReassignmentPlan {
     /// The duration, in a sentence.
     fn describe_duration(&self) -> Option<String> {
         let rate = self.throttle.unwrap_or(DEFAULT_RATE);
-        let duration = self.duration_ms(rate).filter(|_| self.new_replica_count() > 0)?;
+        let duration = self.estimated_duration_ms(rate).filter(|_| self.new_replica_count() > 0)?;
         // An estimate is not exact to the millisecond.
         let duration = format_duration(duration.div_ceil(1_000).max(1) * 1_000);
         let shown = format!("{}/s", format_bytes(rate));
@@ -191,12 +192,14 @@ impl ReassignmentPlan {
         if self.moves.is_empty() {
             return vec!["Nothing has to move.".to_owned()];
         }
-        let short = self.under_replicated();
+        let short = self.under_replicated_partitions();
         let names: Vec<String> =
             short.iter().map(|(partition, in_sync, wanted)| format!("{partition} ({in_sync} of {wanted})")).collect();
         let meanwhile = match names.as_slice() {
             [] => "The old replicas stay until the new ones are in sync.".to_owned(),
-            names => format!("Until then these partitions have fewer in-sync replicas: {}.", format_names(names)),
+            names => {
+                format!("Until then these partitions have fewer in-sync replicas: {}.", format_partition_names(names))
+            }
         };
         let sentences = [Some(self.describe_size()), self.describe_duration(), Some(meanwhile)].into_iter().flatten();
         sentences.chain(self.obstacles.iter().cloned()).collect()
@@ -236,14 +239,14 @@ impl ReassignmentPlan {
                 "bytes": planned.current.size_bytes,
             })
         });
-        let short = self.under_replicated().into_iter().map(|(partition, in_sync, wanted)| {
+        let short = self.under_replicated_partitions().into_iter().map(|(partition, in_sync, wanted)| {
             json!({"partition": partition.to_string(), "in_sync": in_sync, "replicas": wanted})
         });
         json!({
             "moves": moves.collect::<Vec<_>>(),
             "bytes": self.bytes_to_copy(),
             "throttle": self.throttle,
-            "takes_ms": self.duration_ms(self.throttle.unwrap_or(DEFAULT_RATE)),
+            "takes_ms": self.estimated_duration_ms(self.throttle.unwrap_or(DEFAULT_RATE)),
             "short": short.collect::<Vec<_>>(),
             "reassignment": reassignment_json(&self.moves),
         })

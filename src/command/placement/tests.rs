@@ -180,7 +180,7 @@ fn a_plan_reports_its_cost() {
     let plan = plan_for("drain 2 --throttle 1MB/s --batch 2");
     assert_eq!((plan.new_replica_count(), plan.bytes_to_copy()), (5, Some(5_000_000)));
     // Three batches: two at once, all to broker 3.
-    assert_eq!(plan.duration_ms(1_000_000), Some(5_000));
+    assert_eq!(plan.estimated_duration_ms(1_000_000), Some(5_000));
     let sentences = plan.summary();
     assert_eq!(sentences[0], "5 partitions move: 5 new replicas, 5.0 MB to copy.");
     assert_eq!(sentences[1], "At 1.0 MB/s per broker this takes about 5 s, 2 at once.");
@@ -191,6 +191,6 @@ fn a_plan_reports_its_cost() {
     assert!(only_orders.summary()[2].contains("stay until the new ones are in sync"), "{:?}", only_orders.summary());
     let mut unknown = plan_for("drain 2");
     unknown.moves[0].current.size_bytes = None;
-    assert_eq!((unknown.bytes_to_copy(), unknown.duration_ms(1)), (None, None));
+    assert_eq!((unknown.bytes_to_copy(), unknown.estimated_duration_ms(1)), (None, None));
     assert_eq!(plan_for("reassign start orders-0 --to 1,2").to_text(), "Nothing has to move.");
 }

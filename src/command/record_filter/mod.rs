@@ -20,7 +20,7 @@ use serde_json::value::RawValue;
 use std::collections::HashMap;
 use std::convert::identity;
 
-pub use parse::{parse, parse_time};
+pub use parse::{parse_record_filter, parse_time};
 
 /// A condition on records; the default is true of every record.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -222,7 +222,7 @@ fn value_at_path(field: Option<&str>, path: &[JsonPathStep]) -> FilterFieldValue
     if path.is_empty() {
         return FilterFieldValue::Text(field.to_owned());
     }
-    let Some(found) = serde_json::from_str(field).ok().and_then(|json| follow_path(json, path)) else {
+    let Some(found) = serde_json::from_str(field).ok().and_then(|json| raw_json_at_path(json, path)) else {
         return FilterFieldValue::Missing;
     };
     match found.get() {
@@ -237,18 +237,18 @@ fn value_at_path(field: Option<&str>, path: &[JsonPathStep]) -> FilterFieldValue
 }
 
 /// The JSON value at a path. A field's name may contain dots.
-fn follow_path<'j>(json: &'j RawValue, path: &[JsonPathStep]) -> Option<&'j RawValue> {
+fn raw_json_at_path<'j>(json: &'j RawValue, path: &[JsonPathStep]) -> Option<&'j RawValue> {
     match path {
         [] => Some(json),
         [JsonPathStep::Index(index), rest @ ..] => {
             let items: Vec<&RawValue> = serde_json::from_str(json.get()).ok()?;
-            follow_path(items.get(*index)?, rest)
+            raw_json_at_path(items.get(*index)?, rest)
         }
         [JsonPathStep::Field(first), ..] => {
             let fields: HashMap<String, &RawValue> = serde_json::from_str(json.get()).ok()?;
             let mut name = first.clone();
             for position in 1.. {
-                if let Some(found) = fields.get(&name).and_then(|inner| follow_path(inner, &path[position..])) {
+                if let Some(found) = fields.get(&name).and_then(|inner| raw_json_at_path(inner, &path[position..])) {
                     return Some(found);
                 }
                 let Some(JsonPathStep::Field(next)) = path.get(position) else { break };
@@ -291,7 +291,7 @@ mod tests {
     }
 
     fn holds(text: &str) -> bool {
-        parse(text, 1_600_000, 0).expect(text).matches(&record())
+        parse_record_filter(text, 1_600_000, 0).expect(text).matches(&record())
     }
 
     #[test]
@@ -345,8 +345,8 @@ mod tests {
             assert!(!holds(text), "{text}");
         }
         let tombstone = DisplayRecord { value: None, ..record() };
-        assert!(parse("value = null", 0, 0).expect("a query").matches(&tombstone));
-        assert!(!parse("value ~ a", 0, 0).expect("a query").matches(&tombstone));
+        assert!(parse_record_filter("value = null", 0, 0).expect("a query").matches(&tombstone));
+        assert!(!parse_record_filter("value ~ a", 0, 0).expect("a query").matches(&tombstone));
     }
 
     #[test]
@@ -356,7 +356,7 @@ mod tests {
             headers: vec![("hop".into(), "a".into()), ("hop".into(), "b".into())],
             ..DisplayRecord::default()
         };
-        let holds = |text: &str| parse(text, 0, 0).expect(text).matches(&record);
+        let holds = |text: &str| parse_record_filter(text, 0, 0).expect(text).matches(&record);
         for text in ["Müller", "value ~ \"r & Sö\"", "a/b", "value.tags ~ 😀", "header.hop = a", "header.hop = b"] {
             assert!(holds(text), "{text}");
         }
@@ -379,7 +379,7 @@ mod tests {
             ("key = a b", "`b`"),
             ("header = a", "header.NAME"),
         ] {
-            let error = parse(text, 0, 0).expect_err(text);
+            let error = parse_record_filter(text, 0, 0).expect_err(text);
             assert!(error.contains(expected), "{text}: {error}");
         }
     }

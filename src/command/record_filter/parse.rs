@@ -69,7 +69,7 @@ fn tokenize(text: &str) -> Result<Vec<FilterToken>, String> {
 ///
 /// # Errors
 /// A message that names the invalid text.
-pub fn parse(text: &str, now_ms: i64, utc_offset_s: i32) -> Result<RecordFilter, String> {
+pub fn parse_record_filter(text: &str, now_ms: i64, utc_offset_s: i32) -> Result<RecordFilter, String> {
     let tokens = tokenize(text)?;
     let mut alternatives = Vec::new();
     let mut all = Vec::new();

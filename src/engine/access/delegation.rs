@@ -109,7 +109,7 @@ impl DelegationSecretKey {
     }
 
     /// A token's HMAC, which its bearer has to know (`DelegationTokenManager.createHmac`).
-    pub fn hmac(&self, id: &str) -> Vec<u8> {
+    pub fn token_hmac(&self, id: &str) -> Vec<u8> {
         ScramHash::Sha512.hmac(&self.0, id.as_bytes()).as_ref().to_vec()
     }
 
@@ -118,13 +118,13 @@ impl DelegationSecretKey {
         let rounds = NonZeroU32::new(ITERATIONS_MIN).expect("more than none");
         let salt = ScramHash::Sha256.hmac(&self.0, format!("salt of {id}").as_bytes());
         let salt = &salt.as_ref()[..SALT_BYTES];
-        let salted = hash.salted_password(&BASE64_STANDARD.encode(self.hmac(id)), salt, rounds);
+        let salted = hash.salted_password(&BASE64_STANDARD.encode(self.token_hmac(id)), salt, rounds);
         ScramCredential::from_salted_password(hash, &salted, salt, ITERATIONS_MIN)
     }
 
     /// The token with an HMAC.
-    pub fn find_token<'a>(&self, tokens: &'a DelegationTokens, hmac: &[u8]) -> Option<&'a DelegationToken> {
-        tokens.values().find(|token| constant_time_eq(&self.hmac(&token.id), hmac))
+    pub fn find_token_by_hmac<'a>(&self, tokens: &'a DelegationTokens, hmac: &[u8]) -> Option<&'a DelegationToken> {
+        tokens.values().find(|token| constant_time_eq(&self.token_hmac(&token.id), hmac))
     }
 }
 
@@ -136,7 +136,7 @@ mod tests {
     fn the_hmac_matches_kafkas_and_works_as_a_password() {
         let key = DelegationSecretKey::new("secret").expect("a key");
         // printf id | openssl dgst -sha512 -hmac secret
-        let hmac = key.hmac("id");
+        let hmac = key.token_hmac("id");
         assert_eq!((hmac.len(), format!("{key:?}").contains("secret")), (64, false));
         for hash in [ScramHash::Sha256, ScramHash::Sha512] {
             let credential = key.scram_credential("id", hash);

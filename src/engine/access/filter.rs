@@ -33,7 +33,7 @@ pub(crate) struct AclBindingFilter<'a> {
 }
 
 /// Reads a code: "any", or a known value; `None` if it is neither.
-fn parse_code<T>(code: i8, known: fn(i8) -> Option<T>) -> Option<Option<T>> {
+fn parse_code_or_any<T>(code: i8, known: fn(i8) -> Option<T>) -> Option<Option<T>> {
     if code == ANY { Some(None) } else { known(code).map(Some) }
 }
 
@@ -48,13 +48,13 @@ macro_rules! define_constructors {
                     code => AclNameMatchMode::Exact(PatternType::from_code(code)?),
                 };
                 Some(AclBindingFilter {
-                    resource: parse_code(request.resource_type_filter, ResourceType::from_code)?,
+                    resource: parse_code_or_any(request.resource_type_filter, ResourceType::from_code)?,
                     name: request.resource_name_filter.as_deref(),
                     pattern: names,
                     principal: request.principal_filter.as_deref(),
                     host: request.host_filter.as_deref(),
-                    operation: parse_code(request.operation, Operation::from_code)?,
-                    permission: parse_code(request.permission_type, Permission::from_code)?,
+                    operation: parse_code_or_any(request.operation, Operation::from_code)?,
+                    permission: parse_code_or_any(request.permission_type, Permission::from_code)?,
                 })
             }
         )*

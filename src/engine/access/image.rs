@@ -23,7 +23,7 @@ pub struct SecurityImage {
 
 impl SecurityImage {
     /// Whether it is empty, so that snapshots can omit it.
-    pub fn is_unused(access: &Arc<SecurityImage>) -> bool {
+    pub fn is_empty(access: &Arc<SecurityImage>) -> bool {
         access.acls.is_empty() && access.users.is_empty() && access.tokens.is_empty()
     }
 

@@ -215,7 +215,7 @@ impl JwtValidator {
         let user = jwt.claims[subject.unwrap_or("sub")].as_str().map(java_trim).filter(|user| !user.is_empty());
         let user =
             user.ok_or(LoginError::InvalidClaim(subject.map_or("sub", |_| "of sasl.oauthbearer.sub.claim.name")))?;
-        let until_ms = self.check_times(jwt, now_ms).map_err(|error| error.into_user_failure(user))?;
+        let until_ms = self.validated_expiry_ms(jwt, now_ms).map_err(|error| error.into_user_failure(user))?;
         self.check_claims(&jwt.claims).map_err(|error| error.into_user_failure(user))?;
         Ok(OauthIdentity { user: user.to_owned(), until_ms })
     }
@@ -243,7 +243,7 @@ impl JwtValidator {
     }
 
     /// Returns the expiry, in milliseconds of wall time. As in Kafka, `iat` is required and may be in the future.
-    fn check_times(&self, jwt: &Jwt, now_ms: i64) -> Result<i64, LoginError> {
+    fn validated_expiry_ms(&self, jwt: &Jwt, now_ms: i64) -> Result<i64, LoginError> {
         let (expires_ms, issued_ms) = (jwt.required_time_claim_ms("exp")?, jwt.required_time_claim_ms("iat")?);
         let not_before_ms = jwt.time_claim_ms("nbf")?.unwrap_or(0);
         let skew_ms = self.expected.clock_skew_ms;

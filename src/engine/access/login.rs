@@ -130,7 +130,7 @@ impl AuthSession {
         let (mut state, mut failure) = (ConnectionAuthenticationState::Authenticated, None);
         match (&info.auth, &info.certificate) {
             (ListenerAuth::Sasl { .. }, _) => state = ConnectionAuthenticationState::New { has_versions: false },
-            (ListenerAuth::None, Some(subject)) => match principal_mapping::principal_name(subject, mapping_rules) {
+            (ListenerAuth::None, Some(subject)) => match principal_mapping::map_to_user_name(subject, mapping_rules) {
                 Some(name) => {
                     (client.principal, client.credential_kind) = (format!("User:{name}"), LoginCredentialKind::Own)
                 }
@@ -162,8 +162,8 @@ impl AuthSession {
         matches!(self.state, ConnectionAuthenticationState::Authenticated)
     }
 
-    /// The event for a failure in the last call of [`AuthSession::on_request`].
-    pub fn take_failure(&mut self) -> Option<EventKind> {
+    /// The event for a failure in the last call of [`AuthSession::check_request`].
+    pub fn take_failure_event(&mut self) -> Option<EventKind> {
         let (mechanism, BrokerLoginFailure { error, user }) = self.failure.take()?;
         Some(EventKind::AuthenticationFailed { host: self.client.host.clone(), mechanism, user, error })
     }
@@ -177,7 +177,7 @@ impl AuthSession {
     }
 
     /// Checks a request before any other part of the broker.
-    pub fn on_request(&mut self, context: &mut AuthContext, version: i16, request: &Request) -> SaslRequestDecision {
+    pub fn check_request(&mut self, context: &mut AuthContext, version: i16, request: &Request) -> SaslRequestDecision {
         match (request, std::mem::replace(&mut self.state, ConnectionAuthenticationState::Closing)) {
             (_, ConnectionAuthenticationState::Closing) => SaslRequestDecision::Close,
             (Request::SaslHandshake(handshake), state) => self.on_handshake(context, &handshake.mechanism, state),
@@ -287,7 +287,8 @@ impl AuthSession {
                     return SaslRequestDecision::Respond(response(oauthbearer::INVALID_TOKEN_RESPONSE.into()).into());
                 }
                 Err(failure) => {
-                    let message = sasl_exchange::error_message(mechanism, failure.error, self.mechanism.is_some());
+                    let message =
+                        sasl_exchange::login_failure_message(mechanism, failure.error, self.mechanism.is_some());
                     self.record_failure(Some(mechanism), failure);
                     return reject_login(message);
                 }

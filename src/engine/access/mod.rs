@@ -135,12 +135,12 @@ impl BrokerAuthState {
                 let credentials = SaslVerificationSources { users: &image.access.users, tokens, jwt_validator };
                 let max_reauth_ms = config.access.connections_max_reauth_ms;
                 let random_nonce = &mut || config.clients.random_key.generate_nonce(cx.rng);
-                let auth_context = session.on_request(
+                let auth_context = session.check_request(
                     &mut AuthContext { now, wall_ms, credentials, max_reauth_ms, nonce: random_nonce },
                     version,
                     &request,
                 );
-                session.take_failure().into_iter().for_each(|event| cx.emit(event));
+                session.take_failure_event().into_iter().for_each(|event| cx.emit(event));
                 match auth_context {
                     SaslRequestDecision::Serve(client) => client,
                     SaslRequestDecision::Respond(response) => {

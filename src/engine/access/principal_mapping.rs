@@ -27,18 +27,18 @@ enum PrincipalCaseConversion {
 pub fn validate_rules(rules: &str) -> Result<(), String> {
     for rule in parse_rules(rules)? {
         if let PrincipalMappingRule::Replace { pattern, .. } = rule {
-            pattern::compile(pattern)?;
+            pattern::compile_full_match(pattern)?;
         }
     }
     Ok(())
 }
 
 /// The user's name; `None` if no rule matches, and the client is refused.
-pub fn principal_name(distinguished_name: &str, rules: &str) -> Option<String> {
+pub fn map_to_user_name(distinguished_name: &str, rules: &str) -> Option<String> {
     parse_rules(rules).ok()?.into_iter().find_map(|rule| match rule {
         PrincipalMappingRule::Default => Some(distinguished_name.to_owned()),
         PrincipalMappingRule::Replace { pattern, replacement, case } => {
-            let pattern = pattern::compile(pattern).ok()?;
+            let pattern = pattern::compile_full_match(pattern).ok()?;
             let found = pattern.captures(distinguished_name)?;
             let name = expand_captures(replacement, &found);
             Some(match case {
@@ -144,16 +144,16 @@ mod tests {
             ("cn=duke,ou=sme,dc=mycp,dc=com", "DUKE@SME"),
             ("CN=duke", "CN=duke"),
         ] {
-            assert_eq!(principal_name(distinguished, rules).as_deref(), Some(name));
+            assert_eq!(map_to_user_name(distinguished, rules).as_deref(), Some(name));
         }
-        assert_eq!(principal_name("CN=duke", "RULE:^OU=(.*)$/$1/"), None);
+        assert_eq!(map_to_user_name("CN=duke", "RULE:^OU=(.*)$/$1/"), None);
     }
 
     #[test]
     fn references_to_missing_groups_stay_as_text() {
-        assert_eq!(principal_name("CN=a", "RULE:CN=(.)/$1-$2-$11-$/").as_deref(), Some("a-$2-a1-$"));
-        assert_eq!(principal_name("a/b", r"RULE:(.)\/b/$1/").as_deref(), Some("a"));
-        assert_eq!(principal_name("CN=a", r"RULE:CN=(.)/team\/$1\$1\\/").as_deref(), Some(r"team/a$1\"));
+        assert_eq!(map_to_user_name("CN=a", "RULE:CN=(.)/$1-$2-$11-$/").as_deref(), Some("a-$2-a1-$"));
+        assert_eq!(map_to_user_name("a/b", r"RULE:(.)\/b/$1/").as_deref(), Some("a"));
+        assert_eq!(map_to_user_name("CN=a", r"RULE:CN=(.)/team\/$1\$1\\/").as_deref(), Some(r"team/a$1\"));
     }
 
     #[test]

@@ -75,7 +75,7 @@ pub(super) enum SaslStepResult {
 }
 
 /// Kafka's message for a client that PLAIN or SCRAM refuses.
-pub(super) fn error_message(mechanism: SaslMechanism, error: LoginError, is_reauthentication: bool) -> String {
+pub(super) fn login_failure_message(mechanism: SaslMechanism, error: LoginError, is_reauthentication: bool) -> String {
     let message = match (mechanism, error) {
         (_, LoginError::OtherAuthorizationId) => {
             "Authentication failed: Client requested an authorization id that is different from username"
@@ -364,7 +364,7 @@ pub(super) mod tests {
                     0,
                 )
                 .expect_err(&proof);
-            assert_eq!(error_message(SaslMechanism::ScramSha256, refused.error, false), INVALID, "{proof}");
+            assert_eq!(login_failure_message(SaslMechanism::ScramSha256, refused.error, false), INVALID, "{proof}");
         }
     }
 
@@ -379,7 +379,7 @@ pub(super) mod tests {
             "n,,n=user,r=abc,tokenauth=true",
         ] {
             let refused = send_client_first(first).expect_err(first);
-            assert_eq!(error_message(SaslMechanism::ScramSha256, refused.error, false), INVALID, "{first}");
+            assert_eq!(login_failure_message(SaslMechanism::ScramSha256, refused.error, false), INVALID, "{first}");
         }
         assert_eq!(
             send_client_first("n,a=admin,n=user,r=abc").expect_err("another"),
@@ -409,7 +409,7 @@ pub(super) mod tests {
         };
         assert!(first("7c0a", 1_001).is_err() && first("user", 0).is_err(), "expired, and no token");
         let Ok(SaslStepResult::Challenge(challenge, exchange)) = first("7c0a", 1_000) else { panic!("it holds") };
-        let password = BASE64_STANDARD.encode(key.hmac("7c0a"));
+        let password = BASE64_STANDARD.encode(key.token_hmac("7c0a"));
         let last = client_final_message(ScramHash::Sha512, "n=7c0a,r=abc,tokenauth=true", &challenge, &password);
         let step = exchange.handle_message(last.as_bytes(), &store, "", 1_000).expect("the right proof");
         let SaslStepResult::Authenticated { user, until_ms, credential_kind, .. } = step else {
@@ -443,7 +443,7 @@ pub(super) mod tests {
         ] {
             assert_eq!(evaluate(said).expect_err(said), failure, "{said:?}");
         }
-        let message = |error| error_message(SaslMechanism::Plain, error, false);
+        let message = |error| login_failure_message(SaslMechanism::Plain, error, false);
         assert_eq!(message(LoginError::UnknownUser), message(LoginError::WrongPassword));
     }
 }

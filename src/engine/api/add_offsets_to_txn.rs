@@ -30,12 +30,12 @@ impl BrokerWideRequestHandler for AddOffsetsToTxnRequest {
         };
         let partitions = BTreeSet::from([(Arc::from(OFFSETS_TOPIC), partition)]);
         let producer = (request.producer_id.0, request.producer_epoch);
-        let outcome = broker.with_txns(cx, |txns, cx, context| {
+        let outcome = broker.with_txn_coordinators(cx, |txns, cx, context| {
             if request.transactional_id.is_empty() {
                 return Err(ErrorCode::InvalidRequest);
             }
             txns.with_shard(cx, context, &request.transactional_id, |shard, cx, context, id| {
-                match shard.existing_state(id)?.add_partitions(producer, &partitions, 0, cx.wall.0)? {
+                match shard.require_settled_state(id)?.add_partitions(producer, &partitions, 0, cx.wall.0)? {
                     None => Ok(true),
                     Some(next) => {
                         let response = add_offsets_response(version, ErrorCode::None).into();

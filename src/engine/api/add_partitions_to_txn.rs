@@ -87,7 +87,7 @@ impl Broker {
         origin: AddPartitionsRequestOrigin,
         requested: WireRequest,
     ) {
-        self.with_txns(cx, |txns, cx, context| {
+        self.with_txn_coordinators(cx, |txns, cx, context| {
             add_or_verify_partitions(txns, cx, context, origin, EPOCH_BUMP_VERSION, &[requested])
         });
     }
@@ -114,11 +114,11 @@ fn add_or_verify_partitions(
     let request = txns.shared.begin_add_partitions(origin, results);
     for (index, requested) in requested.iter().enumerate() {
         if is_refused[index] {
-            txns.shared.set_add_results(request, index, |_| ErrorCode::OperationNotAttempted);
+            txns.shared.set_add_partitions_results(request, index, |_| ErrorCode::OperationNotAttempted);
         } else if requested.verify_only {
             verify_partitions(txns, context, request, index, requested);
         } else if let Err(error) = add_to_transaction(txns, cx, context, (request, index), client_version, requested) {
-            txns.shared.set_add_results(request, index, |_| error);
+            txns.shared.set_add_partitions_results(request, index, |_| error);
         }
     }
 }
@@ -161,7 +161,7 @@ fn verify_partitions(
     };
     let checked = |partition| (partition, check(txns, partition).err().unwrap_or(ErrorCode::None));
     let results: BTreeMap<&TopicPartition, ErrorCode> = requested.partitions.iter().map(checked).collect();
-    txns.shared.set_add_results(request, index, |partition| results[partition]);
+    txns.shared.set_add_partitions_results(request, index, |partition| results[partition]);
 }
 
 fn add_to_transaction(
@@ -178,7 +178,7 @@ fn add_to_transaction(
     let producer = (requested.producer_id, requested.producer_epoch);
     let partitions: BTreeSet<TopicPartition> = requested.partitions.iter().cloned().collect();
     let is_added = txns.with_shard(cx, context, &requested.transactional_id, |shard, cx, context, id| {
-        let state = shard.existing_state(id)?;
+        let state = shard.require_settled_state(id)?;
         let is_trusted = cx.has_mutant(Mutant::FencedEpochAccepted) && producer.0 == state.producer_id;
         let producer = if is_trusted { (producer.0, state.producer_epoch) } else { producer };
         match state.add_partitions(producer, &partitions, client_version, cx.wall.0)? {
@@ -190,7 +190,7 @@ fn add_to_transaction(
         }
     })?;
     if is_added? {
-        txns.shared.set_add_results(request, index, |_| ErrorCode::None);
+        txns.shared.set_add_partitions_results(request, index, |_| ErrorCode::None);
     }
     Ok(())
 }

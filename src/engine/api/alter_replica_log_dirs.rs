@@ -24,13 +24,13 @@ impl ReplicaRequestHandler for AlterReplicaLogDirsRequest {
         request: &Self,
     ) {
         let response = build_response(request, |path, topic, partition| {
-            alter_log_dir(replicas, cx, env, path, topic, partition).err().unwrap_or(ErrorCode::None)
+            move_replica_to_dir(replicas, cx, env, path, topic, partition).err().unwrap_or(ErrorCode::None)
         });
         cx.respond(token, response);
     }
 }
 
-fn alter_log_dir(
+fn move_replica_to_dir(
     replicas: &mut ReplicaManager,
     cx: &mut Ctx,
     env: &ReplicaEnv,

@@ -13,7 +13,7 @@ use kafkarium_protocol::versions::{FinalizedFeatures, SupportedFeature, api_vers
 impl BrokerWideRequestHandler for ApiVersionsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         broker.telemetry.on_api_versions(caller.connection, &request);
-        cx.respond(caller.token, build_response(&broker.metadata_view(), &caller.header, &request));
+        cx.respond(caller.token, build_response(&broker.metadata_context(), &caller.header, &request));
     }
 }
 

@@ -83,7 +83,7 @@ impl Broker {
         } else {
             let request = PeerRequest::Forward(Box::new(forward));
             let timeout_ms = self.config.cluster.peer_request_timeout_ms;
-            self.rpc.send(cx, controller, RpcPurpose::Forward(UNUSED_TOKEN), request, timeout_ms);
+            self.rpc.send_request(cx, controller, RpcPurpose::Forward(UNUSED_TOKEN), request, timeout_ms);
         }
     }
 }

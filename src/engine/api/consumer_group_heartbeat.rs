@@ -105,7 +105,7 @@ fn validate_assignor_and_regex(
         return Err(GroupCoordinatorError::new(ErrorCode::UnsupportedAssignor, message));
     }
     if let Some(expression) = &request.subscribed_topic_regex {
-        pattern::compile(expression).map_err(|reason| {
+        pattern::compile_full_match(expression).map_err(|reason| {
             let message = format!("SubscribedTopicRegex `{expression}` is not a valid regular expression: {reason}");
             GroupCoordinatorError::new(ErrorCode::InvalidRegularExpression, message)
         })?;

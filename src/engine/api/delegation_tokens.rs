@@ -50,7 +50,7 @@ pub(crate) fn authorizer_for<'a>(
 
 impl BrokerWideRequestHandler for DescribeDelegationTokenRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        let response = describe_tokens(&broker.metadata_view(), &caller, &request);
+        let response = describe_tokens(&broker.metadata_context(), &caller, &request);
         let response =
             response.unwrap_or_else(|error| DescribeDelegationTokenResponse::default().with_error_code(error.code()));
         cx.respond(caller.token, response);
@@ -96,7 +96,7 @@ fn describe_token(token: &DelegationToken, key: &DelegationSecretKey, version: i
         .with_expiry_timestamp(token.expires_ms)
         .with_max_timestamp(token.max_ms)
         .with_token_id(text(&token.id))
-        .with_hmac(Bytes::from(key.hmac(&token.id)))
+        .with_hmac(Bytes::from(key.token_hmac(&token.id)))
         .with_renewers(token.renewers.iter().map(renewer).collect());
     if version < REQUESTER_FROM {
         return described;

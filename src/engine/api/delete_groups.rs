@@ -26,13 +26,13 @@ impl GroupRequestHandler for DeleteGroupsRequest {
         if response.results.is_empty() {
             return cx.respond(token, Response::DeleteGroups(response));
         }
-        let number = groups.shared.begin_deletion(token, response);
+        let number = groups.shared.register_delete_groups_request(token, response);
         for (index, id) in names.into_iter().enumerate() {
             let found = groups.with_shard(cx, context, id, |shard, cx, context, group| {
                 shard.delete_group(cx, context, group, (number, index));
             });
             if let Err(error) = found {
-                groups.shared.finish_deletions(cx, vec![(number, index, error)]);
+                groups.shared.finish_group_deletions(cx, vec![(number, index, error)]);
             }
         }
     }

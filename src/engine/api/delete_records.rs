@@ -38,7 +38,7 @@ impl ReplicaRequestHandler for DeleteRecordsRequest {
                 };
                 let outcome = found.and_then(|topic| {
                     let id = PartitionId::new(topic, requested.partition_index);
-                    delete_on_leader(replicas, cx, env, id, requested.offset).map(|offset| (id, offset))
+                    advance_log_start_offset(replicas, cx, env, id, requested.offset).map(|offset| (id, offset))
                 });
                 let mut result = DeleteRecordsPartitionResult::default()
                     .with_partition_index(requested.partition_index)
@@ -80,7 +80,7 @@ impl ReplicaRequestHandler for DeleteRecordsRequest {
 }
 
 /// Raises the leader's log start offset (`Partition.deleteRecordsOnLeader`), and returns it for the followers.
-fn delete_on_leader(
+fn advance_log_start_offset(
     replicas: &mut ReplicaManager,
     cx: &mut Ctx,
     env: &ReplicaEnv,
@@ -96,6 +96,6 @@ fn delete_on_leader(
     if !(0..=high_watermark).contains(&offset) {
         return Err(ErrorCode::OffsetOutOfRange);
     }
-    replicas.move_log_start(cx, id, offset);
+    replicas.advance_log_start(cx, id, offset);
     Ok(offset)
 }

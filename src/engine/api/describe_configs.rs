@@ -41,7 +41,7 @@ impl MetadataBackedRequestHandler for DescribeConfigsRequest {
             let result = DescribeConfigsResult::default()
                 .with_resource_type(resource.resource_type)
                 .with_resource_name(resource.resource_name.clone());
-            match config_entries(image, config, broker, resource) {
+            match resource_config_entries(image, config, broker, resource) {
                 Ok(entries) => {
                     // An empty list requests all keys, like a missing one.
                     let keys = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
@@ -61,7 +61,7 @@ impl MetadataBackedRequestHandler for DescribeConfigsRequest {
     }
 }
 
-fn config_entries(
+fn resource_config_entries(
     image: &MetadataImage,
     config: &ClusterConfig,
     broker: BrokerId,

@@ -28,7 +28,7 @@ pub fn log_dir_path(broker: BrokerId, dir: LogDirNumber) -> String {
 
 /// This broker's log directory with a name.
 pub(crate) fn find_log_dir(env: &ReplicaEnv, path: &str) -> Option<LogDirNumber> {
-    LogDirNumber::iter_first(env.config.log_dirs).find(|dir| log_dir_path(env.broker, *dir) == path)
+    LogDirNumber::first_n(env.config.log_dirs).find(|dir| log_dir_path(env.broker, *dir) == path)
 }
 
 /// The logs of a directory, by topic.
@@ -74,8 +74,8 @@ impl ReplicaRequestHandler for DescribeLogDirsRequest {
             requested.as_ref().is_none_or(|requested| requested.contains(&(topic, id.partition)))
         };
         let mut dirs: BTreeMap<LogDirNumber, LogsByTopic> =
-            LogDirNumber::iter_first(env.config.log_dirs).map(|dir| (dir, LogsByTopic::new())).collect();
-        for (id, replica) in replicas.iter().filter(|(id, replica)| is_requested(&replica.topic, *id)) {
+            LogDirNumber::first_n(env.config.log_dirs).map(|dir| (dir, LogsByTopic::new())).collect();
+        for (id, replica) in replicas.replicas().filter(|(id, replica)| is_requested(&replica.topic, *id)) {
             for (dir, log) in describe_logs(replicas, id, replica) {
                 dirs.entry(dir).or_default().entry(replica.topic.to_string()).or_default().push(log);
             }

@@ -72,7 +72,9 @@ fn describe_metadata_partition(
         let fetched_ms = match follower {
             _ if is_self => wall.0,
             Some((_, _, at)) => {
-                wall.0 - i64::try_from(now.since(*at).as_millis()).expect("a duration of less than 292 million years")
+                wall.0
+                    - i64::try_from(now.duration_since(*at).as_millis())
+                        .expect("a duration of less than 292 million years")
             }
             None => -1,
         };

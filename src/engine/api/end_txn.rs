@@ -33,7 +33,7 @@ impl TxnCoordinatorRequestHandler for EndTxnRequest {
             Err(ErrorCode::InvalidRequest)
         } else {
             txns.with_shard(cx, context, &request.transactional_id, |shard, cx, context, id| {
-                let state = shard.existing_state(id)?;
+                let state = shard.require_settled_state(id)?;
                 let late = EndTxnParams { producer_epoch: state.producer_epoch, ..end };
                 let end = if cx.has_mutant(Mutant::DelayedEndEndsNext) { late } else { end };
                 let decided = state.end_txn(end, cx.wall.0, &mut || context.producer_ids.next_id());

@@ -189,14 +189,14 @@ impl ReplicaManager {
             }
             results.bytes += result.records_size();
             results.available += match result.records.last() {
-                Some(last) if last.header.next_offset() < readable_end(params, &result) => {
+                Some(last) if last.header.next_offset() < readable_end_offset(params, &result) => {
                     result.records_size().max(left.min(usize::try_from(slot.max_bytes).unwrap_or(0)))
                 }
                 _ => result.records_size(),
             };
             results.must_respond_now |= must_respond_now(&result);
             let has_more = is_over || exceeds_limit;
-            if !has_more && !has_changes(slot, &result) {
+            if !has_more && !has_changes_to_report(slot, &result) {
                 set.dirty.remove(&index);
             }
             results.reads.push(PartitionFetchResult { slot: index, result, has_more });
@@ -218,7 +218,7 @@ impl ReplicaManager {
         // Before the topic is looked up: a client without the right must not learn whether it exists.
         let rights = Authorizer::for_client(env.image, env.config, params.client.as_deref());
         if rights.is_some_and(|rights| {
-            !rights.allows_read(&slot.topic_name, slot.topic_id) && !cx.has_mutant(Mutant::AclsNotAsked)
+            !rights.allows_topic_read(&slot.topic_name, slot.topic_id) && !cx.has_mutant(Mutant::AclsNotAsked)
         }) {
             return (failed(ErrorCode::TopicAuthorizationFailed), None);
         }
@@ -340,7 +340,7 @@ fn preferred_read_replica(env: &ReplicaEnv, replica: &Replica, params: &FetchPar
 }
 
 /// The end offset for the client's reads.
-fn readable_end(params: &FetchParams, result: &FetchReplyPartition) -> i64 {
+fn readable_end_offset(params: &FetchParams, result: &FetchReplyPartition) -> i64 {
     if params.read_committed { result.last_stable_offset } else { result.high_watermark }
 }
 
@@ -349,7 +349,7 @@ fn must_respond_now(result: &FetchReplyPartition) -> bool {
 }
 
 /// Whether a session's response contains the partition (`CachedPartition.maybeUpdateResponseData`).
-fn has_changes(slot: &CachedFetchPartition, result: &FetchReplyPartition) -> bool {
+fn has_changes_to_report(slot: &CachedFetchPartition, result: &FetchReplyPartition) -> bool {
     !result.records.is_empty()
         || must_respond_now(result)
         || slot.sent_high_watermark != result.high_watermark
@@ -369,7 +369,7 @@ fn build_response(
     set.next_slot = results.next_start;
     for PartitionFetchResult { slot: index, result, has_more } in results.reads {
         let slot = set.slot_mut(index).expect("a slot that was read");
-        if !is_full && !has_changes(slot, &result) {
+        if !is_full && !has_changes_to_report(slot, &result) {
             continue;
         }
         // After an error, the next response contains the partition again.

@@ -65,7 +65,7 @@ fn find_coordinator(image: &MetadataImage, kind: i8, key: &str) -> Result<Broker
         SHARE_KEY if SharePartitionKey::parse(key).is_some() => ShareCoordinators::coordinator_of(image, key),
         _ => return Err(ErrorCode::InvalidRequest),
     };
-    let found = found.filter(|broker| visible::is_visible(image, *broker));
+    let found = found.filter(|broker| visible::is_broker_visible(image, *broker));
     found.ok_or(ErrorCode::CoordinatorNotAvailable)
 }
 

@@ -23,12 +23,12 @@ impl Broker {
         let deadline = cx.now.plus_millis(FORWARD_TIMEOUT_MS);
         let principal = self.principal_of(caller.connection).to_owned();
         let forward = ForwardRequest { header: caller.header, request, principal: Some(principal) };
-        self.forwards.add(caller.token, ForwardedRequest { request: forward, deadline });
-        self.resend_forwards(cx);
+        self.forwards.enqueue(caller.token, ForwardedRequest { request: forward, deadline });
+        self.send_waiting_forwards(cx);
     }
 
     /// Sends requests that waited for a controller, if there is one now.
-    pub(crate) fn resend_forwards(&mut self, cx: &mut Ctx) {
+    pub(crate) fn send_waiting_forwards(&mut self, cx: &mut Ctx) {
         self.forwards.end_backoffs(cx.now);
         if self.forwards.unsent.is_empty() {
             return;
@@ -43,7 +43,7 @@ impl Broker {
             } else {
                 let request = PeerRequest::Forward(Box::new(forward));
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
-                self.rpc.send(cx, controller, RpcPurpose::Forward(token), request, timeout_ms);
+                self.rpc.send_request(cx, controller, RpcPurpose::Forward(token), request, timeout_ms);
             }
         }
     }
@@ -67,7 +67,7 @@ impl Broker {
     pub(super) fn send_admin_response(&mut self, cx: &mut Ctx, origin: ControllerRequestOrigin, response: Response) {
         match origin {
             ControllerRequestOrigin::Client(token) => {
-                self.forwards.complete(token);
+                self.forwards.remove_answered(token);
                 cx.respond(token, response);
             }
             ControllerRequestOrigin::PeerForward { broker, correlation_id } => {
@@ -88,7 +88,7 @@ impl Broker {
         match outcome {
             Ok(PeerResponse::Forward(ForwardResponse { response: Some(response), .. })) => {
                 if self.forwards.pending.contains_key(&token) {
-                    self.forwards.complete(token);
+                    self.forwards.remove_answered(token);
                     cx.respond(token, response);
                 }
             }

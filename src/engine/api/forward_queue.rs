@@ -36,7 +36,7 @@ impl ForwardingManager {
     }
 
     /// Removes an answered request.
-    pub fn complete(&mut self, token: RequestToken) {
+    pub fn remove_answered(&mut self, token: RequestToken) {
         if let Some(forward) = self.pending.remove(&token) {
             self.unsent.remove(&token);
             self.backing_off.retain(|(_, backing_off)| *backing_off != token);
@@ -68,7 +68,7 @@ impl ForwardingManager {
         Wake::earlier(over, backoff)
     }
 
-    pub(super) fn add(&mut self, token: RequestToken, forward: ForwardedRequest) {
+    pub(super) fn enqueue(&mut self, token: RequestToken, forward: ForwardedRequest) {
         self.deadlines.insert((forward.deadline, token));
         self.unsent.insert(token);
         self.pending.insert(token, forward);
@@ -109,7 +109,7 @@ mod tests {
         let request = AdminRequest::UpdateFeatures(UpdateFeaturesRequest::default());
         let mut forwards = ForwardingManager::default();
         let forward = ForwardRequest { header, request, principal: None };
-        forwards.add(token, ForwardedRequest { request: forward, deadline: at(30_000) });
+        forwards.enqueue(token, ForwardedRequest { request: forward, deadline: at(30_000) });
         forwards.unsent.clear();
         forwards.schedule_retry(at(100), token);
         forwards.end_backoffs(at(100 + RETRY_BACKOFF_MS - 1));
@@ -118,7 +118,7 @@ mod tests {
         forwards.end_backoffs(at(100 + RETRY_BACKOFF_MS));
         assert!(forwards.unsent.contains(&token));
         forwards.schedule_retry(at(200), token);
-        forwards.complete(token);
+        forwards.remove_answered(token);
         assert_eq!(forwards.next_wake(), None);
     }
 }

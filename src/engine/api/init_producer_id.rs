@@ -32,7 +32,7 @@ impl TxnCoordinatorRequestHandler for InitProducerIdRequest {
         let Some(id) = &request.transactional_id else {
             return match context.producer_ids.next_id() {
                 Some(producer_id) => send_producer_id(cx, token, producer_id),
-                None => context.producer_ids.park(token),
+                None => context.producer_ids.add_waiting_request(token),
             };
         };
         let max_timeout_ms = context.env.config.transaction_max_timeout_ms;

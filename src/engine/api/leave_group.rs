@@ -37,7 +37,7 @@ impl GroupRequestHandler for LeaveGroupRequest {
         let found = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
             if shard.consumer_group(group).is_some() {
                 let named: Vec<(Arc<str>, Option<Arc<str>>)> = members.iter().map(member_identity).collect();
-                shard.on_leave_group(cx, context, group, &named, |errors| {
+                shard.on_classic_leave(cx, context, group, &named, |errors| {
                     (token, build_response(is_batched, &members, errors))
                 });
                 return Some(());

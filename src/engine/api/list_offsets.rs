@@ -138,7 +138,7 @@ fn list_offset(
         })),
         EARLIEST | EARLIEST_LOCAL => {
             let offset = replica.log.start_offset();
-            Ok(Some(ListedOffset { timestamp: -1, offset, leader_epoch: epoch_at(replica, offset) }))
+            Ok(Some(ListedOffset { timestamp: -1, offset, leader_epoch: leader_epoch_at(replica, offset) }))
         }
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Ok(None),
         _ => match offset_for_timestamp(cx, replica, requested.timestamp, visible_end)? {
@@ -169,7 +169,7 @@ fn offset_for_timestamp(
 }
 
 /// The epoch of the record at an offset; −1 if the log has no epochs.
-fn epoch_at(replica: &Replica, offset: i64) -> i32 {
+fn leader_epoch_at(replica: &Replica, offset: i64) -> i32 {
     replica.log.epoch_at(offset).unwrap_or(-1)
 }
 

@@ -40,7 +40,7 @@ fn list_transactions(
         return Err(ErrorCode::CoordinatorLoadInProgress);
     }
     let pattern = request.transactional_id_pattern.as_ref().filter(|pattern| !pattern.is_empty());
-    let pattern = pattern.map(|pattern| pattern::compile(pattern)).transpose();
+    let pattern = pattern.map(|pattern| pattern::compile_full_match(pattern)).transpose();
     let pattern = pattern.map_err(|_| ErrorCode::InvalidRegularExpression)?;
     let parse_status = |name: &StrBytes| TransactionStatus::from_name(name);
     let unknown = request.state_filters.iter().filter(|name| parse_status(name).is_none()).cloned().collect();

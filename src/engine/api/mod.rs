@@ -114,7 +114,7 @@ impl ReplicaManager {
         caller: &RequestContext,
         request: &R,
     ) {
-        self.run_step(cx, rpc, env, |replicas, cx| R::handle(replicas, cx, env, caller, request));
+        self.with_step(cx, rpc, env, |replicas, cx| R::handle(replicas, cx, env, caller, request));
     }
 }
 
@@ -170,7 +170,7 @@ pub(crate) trait ControllerRequestHandler: ToErrorResponse {
         None
     }
     /// Decides the request. The response waits until the records are committed.
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response;
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response;
 }
 
 /// An admin request that the leader of the metadata quorum handles at once.
@@ -196,18 +196,18 @@ mod dispatch {
         caller: RequestContext,
         request: R,
     ) {
-        let response = R::handle(&broker.metadata_view(), &caller.header, &request);
+        let response = R::handle(&broker.metadata_context(), &caller.header, &request);
         cx.respond(caller.token, response);
     }
 
     pub fn replicas<R: ReplicaRequestHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
-        broker.call_replica_manager(cx, |replicas, cx, rpc, env| {
+        broker.with_replica_manager(cx, |replicas, cx, rpc, env| {
             replicas.handle_request(cx, rpc, env, &caller, &request)
         });
     }
 
     pub fn groups<R: GroupRequestHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
-        broker.with_groups(cx, |groups, cx, context| R::handle(groups, cx, context, &caller, &request));
+        broker.with_group_coordinators(cx, |groups, cx, context| R::handle(groups, cx, context, &caller, &request));
     }
 
     pub fn transactions<R: TxnCoordinatorRequestHandler>(
@@ -216,7 +216,7 @@ mod dispatch {
         caller: RequestContext,
         request: R,
     ) {
-        broker.with_txns(cx, |txns, cx, context| R::handle(txns, cx, context, &caller, &request));
+        broker.with_txn_coordinators(cx, |txns, cx, context| R::handle(txns, cx, context, &caller, &request));
     }
 
     pub fn shares<R: SharePartitionRequestHandler>(
@@ -225,7 +225,8 @@ mod dispatch {
         caller: RequestContext,
         request: R,
     ) {
-        broker.with_share_partitions(cx, |shares, cx, context| R::handle(shares, cx, context, &caller, &request));
+        broker
+            .with_share_partition_manager(cx, |shares, cx, context| R::handle(shares, cx, context, &caller, &request));
     }
 
     pub fn broker<R: BrokerWideRequestHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
@@ -238,7 +239,7 @@ mod dispatch {
         caller: RequestContext,
         request: R,
     ) {
-        match request.validate_on_broker(&broker.metadata_view(), &caller) {
+        match request.validate_on_broker(&broker.metadata_context(), &caller) {
             Some(response) => cx.respond(caller.token, response),
             None => broker.forward_to_controller(cx, caller, request.into()),
         }
@@ -278,7 +279,7 @@ for_each_api!(define_routes);
 
 impl Broker {
     /// What this broker knows about the cluster.
-    pub(crate) fn metadata_view(&self) -> BrokerMetadataContext<'_> {
+    pub(crate) fn metadata_context(&self) -> BrokerMetadataContext<'_> {
         let controller = self.controller_id();
         BrokerMetadataContext {
             image: &self.image,

@@ -79,7 +79,7 @@ fn commit_offsets(
         let id = found.map_or(TopicId::NONE, |found| found.id);
         for partition in &topic.partitions {
             let checked = found.and_then(|found| match found.partitions.contains_key(&partition.partition_index) {
-                true => check_metadata(partition, context.env.config.offset_metadata_max_bytes),
+                true => check_metadata_size(partition, context.env.config.offset_metadata_max_bytes),
                 false => Err(ErrorCode::UnknownTopicOrPartition),
             });
             if checked.is_ok() {
@@ -99,11 +99,15 @@ fn commit_offsets(
         response.topics.push(result);
     }
     let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
-    shard.apply_outcome(cx, context, GroupOperationResult { records, follow_ups, ..GroupOperationResult::default() });
+    shard.apply_operation_result(
+        cx,
+        context,
+        GroupOperationResult { records, follow_ups, ..GroupOperationResult::default() },
+    );
     Ok(())
 }
 
-fn check_metadata(partition: &OffsetCommitRequestPartition, max_bytes: usize) -> Result<(), ErrorCode> {
+fn check_metadata_size(partition: &OffsetCommitRequestPartition, max_bytes: usize) -> Result<(), ErrorCode> {
     let size = partition.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
     if size > max_bytes { Err(ErrorCode::OffsetMetadataTooLarge) } else { Ok(()) }
 }

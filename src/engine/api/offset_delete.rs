@@ -27,7 +27,7 @@ impl GroupRequestHandler for OffsetDeleteRequest {
             let decided = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
                 let (mut outcome, response) = delete_offsets(shard, context, group, request)?;
                 outcome.follow_ups.push(GroupWriteFollowUp::Respond { token, response: response.into() });
-                shard.apply_outcome(cx, context, outcome);
+                shard.apply_operation_result(cx, context, outcome);
                 Ok(())
             });
             decided.flatten()

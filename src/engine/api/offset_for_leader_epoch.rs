@@ -25,7 +25,7 @@ impl ReplicaRequestHandler for OffsetForLeaderEpochRequest {
             let found = resolve_topic_id(env.image, &topic.topic, uuid::Uuid::nil());
             let partition_result = |requested: &OffsetForLeaderPartition| {
                 let outcome = found.and_then(|topic| {
-                    end_of_epoch(replicas, env, PartitionId::new(topic, requested.partition), requested)
+                    end_offset_for_epoch(replicas, env, PartitionId::new(topic, requested.partition), requested)
                 });
                 let (error, end) = match outcome {
                     Ok(end) => (ErrorCode::None, end),
@@ -46,7 +46,7 @@ impl ReplicaRequestHandler for OffsetForLeaderEpochRequest {
     }
 }
 
-fn end_of_epoch(
+fn end_offset_for_epoch(
     replicas: &ReplicaManager,
     env: &ReplicaEnv,
     id: PartitionId,
@@ -54,5 +54,5 @@ fn end_of_epoch(
 ) -> Result<EpochEnd, ErrorCode> {
     let replica =
         replicas.find_serving_replica(env, id, requested.current_leader_epoch, RequiredReplicaRole::Leader)?;
-    Ok(replica.log.epoch_end(requested.leader_epoch))
+    Ok(replica.log.end_offset_for_epoch(requested.leader_epoch))
 }

@@ -34,7 +34,7 @@ const IDS_FROM: i16 = 13;
 
 impl BrokerWideRequestHandler for ProduceRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        broker.verify_and_execute(
+        broker.verify_transaction_then_handle(
             cx,
             DeferredTxnRequest { caller, request: TransactionalWriteRequest::Produce(request) },
         );
@@ -42,15 +42,15 @@ impl BrokerWideRequestHandler for ProduceRequest {
 }
 
 /// Writes records after coordinators have verified their transactions.
-pub(crate) fn append_verified(
+pub(crate) fn append_verified_records(
     broker: &mut Broker,
     cx: &mut Ctx,
     caller: &RequestContext,
     request: ProduceRequest,
     verified: &TxnVerificationResults,
 ) {
-    broker.call_replica_manager(cx, |replicas, cx, rpc, env| {
-        replicas.run_step(cx, rpc, env, |replicas, cx| append_records(replicas, cx, env, caller, request, verified));
+    broker.with_replica_manager(cx, |replicas, cx, rpc, env| {
+        replicas.with_step(cx, rpc, env, |replicas, cx| append_records(replicas, cx, env, caller, request, verified));
     });
 }
 

@@ -62,7 +62,7 @@ impl VoterChangeApiRequest for RemoveRaftVoterRequest {
 }
 
 /// The error code for a refused change.
-fn error_code(error: VoterChangeError) -> ErrorCode {
+fn voter_change_error_code(error: VoterChangeError) -> ErrorCode {
     match error {
         VoterChangeError::NotLeader => ErrorCode::NotLeaderOrFollower,
         VoterChangeError::NoChange => ErrorCode::DuplicateVoter,
@@ -104,7 +104,7 @@ impl Broker {
             }
             Err(error) => {
                 let message = StrBytes::from_string(error.to_string());
-                self.send_admin_response(cx, origin, R::build_response(error_code(error), Some(message)));
+                self.send_admin_response(cx, origin, R::build_response(voter_change_error_code(error), Some(message)));
             }
         }
     }

@@ -76,10 +76,10 @@ fn start_fetch(
     }
     let session = shares.update_session(cx, context, &member, epoch, caller.connection)?;
     if epoch != FINAL_EPOCH {
-        read.into_iter().for_each(|id| session.add(id));
+        read.into_iter().for_each(|id| session.add_partition(id));
         for topic in &request.forgotten_topics_data {
             let ids = topic.partitions.iter().map(|number| PartitionId::new(TopicId(topic.topic_id), *number));
-            ids.for_each(|id| session.remove(id));
+            ids.for_each(|id| session.remove_partition(id));
         }
     }
     let only_renews = FETCH_IS_RENEW_ACK.get(&request.unknown_tagged_fields) != 0;

@@ -36,11 +36,11 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
 
 impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        let groups = broker.with_groups(cx, |groups, _, context| {
+        let groups = broker.with_group_coordinators(cx, |groups, _, context| {
             request
                 .groups
                 .iter()
-                .map(|requested| resolve_partitions(groups, context, requested))
+                .map(|requested| resolve_group_partitions(groups, context, requested))
                 .collect::<Vec<DescribeShareOffsetsGroup>>()
         });
         let mut requests = Vec::new();
@@ -58,7 +58,7 @@ impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
     }
 }
 
-fn resolve_partitions(
+fn resolve_group_partitions(
     groups: &mut GroupCoordinators,
     context: &CoordinatorContext,
     requested: &m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup,
@@ -146,7 +146,7 @@ pub(crate) fn build_describe_response(
 
 /// The lag of a group, if this broker knows it.
 fn share_lag(broker: &Broker, partition_id: PartitionId, state: &ShareStateResponse) -> Option<i64> {
-    let end = broker.replicas.iter().find(|(id, _)| *id == partition_id)?.1.high_watermark;
+    let end = broker.replicas.replicas().find(|(id, _)| *id == partition_id)?.1.high_watermark;
     let is_known = state.start_offset != NO_START_OFFSET && state.complete_count >= 0;
     is_known.then(|| (end - state.start_offset - i64::from(state.complete_count)).max(0))
 }
@@ -180,7 +180,7 @@ impl BrokerWideRequestHandler for m::AlterShareGroupOffsetsRequest {
             }
             response.responses.push(topic);
         }
-        let started = broker.with_groups(cx, |groups, cx, context| {
+        let started = broker.with_group_coordinators(cx, |groups, cx, context| {
             let started = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
                 shard.check_share_offsets_alterable(id)?;
                 let kind = ShareStateOperationPurpose::Alter { token: caller.token, group: Arc::clone(id), response };
@@ -229,7 +229,7 @@ impl BrokerWideRequestHandler for m::DeleteShareGroupOffsetsRequest {
                     .with_error_message(error_message(error)),
             );
         }
-        let started = broker.with_groups(cx, |groups, cx, context| {
+        let started = broker.with_group_coordinators(cx, |groups, cx, context| {
             let started = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
                 shard.check_share_group_empty(id)?;
                 let kind = ShareStateOperationPurpose::Delete { token: caller.token, group: Arc::clone(id), response };

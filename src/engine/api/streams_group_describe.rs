@@ -6,7 +6,7 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::streams::handlers::tasks_to_wire;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::{StreamsMember, TasksByRole};
-use crate::group::streams::topics::configure_topics;
+use crate::group::streams::topics::resolve_topology;
 use crate::group::{GroupCoordinators, ModernGroupKind};
 use crate::io::Ctx;
 use kafkarium_protocol::error::ErrorCode;
@@ -63,7 +63,7 @@ fn describe_group(context: &CoordinatorContext, group: &StreamsGroupImage) -> De
 /// The topology with the numbers of partitions that its topics have; without its parts while topics are missing.
 fn describe_topology(context: &CoordinatorContext, group: &StreamsGroupImage) -> Option<DescribedTopology> {
     let topology = group.topology()?;
-    let configured = configure_topics(topology, context.env.image).ok().filter(|found| !found.tasks.is_empty());
+    let configured = resolve_topology(topology, context.env.image).ok().filter(|found| !found.tasks.is_empty());
     let subtopologies = configured.map(|configured| {
         let sized = |infos: &[TopicInfo]| {
             let size = |info: &TopicInfo| {

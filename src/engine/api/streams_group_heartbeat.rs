@@ -26,7 +26,7 @@ const STATIC_LEAVE_EPOCH: i32 = -2;
 /// Passes a member's heartbeat to its group.
 impl BrokerWideRequestHandler for StreamsGroupHeartbeatRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        let api_error = match broker.metadata_view().image.feature_level(STREAMS_VERSION) {
+        let api_error = match broker.metadata_context().image.feature_level(STREAMS_VERSION) {
             ..1 => Some(GroupCoordinatorError::new(ErrorCode::UnsupportedVersion, "")),
             _ => request
                 .topology
@@ -39,7 +39,7 @@ impl BrokerWideRequestHandler for StreamsGroupHeartbeatRequest {
             return cx.respond(caller.token, heartbeat_error_response(&api_error));
         }
         let heartbeat = StreamsHeartbeat { client: caller.client.clone(), ..parse_heartbeat(&caller.header, &request) };
-        let found = broker.with_groups(cx, |groups, cx, context| {
+        let found = broker.with_group_coordinators(cx, |groups, cx, context| {
             groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
                 shard.handle_streams_heartbeat(cx, context, group, &heartbeat, caller.token)
             })

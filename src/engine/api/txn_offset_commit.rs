@@ -37,7 +37,7 @@ fn to_legacy_error(error: ErrorCode) -> ErrorCode {
 
 impl BrokerWideRequestHandler for TxnOffsetCommitRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        broker.verify_and_execute(
+        broker.verify_transaction_then_handle(
             cx,
             DeferredTxnRequest { caller, request: TransactionalWriteRequest::TxnOffsetCommit(request) },
         );
@@ -54,20 +54,20 @@ pub(crate) fn build_verification_request(
     let producer = (request.producer_id.0, request.producer_epoch);
     let adds = version >= ADDS_PARTITION_FROM;
     let id = group::partition_of(&broker.image, &request.group_id)?;
-    broker.call_replica_manager(cx, |replicas, _, _, env| {
+    broker.with_replica_manager(cx, |replicas, _, _, env| {
         replicas.begin_offsets_verification(env, id, &request.transactional_id, producer, adds)
     })
 }
 
 /// Commits after the response of the transaction's coordinator.
-pub(crate) fn commit_verified(
+pub(crate) fn commit_verified_offsets(
     broker: &mut Broker,
     cx: &mut Ctx,
     caller: &RequestContext,
     request: &TxnOffsetCommitRequest,
     verified: &TxnVerificationResults,
 ) {
-    let result = broker.with_groups(cx, |groups, cx, context| {
+    let result = broker.with_group_coordinators(cx, |groups, cx, context| {
         if request.group_id.is_empty() {
             return Err(ErrorCode::InvalidGroupId);
         }
@@ -158,7 +158,7 @@ fn commit_offsets(
         response.topics.push(result);
     }
     let follow_ups = vec![GroupWriteFollowUp::Respond { token: caller.token, response: response.into() }];
-    shard.apply_outcome(
+    shard.apply_operation_result(
         cx,
         context,
         GroupOperationResult { records, producer: Some(producer), follow_ups, ..GroupOperationResult::default() },

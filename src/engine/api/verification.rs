@@ -23,13 +23,13 @@ const RETRY_MAX_MS: u64 = 100;
 impl Broker {
     /// Handles a request after a coordinator has verified its transaction, and after the earlier requests of the same
     /// connection.
-    pub(crate) fn verify_and_execute(&mut self, cx: &mut Ctx, deferred: DeferredTxnRequest) {
+    pub(crate) fn verify_transaction_then_handle(&mut self, cx: &mut Ctx, deferred: DeferredTxnRequest) {
         if let Some(queued) = self.verifications.queued.get_mut(&deferred.caller.connection) {
             return queued.push_back(deferred);
         }
         let version = deferred.caller.header.version;
         let verification = match &deferred.request {
-            TransactionalWriteRequest::Produce(request) => self.call_replica_manager(cx, |replicas, _, _, env| {
+            TransactionalWriteRequest::Produce(request) => self.with_replica_manager(cx, |replicas, _, _, env| {
                 replicas.begin_produce_verification(env, version, request)
             }),
             TransactionalWriteRequest::TxnOffsetCommit(request) => {
@@ -38,11 +38,11 @@ impl Broker {
         };
         match verification {
             Some(verification) => self.start_verification(cx, deferred, verification),
-            None => self.execute_verified(cx, deferred, &TxnVerificationResults::default()),
+            None => self.handle_verified_request(cx, deferred, &TxnVerificationResults::default()),
         }
     }
 
-    fn execute_verified(
+    fn handle_verified_request(
         &mut self,
         cx: &mut Ctx,
         DeferredTxnRequest { caller, request }: DeferredTxnRequest,
@@ -50,10 +50,10 @@ impl Broker {
     ) {
         match request {
             TransactionalWriteRequest::Produce(request) => {
-                produce::append_verified(self, cx, &caller, request, verified)
+                produce::append_verified_records(self, cx, &caller, request, verified)
             }
             TransactionalWriteRequest::TxnOffsetCommit(request) => {
-                txn_offset_commit::commit_verified(self, cx, &caller, &request, verified);
+                txn_offset_commit::commit_verified_offsets(self, cx, &caller, &request, verified);
             }
         }
     }
@@ -90,7 +90,7 @@ impl Broker {
             Some(coordinator) => {
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
                 let request = PeerRequest::AddPartitionsToTxn(request);
-                self.rpc.send(cx, coordinator, RpcPurpose::Verification(number), request, timeout_ms);
+                self.rpc.send_request(cx, coordinator, RpcPurpose::Verification(number), request, timeout_ms);
             }
         }
     }
@@ -103,7 +103,7 @@ impl Broker {
             }
             self.verifications.retries.pop_first();
             if let Some(pending) = self.verifications.pending.get_mut(&number) {
-                self.replicas.renew_guards(&mut pending.verification);
+                self.replicas.renew_verification_guards(&mut pending.verification);
             }
             self.send_verification(cx, number);
         }
@@ -130,12 +130,12 @@ impl Broker {
             verified.insert(id, if result.is_none() { Ok(guard) } else { Err(result) });
         }
         let connection = deferred.caller.connection;
-        self.execute_verified(cx, deferred, &verified);
+        self.handle_verified_request(cx, deferred, &verified);
         // Handles the connection's later requests, up to the next one that has to wait.
         let queued = self.verifications.queued.remove(&connection).unwrap_or_default();
         let mut queued = queued.into_iter();
         while let Some(next) = queued.next() {
-            self.verify_and_execute(cx, next);
+            self.verify_transaction_then_handle(cx, next);
             if let Some(waiting) = self.verifications.queued.get_mut(&connection) {
                 waiting.extend(queued);
                 break;

@@ -50,18 +50,23 @@ pub fn visible_brokers(image: &MetadataImage) -> impl Iterator<Item = (BrokerId,
 }
 
 /// Whether clients can see a broker.
-pub fn is_visible(image: &MetadataImage, broker: BrokerId) -> bool {
+pub fn is_broker_visible(image: &MetadataImage, broker: BrokerId) -> bool {
     image.brokers.get(&broker).is_some_and(|broker| !broker.fenced)
 }
 
 /// The leader, if clients can reach it.
 pub fn visible_leader(image: &MetadataImage, partition: &PartitionState) -> Result<BrokerId, ErrorCode> {
-    partition.leader.filter(|leader| is_visible(image, *leader)).ok_or(ErrorCode::LeaderNotAvailable)
+    partition.leader.filter(|leader| is_broker_visible(image, *leader)).ok_or(ErrorCode::LeaderNotAvailable)
 }
 
 /// The replicas on brokers that clients cannot see.
 pub fn offline_replicas(image: &MetadataImage, partition: &PartitionState) -> Vec<WireBrokerId> {
-    partition.replicas.iter().filter(|replica| !is_visible(image, **replica)).map(|replica| (*replica).into()).collect()
+    partition
+        .replicas
+        .iter()
+        .filter(|replica| !is_broker_visible(image, **replica))
+        .map(|replica| (*replica).into())
+        .collect()
 }
 
 /// Broker ids in the form of the protocol.

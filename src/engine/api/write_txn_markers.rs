@@ -78,9 +78,11 @@ impl Broker {
         let name = TopicName(StrBytes::from_string(topic.to_owned()));
         let id = PartitionId::new(resolve_topic_id(&self.image, &name, uuid::Uuid::nil())?, number);
         if topic == OFFSETS_TOPIC {
-            return self.with_groups(cx, |groups, cx, context| groups.write_marker(cx, context, id, marker, marker_id));
+            return self.with_group_coordinators(cx, |groups, cx, context| {
+                groups.write_marker(cx, context, id, marker, marker_id)
+            });
         }
-        self.call_replica_manager(cx, |replicas, cx, rpc, env| {
+        self.with_replica_manager(cx, |replicas, cx, rpc, env| {
             replicas.write_marker(cx, rpc, env, id, marker, marker_id)
         })
     }
@@ -107,7 +109,7 @@ impl Broker {
                 RpcTracker::send_response(cx, broker, correlation_id, response);
             }
             TxnMarkerRequester::Local(number) => {
-                self.with_txns(cx, |txns, cx, context| {
+                self.with_txn_coordinators(cx, |txns, cx, context| {
                     txns.on_marker_results(cx, context, number, Some(&done.results))
                 });
             }

@@ -40,7 +40,7 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
 }
 
 impl ControllerRequestHandler for m::CreateTopicsRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         Response::CreateTopics(topics::create_topics(context, self))
     }
 }
@@ -59,7 +59,7 @@ impl ToErrorResponse for m::CreateTopicsRequest {
 }
 
 impl ControllerRequestHandler for m::DeleteTopicsRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         Response::DeleteTopics(topics::delete_topics(context, self))
     }
 }
@@ -77,7 +77,7 @@ impl ToErrorResponse for m::DeleteTopicsRequest {
 }
 
 impl ControllerRequestHandler for m::CreatePartitionsRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         Response::CreatePartitions(topics::create_partitions(context, self))
     }
 }
@@ -96,7 +96,7 @@ impl ToErrorResponse for m::CreatePartitionsRequest {
 }
 
 impl ControllerRequestHandler for m::AlterConfigsRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         Response::AlterConfigs(alter_configs::alter_legacy(context.draft, self))
     }
 }
@@ -116,7 +116,7 @@ impl ToErrorResponse for m::AlterConfigsRequest {
 }
 
 impl ControllerRequestHandler for m::IncrementalAlterConfigsRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         Response::IncrementalAlterConfigs(alter_configs::alter_incremental(context.draft, self))
     }
 }
@@ -136,7 +136,7 @@ impl ToErrorResponse for m::IncrementalAlterConfigsRequest {
 }
 
 impl ControllerRequestHandler for m::ElectLeadersRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         Response::ElectLeaders(elections::elect_leaders(context.draft, context.version, self))
     }
 }
@@ -184,25 +184,25 @@ impl_top_level_error! {
 }
 
 impl ControllerRequestHandler for m::AlterPartitionReassignmentsRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         Response::AlterPartitionReassignments(reassign::alter_reassignments(context.draft, context.version, self))
     }
 }
 
 impl ControllerRequestHandler for m::ListPartitionReassignmentsRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         Response::ListPartitionReassignments(reassign::list_reassignments(context.draft.image, self))
     }
 }
 
 impl ControllerRequestHandler for m::UnregisterBrokerRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
-        Response::UnregisterBroker(brokers::unregister(context.sessions, context.draft, self))
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+        Response::UnregisterBroker(brokers::unregister_broker(context.sessions, context.draft, self))
     }
 }
 
 impl ControllerRequestHandler for m::UpdateFeaturesRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         Response::UpdateFeatures(features::update_features(context.draft, context.version, self))
     }
 }

@@ -134,7 +134,7 @@ pub fn broker_entries(image: &MetadataImage, cluster: &ClusterConfig, broker: Br
 pub fn cluster_entries(image: &MetadataImage) -> Vec<ConfigEntry> {
     let set = image.configs.get(&ConfigResource::Cluster).into_iter().flatten();
     set.map(|(name, value)| ConfigEntry {
-        def: config_table::find(ConfigScope::Broker, name),
+        def: config_table::find_config_def(ConfigScope::Broker, name),
         ..ConfigEntry::from_dynamic(name, value, ConfigSource::Cluster)
     })
     .collect()
@@ -145,7 +145,7 @@ fn broker_identity_configs(
     config: &ClusterConfig,
     broker: BrokerId,
 ) -> BTreeMap<&'static str, String> {
-    let log_dirs = LogDirNumber::iter_first(config.log_dirs).map(|dir| log_dir_path(broker, dir));
+    let log_dirs = LogDirNumber::first_n(config.log_dirs).map(|dir| log_dir_path(broker, dir));
     let mut assigned = BTreeMap::from([("broker.id", broker.to_string()), ("node.id", broker.to_string())]);
     if let Some(registration) = image.brokers.get(&broker) {
         // As Kafka writes it: an IPv6 address in brackets.

@@ -227,14 +227,14 @@ pub static IGNORED_CONFIGS: &[ConfigDef] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::config_table::{BROKER_CONFIGS, find};
+    use crate::controller::config_table::{BROKER_CONFIGS, find_config_def};
 
     #[test]
     fn each_is_sorted_and_in_one_table_only() {
         assert!(IGNORED_CONFIGS.windows(2).all(|pair| pair[0].name < pair[1].name), "sorted");
         for def in IGNORED_CONFIGS {
             assert!(BROKER_CONFIGS.iter().all(|other| other.name != def.name), "{}", def.name);
-            assert_eq!(find(ConfigScope::Broker, def.name), Some(def));
+            assert_eq!(find_config_def(ConfigScope::Broker, def.name), Some(def));
             assert_eq!(def.default.map_or(Ok(()), |default| def.validate(default)), Ok(()), "{}", def.name);
         }
     }

@@ -71,7 +71,7 @@ const fn define_group_config(
 }
 
 /// How long Kafka waits before it assigns.
-const fn define_assignment_interval(
+const fn define_assignment_interval_config(
     name: &'static str,
     default: &'static str,
     synonyms: &'static [ConfigSynonym],
@@ -91,7 +91,7 @@ const fn define_client_metrics_config(
     ConfigDef { name, kind, default, scope, update, validator, synonyms: &[], doc }
 }
 
-const fn define_group_string(
+const fn define_group_string_config(
     name: &'static str,
     default: &'static str,
     validator: ConfigValidator,
@@ -547,29 +547,29 @@ pub static BROKER_CONFIGS: &[ConfigDef] = &[
 /// Every group configuration (KIP-848, KIP-932; `GroupConfig`), by name.
 #[rustfmt::skip]
 pub static GROUP_CONFIGS: &[ConfigDef] = &[
-    define_assignment_interval("consumer.assignment.interval.ms", "1000", &[define_synonym("group.consumer.assignment.interval.ms")]),
+    define_assignment_interval_config("consumer.assignment.interval.ms", "1000", &[define_synonym("group.consumer.assignment.interval.ms")]),
     define_group_config("consumer.heartbeat.interval.ms", "5000", &[define_synonym("group.consumer.heartbeat.interval.ms")],
         "How often members of the group send heartbeats."),
     define_group_config("consumer.session.timeout.ms", "45000", &[define_synonym("group.consumer.session.timeout.ms")],
         "After this long, a silent member is removed from the group."),
-    define_assignment_interval("share.assignment.interval.ms", "1000", &[define_synonym("group.share.assignment.interval.ms")]),
-    define_group_string("share.auto.offset.reset", "latest", ConfigValidator::ShareReset,
+    define_assignment_interval_config("share.assignment.interval.ms", "1000", &[define_synonym("group.share.assignment.interval.ms")]),
+    define_group_string_config("share.auto.offset.reset", "latest", ConfigValidator::ShareReset,
         "Where a share group begins in a partition: earliest, latest, or by_duration:PT1H for the last hour."),
     define_group_config("share.delivery.count.limit", "5", &[define_synonym("group.share.delivery.count.limit")],
         "How often a record is delivered before the share group gives it up."),
     define_group_config("share.heartbeat.interval.ms", "5000", &[define_synonym("group.share.heartbeat.interval.ms")],
         "How often members of the share group send heartbeats."),
-    define_group_string("share.isolation.level", "read_uncommitted", OneOf(ISOLATIONS),
+    define_group_string_config("share.isolation.level", "read_uncommitted", OneOf(ISOLATIONS),
         "Whether a share group reads records of aborted transactions."),
     define_group_config("share.partition.max.record.locks", "2000", &[define_synonym("group.share.partition.max.record.locks")],
         "How many records of a partition members may have at a time."),
     define_group_config("share.record.lock.duration.ms", "30000", &[define_synonym("group.share.record.lock.duration.ms")],
         "How long a member has a record before another may get it."),
     ConfigDef { kind: Boolean,
-        ..define_group_string("share.renew.acknowledge.enable", "true", Any, "Whether members may have a record for longer.") },
+        ..define_group_string_config("share.renew.acknowledge.enable", "true", Any, "Whether members may have a record for longer.") },
     define_group_config("share.session.timeout.ms", "45000", &[define_synonym("group.share.session.timeout.ms")],
         "After this long, a silent member is removed from the share group."),
-    define_assignment_interval("streams.assignment.interval.ms", "1000", &[define_synonym("group.streams.assignment.interval.ms")]),
+    define_assignment_interval_config("streams.assignment.interval.ms", "1000", &[define_synonym("group.streams.assignment.interval.ms")]),
     define_group_config("streams.heartbeat.interval.ms", "5000", &[define_synonym("group.streams.heartbeat.interval.ms")],
         "How often members of the Streams group send heartbeats."),
     ConfigDef { validator: AtLeast(0),
@@ -594,7 +594,7 @@ pub static CLIENT_METRICS_CONFIGS: &[ConfigDef] = &[
 ];
 
 /// A configuration by name.
-pub fn find(scope: ConfigScope, name: &str) -> Option<&'static ConfigDef> {
+pub fn find_config_def(scope: ConfigScope, name: &str) -> Option<&'static ConfigDef> {
     let table = match scope {
         ConfigScope::Topic => TOPIC_CONFIGS,
         ConfigScope::Broker => BROKER_CONFIGS,
@@ -623,7 +623,7 @@ mod tests {
                 if let Some(default) = def.default {
                     assert_eq!(def.validate(default), Ok(()), "{}", def.name);
                 }
-                assert_eq!(find(def.scope, def.name), Some(def));
+                assert_eq!(find_config_def(def.scope, def.name), Some(def));
             }
         }
     }
@@ -632,11 +632,11 @@ mod tests {
     fn every_synonym_of_a_topics_configuration_is_a_brokers_and_yields_its_default() {
         for def in TOPIC_CONFIGS {
             for synonym in def.synonyms {
-                let broker = find(ConfigScope::Broker, synonym.name).expect(synonym.name);
+                let broker = find_config_def(ConfigScope::Broker, synonym.name).expect(synonym.name);
                 assert!(synonym.factor > 1 || broker.kind == def.kind, "{}", def.name);
             }
             let defaults = def.synonyms.iter().filter_map(|synonym| {
-                let default = find(ConfigScope::Broker, synonym.name)?.default?;
+                let default = find_config_def(ConfigScope::Broker, synonym.name)?.default?;
                 let converted = || default.parse::<i64>().ok().map(|number| (number * synonym.factor).to_string());
                 if synonym.factor == 1 { Some(default.to_owned()) } else { converted() }
             });

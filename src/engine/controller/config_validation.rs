@@ -76,7 +76,7 @@ impl ConfigDef {
                     None => Ok(()),
                 }
             }
-            Replicas if !is_replica_list(value) => {
+            Replicas if !is_throttled_replica_list(value) => {
                 invalid("Must be the literal '*' or a list of replicas as [partitionId]:[brokerId],...".to_owned())
             }
             ConfigValidator::ShareReset if ShareOffsetReset::parse(value).is_none() => {
@@ -103,7 +103,7 @@ fn parse_millionths(value: &str) -> Option<u64> {
     integer.checked_mul(1_000_000)?.checked_add(millionths + rounded)
 }
 
-fn is_replica_list(value: &str) -> bool {
+fn is_throttled_replica_list(value: &str) -> bool {
     let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
     value == "*"
         || split_list(value).all(|pair| pair.split_once(':').is_some_and(|(a, b)| is_number(a) && is_number(b)))
@@ -112,11 +112,11 @@ fn is_replica_list(value: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::controller::config_def::ConfigScope;
-    use crate::controller::config_table::find;
+    use crate::controller::config_table::find_config_def;
 
     #[test]
     fn values_are_checked_by_type_and_range() {
-        let check = |name, value| find(ConfigScope::Topic, name).expect(name).validate(value).is_ok();
+        let check = |name, value| find_config_def(ConfigScope::Topic, name).expect(name).validate(value).is_ok();
         assert!(check("retention.ms", "-1") && !check("retention.ms", "-2") && !check("retention.ms", "soon"));
         assert!(check("segment.bytes", "1024") && !check("segment.bytes", "4294967296"));
         assert!(check("cleanup.policy", "compact,delete") && !check("cleanup.policy", "compact,melt"));

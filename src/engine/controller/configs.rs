@@ -108,7 +108,9 @@ pub(super) fn resolve_layers(
     }
     layer(ConfigSource::Cluster, &|name| dynamic_of(&ConfigResource::Cluster, name));
     layer(ConfigSource::Static, &|name| static_config::static_value(cluster, name));
-    layer(ConfigSource::Default, &|name| config_table::find(ConfigScope::Broker, name)?.default.map(str::to_owned));
+    layer(ConfigSource::Default, &|name| {
+        config_table::find_config_def(ConfigScope::Broker, name)?.default.map(str::to_owned)
+    });
     if def.scope != ConfigScope::Broker && def.synonyms.is_empty() {
         let value = def.default.map(str::to_owned);
         found.push(ConfigLayerValue { name: def.name, value, source: ConfigSource::Default, factor: 1 });
@@ -123,7 +125,8 @@ fn topic_layers(
     own: Option<&BTreeMap<String, String>>,
     name: &str,
 ) -> Vec<ConfigLayerValue> {
-    let def = config_table::find(ConfigScope::Topic, name).expect("the requested configurations are in the table");
+    let def =
+        config_table::find_config_def(ConfigScope::Topic, name).expect("the requested configurations are in the table");
     resolve_layers(dynamic, cluster, broker, own.and_then(|own| own.get(name)).map(String::as_str), def)
 }
 
@@ -236,13 +239,13 @@ pub fn streams_group_settings(image: &MetadataImage, cluster: &ClusterConfig, gr
 /// Kafka's message.
 pub(super) fn validate_group_configs(cluster: &ClusterConfig, values: &BTreeMap<String, String>) -> Result<(), String> {
     for (name, value) in values {
-        let Some(def) = config_table::find(ConfigScope::Group, name) else {
+        let Some(def) = config_table::find_config_def(ConfigScope::Group, name) else {
             return Err(format!("Unknown group config name: {name}"));
         };
         def.validate(value)?;
         // A share group has the same limits as the brokers.
         for synonym in def.synonyms.iter().filter(|_| name.starts_with("share.")) {
-            config_table::find(ConfigScope::Broker, synonym.name)
+            config_table::find_config_def(ConfigScope::Broker, synonym.name)
                 .map_or(Ok(()), |of_brokers| of_brokers.validate(value))?;
         }
     }
@@ -334,8 +337,13 @@ fn resolve_topic_config(
         min_cleanable_dirty_millionths: parse_millionths(&value("min.cleanable.dirty.ratio"))
             .unwrap_or(defaults.min_cleanable_dirty_millionths),
         compression_type: value("compression.type"),
-        validates_compressed_records: effective_value(image, cluster, broker, "compressed.records.validation.enable")
-            .is_none_or(|value| is_true(&value)),
+        validates_compressed_records: effective_broker_config_value(
+            image,
+            cluster,
+            broker,
+            "compressed.records.validation.enable",
+        )
+        .is_none_or(|value| is_true(&value)),
         leader_throttle: leader_throttle(image, cluster, broker, &value("leader.replication.throttled.replicas")),
     }
 }
@@ -348,8 +356,10 @@ fn leader_throttle(
     replicas: &str,
 ) -> Option<LeaderThrottle> {
     let broker = broker.filter(|_| !replicas.is_empty())?;
-    let rate =
-        effective_value(image, cluster, Some(broker), "leader.replication.throttled.rate")?.trim().parse().ok()?;
+    let rate = effective_broker_config_value(image, cluster, Some(broker), "leader.replication.throttled.rate")?
+        .trim()
+        .parse()
+        .ok()?;
     let own = |replica: &str| {
         let (partition, on) = replica.split_once(':')?;
         (on.trim().parse() == Ok(broker.0)).then(|| partition.trim().parse().ok())?
@@ -368,16 +378,16 @@ pub fn broker_config_value(
     broker: BrokerId,
     name: &str,
 ) -> Option<String> {
-    effective_value(image, cluster, Some(broker), name)
+    effective_broker_config_value(image, cluster, Some(broker), name)
 }
 
-fn effective_value(
+fn effective_broker_config_value(
     image: &MetadataImage,
     cluster: &ClusterConfig,
     broker: Option<BrokerId>,
     name: &str,
 ) -> Option<String> {
-    let def = config_table::find(ConfigScope::Broker, name)?;
+    let def = config_table::find_config_def(ConfigScope::Broker, name)?;
     resolve_layers(&image.configs, cluster, broker, None, def).first()?.value.clone()
 }
 
@@ -420,9 +430,9 @@ mod tests {
         let retention = |image: &MetadataImage, cluster: &ClusterConfig| {
             topic_config_for_broker(image, cluster, BrokerId(1), "orders").retention_ms
         };
-        static_config::set_static(&mut cluster, "log.retention.hours", "2").expect("valid");
+        static_config::set_static_config(&mut cluster, "log.retention.hours", "2").expect("valid");
         assert_eq!(retention(&image, &cluster), Some(7_200_000));
-        static_config::set_static(&mut cluster, "log.retention.minutes", "3").expect("valid");
+        static_config::set_static_config(&mut cluster, "log.retention.minutes", "3").expect("valid");
         assert_eq!(retention(&image, &cluster), Some(180_000), "the finer unit wins");
         set(&mut image, ConfigResource::Cluster, "log.retention.ms", "4");
         assert_eq!(retention(&image, &cluster), Some(4));
@@ -495,7 +505,7 @@ mod tests {
     #[test]
     fn a_negative_number_of_hours_means_without_limit() {
         let mut cluster = ClusterConfig::for_timing(Timing::Kafka, "test", 1);
-        static_config::set_static(&mut cluster, "log.retention.hours", "-1").expect("valid");
+        static_config::set_static_config(&mut cluster, "log.retention.hours", "-1").expect("valid");
         assert_eq!(topic_config(&MetadataImage::default(), &cluster, "orders").retention_ms, None);
     }
 }

@@ -123,7 +123,7 @@ impl<'a> ControllerDecisionBuilder<'a> {
     }
 
     /// Adds an event to report.
-    pub fn emit(&mut self, event: EventKind) {
+    pub fn emit_event(&mut self, event: EventKind) {
         self.events.push(event);
     }
 
@@ -187,7 +187,7 @@ impl<'a> ControllerDecisionBuilder<'a> {
     }
 
     /// Combines several changes of a partition into one.
-    pub fn merge_changes(&mut self, id: PartitionId, apply: impl FnOnce(&mut ControllerDecisionBuilder)) {
+    pub fn merge_partition_changes(&mut self, id: PartitionId, apply: impl FnOnce(&mut ControllerDecisionBuilder)) {
         let Some(before) = self.partition(id).cloned() else { return };
         let (records, events) = (self.records.len(), self.events.len());
         apply(self);

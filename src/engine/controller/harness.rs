@@ -86,7 +86,7 @@ impl ControllerHarness {
             principal,
             incarnations: 0,
         };
-        harness.append(decision);
+        harness.append_decision(decision);
         harness
     }
 
@@ -99,7 +99,10 @@ impl ControllerHarness {
         harness
     }
 
-    fn decide(&mut self, decide: impl FnOnce(&mut Controller, &mut ControllerDecisionContext) -> ControllerDecision) {
+    fn run_decision(
+        &mut self,
+        decide: impl FnOnce(&mut Controller, &mut ControllerDecisionContext) -> ControllerDecision,
+    ) {
         let next_offset = self.end_offset();
         let mut env = ControllerDecisionContext {
             now: self.now,
@@ -111,10 +114,10 @@ impl ControllerHarness {
             high_watermark: next_offset,
         };
         let decision = decide(&mut self.controller, &mut env);
-        self.append(decision);
+        self.append_decision(decision);
     }
 
-    fn append(&mut self, decision: ControllerDecision) {
+    fn append_decision(&mut self, decision: ControllerDecision) {
         let base = self.end_offset();
         self.controller.apply_records(base, 1, &decision.records);
         self.log.extend(decision.records.iter().cloned());
@@ -140,9 +143,9 @@ impl ControllerHarness {
     }
 
     pub fn send_broker_request(&mut self, request: &ControllerRequest) -> PeerResponse {
-        self.decide(|controller, env| controller.handle_broker_request(env, request));
+        self.run_decision(|controller, env| controller.handle_broker_request(env, request));
         let reply = self.last_decision.reply.clone().expect("a request is answered");
-        reply.into_peer().expect("a broker is answered")
+        reply.into_peer_response().expect("a broker is answered")
     }
 
     pub fn send_admin_request(&mut self, api: ApiKey, request: &dyn ControllerRequestHandler) -> Response {
@@ -160,7 +163,7 @@ impl ControllerHarness {
         let user = principal.trim_start_matches("User:");
         let client_id = header.client_id.as_deref().unwrap_or_default();
         let requester = AdminRequestOrigin { version: header.version, principal: &principal, user, client_id };
-        self.decide(|controller, env| controller.handle_admin_request(env, requester, request));
+        self.run_decision(|controller, env| controller.handle_admin_request(env, requester, request));
         match self.last_decision.reply.clone() {
             Some(ControllerDecisionResponse::Client(response)) => response,
             other => panic!("a client is answered, not {other:?}"),
@@ -170,7 +173,7 @@ impl ControllerHarness {
     /// Replaces the controller by one that continues with its image.
     pub fn replace_controller(&mut self) {
         let image = self.image().clone();
-        self.decide(|controller, env| {
+        self.run_decision(|controller, env| {
             let (other, decision) = Controller::activate(image, env);
             *controller = other;
             decision
@@ -178,11 +181,11 @@ impl ControllerHarness {
     }
 
     pub fn tick(&mut self) {
-        self.decide(Controller::tick);
+        self.run_decision(Controller::decide_due_work);
     }
 
     /// Advances the time, and does what is due.
-    pub fn advance(&mut self, milliseconds: u64) {
+    pub fn advance_time(&mut self, milliseconds: u64) {
         self.now = self.now.plus_millis(milliseconds);
         self.tick();
     }
@@ -221,7 +224,7 @@ impl ControllerHarness {
         }
     }
 
-    pub fn register(&mut self, id: i32, previous_broker_epoch: i64) -> RegisterBrokerResponse {
+    pub fn register_broker(&mut self, id: i32, previous_broker_epoch: i64) -> RegisterBrokerResponse {
         self.register_with_directory(id, directory_id(id), previous_broker_epoch)
     }
 
@@ -279,17 +282,17 @@ impl ControllerHarness {
 
     /// Recreates topics from a broker's logs.
     pub fn recreate_orphan_topics(&mut self, broker: i32, orphans: &[OrphanLog]) {
-        self.decide(|controller, env| controller.restore_topics(env, BrokerId(broker), orphans));
+        self.run_decision(|controller, env| controller.restore_topics(env, BrokerId(broker), orphans));
     }
 
     /// A broker registers and is unfenced.
     pub fn start_broker(&mut self, id: i32, previous_broker_epoch: i64) {
-        assert_eq!(self.register(id, previous_broker_epoch).error, ErrorCode::None);
+        assert_eq!(self.register_broker(id, previous_broker_epoch).error, ErrorCode::None);
         assert!(!self.send_healthy_heartbeat(id).is_fenced);
     }
 
     /// A broker sends no heartbeats for a session, the others do.
-    pub fn expire_broker(&mut self, id: i32) {
+    pub fn expire_broker_session(&mut self, id: i32) {
         let half = self.config.broker_session_timeout_ms / 2 + 1;
         for _ in 0..2 {
             self.now = self.now.plus_millis(half);
@@ -328,7 +331,7 @@ impl ControllerHarness {
     }
 
     /// The leader requests this ISR, with the right epochs.
-    pub fn request_isr(&mut self, partition: PartitionId, isr: &[i32]) -> AlterPartitionResult {
+    pub fn request_isr_change(&mut self, partition: PartitionId, isr: &[i32]) -> AlterPartitionResult {
         let state = self.partition_state(partition).clone();
         let leader = state.leader.expect("there is a leader");
         let item = AlterPartitionItem {

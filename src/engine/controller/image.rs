@@ -43,7 +43,7 @@ pub struct MetadataImage {
     /// The next free producer id.
     pub next_producer_id: i64,
     /// ACLs, passwords and delegation tokens.
-    #[serde(default, skip_serializing_if = "SecurityImage::is_unused")]
+    #[serde(default, skip_serializing_if = "SecurityImage::is_empty")]
     pub access: Arc<SecurityImage>,
     /// Quotas of clients.
     #[serde(default, skip_serializing_if = "QuotaImage::has_no_quotas")]
@@ -259,15 +259,15 @@ impl MetadataImage {
     }
 
     /// The image as a snapshot's bytes (JSON, so that a person can read it).
-    pub fn to_bytes(&self) -> Bytes {
+    pub fn to_snapshot_bytes(&self) -> Bytes {
         Bytes::from(serde_json::to_vec(self).expect("an image has nothing that JSON cannot hold"))
     }
 
-    /// Reads what [`MetadataImage::to_bytes`] wrote.
+    /// Reads what [`MetadataImage::to_snapshot_bytes`] wrote.
     ///
     /// # Errors
     /// If the bytes are no image that this release knows.
-    pub fn from_bytes(bytes: &[u8]) -> Result<MetadataImage, MetadataSnapshotDecodeError> {
+    pub fn from_snapshot_bytes(bytes: &[u8]) -> Result<MetadataImage, MetadataSnapshotDecodeError> {
         Ok(serde_json::from_slice(bytes)?)
     }
 
@@ -385,8 +385,8 @@ mod tests {
     #[test]
     fn a_snapshot_reads_back_as_the_same_image() {
         let (image, _) = sample();
-        assert_eq!(MetadataImage::from_bytes(&image.to_bytes()).expect("it was just written"), image);
-        assert!(MetadataImage::from_bytes(b"{\"end_offset\":").is_err());
+        assert_eq!(MetadataImage::from_snapshot_bytes(&image.to_snapshot_bytes()).expect("it was just written"), image);
+        assert!(MetadataImage::from_snapshot_bytes(b"{\"end_offset\":").is_err());
     }
 
     #[test]

@@ -50,9 +50,9 @@ impl LeaderAndIsrSweep {
 
     /// Changes the next batch of partitions. Returns whether that was the last one; if not, a later step continues.
     pub fn run_batch(mut self, draft: &mut ControllerDecisionBuilder) -> bool {
-        let is_done = self.advance(draft);
+        let is_done = self.advance_one_batch(draft);
         if self.fences_brokers && (is_done || draft.config.has_mutant(Mutant::FencedBeforeItHasLeft)) {
-            self.brokers().iter().for_each(|broker| record_fencing(draft, *broker));
+            self.brokers().iter().for_each(|broker| write_fencing_record(draft, *broker));
         }
         if !is_done {
             draft.defer_sweep(self);
@@ -62,7 +62,7 @@ impl LeaderAndIsrSweep {
 
     /// The same for a broker that registers. If that was all, the same decision registers it as fenced. If not, its old registration is fenced at the end.
     pub fn run_before_registration(mut self, draft: &mut ControllerDecisionBuilder, is_unfenced: bool) -> bool {
-        let is_done = self.advance(draft);
+        let is_done = self.advance_one_batch(draft);
         if !is_done {
             self.fences_brokers = is_unfenced;
             draft.defer_sweep(self);
@@ -70,7 +70,7 @@ impl LeaderAndIsrSweep {
         is_done
     }
 
-    fn advance(&mut self, draft: &mut ControllerDecisionBuilder) -> bool {
+    fn advance_one_batch(&mut self, draft: &mut ControllerDecisionBuilder) -> bool {
         let is_unfenced = matches!(self.cause, IsrSweepCause::BrokerUnfenced(_));
         // A broker that was back when the sweep began may have left since.
         for broker in self.brokers().iter().filter(|_| !is_unfenced || self.resume_at.is_none()) {
@@ -95,7 +95,7 @@ impl LeaderAndIsrSweep {
                 |draft, id, rules| remove_expired_from_isr(draft, id, rules, brokers, unclean),
             ),
             IsrSweepCause::UncleanRestart { broker, is_wiped } => {
-                remove_unclean_replica(draft, self.resume_at, *broker, *is_wiped)
+                remove_unclean_broker_replicas(draft, self.resume_at, *broker, *is_wiped)
             }
             IsrSweepCause::BrokerUnfenced(broker) => draft.change_partition_batch(
                 self.resume_at,
@@ -127,7 +127,7 @@ fn remove_expired_from_isr(
     expired: &[BrokerId],
     unclean: &[BrokerId],
 ) {
-    draft.merge_changes(id, |draft| {
+    draft.merge_partition_changes(id, |draft| {
         let expired = draft.partition(id).map_or_else(Vec::new, |partition| isr_removal_order(partition, expired));
         for (position, broker) in expired.iter().enumerate() {
             for (other, expired) in expired.iter().enumerate() {
@@ -157,7 +157,7 @@ fn isr_removal_order(partition: &PartitionState, expired: &[BrokerId]) -> Vec<Br
     followers.chain(&partition.leader).copied().filter(|replica| expired.contains(replica)).collect()
 }
 
-fn remove_unclean_replica(
+fn remove_unclean_broker_replicas(
     draft: &mut ControllerDecisionBuilder,
     from: Option<PartitionId>,
     broker: BrokerId,
@@ -183,7 +183,7 @@ fn remove_unclean_replica(
 }
 
 /// Fences a broker that has left the ISRs.
-fn record_fencing(draft: &mut ControllerDecisionBuilder, broker: BrokerId) {
+fn write_fencing_record(draft: &mut ControllerDecisionBuilder, broker: BrokerId) {
     let Some(registration) = draft.image.brokers.get(&broker).filter(|registration| !registration.fenced) else {
         return;
     };

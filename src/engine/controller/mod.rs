@@ -91,7 +91,7 @@ pub enum ControllerDecisionResponse {
 
 impl ControllerDecisionResponse {
     /// The response, if it is for a broker.
-    pub fn into_peer(self) -> Option<PeerResponse> {
+    pub fn into_peer_response(self) -> Option<PeerResponse> {
         match self {
             ControllerDecisionResponse::Peer(response) => Some(response),
             ControllerDecisionResponse::Client(_) => None,
@@ -141,8 +141,8 @@ impl Controller {
         let (decision, _) = draft.finish(None);
         let broker_sessions =
             BrokerHeartbeatSessions::from_image(&image, env.now, env.config.broker_session_timeout_ms);
-        let next_balance = next_balance_at(env);
-        let next_unclean_election = env.now.plus_millis(elections::unclean_interval_ms(env.config));
+        let next_balance = next_leader_balance_at(env);
+        let next_unclean_election = env.now.plus_millis(elections::unclean_election_interval_ms(env.config));
         // The previous controller may have ended in the middle of one.
         let sweeps = VecDeque::from([LeaderAndIsrSweep::new(IsrSweepCause::Leaderless)]);
         let next_sweep_at = env.now.just_after();
@@ -180,9 +180,12 @@ impl Controller {
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let is_heartbeat = matches!(request, ControllerRequest::Heartbeat(_));
         let response = match request {
-            ControllerRequest::Register(request) => {
-                PeerResponse::RegisterBroker(brokers::register(&mut self.broker_sessions, &mut draft, env.now, request))
-            }
+            ControllerRequest::Register(request) => PeerResponse::RegisterBroker(brokers::register_broker(
+                &mut self.broker_sessions,
+                &mut draft,
+                env.now,
+                request,
+            )),
             ControllerRequest::Heartbeat(request) => PeerResponse::BrokerHeartbeat(brokers::handle_heartbeat(
                 &mut self.broker_sessions,
                 &mut draft,
@@ -197,7 +200,7 @@ impl Controller {
             }
         };
         let finished = draft.finish(Some(ControllerDecisionResponse::Peer(response)));
-        let mut decision = self.queue_sweeps(env.now, finished);
+        let mut decision = self.queue_leader_isr_sweeps(env.now, finished);
         decision.responds_at_once = is_heartbeat && decision.records.is_empty();
         decision
     }
@@ -212,7 +215,7 @@ impl Controller {
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         damaged::recreate_orphan_topics(&mut draft, broker, orphans);
         let finished = draft.finish(None);
-        self.queue_sweeps(env.now, finished)
+        self.queue_leader_isr_sweeps(env.now, finished)
     }
 
     /// Decides a client's admin request.
@@ -225,7 +228,7 @@ impl Controller {
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let sessions = &mut self.broker_sessions;
         let (windows, wall_ms) = (env.config.clients.controller_quota, env.wall_ms);
-        let permits = self.mutation_quotas.permits_for_client(
+        let permits = self.mutation_quotas.budget_for_client(
             &self.image.quotas,
             (requester.user, requester.client_id),
             windows,
@@ -241,13 +244,13 @@ impl Controller {
             principal,
             wall_ms,
         };
-        let mut response = request.decide(&mut context);
+        let mut response = request.decide_response(&mut context);
         let throttle_ms = i32::try_from(context.permits.throttle_ms).unwrap_or(i32::MAX);
         if let Some(field) = response.throttle_ms().filter(|_| throttle_ms > 0) {
             *field = throttle_ms;
         }
         let finished = draft.finish(Some(ControllerDecisionResponse::Client(response)));
-        let decision = self.queue_sweeps(env.now, finished);
+        let decision = self.queue_leader_isr_sweeps(env.now, finished);
         if decision.records.iter().any(enables_unclean_elections) {
             // Kafka waits up to five minutes, but the client expects the election at once.
             self.next_unclean_election = env.now;
@@ -255,7 +258,7 @@ impl Controller {
         decision
     }
 
-    fn queue_sweeps(
+    fn queue_leader_isr_sweeps(
         &mut self,
         now: Instant,
         (decision, rest): (ControllerDecision, Vec<LeaderAndIsrSweep>),
@@ -269,21 +272,21 @@ impl Controller {
 
     /// Decides what is due: continues a sweep, fences brokers with expired sessions, restores preferred leaders, elects unclean leaders where allowed, and
     /// removes expired tokens.
-    pub fn tick(&mut self, env: &mut ControllerDecisionContext) -> ControllerDecision {
+    pub fn decide_due_work(&mut self, env: &mut ControllerDecisionContext) -> ControllerDecision {
         let is_sweep_due = self.next_sweep_at <= env.now;
         let sweep = if is_sweep_due { self.sweeps.pop_front() } else { None };
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         if let Some(sweep) = sweep {
             sweep.run_batch(&mut draft);
         }
-        brokers::fence_expired(&mut self.broker_sessions, &mut draft, env.now);
+        brokers::fence_expired_brokers(&mut self.broker_sessions, &mut draft, env.now);
         if self.next_balance.is_some_and(|at| at <= env.now) {
-            let is_done = elections::balance_leaders(&mut draft);
-            self.next_balance = if is_done { next_balance_at(env) } else { Some(env.now) };
+            let is_done = elections::elect_preferred_leaders(&mut draft);
+            self.next_balance = if is_done { next_leader_balance_at(env) } else { Some(env.now) };
         }
         if self.next_unclean_election <= env.now {
             LeaderAndIsrSweep::new(IsrSweepCause::UncleanElection).run_batch(&mut draft);
-            self.next_unclean_election = env.now.plus_millis(elections::unclean_interval_ms(env.config));
+            self.next_unclean_election = env.now.plus_millis(elections::unclean_election_interval_ms(env.config));
         }
         if self.has_delegation_tokens() && self.next_token_check <= env.now {
             access::tokens::remove_expired_tokens(&mut draft, env.wall_ms);
@@ -293,14 +296,14 @@ impl Controller {
         if is_sweep_due {
             self.next_sweep_at = env.now.just_after();
         }
-        self.queue_sweeps(env.now, finished)
+        self.queue_leader_isr_sweeps(env.now, finished)
     }
 
     fn has_delegation_tokens(&self) -> bool {
         !self.image.access.tokens.is_empty()
     }
 
-    /// When [`Controller::tick`] has something to do.
+    /// When [`Controller::decide_due_work`] has something to do.
     pub fn next_wake(&self) -> Option<Wake> {
         let session = self.broker_sessions.next_expiry().map(|at| Wake { at, reason: "a broker's session runs out" });
         let balance = self.next_balance.map(|at| Wake { at, reason: "preferred leaders are put back" });
@@ -325,7 +328,7 @@ impl Controller {
     }
 }
 
-fn next_balance_at(env: &ControllerDecisionContext) -> Option<Instant> {
+fn next_leader_balance_at(env: &ControllerDecisionContext) -> Option<Instant> {
     let is_on = env.config.auto_leader_rebalance_enable;
     is_on.then(|| env.now.plus_millis(env.config.leader_imbalance_check_interval_ms))
 }

@@ -129,7 +129,7 @@ impl ControllerModel {
                 let applied = if *is_caught_up { self.cluster.end_offset() - 1 } else { 0 };
                 self.cluster.send_heartbeat(*broker, applied, *want_fence, *want_shut_down);
             }
-            ModelStep::Advance(milliseconds) => self.cluster.advance(*milliseconds),
+            ModelStep::Advance(milliseconds) => self.cluster.advance_time(*milliseconds),
             ModelStep::AlterPartition { pick, members, leader_epoch, partition_epoch } => {
                 self.alter_partition(*pick, *members, *leader_epoch, *partition_epoch);
             }

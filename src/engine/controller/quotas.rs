@@ -23,15 +23,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl ToErrorResponse for AlterClientQuotasRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        build_response(self.entries.iter().map(|entry| (entry, Err((error, error.name().to_owned())))))
+        alter_quotas_response(self.entries.iter().map(|entry| (entry, Err((error, error.name().to_owned())))))
     }
 }
 
 impl ControllerRequestHandler for AlterClientQuotasRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         let mut seen = BTreeSet::new();
         let mut records = Vec::new();
-        let response = build_response(self.entries.iter().map(|entry| {
+        let response = alter_quotas_response(self.entries.iter().map(|entry| {
             let changed = parse_entity(entry).and_then(|entity| {
                 if !seen.insert(entity.clone()) {
                     return invalid_request(format!("Ignoring duplicate entity {entity}"));
@@ -51,7 +51,7 @@ fn invalid_request<T>(message: impl Into<String>) -> Result<T, ApiError> {
     Err((ErrorCode::InvalidRequest, message.into()))
 }
 
-fn build_response<'a>(results: impl Iterator<Item = (&'a RequestedEntry, Result<(), ApiError>)>) -> Response {
+fn alter_quotas_response<'a>(results: impl Iterator<Item = (&'a RequestedEntry, Result<(), ApiError>)>) -> Response {
     let to_wire = |part: &RequestedEntity| {
         EntityData::default().with_entity_type(part.entity_type.clone()).with_entity_name(part.entity_name.clone())
     };
@@ -180,8 +180,8 @@ mod tests {
         assert_eq!(alter(&mut cluster, set), [ErrorCode::None; 3]);
         assert!(cluster.last_decision.records.is_empty(), "there is nothing new");
         assert_eq!(cluster.replayed_image(), *cluster.image());
-        let snapshot = cluster.image().to_bytes();
-        assert_eq!(MetadataImage::from_bytes(&snapshot).expect("it was just written"), *cluster.image());
+        let snapshot = cluster.image().to_snapshot_bytes();
+        assert_eq!(MetadataImage::from_snapshot_bytes(&snapshot).expect("it was just written"), *cluster.image());
         let removals = vec![
             entry("user=app", &[("producer_byte_rate", None), ("request_percentage", None)]),
             entry("user=*,client-id=loud", &[("consumer_byte_rate", None), ("producer_byte_rate", None)]),
@@ -189,7 +189,10 @@ mod tests {
         ];
         assert_eq!(alter(&mut cluster, removals), [ErrorCode::None; 3]);
         assert!(cluster.image().quotas.is_empty());
-        assert!(!String::from_utf8_lossy(&cluster.image().to_bytes()).contains("quotas"), "a snapshot of before");
+        assert!(
+            !String::from_utf8_lossy(&cluster.image().to_snapshot_bytes()).contains("quotas"),
+            "a snapshot of before"
+        );
     }
 
     #[test]

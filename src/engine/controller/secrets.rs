@@ -25,7 +25,7 @@ pub fn is_secret(name: &str) -> bool {
     // The same for one listener: `listener.name.external.ssl.keystore.password`.
     let of_listener = name.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.'));
     let name = of_listener.map_or(name, |(_, name)| name);
-    config_table::find(ConfigScope::Broker, name).is_none_or(|def| def.kind == ConfigType::Password)
+    config_table::find_config_def(ConfigScope::Broker, name).is_none_or(|def| def.kind == ConfigType::Password)
 }
 
 /// The request without the secrets in it; `None` if there are none.

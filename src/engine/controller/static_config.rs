@@ -263,11 +263,11 @@ fn find_number_field(name: &str) -> Option<&'static NumericBrokerConfigAccessor>
 ///
 /// # Errors
 /// If the name is unknown (with the nearest one there is), given by the cluster, or the value is not allowed.
-pub fn set_static(config: &mut ClusterConfig, name: &str, value: &str) -> Result<(), StaticConfigError> {
+pub fn set_static_config(config: &mut ClusterConfig, name: &str, value: &str) -> Result<(), StaticConfigError> {
     let name = name.trim();
-    let Some(def) = config_table::find(ConfigScope::Broker, name) else {
+    let Some(def) = config_table::find_config_def(ConfigScope::Broker, name) else {
         // A topic's name instead of the brokers': retention.ms for log.retention.ms.
-        let synonym = config_table::find(ConfigScope::Topic, name).and_then(|def| def.synonyms.first());
+        let synonym = config_table::find_config_def(ConfigScope::Topic, name).and_then(|def| def.synonyms.first());
         let nearest = synonym.map(|synonym| synonym.name).or_else(|| nearest_config_name(name));
         return Err(StaticConfigError::UnknownName { name: name.to_owned(), nearest });
     };
@@ -303,11 +303,12 @@ fn parse_number(def: &ConfigDef, value: &str) -> i64 {
 /// The static value of a broker configuration, if it is not the default.
 pub fn static_value(config: &ClusterConfig, name: &str) -> Option<String> {
     if let Some(text_field) = find_text_field(name) {
-        let default = config_table::find(ConfigScope::Broker, name).and_then(|def| def.default).unwrap_or_default();
+        let default =
+            config_table::find_config_def(ConfigScope::Broker, name).and_then(|def| def.default).unwrap_or_default();
         return Some((text_field.get)(config)).filter(|value| value != default);
     }
     let Some(field) = find_number_field(name) else { return config.properties.get(name).cloned() };
-    let def = config_table::find(ConfigScope::Broker, name).expect("every field is in the table");
+    let def = config_table::find_config_def(ConfigScope::Broker, name).expect("every field is in the table");
     let number = (field.get)(config);
     let value = if def.kind == ConfigType::Boolean { (number == 1).to_string() } else { number.to_string() };
     Some(value).filter(|value| Some(value.as_str()) != def.default)
@@ -363,7 +364,7 @@ mod tests {
         for def in BROKER_CONFIGS.iter().filter(|def| !RESERVED_NAMES.contains(&def.name)) {
             let mut config = kafka_config();
             let Some(default) = def.default else { continue };
-            set_static(&mut config, def.name, default).expect(def.name);
+            set_static_config(&mut config, def.name, default).expect(def.name);
             let read = static_value(&config, def.name);
             assert!(read.is_none() || read.as_deref() == Some(default), "{}", def.name);
         }
@@ -373,17 +374,17 @@ mod tests {
     fn an_interval_of_retention_that_is_set_holds_for_every_topic() {
         let mut config = ClusterConfig::for_timing(Timing::Lab, "test", 1);
         assert_eq!((config.retention_check_interval_ms, config.own_retention_check_interval_ms), (300_000, 1_000));
-        set_static(&mut config, "log.retention.check.interval.ms", "60000").expect("valid");
+        set_static_config(&mut config, "log.retention.check.interval.ms", "60000").expect("valid");
         assert_eq!((config.retention_check_interval_ms, config.own_retention_check_interval_ms), (60_000, 60_000));
     }
 
     #[test]
     fn typed_names_change_their_field_and_others_are_kept() {
         let mut config = kafka_config();
-        set_static(&mut config, "broker.session.timeout.ms", " 700 ").expect("valid");
-        set_static(&mut config, "auto.create.topics.enable", "false").expect("valid");
-        set_static(&mut config, "leader.imbalance.check.interval.seconds", "7").expect("valid");
-        set_static(&mut config, "log.retention.hours", "1").expect("valid");
+        set_static_config(&mut config, "broker.session.timeout.ms", " 700 ").expect("valid");
+        set_static_config(&mut config, "auto.create.topics.enable", "false").expect("valid");
+        set_static_config(&mut config, "leader.imbalance.check.interval.seconds", "7").expect("valid");
+        set_static_config(&mut config, "log.retention.hours", "1").expect("valid");
         assert_eq!(config.broker_session_timeout_ms, 700);
         assert!(!config.auto_create_topics_enable);
         assert_eq!(config.leader_imbalance_check_interval_ms, 7_000);
@@ -394,17 +395,17 @@ mod tests {
     #[test]
     fn every_field_stands_in_the_table_and_takes_the_ends_of_its_range() {
         for field in NUMBER_FIELDS {
-            let def = config_table::find(ConfigScope::Broker, field.name).expect(field.name);
+            let def = config_table::find_config_def(ConfigScope::Broker, field.name).expect(field.name);
             for value in ["0", "1", "2147483647", "9223372036854775807", "-1"] {
                 // Refused or set: never a panic.
-                let _ = def.validate(value).map(|()| set_static(&mut kafka_config(), field.name, value));
+                let _ = def.validate(value).map(|()| set_static_config(&mut kafka_config(), field.name, value));
             }
         }
     }
 
     #[test]
     fn unknown_names_come_with_the_nearest_one() {
-        let error = |name| set_static(&mut kafka_config(), name, "1").expect_err("unknown").to_string();
+        let error = |name| set_static_config(&mut kafka_config(), name, "1").expect_err("unknown").to_string();
         assert!(error("broker.sesion.timeout.ms").ends_with("did you mean broker.session.timeout.ms?"));
         assert!(error("retention.ms").ends_with("did you mean log.retention.ms?"));
         assert!(!error("zzz").contains("did you mean"));
@@ -413,14 +414,14 @@ mod tests {
     #[test]
     fn reserved_names_and_invalid_values_are_rejected() {
         assert_eq!(
-            set_static(&mut kafka_config(), "node.id", "1"),
+            set_static_config(&mut kafka_config(), "node.id", "1"),
             Err(StaticConfigError::Reserved { name: "node.id" })
         );
-        let error = set_static(&mut kafka_config(), "kafka.metrics.polling.interval.secs", "9")
+        let error = set_static_config(&mut kafka_config(), "kafka.metrics.polling.interval.secs", "9")
             .expect_err("nothing queues")
             .to_string();
         assert_eq!(error, "kafka.metrics.polling.interval.secs is a setting of Kafka that has no effect here");
-        let error = set_static(&mut kafka_config(), "num.partitions", "0").expect_err("too few").to_string();
+        let error = set_static_config(&mut kafka_config(), "num.partitions", "0").expect_err("too few").to_string();
         assert_eq!(error, "Invalid value 0 for configuration num.partitions: Value must be at least 1");
     }
 

@@ -18,7 +18,7 @@ pub struct CoordinatorContext<'a> {
 
 impl Broker {
     /// Calls the group coordinators.
-    pub(crate) fn with_groups<R>(
+    pub(crate) fn with_group_coordinators<R>(
         &mut self,
         cx: &mut Ctx,
         action: impl FnOnce(&mut GroupCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
@@ -31,7 +31,7 @@ impl Broker {
     }
 
     /// Calls the transaction coordinators.
-    pub(crate) fn with_txns<R>(
+    pub(crate) fn with_txn_coordinators<R>(
         &mut self,
         cx: &mut Ctx,
         action: impl FnOnce(&mut TransactionCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
@@ -49,7 +49,7 @@ impl Broker {
         action: impl FnOnce(&mut Ctx, &mut CoordinatorContext) -> R,
     ) -> R {
         let mut producer_ids = std::mem::take(&mut self.producer_ids);
-        let result = self.call_replica_manager(cx, |replicas, cx, rpc, env| {
+        let result = self.with_replica_manager(cx, |replicas, cx, rpc, env| {
             let result = action(cx, &mut CoordinatorContext { replicas, env, producer_ids: &mut producer_ids });
             replicas.flush_coordinator_writes(cx, rpc, env);
             result
@@ -66,15 +66,15 @@ impl Broker {
     }
 
     /// Handles expired timers.
-    pub(crate) fn wake_coordinators(&mut self, cx: &mut Ctx) {
+    pub(crate) fn run_coordinator_timers(&mut self, cx: &mut Ctx) {
         let now = cx.now;
         let is_due = |wake: Option<Wake>| wake.is_some_and(|wake| wake.at <= now);
         let (groups_due, txns_due) = (is_due(self.groups.next_wake()), is_due(self.txns.next_wake()));
         if groups_due {
-            self.with_groups(cx, |groups, cx, context| groups.on_wake(cx, context));
+            self.with_group_coordinators(cx, |groups, cx, context| groups.on_wake(cx, context));
         }
         if txns_due {
-            self.with_txns(cx, |txns, cx, context| txns.on_wake(cx, context));
+            self.with_txn_coordinators(cx, |txns, cx, context| txns.on_wake(cx, context));
         }
         if is_due(self.share_coordinators.next_wake()) {
             self.with_share_coordinators(cx, |states, cx, context| states.on_wake(cx, context));
@@ -88,8 +88,10 @@ impl Broker {
         loop {
             let changed = self.replicas.take_coordinator_changes();
             if !changed.is_empty() {
-                self.with_txns(cx, |txns, cx, context| txns.on_partitions_changed(cx, context, &changed));
-                self.with_groups(cx, |groups, cx, context| groups.on_partitions_changed(cx, context, &changed));
+                self.with_txn_coordinators(cx, |txns, cx, context| txns.on_partitions_changed(cx, context, &changed));
+                self.with_group_coordinators(cx, |groups, cx, context| {
+                    groups.on_partitions_changed(cx, context, &changed)
+                });
                 self.with_share_coordinators(cx, |states, cx, context| {
                     states.on_partitions_changed(cx, context, &changed)
                 });

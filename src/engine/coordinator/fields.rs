@@ -11,13 +11,13 @@ use std::sync::Arc;
 pub struct CoordinatorDecodeError;
 
 /// A compact length: the number plus one.
-pub fn put_length(to: &mut BytesMut, length: usize) {
+pub fn put_compact_length(to: &mut BytesMut, length: usize) {
     put_varint(to, u32::try_from(length + 1).expect("what comes from the wire is below 2 GiB"));
 }
 
 /// A text with a compact length.
-pub fn put_string(to: &mut BytesMut, text: &str) {
-    put_length(to, text.len());
+pub fn put_compact_string(to: &mut BytesMut, text: &str) {
+    put_compact_length(to, text.len());
     to.put_slice(text.as_bytes());
 }
 
@@ -150,7 +150,7 @@ pub(crate) fn put_legacy_string(to: &mut BytesMut, text: &str) {
 }
 
 /// The key of a record about a group, or about one part of it: a member, or a regular expression of its subscription.
-pub(crate) fn encode_key(kind: i16, group: &str, name: Option<&Arc<str>>) -> Bytes {
+pub(crate) fn encode_group_key(kind: i16, group: &str, name: Option<&Arc<str>>) -> Bytes {
     let mut to = BytesMut::with_capacity(64);
     to.put_i16(kind);
     put_legacy_string(&mut to, group);

@@ -57,8 +57,8 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
 
     /// The next timer of a coordinator.
     pub fn next_wake(&self) -> Option<Wake> {
-        let (at, number) = self.timers.first()?;
-        let (_, reason) = self.shards.get(number).and_then(partition::next_due)?;
+        let (at, number) = self.timers.earliest()?;
+        let (_, reason) = self.shards.get(number).and_then(partition::next_shard_timer)?;
         Some(Wake { at: *at, reason })
     }
 
@@ -146,7 +146,7 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
         while let Some(number) = self.timers.first_expired_key(cx.now) {
             self.timers.set(&number, None);
             let Some(shard) = self.shards.get_mut(&number) else { continue };
-            partition::on_due(shard, cx, context);
+            partition::run_shard_timers(shard, cx, context);
             let is_loading = !shard.partition().is_loaded();
             self.flush_shard(cx, context, number);
             if is_loading {
@@ -160,7 +160,7 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
     pub(crate) fn flush_shard(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, number: i32) {
         let Some(shard) = self.shards.get_mut(&number) else { return };
         shard.flush(cx, context, &mut self.shared);
-        let due = partition::next_due(shard);
+        let due = partition::next_shard_timer(shard);
         self.timers.set(&number, due.map(|(at, _)| at));
     }
 }

@@ -49,7 +49,7 @@ impl ReplicaManager {
         from: i64,
         max_bytes: usize,
     ) -> Result<Vec<Batch>, ErrorCode> {
-        let log = self.log(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let log = self.partition_log(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
         let read = log.read(cx.log_reader(), from, max_bytes, log.end_offset());
         read.map_err(|error| ReplicaManager::on_read_error(cx, &error))
     }

@@ -94,7 +94,7 @@ impl<A> CoordinatorPartition<A> {
     }
 
     /// Adds a follow-up for a write. It runs when the high watermark reaches `end`, or at the deadline.
-    pub fn await_commit(&mut self, end: i64, deadline: Instant, follow_up: A) {
+    pub fn add_commit_follow_up(&mut self, end: i64, deadline: Instant, follow_up: A) {
         self.writes.push_back(UncommittedWrite { end, deadline, follow_up });
     }
 
@@ -113,7 +113,7 @@ impl<A> CoordinatorPartition<A> {
 }
 
 /// When the next timer of a coordinator expires, and why.
-pub(super) fn next_due<C: CoordinatorShard>(coordinator: &C) -> Option<(Instant, &'static str)> {
+pub(super) fn next_shard_timer<C: CoordinatorShard>(coordinator: &C) -> Option<(Instant, &'static str)> {
     let partition = coordinator.partition();
     match partition.load_state {
         ShardLoadState::Loading { at, .. } => Some((at, C::LOADING_REASON)),
@@ -175,7 +175,11 @@ pub(super) fn complete_committed_writes<C: CoordinatorShard>(
 }
 
 /// Handles expired timers.
-pub(super) fn on_due<C: CoordinatorShard>(coordinator: &mut C, cx: &mut Ctx, context: &mut CoordinatorContext) {
+pub(super) fn run_shard_timers<C: CoordinatorShard>(
+    coordinator: &mut C,
+    cx: &mut Ctx,
+    context: &mut CoordinatorContext,
+) {
     let now = cx.now;
     match coordinator.partition().load_state {
         ShardLoadState::Loading { at, .. } if at > now => return,

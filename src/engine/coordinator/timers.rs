@@ -34,13 +34,13 @@ impl<K: Ord + Clone> TimerQueue<K> {
     }
 
     /// The earliest timer.
-    pub fn first(&self) -> Option<&(Instant, K)> {
+    pub fn earliest(&self) -> Option<&(Instant, K)> {
         self.order.first()
     }
 
     /// The next key whose timer has expired. The timer stays set.
     pub fn first_expired_key(&self, now: Instant) -> Option<K> {
-        self.first().filter(|(at, _)| *at <= now).map(|(_, key)| key.clone())
+        self.earliest().filter(|(at, _)| *at <= now).map(|(_, key)| key.clone())
     }
 }
 
@@ -55,7 +55,7 @@ mod tests {
         timers.set(&"a", Some(at(20)));
         timers.set(&"b", Some(at(10)));
         assert_eq!(
-            (timers.first(), timers.first_expired_key(at(9)), timers.first_expired_key(at(10))),
+            (timers.earliest(), timers.first_expired_key(at(9)), timers.first_expired_key(at(10))),
             (Some(&(at(10), "b")), None, Some("b"))
         );
         timers.set(&"b", Some(at(30)));
@@ -63,6 +63,6 @@ mod tests {
         timers.set(&"a", None);
         assert_eq!(timers.first_expired_key(at(99)), Some("b"));
         timers.set(&"b", None);
-        assert_eq!(timers.first(), None);
+        assert_eq!(timers.earliest(), None);
     }
 }

@@ -147,7 +147,7 @@ impl ClassicGroup {
             group.renew_session(&id, now);
         }
         group.state = if group.members.is_empty() { ClassicGroupState::Empty } else { ClassicGroupState::Stable };
-        group.subscribed_topics = group.read_subscriptions();
+        group.subscribed_topics = group.decode_subscribed_topics();
         group
     }
 
@@ -391,10 +391,10 @@ impl ClassicGroup {
     /// A member has sent a request: restarts its session.
     pub fn renew_session(&mut self, id: &Arc<str>, now: Instant) {
         let Some(session_ms) = self.members.get(id).map(|member| member.session_timeout_ms) else { return };
-        self.expire_member_at(id, now.plus_millis(session_ms));
+        self.set_member_deadline(id, now.plus_millis(session_ms));
     }
 
-    pub(super) fn expire_member_at(&mut self, id: &Arc<str>, at: Instant) {
+    pub(super) fn set_member_deadline(&mut self, id: &Arc<str>, at: Instant) {
         self.cancel_member_timer(id);
         if let Some(member) = self.members.get_mut(id) {
             member.expires_at = Some(at);
@@ -445,7 +445,7 @@ impl ClassicGroup {
     }
 
     /// The members, as the JoinGroup response to the leader lists them.
-    pub(super) fn members_for_leader(&self, version: i16) -> Vec<JoinGroupResponseMember> {
+    pub(super) fn join_response_members(&self, version: i16) -> Vec<JoinGroupResponseMember> {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let one = |member: &ClassicGroupMember| {
             let entry = JoinGroupResponseMember::default()
@@ -460,21 +460,21 @@ impl ClassicGroup {
     }
 
     /// The topics of all members, if they are consumers and their subscriptions can be read.
-    pub(super) fn read_subscriptions(&self) -> Option<BTreeSet<String>> {
+    pub(super) fn decode_subscribed_topics(&self) -> Option<BTreeSet<String>> {
         if self.protocol_type.as_deref() != Some(CONSUMER_PROTOCOL_TYPE) {
             return None;
         }
         let protocol = self.protocol.as_deref()?;
         let mut topics = BTreeSet::new();
         for member in self.members.values() {
-            topics.extend(read_topics(&member.protocol_metadata(protocol))?);
+            topics.extend(decode_subscription_topics(&member.protocol_metadata(protocol))?);
         }
         Some(topics)
     }
 }
 
 /// The topics of a consumer's subscription (`ConsumerProtocolSubscription`): they come first in every version.
-fn read_topics(mut subscription: &[u8]) -> Option<Vec<String>> {
+fn decode_subscription_topics(mut subscription: &[u8]) -> Option<Vec<String>> {
     let _version = subscription.try_get_i16().ok()?;
     let count = subscription.try_get_i32().ok()?;
     let mut topics = Vec::new();

@@ -1,4 +1,4 @@
-//! The state of a partition of `__consumer_offsets`: groups and committed offsets. Only [`GroupShardImage::apply`] changes it, in
+//! The state of a partition of `__consumer_offsets`: groups and committed offsets. Only [`GroupShardImage::apply_record`] changes it, in
 //! a working coordinator, while one loads, and after a failover.
 //!
 //! A coordinator has two images: one at the end of the log for decisions, and one at the high watermark for responses.
@@ -117,7 +117,7 @@ impl GroupShardImage {
     /// Applies the effect of a batch.
     pub fn apply_change(&mut self, change: &GroupImageChange) {
         match change {
-            GroupImageChange::Plain(records) => records.iter().for_each(|record| self.apply(record)),
+            GroupImageChange::Plain(records) => records.iter().for_each(|record| self.apply_record(record)),
             GroupImageChange::InTransaction { producer_id, end, records } => {
                 let pending = self.txn_offsets.entry(*producer_id).or_default();
                 for record in records {
@@ -156,7 +156,7 @@ impl GroupShardImage {
     }
 
     /// Applies a record that is in force.
-    pub fn apply(&mut self, record: &GroupRecord) {
+    pub fn apply_record(&mut self, record: &GroupRecord) {
         if let GroupRecord::Offset { group, topic, partition, value } = record
             && !self.txn_offsets.is_empty()
         {
@@ -240,14 +240,14 @@ mod tests {
     fn the_last_record_of_a_key_wins_and_the_last_tombstone_removes_the_group() {
         let mut image = GroupShardImage::default();
         for record in [offset("t", 0, Some(5)), offset("t", 1, Some(1)), offset("t", 0, Some(3))] {
-            image.apply(&record);
+            image.apply_record(&record);
         }
         let group = image.group("g").expect("the group");
         assert_eq!(group.offset("t", 0).map(|offset| offset.offset), Some(3));
-        image.apply(&offset("t", 0, None));
-        image.apply(&offset("t", 0, None));
+        image.apply_record(&offset("t", 0, None));
+        image.apply_record(&offset("t", 0, None));
         assert!(image.group("g").is_some_and(|group| group.offset("t", 0).is_none()));
-        image.apply(&offset("t", 1, None));
+        image.apply_record(&offset("t", 1, None));
         assert_eq!(image, GroupShardImage::default());
     }
 
@@ -257,7 +257,7 @@ mod tests {
         let committed = |image: &GroupShardImage, partition| {
             image.group("g").and_then(|group| group.offset("t", partition)).map(|offset| offset.offset)
         };
-        image.apply(&offset("t", 0, Some(1)));
+        image.apply_record(&offset("t", 0, Some(1)));
         let records = vec![offset("t", 0, Some(10)), offset("t", 1, Some(11)), offset("t", 2, Some(12))];
         let in_transaction = |producer_id, end, records| GroupImageChange::InTransaction { producer_id, end, records };
         image.apply_change(&in_transaction(7, 4, records));
@@ -268,8 +268,8 @@ mod tests {
                 && image.has_txn_offsets("g")
         );
         assert_eq!((committed(&image, 0), committed(&image, 1)), (Some(1), None));
-        image.apply(&offset("t", 1, Some(5)));
-        image.apply(&offset("t", 2, None));
+        image.apply_record(&offset("t", 1, Some(5)));
+        image.apply_record(&offset("t", 2, None));
         assert!(image.is_offset_unstable("g", "t", 1) && !image.is_offset_unstable("g", "t", 2), "a tombstone ends it");
         image.apply_change(&GroupImageChange::TransactionEnded { producer_id: 7, commits: true });
         assert_eq!([0, 1, 2, 3].map(|partition| committed(&image, partition)), [Some(10), Some(5), None, None]);

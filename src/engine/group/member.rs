@@ -89,7 +89,7 @@ impl ClassicGroupMember {
     }
 
     /// Whether one of its requests waits. Its session does not expire meanwhile.
-    pub fn is_waiting(&self) -> bool {
+    pub fn has_waiting_request(&self) -> bool {
         self.joining.is_some() || self.syncing.is_some()
     }
 }

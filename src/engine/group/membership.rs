@@ -24,7 +24,7 @@ pub(super) struct GroupStabilityStatus {
 
 impl GroupStabilityStatus {
     /// The events for a change of epoch and state.
-    pub fn events_since(self, before: GroupStabilityStatus, id: &str, cause: &str) -> Vec<GroupCoordinatorEvent> {
+    pub fn change_events_from(self, before: GroupStabilityStatus, id: &str, cause: &str) -> Vec<GroupCoordinatorEvent> {
         let GroupStabilityStatus { epoch, is_stable, members } = self;
         let (mut events, group) = (Vec::new(), || id.to_owned());
         if epoch > before.epoch {
@@ -56,7 +56,7 @@ impl GroupOperationResult {
 }
 
 impl GroupShard {
-    fn runtime_mut(&mut self, kind: ModernGroupKind, id: &str) -> Option<&mut InMemoryGroupState> {
+    fn in_memory_state_mut(&mut self, kind: ModernGroupKind, id: &str) -> Option<&mut InMemoryGroupState> {
         match kind {
             ModernGroupKind::Consumer => self.consumers.get_mut(id),
             ModernGroupKind::Share => self.shares.get_mut(id).map(|group| &mut group.timers),
@@ -74,26 +74,28 @@ impl GroupShard {
     }
 
     /// Cancels the timers of those members whose tombstones were written.
-    pub(super) fn clear_member_timers(&mut self, kind: ModernGroupKind, id: &Arc<str>, members: &[Arc<str>]) {
+    pub(super) fn cancel_removed_member_timers(&mut self, kind: ModernGroupKind, id: &Arc<str>, members: &[Arc<str>]) {
         for member in members {
             if !self.has_member(kind, id, member)
-                && let Some(timers) = self.runtime_mut(kind, id)
+                && let Some(timers) = self.in_memory_state_mut(kind, id)
             {
                 timers.remove_member(member);
             }
         }
-        self.reschedule(id);
+        self.reschedule_group_timer(id);
     }
 
     /// Handles expired timers of a group's members.
-    pub(super) fn on_members_due(
+    pub(super) fn run_member_timers(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         kind: ModernGroupKind,
         id: &Arc<str>,
     ) {
-        while let Some((member, timer)) = self.runtime_mut(kind, id).and_then(|timers| timers.take_due(cx.now)) {
+        while let Some((member, timer)) =
+            self.in_memory_state_mut(kind, id).and_then(|timers| timers.take_expired_timer(cx.now))
+        {
             if !self.has_member(kind, id, &member) {
                 continue;
             }
@@ -112,11 +114,11 @@ impl GroupShard {
                 Vec::new(),
             );
             if self.has_member(kind, id, &member)
-                && let Some(timers) = self.runtime_mut(kind, id)
+                && let Some(timers) = self.in_memory_state_mut(kind, id)
             {
                 timers.set_timer(&member, timer, cx.now.plus_millis(RETRY_MS));
             }
         }
-        self.reschedule(id);
+        self.reschedule_group_timer(id);
     }
 }

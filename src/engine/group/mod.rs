@@ -1,7 +1,7 @@
 //! Group coordination (KIP-62 and later): a broker coordinates the groups whose partition of `__consumer_offsets` it leads. There is one [`GroupShard`]
 //! per partition, hosted by `engine/coordinator/`.
 //!
-//! A decision uses the image, and creates records and a response. The records go through the replicated log. Only `GroupShardImage::apply` changes the
+//! A decision uses the image, and creates records and a response. The records go through the replicated log. Only `GroupShardImage::apply_record` changes the
 //! durable state: on an active coordinator, on one that loads, and after a failover. The response waits until the records are committed.
 //!
 //! Offsets in a transaction wait in the image for the transaction marker, which the coordinator writes itself.
@@ -69,7 +69,7 @@ pub(crate) enum ModernGroupKind {
 
 impl CoordinatorContext<'_> {
     /// The timeouts of a consumer group.
-    pub(crate) fn group_timeouts(&self, group: &str) -> GroupHeartbeatTimeouts {
+    pub(crate) fn consumer_group_timeouts(&self, group: &str) -> GroupHeartbeatTimeouts {
         consumer_group_timeouts(self.env.image, self.env.config, group)
     }
 }
@@ -128,7 +128,7 @@ impl GroupCoordinators {
         slot: TxnMarkerId,
     ) -> Result<(), ErrorCode> {
         let shard = self.shard_for_partition(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let written = shard.write_marker(cx, context, marker, slot);
+        let written = shard.write_txn_marker(cx, context, marker, slot);
         self.flush_shard(cx, context, id.partition);
         written
     }

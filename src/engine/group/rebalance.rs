@@ -46,7 +46,7 @@ impl ClassicGroup {
         }
         if self.pending_members.contains_key(&join.member) {
             let id = Arc::clone(&join.member);
-            return self.add_and_rebalance(env, &id, &join, out);
+            return self.add_member_and_rebalance(env, &id, &join, out);
         }
         if let Err(error) = self.check_member(&join.member, join.instance.as_deref()) {
             return reject(out, &join.member, error);
@@ -59,13 +59,13 @@ impl ClassicGroup {
         match &join.instance {
             Some(instance) => match self.static_members.get(instance).cloned() {
                 Some(old) => self.replace_static_member(env, &old, join, out),
-                None => self.add_and_rebalance(env, &id, join, out),
+                None => self.add_member_and_rebalance(env, &id, join, out),
             },
             None if join.request.version >= MEMBER_ID_REQUIRED_FROM => {
                 self.add_pending_member(&id, env.now.plus_millis(join.session_timeout_ms));
                 out.respond(join.request.token, join_error_response(join.request, &id, ErrorCode::MemberIdRequired));
             }
-            None => self.add_and_rebalance(env, &id, join, out),
+            None => self.add_member_and_rebalance(env, &id, join, out),
         }
     }
 
@@ -79,7 +79,7 @@ impl ClassicGroup {
                 let error = ErrorCode::UnknownMemberId;
                 out.respond(join.request.token, join_error_response(join.request, &join.member, error));
             }
-            ClassicGroupState::PreparingRebalance => self.update_and_rebalance(env, join, String::new(), out),
+            ClassicGroupState::PreparingRebalance => self.update_member_and_rebalance(env, join, String::new(), out),
             // It may not have received the response to its first JoinGroup.
             ClassicGroupState::CompletingRebalance if is_same => {
                 out.respond(join.request.token, self.join_response(join.request, &join.member, false));
@@ -89,16 +89,16 @@ impl ClassicGroup {
             }
             ClassicGroupState::Stable if self.is_leader(&join.member) => {
                 let cause = format!("the leader {} joined again; its reason: {reason}", join.member);
-                self.update_and_rebalance(env, join, cause, out);
+                self.update_member_and_rebalance(env, join, cause, out);
             }
             ClassicGroupState::CompletingRebalance | ClassicGroupState::Stable => {
                 let cause = format!("{} subscribes to something else; its reason: {reason}", join.member);
-                self.update_and_rebalance(env, join, cause, out);
+                self.update_member_and_rebalance(env, join, cause, out);
             }
         }
     }
 
-    fn add_and_rebalance(
+    fn add_member_and_rebalance(
         &mut self,
         env: &ClassicGroupEnv,
         id: &Arc<str>,
@@ -109,11 +109,11 @@ impl ClassicGroup {
             self.has_new_member = true;
         }
         self.add_member(id, join);
-        self.expire_member_at(id, env.now.plus_millis(NEW_MEMBER_JOIN_TIMEOUT_MS));
-        self.rebalance_or_complete(env, format!("{id} joined"), out);
+        self.set_member_deadline(id, env.now.plus_millis(NEW_MEMBER_JOIN_TIMEOUT_MS));
+        self.rebalance_or_complete_join(env, format!("{id} joined"), out);
     }
 
-    fn update_and_rebalance(
+    fn update_member_and_rebalance(
         &mut self,
         env: &ClassicGroupEnv,
         join: &JoinGroupParams,
@@ -121,7 +121,7 @@ impl ClassicGroup {
         out: &mut GroupOperationResult,
     ) {
         self.update_member(&Arc::clone(&join.member), join, out);
-        self.rebalance_or_complete(env, cause, out);
+        self.rebalance_or_complete_join(env, cause, out);
     }
 
     /// Updates a member from its new JoinGroup. An earlier JoinGroup that still waits gets an error.
@@ -175,7 +175,7 @@ impl ClassicGroup {
             }
             ClassicGroupState::Stable => {
                 let cause = format!("static member {new} speaks other protocols; its reason: {reason}");
-                self.rebalance_or_complete(env, cause, out);
+                self.rebalance_or_complete_join(env, cause, out);
             }
             // The leader may already be computing an assignment for the old id.
             ClassicGroupState::CompletingRebalance => {
@@ -201,7 +201,7 @@ impl ClassicGroup {
 
     /// The record of a replaced static member is committed, or its write failed. Answers the JoinGroup if it still
     /// waits. After a failure the member gets its old id back.
-    pub fn on_replace_committed(
+    pub fn on_member_replacement_written(
         &mut self,
         env: &ClassicGroupEnv,
         (old, new): (&Arc<str>, &Arc<str>),
@@ -227,7 +227,7 @@ impl ClassicGroup {
         out.respond(token, response.into_response(result));
     }
 
-    pub(super) fn rebalance_or_complete(
+    pub(super) fn rebalance_or_complete_join(
         &mut self,
         env: &ClassicGroupEnv,
         cause: String,
@@ -320,7 +320,7 @@ impl ClassicGroup {
             return;
         }
         self.protocol = self.choose_protocol();
-        self.subscribed_topics = self.read_subscriptions();
+        self.subscribed_topics = self.decode_subscribed_topics();
         self.transition_to(env, ClassicGroupState::CompletingRebalance);
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
@@ -351,7 +351,7 @@ impl ClassicGroup {
     /// The JoinGroup response with the current generation.
     fn join_response(&self, request: WaitingGroupRequest, member: &str, skip_assignment: bool) -> JoinGroupResponse {
         let leader = self.leader.as_deref().unwrap_or_default();
-        let members = if self.is_leader(member) { self.members_for_leader(request.version) } else { Vec::new() };
+        let members = if self.is_leader(member) { self.join_response_members(request.version) } else { Vec::new() };
         let result = JoinGroupResult { member, leader, members, skip_assignment, ..self.default_join_result() };
         responses::join_response(request, result)
     }

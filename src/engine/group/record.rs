@@ -7,7 +7,7 @@
 //! unknown type is no error, because a later broker may have written it.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_legacy_string, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_string, put_legacy_string, put_varint,
 };
 use crate::group::consumer::record::ConsumerGroupRecord;
 use crate::group::share::record::ShareGroupRecord;
@@ -106,7 +106,7 @@ pub struct GenerationMember {
 }
 
 impl GroupRecord {
-    pub fn group(&self) -> &Arc<str> {
+    pub fn group_id(&self) -> &Arc<str> {
         match self {
             GroupRecord::Offset { group, .. }
             | GroupRecord::Group { group, .. }
@@ -139,8 +139,8 @@ impl GroupRecord {
     /// The record's value; `None` for a tombstone.
     pub fn encode_value(&self) -> Option<Bytes> {
         match self {
-            GroupRecord::Offset { value, .. } => value.as_ref().map(write_offset),
-            GroupRecord::Group { value, .. } => value.as_ref().map(write_group),
+            GroupRecord::Offset { value, .. } => value.as_ref().map(encode_offset_value),
+            GroupRecord::Group { value, .. } => value.as_ref().map(encode_group_metadata),
             GroupRecord::Consumer { record, .. } => record.encode_value(),
             GroupRecord::Share { record, .. } => record.encode_value(),
             GroupRecord::Streams { record, .. } => record.encode_value(),
@@ -151,16 +151,16 @@ impl GroupRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, CoordinatorDecodeError> {
+    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, CoordinatorDecodeError> {
         let mut key = CoordinatorRecordFieldReader::for_key(key);
         let kind = key.read_i16()?;
         if OFFSET_KEYS.contains(&kind) {
             let (group, topic, partition) = (key.read_string()?, key.read_string()?, key.read_i32()?);
-            let value = value.map(read_offset).transpose()?;
+            let value = value.map(decode_offset_value).transpose()?;
             return Ok(Some(GroupRecord::Offset { group, topic, partition, value }));
         }
         if kind == GROUP_KEY {
-            let value = value.map(read_group).transpose()?;
+            let value = value.map(decode_group_metadata).transpose()?;
             return Ok(Some(GroupRecord::Group { group: key.read_string()?, value }));
         }
         if ShareGroupRecord::KINDS.contains(&kind) {
@@ -182,7 +182,7 @@ impl GroupRecord {
     }
 }
 
-fn write_offset(value: &CommittedOffset) -> Bytes {
+fn encode_offset_value(value: &CommittedOffset) -> Bytes {
     let mut to = BytesMut::with_capacity(32 + value.metadata.len());
     let version = if value.expires_at_ms.is_some() { EXPIRING_OFFSET_VERSION } else { OFFSET_VALUE_VERSION };
     to.put_i16(version);
@@ -196,7 +196,7 @@ fn write_offset(value: &CommittedOffset) -> Bytes {
         to.put_i64(expires_at_ms);
         return to.freeze();
     }
-    put_string(&mut to, &value.metadata);
+    put_compact_string(&mut to, &value.metadata);
     to.put_i64(value.committed_at_ms);
     if value.topic_id.is_none() {
         put_varint(&mut to, 0);
@@ -209,7 +209,7 @@ fn write_offset(value: &CommittedOffset) -> Bytes {
     to.freeze()
 }
 
-fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, CoordinatorDecodeError> {
+fn decode_offset_value(bytes: &[u8]) -> Result<CommittedOffset, CoordinatorDecodeError> {
     let (version, mut from) = CoordinatorRecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
     let offset = from.read_i64()?;
     let leader_epoch = if version >= 3 { from.read_i32()? } else { -1 };
@@ -226,7 +226,7 @@ fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, CoordinatorDecodeError> 
     Ok(CommittedOffset { offset, leader_epoch, metadata, committed_at_ms, expires_at_ms, topic_id })
 }
 
-fn write_group(value: &ClassicGroupMetadata) -> Bytes {
+fn encode_group_metadata(value: &ClassicGroupMetadata) -> Bytes {
     let mut to = BytesMut::with_capacity(64 + value.members.len() * 128);
     to.put_i16(GROUP_VALUE_VERSION);
     put_legacy_string(&mut to, &value.protocol_type);
@@ -250,7 +250,7 @@ fn write_group(value: &ClassicGroupMetadata) -> Bytes {
     to.freeze()
 }
 
-fn read_group(bytes: &[u8]) -> Result<ClassicGroupMetadata, CoordinatorDecodeError> {
+fn decode_group_metadata(bytes: &[u8]) -> Result<ClassicGroupMetadata, CoordinatorDecodeError> {
     let (version, mut from) = CoordinatorRecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
     let protocol_type = from.read_string()?;
     let generation = from.read_i32()?;
@@ -341,7 +341,7 @@ mod tests {
     }
 
     fn round_trip(record: &GroupRecord) -> GroupRecord {
-        GroupRecord::read(&record.encode_key(), record.encode_value().as_deref())
+        GroupRecord::decode(&record.encode_key(), record.encode_value().as_deref())
             .expect("well formed")
             .expect("a known kind")
     }
@@ -396,13 +396,13 @@ mod tests {
         let key = offset(None).encode_key();
         let mut third = vec![0, 3, 0, 0, 0, 0, 0, 0, 0, 8, 0, 0, 0, 1, 0, 1, b'm'];
         third.extend(5_i64.to_be_bytes());
-        let read = GroupRecord::read(&key, Some(&third)).expect("well formed").expect("an offset");
+        let read = GroupRecord::decode(&key, Some(&third)).expect("well formed").expect("an offset");
         let GroupRecord::Offset { value: Some(read), .. } = read else { panic!("an offset") };
         assert_eq!((read.offset, read.leader_epoch, &*read.metadata, read.topic_id), (8, 1, "m", TopicId::NONE));
-        let read = GroupRecord::read(&key, Some(&value)).expect("well formed").expect("an offset");
+        let read = GroupRecord::decode(&key, Some(&value)).expect("well formed").expect("an offset");
         let GroupRecord::Offset { value: Some(read), .. } = read else { panic!("an offset") };
         assert_eq!((read.offset, read.leader_epoch, &*read.metadata, read.committed_at_ms), (9, -1, "", 5));
-        assert_eq!(GroupRecord::read(&[0, 9, 0, 1, b'g'], None), Ok(None));
+        assert_eq!(GroupRecord::decode(&[0, 9, 0, 1, b'g'], None), Ok(None));
     }
 
     #[test]
@@ -411,14 +411,14 @@ mod tests {
             let (key, value) = (record.encode_key(), record.encode_value().expect("a value"));
             for cut in 0..key.len() {
                 assert_eq!(
-                    GroupRecord::read(&key[..cut], Some(&value)),
+                    GroupRecord::decode(&key[..cut], Some(&value)),
                     Err(CoordinatorDecodeError),
                     "key cut at {cut}"
                 );
             }
             for cut in 0..value.len() {
                 assert_eq!(
-                    GroupRecord::read(&key, Some(&value[..cut])),
+                    GroupRecord::decode(&key, Some(&value[..cut])),
                     Err(CoordinatorDecodeError),
                     "value cut at {cut}"
                 );

@@ -120,11 +120,11 @@ impl ClassicGroup {
                 self.transition_to(env, ClassicGroupState::Stable);
                 let members = self.members.len();
                 out.events.push(GroupCoordinatorEvent::Stable { group: self.id.to_string(), generation, members });
-                self.complete_syncs(env, ErrorCode::None, out);
+                self.answer_waiting_syncs(env, ErrorCode::None, out);
             }
             Err(error) => {
                 self.reset_assignment(env, error, out);
-                self.rebalance_or_complete(env, format!("the assignment could not be written: {error}"), out);
+                self.rebalance_or_complete_join(env, format!("the assignment could not be written: {error}"), out);
             }
         }
     }
@@ -134,10 +134,10 @@ impl ClassicGroup {
         for member in self.members.values_mut() {
             member.assignment = Bytes::new();
         }
-        self.complete_syncs(env, error, out);
+        self.answer_waiting_syncs(env, error, out);
     }
 
-    fn complete_syncs(&mut self, env: &ClassicGroupEnv, error: ErrorCode, out: &mut GroupOperationResult) {
+    fn answer_waiting_syncs(&mut self, env: &ClassicGroupEnv, error: ErrorCode, out: &mut GroupOperationResult) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
             let Some(member) = self.members.get_mut(&id) else { continue };
@@ -254,7 +254,7 @@ impl ClassicGroup {
                 }
                 ClassicGroupTimer::Sync => {
                     self.sync_due = None;
-                    self.expire_syncs(env, out);
+                    self.remove_unsynced_members(env, out);
                 }
                 ClassicGroupTimer::Member(id) => self.expire_member(env, &id, out),
             }
@@ -267,7 +267,7 @@ impl ClassicGroup {
         }
         let Some(member) = self.members.get_mut(id) else { return };
         member.expires_at = None;
-        if member.is_waiting() && !member.is_new {
+        if member.has_waiting_request() && !member.is_new {
             return;
         }
         let session = format_duration(member.session_timeout_ms);
@@ -276,7 +276,7 @@ impl ClassicGroup {
     }
 
     /// Removes members that joined but never sent SyncGroup.
-    fn expire_syncs(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
+    fn remove_unsynced_members(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
         if !matches!(self.state, ClassicGroupState::CompletingRebalance | ClassicGroupState::Stable)
             || self.pending_sync.is_empty()
         {

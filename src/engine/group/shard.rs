@@ -2,7 +2,7 @@
 //! `GroupCoordinatorShard` and `CoordinatorRuntime`).
 //!
 //! Invariants:
-//! - A decision is appended first, and applied then. Only [`GroupShardImage::apply`] changes the two images.
+//! - A decision is appended first, and applied then. Only [`GroupShardImage::apply_record`] changes the two images.
 //! - Responses contain only what the high watermark has passed.
 //! - A write can be committed after its timeout. Then the images have it, as in every later coordinator.
 
@@ -140,13 +140,13 @@ impl GroupShard {
         let mut outcome = GroupOperationResult::default();
         let env = classic_env(cx, context);
         let result = self.classic_groups.get_mut(id).map(|group| action(group, &env, &mut outcome));
-        self.reschedule(id);
-        self.apply_outcome(cx, context, outcome);
+        self.reschedule_group_timer(id);
+        self.apply_operation_result(cx, context, outcome);
         result
     }
 
     /// Sets the timer of a group to its next due time.
-    pub(super) fn reschedule(&mut self, id: &Arc<str>) {
+    pub(super) fn reschedule_group_timer(&mut self, id: &Arc<str>) {
         let classic = self.classic_groups.get(id).and_then(ClassicGroup::next_due);
         let deadline = classic
             .or_else(|| self.consumers.get(id).and_then(InMemoryGroupState::next_due))
@@ -157,7 +157,7 @@ impl GroupShard {
 
     /// Applies an outcome: emits its events, sends its responses and appends its records. Its follow-ups wait for the
     /// commit.
-    pub(crate) fn apply_outcome(
+    pub(crate) fn apply_operation_result(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -174,7 +174,7 @@ impl GroupShard {
             let result = if outcome.records.is_empty() {
                 if let Some(end) = self.uncommitted.back().map(|(end, _)| *end).filter(|_| outcome.waits_for_earlier) {
                     let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
-                    self.partition.await_commit(end, deadline, outcome.follow_ups);
+                    self.partition.add_commit_follow_up(end, deadline, outcome.follow_ups);
                     continue;
                 }
                 Ok(())
@@ -183,7 +183,7 @@ impl GroupShard {
                     Ok(_) if cx.has_mutant(Mutant::CommitAnsweredAtOnce) => Ok(()),
                     Ok(end) => {
                         let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
-                        self.partition.await_commit(end, deadline, outcome.follow_ups);
+                        self.partition.add_commit_follow_up(end, deadline, outcome.follow_ups);
                         continue;
                     }
                     Err(error) => Err(error),
@@ -220,13 +220,13 @@ impl GroupShard {
             }
             None => self.apply_uncommitted(end, GroupImageChange::Plain(records.clone())),
         }
-        records.iter().for_each(|record| self.update_group_runtime(cx, context, record));
+        records.iter().for_each(|record| self.update_in_memory_groups(cx, context, record));
         Ok(end)
     }
 
     /// Creates or removes a group for an appended record.
-    fn update_group_runtime(&mut self, cx: &Ctx, context: &CoordinatorContext, record: &GroupRecord) {
-        let id = record.group();
+    fn update_in_memory_groups(&mut self, cx: &Ctx, context: &CoordinatorContext, record: &GroupRecord) {
+        let id = record.group_id();
         match record {
             GroupRecord::Group { value: None, .. } => {
                 self.classic_groups.remove(id);
@@ -240,7 +240,7 @@ impl GroupShard {
             GroupRecord::Consumer { record: ConsumerGroupRecord::Epoch(Some(_)), .. }
                 if !self.consumers.contains_key(id) =>
             {
-                let session_timeout_ms = context.group_timeouts(id).session_timeout_ms;
+                let session_timeout_ms = context.consumer_group_timeouts(id).session_timeout_ms;
                 let image = self.appended.group(id).map(|group| group.consumer.clone()).unwrap_or_default();
                 self.consumers.insert(Arc::clone(id), InMemoryGroupState::load(&image, cx.now, session_timeout_ms));
             }
@@ -266,7 +266,7 @@ impl GroupShard {
             }
             _ => return,
         }
-        self.reschedule(&Arc::clone(id));
+        self.reschedule_group_timer(&Arc::clone(id));
     }
 
     fn has_group(&self, id: &str) -> bool {
@@ -279,7 +279,7 @@ impl GroupShard {
     ///
     /// # Errors
     /// If the marker cannot be written.
-    pub(super) fn write_marker(
+    pub(super) fn write_txn_marker(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -304,7 +304,7 @@ impl GroupShard {
         let commits = marker.commits || cx.has_mutant(Mutant::AbortedOffsetsCount);
         self.apply_uncommitted(end, GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits });
         let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
-        self.partition.await_commit(end, deadline, vec![GroupWriteFollowUp::MarkerWritten(slot)]);
+        self.partition.add_commit_follow_up(end, deadline, vec![GroupWriteFollowUp::MarkerWritten(slot)]);
         Ok(())
     }
 
@@ -332,7 +332,7 @@ impl GroupShard {
             }
             GroupWriteFollowUp::StaticMemberReplaced { group: id, old, new, token, response: deferred } => {
                 if let Some(group) = self.classic_groups.get_mut(&id) {
-                    group.on_replace_committed(&env, (&old, &new), (token, deferred), result, &mut out);
+                    group.on_member_replacement_written(&env, (&old, &new), (token, deferred), result, &mut out);
                 }
                 Some(id)
             }
@@ -350,7 +350,7 @@ impl GroupShard {
             }
         };
         if let Some(id) = touched {
-            self.reschedule(&id);
+            self.reschedule_group_timer(&id);
         }
         out
     }
@@ -431,7 +431,7 @@ impl GroupShard {
             events: vec![GroupCoordinatorEvent::Deleted { group: id.to_string() }],
             ..GroupOperationResult::default()
         };
-        self.apply_outcome(cx, context, outcome);
+        self.apply_operation_result(cx, context, outcome);
     }
 
     /// The tombstones of a group's offsets in open transactions.
@@ -463,7 +463,7 @@ impl GroupShard {
                 records.extend(stale.map(|(partition, _)| offsets::offset_tombstone(group, topic, *partition)));
             }
         }
-        self.apply_outcome(cx, context, GroupOperationResult { records, ..GroupOperationResult::default() });
+        self.apply_operation_result(cx, context, GroupOperationResult { records, ..GroupOperationResult::default() });
         self.remove_deleted_topic_states(cx, context);
     }
 
@@ -485,7 +485,7 @@ impl GroupShard {
                     .flat_map(|image| offsets::expired_consumer_tombstones(id, image, cx.wall.0, retention_ms)),
             );
         }
-        self.apply_outcome(cx, context, GroupOperationResult { records, ..GroupOperationResult::default() });
+        self.apply_operation_result(cx, context, GroupOperationResult { records, ..GroupOperationResult::default() });
     }
 }
 
@@ -538,7 +538,7 @@ impl CoordinatorShard for GroupShard {
         let read = |record: records::Record| {
             let key = record.key?;
             // Skips records that cannot be read: no group here could use them.
-            GroupRecord::read(&key, record.value.as_deref()).ok().flatten()
+            GroupRecord::decode(&key, record.value.as_deref()).ok().flatten()
         };
         let records: Vec<GroupRecord> = found.map_while(Result::ok).filter_map(read).collect();
         let is_in_transaction = batch.header.is_transactional();
@@ -552,7 +552,7 @@ impl CoordinatorShard for GroupShard {
     fn activate(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         for (id, image) in self.appended.groups() {
             if image.consumer.exists() {
-                let session_timeout_ms = context.group_timeouts(id).session_timeout_ms;
+                let session_timeout_ms = context.consumer_group_timeouts(id).session_timeout_ms;
                 let group = InMemoryGroupState::load(&image.consumer, cx.now, session_timeout_ms);
                 self.consumers.insert(Arc::clone(id), group);
                 continue;
@@ -590,7 +590,7 @@ impl CoordinatorShard for GroupShard {
             .chain(self.shares.keys())
             .chain(self.streams.keys());
         let all: Vec<Arc<str>> = all.cloned().collect();
-        all.iter().for_each(|id| self.reschedule(id));
+        all.iter().for_each(|id| self.reschedule_group_timer(id));
         let groups = all.len();
         cx.emit(EventKind::Group(GroupCoordinatorEvent::CoordinatorLoaded { partition: self.id(), groups }));
         // Topics may have been deleted while no coordinator was active.
@@ -614,12 +614,12 @@ impl CoordinatorShard for GroupShard {
     ) {
         for after in after {
             let outcome = self.run_follow_up(cx, context, after, result);
-            self.apply_outcome(cx, context, outcome);
+            self.apply_operation_result(cx, context, outcome);
         }
     }
 
     fn next_due(&self) -> Option<(Instant, &'static str)> {
-        let group = self.due.first().map(|(at, _)| (*at, "a group's session or rebalance"));
+        let group = self.due.earliest().map(|(at, _)| (*at, "a group's session or rebalance"));
         let retention = Some((self.retention_at, "expired offsets are looked for"));
         [group, retention].into_iter().flatten().min()
     }
@@ -627,11 +627,11 @@ impl CoordinatorShard for GroupShard {
     fn on_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         while let Some(id) = self.due.first_expired_key(cx.now) {
             if self.consumers.contains_key(&id) {
-                self.on_members_due(cx, context, ModernGroupKind::Consumer, &id);
+                self.run_member_timers(cx, context, ModernGroupKind::Consumer, &id);
             } else if self.shares.contains_key(&id) {
-                self.on_members_due(cx, context, ModernGroupKind::Share, &id);
+                self.run_member_timers(cx, context, ModernGroupKind::Share, &id);
             } else if self.streams.contains_key(&id) {
-                self.on_members_due(cx, context, ModernGroupKind::Streams, &id);
+                self.run_member_timers(cx, context, ModernGroupKind::Streams, &id);
             } else {
                 self.with_classic_group(cx, context, &id, |group, env, out| group.on_due(env, out));
             }
@@ -645,7 +645,7 @@ impl CoordinatorShard for GroupShard {
     fn flush(&mut self, cx: &mut Ctx, _context: &mut CoordinatorContext, shared: &mut CrossShardGroupState) {
         shared.marker_results.append(&mut self.marker_results);
         shared.share_operations.append(&mut self.share_operations);
-        shared.finish_deletions(cx, std::mem::take(&mut self.deletion_results));
+        shared.finish_group_deletions(cx, std::mem::take(&mut self.deletion_results));
     }
 
     fn unload(mut self, cx: &mut Ctx, shared: &mut CrossShardGroupState) {
@@ -672,7 +672,7 @@ impl CoordinatorShard for GroupShard {
             cx.respond(token, response);
         }
         cx.emit(EventKind::Group(GroupCoordinatorEvent::CoordinatorUnloaded { partition: id }));
-        shared.finish_deletions(cx, self.deletion_results);
+        shared.finish_group_deletions(cx, self.deletion_results);
         shared.marker_results.extend(self.marker_results);
         shared.share_operations.extend(self.share_operations);
     }
@@ -726,7 +726,7 @@ fn build_batches(
     for record in records {
         let (key, value) = (record.encode_key(), record.encode_value());
         let size = key.len() + value.as_ref().map_or(0, bytes::Bytes::len);
-        if !builder.is_empty() && builder.size_in_bytes() + size > limit / 2 {
+        if !builder.is_empty() && builder.uncompressed_size() + size > limit / 2 {
             batches.push(std::mem::replace(&mut builder, empty.clone()));
         }
         builder.push(wall_ms, Some(&key), value.as_deref(), &[]);

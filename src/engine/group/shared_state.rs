@@ -40,7 +40,7 @@ pub struct CrossShardGroupState {
 impl CrossShardGroupState {
     /// Records a step of the broker. After a pause as long as a broker session (SIGSTOP, a suspended machine), its groups may have another
     /// coordinator. Until it had time to receive that change, it returns no committed state from before the pause.
-    pub(crate) fn detect_pause(&mut self, now: Instant, config: &ClusterConfig) {
+    pub(crate) fn detect_broker_pause(&mut self, now: Instant, config: &ClusterConfig) {
         // The controller counts from the last heartbeat.
         let min_pause_ms = config.broker_session_timeout_ms.saturating_sub(config.broker_heartbeat_interval_ms);
         if self.last_step_at.is_some_and(|before| now >= before.plus_millis(min_pause_ms)) {
@@ -54,7 +54,11 @@ impl CrossShardGroupState {
     }
 
     /// Registers a DeleteGroups request and returns its number. The response follows when its last group is done.
-    pub(crate) fn begin_deletion(&mut self, token: RequestToken, response: DeleteGroupsResponse) -> u64 {
+    pub(crate) fn register_delete_groups_request(
+        &mut self,
+        token: RequestToken,
+        response: DeleteGroupsResponse,
+    ) -> u64 {
         self.last_deletion += 1;
         let remaining = response.results.len();
         self.deletions.insert(self.last_deletion, PendingDeleteGroups { token, response, remaining });
@@ -62,7 +66,7 @@ impl CrossShardGroupState {
     }
 
     /// Groups of DeleteGroups requests are done: request, index in it, error.
-    pub(crate) fn finish_deletions(&mut self, cx: &mut Ctx, done: Vec<(u64, usize, ErrorCode)>) {
+    pub(crate) fn finish_group_deletions(&mut self, cx: &mut Ctx, done: Vec<(u64, usize, ErrorCode)>) {
         for (request, index, error) in done {
             let Some(deletion) = self.deletions.get_mut(&request) else { continue };
             deletion.response.results[index].error_code = error.code();

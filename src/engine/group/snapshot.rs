@@ -169,7 +169,7 @@ fn share_snapshot(
     metadata: &MetadataImage,
     config: &ClusterConfig,
 ) -> GroupSnapshot {
-    let timers = shard.share_runtime(id);
+    let timers = shard.share_in_memory_state(id);
     let session_timeout_ms = share_group_config(metadata, config, id).session_timeout_ms;
     let member = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
         let current = group.current_assignment(id);
@@ -182,7 +182,7 @@ fn share_snapshot(
             host: Arc::clone(&member.client_host),
             subscribes: member.topics.iter().cloned().collect(),
             rebalance_timeout_ms: 0,
-            expires_at: timers.and_then(|timers| timers.deadline(id, MemberTimer::Session)),
+            expires_at: timers.and_then(|timers| timers.timer_deadline(id, MemberTimer::Session)),
             session_timeout_ms,
             progress: Some(MemberReconciliation {
                 epoch: current.epoch,
@@ -225,7 +225,7 @@ fn consumer_snapshot(
     config: &ClusterConfig,
 ) -> GroupSnapshot {
     let with_topic_names = |partitions: &PartitionSet| named_partitions(metadata, partitions);
-    let timers = shard.consumer_runtime(id);
+    let timers = shard.consumer_in_memory_state(id);
     let timeouts = consumer_group_timeouts(metadata, config, id);
     let classic_timeout_ms =
         |member: &ConsumerGroupMember| u64::try_from(member.classic.as_ref()?.session_timeout_ms).ok();
@@ -238,7 +238,7 @@ fn consumer_snapshot(
             host: Arc::clone(&member.client_host),
             subscribes: member.topics.iter().chain(&member.regex).cloned().collect(),
             rebalance_timeout_ms: u64::try_from(member.rebalance_timeout_ms).unwrap_or(0),
-            expires_at: timers.and_then(|timers| timers.deadline(id, MemberTimer::Session)),
+            expires_at: timers.and_then(|timers| timers.timer_deadline(id, MemberTimer::Session)),
             session_timeout_ms: classic_timeout_ms(member).unwrap_or(timeouts.session_timeout_ms),
             owns: with_topic_names(&current.assigned),
             progress: Some(MemberReconciliation {
@@ -295,7 +295,7 @@ fn streams_snapshot(
         };
         partitions.into_iter().flat_map(of).collect::<Vec<_>>()
     };
-    let timers = shard.streams_runtime(id);
+    let timers = shard.streams_in_memory_state(id);
     let timeouts = streams_group_settings(metadata, config, id).timeouts;
     let topics = group.topology().into_iter().flat_map(|topology| &topology.subtopologies);
     let topics: Vec<Arc<str>> =
@@ -309,7 +309,7 @@ fn streams_snapshot(
             host: Arc::clone(&member.client_host),
             subscribes: topics.clone(),
             rebalance_timeout_ms: u64::try_from(member.rebalance_timeout_ms).unwrap_or(0),
-            expires_at: timers.and_then(|timers| timers.deadline(id, MemberTimer::Session)),
+            expires_at: timers.and_then(|timers| timers.timer_deadline(id, MemberTimer::Session)),
             session_timeout_ms: timeouts.session_timeout_ms,
             owns: read(&current.assigned),
             tasks: task_names(&current.assigned),
@@ -373,7 +373,7 @@ fn classic_snapshot(shard: &GroupShard, group: &ClassicGroup) -> GroupSnapshot {
         host: Arc::clone(&member.client_host),
         subscribes: if is_consumers { subscribed_topics(member) } else { Vec::new() },
         rebalance_timeout_ms: member.rebalance_timeout_ms,
-        expires_at: member.expires_at.filter(|_| !member.is_waiting()),
+        expires_at: member.expires_at.filter(|_| !member.has_waiting_request()),
         session_timeout_ms: member.session_timeout_ms,
         owns: if is_consumers { decode_assignment(member.assignment.clone()).unwrap_or_default() } else { Vec::new() },
         progress: None,

@@ -320,7 +320,7 @@ impl ModelChecker {
         assert_eq!(recovered.producers, self.fixture.log.producers);
         if !self.trimmed {
             for epoch in 0..=self.epoch {
-                assert_eq!(recovered.epoch_end(epoch), model.epoch_end(epoch), "epoch {epoch}");
+                assert_eq!(recovered.end_offset_for_epoch(epoch), model.epoch_end(epoch), "epoch {epoch}");
             }
             assert_eq!(recovered.size_bytes(), self.fixture.log.size_bytes());
         }

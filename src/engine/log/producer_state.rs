@@ -99,7 +99,7 @@ pub struct DescribedProducerState {
 
 impl DescribedProducerState {
     /// The first offset of its open transaction, if it has one.
-    pub fn open_transaction_offset(&self) -> Option<i64> {
+    pub fn transaction_start_offset(&self) -> Option<i64> {
         (self.transaction_start_offset >= 0).then_some(self.transaction_start_offset)
     }
 }
@@ -121,7 +121,7 @@ pub(super) struct EndTxnMarker {
 impl EndTxnMarker {
     /// Whether a batch contains a transaction marker.
     pub(super) fn is_marker_batch(header: &BatchHeader) -> bool {
-        header.is_control() && header.is_transactional() && header.has_producer()
+        header.is_control() && header.is_transactional() && header.has_producer_id()
     }
 
     /// The transaction marker in a batch; `None` if there is no known one.
@@ -147,7 +147,7 @@ pub fn is_commit_marker(batch: &Batch) -> Option<bool> {
     EndTxnMarker::from_batch(batch).map(|marker| marker.is_commit)
 }
 
-/// A marker of which only the header was applied; [`ProducerStateManager::resolve_marker`] adds its content.
+/// A marker of which only the header was applied; [`ProducerStateManager::apply_marker_content`] adds its content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct HeaderOnlyTxnMarker {
     pub(super) offset: i64,
@@ -194,7 +194,7 @@ impl ProducerStateManager {
     /// can be truncated, and the state is then rebuilt from the log. So only committed batches replace earlier ones.
     /// (Kafka reads a snapshot of the state instead.)
     pub(super) fn is_last_batch_of_producer(&self, header: &BatchHeader, committed: i64) -> bool {
-        let Some(producer) = self.producers.get(&header.producer_id).filter(|_| header.has_producer()) else {
+        let Some(producer) = self.producers.get(&header.producer_id).filter(|_| header.has_producer_id()) else {
             return false;
         };
         match producer.batches.last() {
@@ -259,7 +259,7 @@ impl ProducerStateManager {
 
     /// Adds an appended batch. A marker has to be resolved afterwards.
     pub(super) fn apply_header(&mut self, header: &BatchHeader) -> Option<HeaderOnlyTxnMarker> {
-        if !header.has_producer() {
+        if !header.has_producer_id() {
             return None;
         }
         let id = header.producer_id;
@@ -295,7 +295,7 @@ impl ProducerStateManager {
     }
 
     /// Adds the content of an applied marker. In the order of offsets.
-    pub(super) fn resolve_marker(&mut self, unresolved: HeaderOnlyTxnMarker, marker: EndTxnMarker) {
+    pub(super) fn apply_marker_content(&mut self, unresolved: HeaderOnlyTxnMarker, marker: EndTxnMarker) {
         if let Some(producer) = self.producers.get_mut(&unresolved.producer_id) {
             producer.coordinator_epoch = producer.coordinator_epoch.max(marker.coordinator_epoch);
         }
@@ -312,7 +312,7 @@ impl ProducerStateManager {
     }
 
     /// All producers, in order of id.
-    pub(super) fn summaries(&self) -> impl Iterator<Item = DescribedProducerState> + '_ {
+    pub(super) fn describe_producers(&self) -> impl Iterator<Item = DescribedProducerState> + '_ {
         self.producers.iter().map(|(&producer_id, producer)| DescribedProducerState {
             producer_id,
             producer_epoch: producer.epoch,
@@ -324,8 +324,8 @@ impl ProducerStateManager {
     }
 
     /// All producers with their last offsets, by id.
-    pub(super) fn details(&self) -> impl Iterator<Item = ProducerStateDetail> + '_ {
-        self.summaries().zip(self.producers.values()).map(|(summary, producer)| ProducerStateDetail {
+    pub(super) fn producer_details(&self) -> impl Iterator<Item = ProducerStateDetail> + '_ {
+        self.describe_producers().zip(self.producers.values()).map(|(summary, producer)| ProducerStateDetail {
             summary,
             last_offset: producer.batches.last().map(|batch| batch.last_offset),
         })
@@ -446,7 +446,7 @@ mod tests {
         let mut state = ProducerStateManager::default();
         let across = header(0, i32::MAX, 3, 0);
         state.apply_header(&across);
-        assert_eq!(state.summaries().next().map(|producer| producer.last_sequence), Some(1));
+        assert_eq!(state.describe_producers().next().map(|producer| producer.last_sequence), Some(1));
         assert_eq!(state.find_duplicate(&across).map(|batch| batch.first_offset()), Some(0));
         assert_eq!(code(&state, &header(0, 2, 1, 3)), ErrorCode::None);
     }
@@ -463,7 +463,7 @@ mod tests {
         let marker = BatchHeader { attributes: 0x30, base_sequence: -1, ..header(1, 0, 1, 12) };
         let unresolved = state.apply_header(&marker).expect("a marker");
         let abort_marker = |coordinator_epoch| EndTxnMarker { is_commit: false, coordinator_epoch };
-        state.resolve_marker(unresolved, abort_marker(4));
+        state.apply_marker_content(unresolved, abort_marker(4));
         assert_eq!(state.transactions.first_unstable_offset(13), None);
         assert_eq!(state.transactions.aborted_between(0, 20).len(), 1);
         assert_eq!(code(&state, &header(1, 0, 1, 13)), ErrorCode::None, "the new epoch begins at zero");
@@ -471,7 +471,7 @@ mod tests {
         let fenced = state.check_marker(&marker, abort_marker(3)).expect_err("an older coordinator");
         assert_eq!(fenced.code, ErrorCode::TransactionCoordinatorFenced);
         state.expire(100);
-        assert_eq!(state.summaries().count(), 0);
+        assert_eq!(state.describe_producers().count(), 0);
     }
 
     #[test]

@@ -82,7 +82,7 @@ impl LogSegments {
     }
 
     /// The base offset of the segment with an offset.
-    pub(super) fn base_offset_of(&self, offset: i64) -> i64 {
+    pub(super) fn base_offset_containing(&self, offset: i64) -> i64 {
         let after = self.list.partition_point(|segment| segment.base_offset <= offset);
         self.list[after.saturating_sub(1)].base_offset
     }
@@ -120,7 +120,7 @@ impl LogSegments {
         self.size_bytes
     }
 
-    pub(super) fn list(&self) -> &[LogSegment] {
+    pub(super) fn as_slice(&self) -> &[LogSegment] {
         &self.list
     }
 
@@ -183,7 +183,7 @@ impl LogSegments {
 
     /// Removes the segments below a new log start offset. The segment that contains it keeps its size, as Kafka's file
     /// would.
-    pub(super) fn trim(&mut self, start_offset: i64) {
+    pub(super) fn truncate_from_start(&mut self, start_offset: i64) {
         let after = self.list.partition_point(|segment| segment.base_offset <= start_offset);
         let removed = self.list.drain(..after.saturating_sub(1));
         self.size_bytes -= removed.map(|segment| segment.size_bytes).sum::<u64>();
@@ -258,7 +258,7 @@ mod tests {
     }
 
     fn base_offsets(segments: &LogSegments) -> Vec<i64> {
-        segments.list().iter().map(|segment| segment.base_offset).collect()
+        segments.as_slice().iter().map(|segment| segment.base_offset).collect()
     }
 
     #[test]
@@ -281,9 +281,9 @@ mod tests {
         let mut segments = segments_with(&config, &[1; 6]);
         segments.truncate(3, 3 * size);
         assert_eq!((base_offsets(&segments), segments.size_bytes()), (vec![0, 2], 3 * size));
-        segments.trim(1);
+        segments.truncate_from_start(1);
         assert_eq!((base_offsets(&segments), segments.size_bytes()), (vec![0, 2], 3 * size));
-        segments.trim(2);
+        segments.truncate_from_start(2);
         assert_eq!((base_offsets(&segments), segments.size_bytes()), (vec![2], size));
         segments.truncate(2, size);
         assert_eq!((base_offsets(&segments), segments.size_bytes()), (vec![2], 0));
@@ -292,8 +292,8 @@ mod tests {
     #[test]
     fn retention_counts_from_timestamps_else_from_the_time_of_writing() {
         let config = TopicConfig::default();
-        assert_eq!(segments_with(&config, &[7, 3]).list()[0].retention_timestamp(), Some(7));
-        assert_eq!(segments_with(&config, &[-1]).list()[0].retention_timestamp(), Some(50));
+        assert_eq!(segments_with(&config, &[7, 3]).as_slice()[0].retention_timestamp(), Some(7));
+        assert_eq!(segments_with(&config, &[-1]).as_slice()[0].retention_timestamp(), Some(50));
         assert_eq!(LogSegment::new(0).retention_timestamp(), None);
         let segments = segments_with(&config, &[7, 3]);
         let mut bytes = BytesMut::new();

@@ -29,7 +29,7 @@ impl TestLog {
     pub(super) fn with_config(config: TopicConfig) -> TestLog {
         let mut harness = StepHarness::new(1);
         let mut log = harness.step(|cx| PartitionLog::create(cx, LOG, PARTITION, "t"));
-        log.configure(&config);
+        log.configure_segments(&config);
         TestLog { harness, log, config }
     }
 
@@ -89,7 +89,7 @@ impl TestLog {
 }
 
 pub(super) fn recover(store: &MemoryStore, config: &TopicConfig) -> PartitionLog {
-    let info = store.logs().into_iter().find(|info| info.log == LOG).expect("the log exists");
+    let info = store.log_summaries().into_iter().find(|info| info.log == LOG).expect("the log exists");
     PartitionLog::recover(&info, store, config).expect("the store is readable")
 }
 

@@ -84,7 +84,7 @@ impl TimeIndex {
     }
 
     /// Removes the entries below a new log start offset.
-    pub(super) fn trim(&mut self, start_offset: i64) {
+    pub(super) fn truncate_from_start(&mut self, start_offset: i64) {
         let removed = self.entries.partition_point(|entry| entry.last_offset < start_offset);
         self.entries.drain(..removed);
     }
@@ -162,7 +162,7 @@ mod tests {
         let mut index = index_with([10, 20, 90]);
         assert_eq!((index.max_timestamp(), index.truncate(2)), (90, Some(2)));
         assert_eq!((index.max_timestamp(), index.search_start_offset(20)), (20, Some(1)));
-        index.trim(1);
+        index.truncate_from_start(1);
         assert_eq!(index.search_start_offset(15), None);
         let mut bytes = BytesMut::new();
         index.encode(&mut bytes);

@@ -79,7 +79,7 @@ impl TransactionIndex {
     }
 
     /// The log start offset has risen: drops transactions that ended before it.
-    pub(super) fn trim(&mut self, start_offset: i64) {
+    pub(super) fn truncate_from_start(&mut self, start_offset: i64) {
         self.remove_replicated(start_offset);
         let removed = self.aborted.partition_point(|aborted| aborted.last_offset < start_offset);
         self.aborted.drain(..removed);
@@ -188,7 +188,7 @@ mod tests {
         let mut read = TransactionIndex::decode(&mut bytes.clone().freeze()).expect("readable");
         assert_eq!(read, transactions);
         assert_eq!(TransactionIndex::decode(&mut bytes.freeze().slice(..20)), None);
-        read.trim(6);
+        read.truncate_from_start(6);
         assert_eq!(read.aborted_between(0, 30).len(), 2);
     }
 }

@@ -68,7 +68,7 @@ impl Quorum {
         if cx.has_mutant(Mutant::NoPreVote) {
             return self.become_candidate(cx, reason);
         }
-        let deadline = self.settings.election_deadline(cx.now, cx.rng);
+        let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
         let mut state = CandidateState::new(cx.now, deadline);
         state.granted.insert(self.me);
         self.transition_to(cx, QuorumRoleState::Prospective(state), reason);
@@ -80,7 +80,7 @@ impl Quorum {
         self.election =
             QuorumElectionState { epoch: self.epoch() + 1, voted_for: Some(self.replica_key()), leader: None };
         self.write_election_state(cx);
-        let deadline = self.settings.election_deadline(cx.now, cx.rng);
+        let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
         self.transition_to(cx, QuorumRoleState::Candidate(CandidateState::new(cx.now, deadline)), reason);
         cx.emit(EventKind::Voted { epoch: self.epoch(), candidate: self.me });
     }
@@ -125,7 +125,7 @@ impl Quorum {
                 pre_vote,
             };
             let timeout_ms = self.settings.request_timeout_ms;
-            self.send(
+            self.send_request(
                 cx,
                 rpc,
                 voter,
@@ -136,7 +136,7 @@ impl Quorum {
         }
     }
 
-    pub(super) fn wake_candidate(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
+    pub(super) fn run_candidate_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let can_request = matches!(self.role, QuorumRoleState::Prospective(_)) || self.election_seq.is_none();
         let (QuorumRoleState::Prospective(state) | QuorumRoleState::Candidate(state)) = &mut self.role else { return };
         if cx.now >= state.deadline {
@@ -157,13 +157,13 @@ impl Quorum {
         if candidate.is_lost {
             self.become_prospective(cx, rpc, "election backoff");
         } else {
-            self.lose_election(cx);
+            self.on_election_lost(cx);
         }
     }
 
     /// The election cannot be won, or has timed out. Waits longer after each lost election (`QuorumState`'s exponential
     /// backoff). Late votes still count.
-    fn lose_election(&mut self, cx: &mut Ctx) {
+    fn on_election_lost(&mut self, cx: &mut Ctx) {
         let QuorumRoleState::Candidate(candidate) = &mut self.role else { return };
         let maximum = self.settings.backoff_max_ms;
         let bound = ((maximum / 4).max(1) << self.failed_elections.min(16)).min(maximum);
@@ -177,7 +177,7 @@ impl Quorum {
         let epoch = self.epoch();
         match self.election.leader.filter(|leader| *leader != self.me) {
             Some(leader) => {
-                let deadline = self.settings.election_deadline(cx.now, cx.rng);
+                let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
                 self.become_follower(cx, rpc, epoch, leader, reason);
                 if let QuorumRoleState::Follower(follower) = &mut self.role {
                     follower.deadline = follower.deadline.min(deadline);
@@ -185,7 +185,7 @@ impl Quorum {
             }
             None => {
                 if let QuorumRoleState::Prospective(state) = &mut self.role {
-                    state.deadline = self.settings.election_deadline(cx.now, cx.rng);
+                    state.deadline = self.settings.random_election_deadline(cx.now, cx.rng);
                 }
                 self.become_unattached(cx, epoch, reason);
             }
@@ -230,7 +230,7 @@ impl Quorum {
             if pre_vote {
                 self.abandon_pre_vote(cx, rpc, "pre-votes refused");
             } else {
-                self.lose_election(cx);
+                self.on_election_lost(cx);
             }
         }
     }
@@ -290,7 +290,7 @@ impl Quorum {
         if !matches!(self.role, QuorumRoleState::Unattached(_)) {
             self.become_unattached(cx, epoch, "voted for another");
         }
-        let deadline = self.settings.election_deadline(cx.now, cx.rng);
+        let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
         if let QuorumRoleState::Unattached(unattached) = &mut self.role {
             unattached.deadline = deadline;
         }

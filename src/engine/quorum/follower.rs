@@ -85,7 +85,7 @@ impl QuorumFollowerState {
 }
 
 impl Quorum {
-    pub(super) fn wake_follower(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
+    pub(super) fn run_follower_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let QuorumRoleState::Follower(follower) = &self.role else { return };
         let can_time_out =
             !(self.can_join_elections() && self.is_stopping) && follower.fetch != QuorumFetchState::AwaitsPersist;
@@ -156,7 +156,7 @@ impl Quorum {
             max_wait_ms: u32::try_from(wait_ms).unwrap_or(u32::MAX),
             is_in_doubt: self.is_recovering(),
         });
-        let id = self.send(cx, rpc, to, request, timeout_ms, SentQuorumRequest::Fetch { epoch, offset });
+        let id = self.send_request(cx, rpc, to, request, timeout_ms, SentQuorumRequest::Fetch { epoch, offset });
         self.set_fetch_state(QuorumFetchState::InFlight(id));
     }
 

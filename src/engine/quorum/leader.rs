@@ -196,7 +196,7 @@ impl QuorumLeaderState {
     }
 
     /// The timer for [`QuorumLeaderState::resigns_at`].
-    pub(super) fn check_quorum_timer(
+    pub(super) fn resignation_timer(
         &self,
         me: BrokerId,
         voters: &VoterSetHistory,
@@ -206,7 +206,7 @@ impl QuorumLeaderState {
     }
 
     /// When to announce the epoch (again) to a voter that does not fetch.
-    fn next_announcement_at(&self, voter: BrokerId, directory: DirectoryId, settings: &QuorumConfig) -> Instant {
+    fn next_begin_epoch_at(&self, voter: BrokerId, directory: DirectoryId, settings: &QuorumConfig) -> Instant {
         let contact = self.last_contact(voter, directory);
         let latest = self.announced_at.get(&voter).map_or(contact, |announced| contact.max(*announced));
         latest.plus_millis((settings.fetch_timeout_ms / 2).max(1))
@@ -215,9 +215,9 @@ impl QuorumLeaderState {
     pub(super) fn next_wake(&self, me: BrokerId, voters: &VoterSetHistory, settings: &QuorumConfig) -> Option<Wake> {
         let parked = self.parked.values().map(|parked| parked.deadline).min();
         let parked = parked.map(|at| Wake { at, reason: "answers an idle metadata fetch" });
-        let check_quorum_timer = self.check_quorum_timer(me, voters, settings);
+        let check_quorum_timer = self.resignation_timer(me, voters, settings);
         let others = voters.current().iter().filter(|(id, _)| **id != me);
-        let announcement = others.map(|(id, directory)| self.next_announcement_at(*id, *directory, settings)).min();
+        let announcement = others.map(|(id, directory)| self.next_begin_epoch_at(*id, *directory, settings)).min();
         let announcement = announcement.map(|at| Wake { at, reason: "announces its epoch to a voter" });
         Wake::earlier(parked, Wake::earlier(check_quorum_timer, announcement))
     }
@@ -257,7 +257,7 @@ impl Quorum {
             return Err(NotQuorumLeaderError { leader: self.leader(), epoch: self.epoch() });
         }
         let first = self.log.end_offset();
-        let batch = log::encode(first, self.epoch(), cx.wall.0, records);
+        let batch = log::encode_metadata_batch(first, self.epoch(), cx.wall.0, records);
         let change = last_voter_change(&batch).expect("a batch that was just written is readable");
         let sync = self.requires_fsync();
         self.log.append(cx, batch, sync);
@@ -421,7 +421,7 @@ impl Quorum {
         self.failed_elections = 0;
         self.election.leader = Some(self.me);
         self.write_election_state(cx);
-        self.lead_with_loss(cx);
+        self.accept_loss_as_leader(cx);
         self.transition_to(
             cx,
             QuorumRoleState::Leader(QuorumLeaderState::new(self.log.end_offset(), cx.now)),
@@ -433,31 +433,31 @@ impl Quorum {
         }
         self.append(cx, &records).expect("it leads");
         for voter in self.other_voters() {
-            self.announce_epoch(cx, rpc, voter);
+            self.send_begin_epoch(cx, rpc, voter);
         }
     }
 
-    fn announce_epoch(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, voter: BrokerId) {
+    fn send_begin_epoch(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, voter: BrokerId) {
         let request = BeginQuorumEpochRequest { epoch: self.epoch(), leader: self.me };
         let timeout_ms = self.settings.request_timeout_ms;
-        self.send(cx, rpc, voter, PeerRequest::BeginQuorumEpoch(request), timeout_ms, SentQuorumRequest::Begin);
+        self.send_request(cx, rpc, voter, PeerRequest::BeginQuorumEpoch(request), timeout_ms, SentQuorumRequest::Begin);
         if let QuorumRoleState::Leader(leader) = &mut self.role {
             leader.announced_at.insert(voter, cx.now);
         }
     }
 
-    pub(super) fn wake_leader(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
+    pub(super) fn run_leader_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let QuorumRoleState::Leader(leader) = &self.role else { return };
         if leader.resigns_at(self.me, &self.voters, &self.settings).is_some_and(|at| cx.now >= at) {
             self.become_resigned(cx, rpc, "a majority is silent");
             return;
         }
         let is_due = |(id, directory): &(&BrokerId, &DirectoryId)| {
-            **id != self.me && cx.now >= leader.next_announcement_at(**id, **directory, &self.settings)
+            **id != self.me && cx.now >= leader.next_begin_epoch_at(**id, **directory, &self.settings)
         };
         let silent: Vec<BrokerId> = self.voters.current().iter().filter(is_due).map(|(id, _)| *id).collect();
         for voter in silent {
-            self.announce_epoch(cx, rpc, voter);
+            self.send_begin_epoch(cx, rpc, voter);
         }
         self.complete_parked_fetches(cx);
     }
@@ -472,7 +472,12 @@ impl Quorum {
         let error = self.validate_leader_only_request(request.epoch);
         if !error.is_none() || request.replica != from {
             let error = if error.is_none() { ErrorCode::InvalidRequest } else { error };
-            RpcTracker::send_response(cx, from, correlation_id, PeerResponse::QuorumFetch(self.fetch_response(error)));
+            RpcTracker::send_response(
+                cx,
+                from,
+                correlation_id,
+                PeerResponse::QuorumFetch(self.empty_fetch_response(error)),
+            );
             return;
         }
         let is_valid = self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch)
@@ -529,11 +534,11 @@ impl Quorum {
             let is_over = cx.now >= parked.deadline;
             let response = match self.try_build_fetch_response(cx, &parked.request) {
                 Ok(Some(response)) => response,
-                Ok(None) if is_over => self.fetch_response(ErrorCode::None),
+                Ok(None) if is_over => self.empty_fetch_response(ErrorCode::None),
                 Ok(None) => continue,
                 Err(failure) => {
                     self.failure = Some(failure);
-                    self.fetch_response(ErrorCode::KafkaStorageError)
+                    self.empty_fetch_response(ErrorCode::KafkaStorageError)
                 }
             };
             if let QuorumRoleState::Leader(leader) = &mut self.role {
@@ -549,7 +554,7 @@ impl Quorum {
         cx: &Ctx,
         request: &QuorumFetchRequest,
     ) -> Result<Option<QuorumFetchResponse>, LogReadError> {
-        let mut response = self.fetch_response(ErrorCode::None);
+        let mut response = self.empty_fetch_response(ErrorCode::None);
         match self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch) {
             QuorumFetchOffsetValidation::Diverging(end) => response.diverging_epoch = Some(end),
             QuorumFetchOffsetValidation::NeedsSnapshot => {
@@ -566,7 +571,7 @@ impl Quorum {
         Ok(Some(response))
     }
 
-    fn fetch_response(&self, error: ErrorCode) -> QuorumFetchResponse {
+    fn empty_fetch_response(&self, error: ErrorCode) -> QuorumFetchResponse {
         QuorumFetchResponse {
             error,
             epoch: self.epoch(),
@@ -583,7 +588,7 @@ impl Quorum {
     /// It no longer leads: refuses the waiting fetches at once.
     pub(super) fn fail_parked_fetches(&mut self, cx: &mut Ctx, leader: QuorumLeaderState) {
         for (from, parked) in leader.parked {
-            let response = self.fetch_response(ErrorCode::NotLeaderOrFollower);
+            let response = self.empty_fetch_response(ErrorCode::NotLeaderOrFollower);
             RpcTracker::send_response(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
         }
     }

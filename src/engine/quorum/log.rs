@@ -58,7 +58,7 @@ impl MetadataLog {
         limit: i64,
     ) -> Result<(MetadataLog, Vec<VoterSetChange>), LogReadError> {
         let latest = snapshots.last().copied();
-        let info = read.logs().into_iter().find(|info| info.log == LogId::METADATA);
+        let info = read.log_summaries().into_iter().find(|info| info.log == LogId::METADATA);
         let Some(mut info) = info else {
             let log = LogId::METADATA;
             let create = StorageOp::CreateLog { log, partition: PartitionId::METADATA, topic: TOPIC.to_owned() };
@@ -119,7 +119,7 @@ impl MetadataLog {
     fn from_snapshot(snapshot: SnapshotId) -> MetadataLog {
         let offset = snapshot.end_offset;
         let mut log = MetadataLog::empty(Some(StorageOp::Reset { log: LogId::METADATA, offset }));
-        log.restart_at(snapshot);
+        log.reset_offsets_and_epochs(snapshot);
         log
     }
 
@@ -161,7 +161,7 @@ impl MetadataLog {
     }
 
     /// The newest epochs in it, each with its first offset; if the log starts above 0, the first may begin before it.
-    pub(super) fn newest_epochs(&self, count: usize) -> &[(i32, i64)] {
+    pub(super) fn epoch_start_offsets(&self, count: usize) -> &[(i32, i64)] {
         &self.epochs[self.epochs.len().saturating_sub(count)..]
     }
 
@@ -179,7 +179,7 @@ impl MetadataLog {
     }
 
     /// The end of the largest epoch not above the requested one.
-    pub(super) fn end_of_epoch(&self, epoch: i32) -> EpochEnd {
+    pub(super) fn end_offset_for_epoch(&self, epoch: i32) -> EpochEnd {
         let above = self.epochs.partition_point(|&(known, _)| known <= epoch);
         match above.checked_sub(1) {
             Some(at) => {
@@ -204,7 +204,7 @@ impl MetadataLog {
                 QuorumFetchOffsetValidation::NeedsSnapshot
             };
         }
-        let ours = self.end_of_epoch(last_epoch);
+        let ours = self.end_offset_for_epoch(last_epoch);
         if ours.epoch == last_epoch && ours.end_offset >= fetch_offset {
             QuorumFetchOffsetValidation::Valid
         } else if ours.end_offset < self.start || (ours.end_offset == self.start && self.start > 0) {
@@ -216,7 +216,7 @@ impl MetadataLog {
 
     /// Where a follower truncates its log when the leader reports a diverging epoch (KIP-595).
     pub(super) fn truncation_point(&self, leader: EpochEnd) -> i64 {
-        let ours = self.end_of_epoch(leader.epoch);
+        let ours = self.end_offset_for_epoch(leader.epoch);
         if ours.epoch == leader.epoch { ours.end_offset.min(leader.end_offset) } else { ours.end_offset }
     }
 
@@ -261,7 +261,7 @@ impl MetadataLog {
     }
 
     /// Lets the log start at the end of a snapshot that was just written.
-    pub(super) fn trim(&mut self, cx: &mut Ctx, snapshot: SnapshotId, sync: bool) {
+    pub(super) fn truncate_from_start(&mut self, cx: &mut Ctx, snapshot: SnapshotId, sync: bool) {
         let start = snapshot.end_offset;
         assert!((self.start..=self.end).contains(&start), "a snapshot ends within the log");
         assert_eq!(self.epoch_before(start), snapshot.epoch, "a snapshot's epoch is that of the log");
@@ -275,13 +275,13 @@ impl MetadataLog {
     }
 
     /// Empties the log, which continues after a snapshot from the leader.
-    pub(super) fn reset(&mut self, cx: &mut Ctx, snapshot: SnapshotId, sync: bool) {
-        self.restart_at(snapshot);
+    pub(super) fn reset_to_snapshot(&mut self, cx: &mut Ctx, snapshot: SnapshotId, sync: bool) {
+        self.reset_offsets_and_epochs(snapshot);
         write_storage_op(cx, StorageOp::Reset { log: LogId::METADATA, offset: snapshot.end_offset }, sync);
         self.track_pending_write(cx);
     }
 
-    fn restart_at(&mut self, snapshot: SnapshotId) {
+    fn reset_offsets_and_epochs(&mut self, snapshot: SnapshotId) {
         (self.start, self.end) = (snapshot.end_offset, snapshot.end_offset);
         self.epochs = vec![(snapshot.epoch, snapshot.end_offset)];
         // Earlier writes do not make this start safe: its own step does.
@@ -330,7 +330,7 @@ fn batch_size(header: &BatchHeader) -> u64 {
 ///
 /// # Panics
 /// If there is no record.
-pub(super) fn encode(base_offset: i64, epoch: i32, timestamp: i64, records: &[MetadataRecord]) -> Batch {
+pub(super) fn encode_metadata_batch(base_offset: i64, epoch: i32, timestamp: i64, records: &[MetadataRecord]) -> Batch {
     let is_control =
         |record: &MetadataRecord| matches!(record, MetadataRecord::Voters { .. } | MetadataRecord::LeaderChange { .. });
     let mut builder = records::BatchBuilder::new().with_base_offset(base_offset).with_leader_epoch(epoch);
@@ -343,7 +343,7 @@ pub(super) fn encode(base_offset: i64, epoch: i32, timestamp: i64, records: &[Me
     builder.build().expect("an uncompressed batch of at least one record")
 }
 
-pub(super) fn decode(batch: &Batch) -> Result<Vec<MetadataRecord>, LogReadError> {
+pub(super) fn decode_metadata_batch(batch: &Batch) -> Result<Vec<MetadataRecord>, LogReadError> {
     let unreadable = |reason: String| LogReadError::disk_failure(LogId::METADATA, reason);
     records::decode(batch)
         .map_err(|error| unreadable(error.to_string()))?
@@ -359,10 +359,11 @@ pub(super) fn last_voter_change(batch: &Batch) -> Result<Option<VoterSetChange>,
     if !batch.header.is_control() {
         return Ok(None);
     }
-    let changes = (batch.header.base_offset..).zip(decode(batch)?).filter_map(|(offset, record)| match record {
-        MetadataRecord::Voters { voters } => Some(VoterSetChange { offset, voters }),
-        _ => None,
-    });
+    let changes =
+        (batch.header.base_offset..).zip(decode_metadata_batch(batch)?).filter_map(|(offset, record)| match record {
+            MetadataRecord::Voters { voters } => Some(VoterSetChange { offset, voters }),
+            _ => None,
+        });
     Ok(changes.last())
 }
 
@@ -378,7 +379,7 @@ mod tests {
             for epoch in epochs {
                 log.append(
                     cx,
-                    encode(log.end_offset(), *epoch, 1, &[MetadataRecord::NoOp, MetadataRecord::NoOp]),
+                    encode_metadata_batch(log.end_offset(), *epoch, 1, &[MetadataRecord::NoOp, MetadataRecord::NoOp]),
                     true,
                 );
             }
@@ -436,7 +437,7 @@ mod tests {
         let mut harness = StepHarness::new(1);
         let mut log = create_log(&mut harness, &[1, 3, 3, 5]);
         let snapshot = SnapshotId { end_offset: 4, epoch: 3 };
-        harness.step(|cx| log.trim(cx, snapshot, true));
+        harness.step(|cx| log.truncate_from_start(cx, snapshot, true));
         for log in [&log, &recovered(&harness.store, &[snapshot])] {
             assert_eq!((log.start_offset(), log.end_offset(), log.last_epoch(), log.epoch_before(4)), (4, 8, 5, 3));
             assert_eq!(log.validate_fetch(4, 3), QuorumFetchOffsetValidation::Valid);
@@ -460,7 +461,7 @@ mod tests {
             );
             let mut copy = harness.clone();
             copy.step(|cx| assert!(log.create_or_repair(cx, true)));
-            assert_eq!(copy.store.logs()[0].start_offset, snapshot.end_offset);
+            assert_eq!(copy.store.log_summaries()[0].start_offset, snapshot.end_offset);
         }
     }
 
@@ -469,9 +470,9 @@ mod tests {
         let mut harness = StepHarness::new(1);
         let mut log = create_log(&mut harness, &[1, 1]);
         assert_eq!((log.persisted_end(), log.is_persisted()), (0, false));
-        harness.step(|cx| log.append(cx, encode(4, 1, 1, &[MetadataRecord::NoOp]), true));
+        harness.step(|cx| log.append(cx, encode_metadata_batch(4, 1, 1, &[MetadataRecord::NoOp]), true));
         harness.step(|cx| log.truncate(cx, 2, true));
-        harness.step(|cx| log.append(cx, encode(2, 2, 1, &[MetadataRecord::NoOp]), true));
+        harness.step(|cx| log.append(cx, encode_metadata_batch(2, 2, 1, &[MetadataRecord::NoOp]), true));
         log.on_persisted(2);
         assert_eq!((log.persisted_end(), log.is_persisted()), (2, false));
         log.on_persisted(4);

@@ -234,7 +234,7 @@ impl Quorum {
             self.write_election_state(cx);
         }
         if self.quorum_role() != QuorumRole::Unattached {
-            self.emit_role(cx, QuorumRole::Unattached, "recovered");
+            self.emit_role_change(cx, QuorumRole::Unattached, "recovered");
         }
         if self.is_voter && self.voters.current().len() == 1 {
             self.become_candidate(cx, "only voter");
@@ -319,11 +319,11 @@ impl Quorum {
     /// Runs the timers that are due.
     pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         match &self.role {
-            QuorumRoleState::Unattached(_) => self.wake_unattached(cx, rpc),
-            QuorumRoleState::Prospective(_) | QuorumRoleState::Candidate(_) => self.wake_candidate(cx, rpc),
-            QuorumRoleState::Follower(_) => self.wake_follower(cx, rpc),
-            QuorumRoleState::Leader(_) => self.wake_leader(cx, rpc),
-            QuorumRoleState::Resigned(_) => self.wake_resigned(cx, rpc),
+            QuorumRoleState::Unattached(_) => self.run_unattached_timers(cx, rpc),
+            QuorumRoleState::Prospective(_) | QuorumRoleState::Candidate(_) => self.run_candidate_timers(cx, rpc),
+            QuorumRoleState::Follower(_) => self.run_follower_timers(cx, rpc),
+            QuorumRoleState::Leader(_) => self.run_leader_timers(cx, rpc),
+            QuorumRoleState::Resigned(_) => self.run_resigned_timers(cx, rpc),
         }
     }
 
@@ -454,7 +454,7 @@ impl Quorum {
         }
     }
 
-    fn send(
+    fn send_request(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
@@ -463,7 +463,7 @@ impl Quorum {
         timeout_ms: u64,
         sent: SentQuorumRequest,
     ) -> u64 {
-        let id = rpc.send(cx, to, RpcPurpose::Quorum, request, timeout_ms);
+        let id = rpc.send_request(cx, to, RpcPurpose::Quorum, request, timeout_ms);
         self.in_flight.insert(id, (to, sent));
         id
     }
@@ -516,7 +516,7 @@ impl Quorum {
         let deadline = match &self.role {
             QuorumRoleState::Unattached(UnattachedState { deadline, .. }) => *deadline,
             QuorumRoleState::Prospective(candidate) => candidate.deadline,
-            _ => self.settings.election_deadline(cx.now, cx.rng),
+            _ => self.settings.random_election_deadline(cx.now, cx.rng),
         };
         let last_queried = match &self.role {
             QuorumRoleState::Unattached(unattached) => unattached.last_queried,
@@ -563,13 +563,13 @@ impl Quorum {
     fn transition_to(&mut self, cx: &mut Ctx, role: QuorumRoleState, reason: &'static str) {
         let from = self.quorum_role();
         let before = std::mem::replace(&mut self.role, role);
-        self.emit_role(cx, from, reason);
+        self.emit_role_change(cx, from, reason);
         if let QuorumRoleState::Leader(leader) = before {
             self.fail_parked_fetches(cx, leader);
         }
     }
 
-    fn emit_role(&mut self, cx: &mut Ctx, from: QuorumRole, reason: &'static str) {
+    fn emit_role_change(&mut self, cx: &mut Ctx, from: QuorumRole, reason: &'static str) {
         let (to, epoch, leader) = (self.quorum_role(), self.epoch(), self.leader());
         cx.emit(EventKind::QuorumRole { from, to, epoch, leader, reason });
     }
@@ -580,7 +580,7 @@ impl Quorum {
         let from = self.quorum_role();
         self.is_voter = self.voters.is_voter(self.me, self.directory);
         if self.quorum_role() != from {
-            self.emit_role(cx, from, "voters changed");
+            self.emit_role_change(cx, from, "voters changed");
         }
     }
 }
@@ -596,7 +596,7 @@ impl QuorumRoleState {
         now: Instant,
         rng: &mut Prng,
     ) -> QuorumRoleState {
-        let deadline = settings.election_deadline(now, rng);
+        let deadline = settings.random_election_deadline(now, rng);
         let unattached = UnattachedState { deadline, fetch: QuorumFetchState::AwaitsPersist, last_queried: None };
         match election.leader {
             _ if is_recovering => QuorumRoleState::Unattached(unattached),
@@ -616,7 +616,7 @@ impl QuorumRoleState {
 
 impl QuorumConfig {
     /// A random moment between one and two election timeouts from now (`QuorumState.randomElectionTimeoutMs`).
-    fn election_deadline(&self, now: Instant, rng: &mut Prng) -> Instant {
+    fn random_election_deadline(&self, now: Instant, rng: &mut Prng) -> Instant {
         now.plus_millis(self.election_timeout_ms + rng.next_below(self.election_timeout_ms))
     }
 }

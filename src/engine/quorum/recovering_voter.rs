@@ -205,7 +205,7 @@ impl Quorum {
     }
 
     /// It becomes the leader although it may lack records.
-    pub(super) fn lead_with_loss(&mut self, cx: &mut Ctx) {
+    pub(super) fn accept_loss_as_leader(&mut self, cx: &mut Ctx) {
         let Some(recovering) = self.recovering.take() else { return };
         clear_loss_markers(cx);
         self.has_led_with_loss = true;

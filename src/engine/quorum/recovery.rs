@@ -50,7 +50,7 @@ impl RecoveredQuorumState {
             so_far.repairs.extend(repair);
             Ok(())
         };
-        let election = match read.meta(STATE_KEY).map(|bytes| serde_json::from_slice(&bytes)) {
+        let election = match read.meta_value(STATE_KEY).map(|bytes| serde_json::from_slice(&bytes)) {
             Some(Ok(election)) => election,
             Some(Err(error)) => {
                 skip_unreadable(LogReadError::disk_failure(LogId::METADATA, format!("{STATE_KEY}: {error}")), None)?;

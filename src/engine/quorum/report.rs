@@ -86,7 +86,7 @@ impl Quorum {
             log_end: self.log.end_offset(),
             persisted_end: self.log.persisted_end(),
             high_watermark: self.high_watermark,
-            epochs: self.log.newest_epochs(EPOCHS_MAX).to_vec(),
+            epochs: self.log.epoch_start_offsets(EPOCHS_MAX).to_vec(),
             snapshot_end: self.snapshots.last().map(|snapshot| snapshot.end_offset),
             voters: self.voters.current().keys().copied().collect(),
             votes_granted: votes(|candidate| candidate.granted.iter().copied().collect()),
@@ -117,7 +117,7 @@ impl Quorum {
                 let runs = can_be_candidate && follower.fetch != QuorumFetchState::AwaitsPersist;
                 runs.then_some(Wake { at: follower.deadline, reason: "fetch timeout" })
             }
-            QuorumRoleState::Leader(leader) => leader.check_quorum_timer(self.me, &self.voters, &self.settings),
+            QuorumRoleState::Leader(leader) => leader.resignation_timer(self.me, &self.voters, &self.settings),
             QuorumRoleState::Resigned(resigned) => {
                 can_be_candidate.then_some(Wake { at: resigned.deadline, reason: "election timeout" })
             }

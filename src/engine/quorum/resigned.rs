@@ -53,12 +53,12 @@ impl Quorum {
             QuorumRoleState::Leader(leader) => leader.preferred_successors(self.me, &self.voters),
             _ => self.other_voters(),
         };
-        let deadline = self.settings.election_deadline(cx.now, cx.rng);
+        let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
         self.transition_to(cx, QuorumRoleState::Resigned(ResignedState::new(cx.now, deadline, preferred)), reason);
-        self.wake_resigned(cx, rpc);
+        self.run_resigned_timers(cx, rpc);
     }
 
-    pub(super) fn wake_resigned(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
+    pub(super) fn run_resigned_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let retry_ms = (self.settings.election_timeout_ms / 3).max(1);
         let (me, epoch) = (self.me, self.epoch());
         let QuorumRoleState::Resigned(resigned) = &mut self.role else { return };
@@ -76,7 +76,14 @@ impl Quorum {
         let request = EndQuorumEpochRequest { epoch, leader: me, preferred_candidates };
         for voter in resigned.unacknowledged.clone() {
             let timeout_ms = self.settings.request_timeout_ms;
-            self.send(cx, rpc, voter, PeerRequest::EndQuorumEpoch(request.clone()), timeout_ms, SentQuorumRequest::End);
+            self.send_request(
+                cx,
+                rpc,
+                voter,
+                PeerRequest::EndQuorumEpoch(request.clone()),
+                timeout_ms,
+                SentQuorumRequest::End,
+            );
         }
     }
 

@@ -56,7 +56,7 @@ fn len_as_u64(bytes: &[u8]) -> u64 {
 
 /// The size of the latest of these, in bytes; 0 if there is none.
 pub(super) fn latest_size(snapshots: &[SnapshotId], read: &dyn LogReader) -> u64 {
-    snapshots.last().and_then(|latest| read.meta(&store_key(*latest))).map_or(0, |bytes| len_as_u64(&bytes))
+    snapshots.last().and_then(|latest| read.meta_value(&store_key(*latest))).map_or(0, |bytes| len_as_u64(&bytes))
 }
 
 /// The snapshots in the store, the latest last.
@@ -72,8 +72,8 @@ pub(super) fn list_snapshots(read: &dyn LogReader) -> Vec<SnapshotId> {
 pub(super) fn load_snapshot(read: &dyn LogReader, snapshot: SnapshotId) -> Result<MetadataImage, LogReadError> {
     let store_key = store_key(snapshot);
     let read_error = |reason: String| LogReadError::disk_failure(LogId::METADATA, reason);
-    let bytes = read.meta(&store_key).ok_or_else(|| read_error(format!("{store_key} is gone")))?;
-    MetadataImage::from_bytes(&bytes).map_err(|error| read_error(format!("{store_key}: {error}")))
+    let bytes = read.meta_value(&store_key).ok_or_else(|| read_error(format!("{store_key} is gone")))?;
+    MetadataImage::from_snapshot_bytes(&bytes).map_err(|error| read_error(format!("{store_key}: {error}")))
 }
 
 impl Quorum {
@@ -116,7 +116,7 @@ impl Quorum {
                 } else {
                     None
                 };
-                let records = cached.map_or_else(|| log::decode(&batch), Ok)?;
+                let records = cached.map_or_else(|| log::decode_metadata_batch(&batch), Ok)?;
                 self.recent_records.add(base_offset, epoch, &records);
                 count += records.len();
                 taken.push(CommittedMetadata::Records { base_offset, epoch, records });
@@ -131,7 +131,7 @@ impl Quorum {
     }
 
     /// Whether more is committed than was taken.
-    pub fn has_unapplied(&self) -> bool {
+    pub fn has_unapplied_records(&self) -> bool {
         self.applied < self.high_watermark
     }
 
@@ -164,11 +164,11 @@ impl Quorum {
         assert!(image.end_offset <= self.high_watermark, "only what is committed goes into a snapshot");
         let snapshot = SnapshotId { end_offset: image.end_offset, epoch: image.epoch };
         let sync = self.requires_fsync();
-        let value = image.to_bytes();
+        let value = image.to_snapshot_bytes();
         self.snapshot_size = len_as_u64(&value);
         write_storage_op(cx, StorageOp::PutMeta { key: store_key(snapshot), value }, sync);
-        self.log.trim(cx, snapshot, sync);
-        self.voters.trim(snapshot.end_offset);
+        self.log.truncate_from_start(cx, snapshot, sync);
+        self.voters.truncate_from_start(snapshot.end_offset);
         self.add_snapshot(cx, snapshot);
         cx.emit(EventKind::SnapshotWritten { end_offset: snapshot.end_offset });
     }
@@ -203,7 +203,8 @@ impl Quorum {
             leader.record_contact(from, cx.now);
             let held = leader.served_snapshot.take().filter(|(id, _)| *id == request.snapshot);
             let is_known = self.snapshots.contains(&request.snapshot);
-            let held = held.or_else(|| Some((request.snapshot, cx.log_reader().meta(&store_key(request.snapshot))?)));
+            let held =
+                held.or_else(|| Some((request.snapshot, cx.log_reader().meta_value(&store_key(request.snapshot))?)));
             match held.filter(|_| is_known) {
                 None => response.error = ErrorCode::SnapshotNotFound,
                 Some((id, bytes)) => {
@@ -233,7 +234,8 @@ impl Quorum {
             max_bytes: CHUNK_BYTES,
         });
         let timeout_ms = self.settings.request_timeout_ms;
-        let id = self.send(cx, rpc, to, request, timeout_ms, SentQuorumRequest::Snapshot { epoch: self.epoch() });
+        let id =
+            self.send_request(cx, rpc, to, request, timeout_ms, SentQuorumRequest::Snapshot { epoch: self.epoch() });
         self.set_fetch_state(QuorumFetchState::InFlight(id));
     }
 
@@ -264,7 +266,7 @@ impl Quorum {
         let download = follower.download.take().expect("a download is in progress");
         follower.fetch = QuorumFetchState::DueAt(retry_at);
         let bytes = download.bytes.freeze();
-        match MetadataImage::from_bytes(&bytes) {
+        match MetadataImage::from_snapshot_bytes(&bytes) {
             Ok(image) if image.end_offset == download.snapshot.end_offset => {
                 self.install_snapshot(cx, download.snapshot, bytes, image);
                 self.set_fetch_state(QuorumFetchState::DueAt(cx.now));
@@ -282,7 +284,7 @@ impl Quorum {
         let (from, to) = (self.log.end_offset(), snapshot.end_offset);
         self.snapshot_size = len_as_u64(&bytes);
         write_storage_op(cx, StorageOp::PutMeta { key: store_key(snapshot), value: bytes }, true);
-        self.log.reset(cx, snapshot, true);
+        self.log.reset_to_snapshot(cx, snapshot, true);
         self.recent_records.truncate(0);
         if self.snapshots.last() != Some(&snapshot) {
             self.add_snapshot(cx, snapshot);

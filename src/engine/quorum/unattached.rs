@@ -42,7 +42,7 @@ impl Quorum {
         unattached.last_queried
     }
 
-    pub(super) fn wake_unattached(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
+    pub(super) fn run_unattached_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let QuorumRoleState::Unattached(unattached) = &self.role else { return };
         if self.can_join_elections() {
             if cx.now >= unattached.deadline && !self.is_stopping {

@@ -124,7 +124,7 @@ impl VoterSetHistory {
     }
 
     /// The log was trimmed: what is below its start has become the base.
-    pub(super) fn trim(&mut self, start: i64) {
+    pub(super) fn truncate_from_start(&mut self, start: i64) {
         let trimmed = self.changes.partition_point(|change| change.offset < start);
         if let Some(last) = self.changes.drain(..trimmed).next_back() {
             self.base = last.voters;
@@ -153,7 +153,7 @@ mod tests {
         assert!(history.truncate(9) && !history.truncate(9));
         assert_eq!(history.current(), &voter_set(&[1, 2, 3]));
         history.push(change(9, voter_set(&[1, 2, 5])));
-        history.trim(20);
+        history.truncate_from_start(20);
         assert_eq!((history.current(), history.last_change_offset()), (&voter_set(&[1, 2, 5]), None));
         assert!(history.has_voters_record() && history.majority_size() == 2);
     }

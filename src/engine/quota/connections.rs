@@ -36,7 +36,7 @@ impl ConnectionQuotas {
         let (rate, one) =
             (self.rates.entry(address.to_canonical()).or_default(), QuotaLimit::from_integer(1).billionths());
         rate.record(windows, now_ms, one);
-        let excess_ms = rate.throttle_time_ms(windows, now_ms, limit).min(windows.size_ms());
+        let excess_ms = rate.throttle_time_ms(windows, now_ms, limit).min(windows.window_size_ms());
         if excess_ms == 0 {
             return None;
         }

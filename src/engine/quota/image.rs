@@ -44,7 +44,7 @@ impl QuotaImage {
     }
 
     /// Whether any entity has a quota of a type.
-    pub fn has_quota(&self, key: QuotaType) -> bool {
+    pub fn has_quota_of_type(&self, key: QuotaType) -> bool {
         self.entities.values().any(|quotas| quotas.contains_key(&key))
     }
 

@@ -96,7 +96,7 @@ impl QuotaManager {
         let quotas = quotas.get_or_insert_with(|| Box::new(QuotaManager::new(windows)));
         if !Arc::ptr_eq(&quotas.image, image) {
             quotas.image = Arc::clone(image);
-            quotas.has_request_quota = image.has_quota(QuotaType::RequestPercentage);
+            quotas.has_request_quota = image.has_quota_of_type(QuotaType::RequestPercentage);
             quotas.clients.clear();
         }
     }
@@ -170,7 +170,7 @@ impl QuotaManager {
             Request::Fetch(fetch) => {
                 // A larger response would always be throttled.
                 if let Some(quota) = &client.fetch {
-                    let max_bytes = i32::try_from(self.windows.max_in_window(quota.limit)).unwrap_or(i32::MAX);
+                    let max_bytes = i32::try_from(self.windows.max_unthrottled_usage(quota.limit)).unwrap_or(i32::MAX);
                     fetch.max_bytes = fetch.max_bytes.min(max_bytes.max(1));
                 }
             }
@@ -237,7 +237,7 @@ impl QuotaManager {
         // Requests without a response (acks=0) are not charged for their time.
         let for_time = client.requests.as_ref().filter(|_| response.is_some()).map(|quota| {
             let meter = self.usage_mut(QuotaType::RequestPercentage, quota);
-            let excess_ms = meter.rate.throttle_time_ms(windows, now_ms, quota.limit).min(windows.size_ms());
+            let excess_ms = meter.rate.throttle_time_ms(windows, now_ms, quota.limit).min(windows.window_size_ms());
             (QuotaType::RequestPercentage, quota.clone(), excess_ms)
         });
         let for_bytes = match response {
@@ -285,7 +285,7 @@ impl QuotaManager {
         (key, quota): (QuotaType, &AppliedQuota),
         throttle_ms: u64,
     ) -> Option<EventKind> {
-        let quiet_ms = self.windows.span_ms();
+        let quiet_ms = self.windows.total_span_ms();
         let meter = self.usage_mut(key, quota);
         let is_new = meter.throttled_until.is_none_or(|until| until.plus_millis(quiet_ms) < now);
         meter.throttled_until = Some(now.plus_millis(throttle_ms));
@@ -305,7 +305,7 @@ impl QuotaManager {
         self.next_sweep = now.plus_millis(SWEEP_INTERVAL_MS);
         let windows = self.windows;
         self.usage.retain(|_, meter| {
-            let is_muted = meter.throttled_until.is_some_and(|until| until.plus_millis(windows.span_ms()) > now);
+            let is_muted = meter.throttled_until.is_some_and(|until| until.plus_millis(windows.total_span_ms()) > now);
             meter.rate.retain_recent_usage(windows, now.as_millis()) || is_muted
         });
     }

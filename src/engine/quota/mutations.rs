@@ -21,7 +21,7 @@ pub(crate) struct ControllerMutationQuotas {
 
 impl ControllerMutationQuotas {
     /// The number of changes that a client may make now.
-    pub fn permits_for_client(
+    pub fn budget_for_client(
         &mut self,
         quotas: &QuotaImage,
         (user, client_id): (&str, &str),

@@ -24,17 +24,17 @@ impl Default for QuotaWindows {
 
 impl QuotaWindows {
     /// The length of a window, in milliseconds.
-    pub fn size_ms(self) -> u64 {
+    pub fn window_size_ms(self) -> u64 {
         self.seconds.saturating_mul(1_000)
     }
 
     /// The length of all windows, in milliseconds.
-    pub fn span_ms(self) -> u64 {
-        self.size_ms().saturating_mul(self.count)
+    pub fn total_span_ms(self) -> u64 {
+        self.window_size_ms().saturating_mul(self.count)
     }
 
     /// The maximum usage at once without throttling, as an integer (`getMaxValueInQuotaWindow`).
-    pub fn max_in_window(self, limit: QuotaLimit) -> u64 {
+    pub fn max_unthrottled_usage(self, limit: QuotaLimit) -> u64 {
         let seconds = self.count.saturating_sub(1).max(1).saturating_mul(self.seconds);
         u64::try_from(limit.billionths().saturating_mul(seconds.into()) / ONE).unwrap_or(u64::MAX)
     }
@@ -56,7 +56,7 @@ pub struct SampledRate {
 impl SampledRate {
     /// Adds usage.
     pub fn record(&mut self, windows: QuotaWindows, now_ms: u64, amount: u128) {
-        let is_complete = |sample: &QuotaRateSample| now_ms.saturating_sub(sample.start_ms) >= windows.size_ms();
+        let is_complete = |sample: &QuotaRateSample| now_ms.saturating_sub(sample.start_ms) >= windows.window_size_ms();
         if self.samples.back().is_none_or(is_complete) {
             self.samples.push_back(QuotaRateSample { start_ms: now_ms, last_ms: now_ms, amount: 0 });
             // One sample more than windows, because the oldest can overlap with them.
@@ -77,7 +77,7 @@ impl SampledRate {
 
     /// Drops old samples, and returns whether any are left.
     pub fn retain_recent_usage(&mut self, windows: QuotaWindows, now_ms: u64) -> bool {
-        self.samples.retain(|sample| now_ms.saturating_sub(sample.last_ms) < windows.span_ms());
+        self.samples.retain(|sample| now_ms.saturating_sub(sample.last_ms) < windows.total_span_ms());
         self.samples.iter().any(|sample| sample.amount > 0)
     }
 
@@ -88,9 +88,9 @@ impl SampledRate {
     /// The time for the rate, in milliseconds: at least all windows except the current one.
     fn elapsed_ms(&self, windows: QuotaWindows, now_ms: u64) -> u64 {
         let elapsed_ms = self.samples.front().map_or(0, |oldest| now_ms.saturating_sub(oldest.start_ms));
-        let full = elapsed_ms / windows.size_ms().max(1);
+        let full = elapsed_ms / windows.window_size_ms().max(1);
         let missing = windows.count.saturating_sub(1).saturating_sub(full);
-        elapsed_ms.saturating_add(missing.saturating_mul(windows.size_ms())).max(1)
+        elapsed_ms.saturating_add(missing.saturating_mul(windows.window_size_ms())).max(1)
     }
 
     pub fn per_second(&mut self, windows: QuotaWindows, now_ms: u64) -> u128 {
@@ -121,7 +121,7 @@ pub struct TokenBucket {
 impl TokenBucket {
     fn refill(&mut self, windows: QuotaWindows, now_ms: u64, limit: QuotaLimit) {
         let signed = |amount: u128| i128::try_from(amount).unwrap_or(i128::MAX);
-        let full = signed(limit.billionths().saturating_mul(u128::from(windows.span_ms())) / 1_000);
+        let full = signed(limit.billionths().saturating_mul(u128::from(windows.total_span_ms())) / 1_000);
         self.tokens = self.filled_ms.map_or(full, |then| {
             let back = limit.billionths().saturating_mul(u128::from(now_ms.saturating_sub(then))) / 1_000;
             self.tokens.saturating_add(signed(back)).min(full)
@@ -207,6 +207,6 @@ mod tests {
         rate.per_second(windows, u64::MAX);
         bucket.take(u128::MAX);
         bucket.throttle_time_ms(windows, u64::MAX, limit);
-        windows.max_in_window(limit);
+        windows.max_unthrottled_usage(limit);
     }
 }

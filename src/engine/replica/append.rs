@@ -148,7 +148,7 @@ impl ReplicaManager {
         let (header, size) = (batch.header, batch.size());
         let replica = self.replica_mut(id).expect("just found");
         let log_start = replica.log.start_offset();
-        let is_in_transaction = header.is_transactional() && header.has_producer();
+        let is_in_transaction = header.is_transactional() && header.has_producer_id();
         if is_in_transaction && verification::is_enabled(env) {
             replica
                 .check_verified(&header, guard)

@@ -15,7 +15,7 @@ impl ReplicaManager {
     }
 
     /// Records a change of a partition for its coordinator.
-    pub(super) fn notify_coordinator(&mut self, id: PartitionId) {
+    pub(super) fn record_coordinator_change(&mut self, id: PartitionId) {
         if self.partitions.get(&id).is_some_and(|replica| replica.is_internal) {
             self.coordinator_changes.insert(id);
         }
@@ -27,7 +27,7 @@ impl ReplicaManager {
     }
 
     /// Share groups start or stop watching a partition.
-    pub(crate) fn set_watched_by_shares(&mut self, id: PartitionId, is_read: bool) {
+    pub(crate) fn set_share_group_watch(&mut self, id: PartitionId, is_read: bool) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if is_read {
             replica.readers.insert(PartitionChangeSubscriber::Shares);
@@ -37,7 +37,7 @@ impl ReplicaManager {
     }
 
     /// The partitions that share groups read and that have changed since the last call.
-    pub(crate) fn take_share_changes(&mut self) -> BTreeSet<PartitionId> {
+    pub(crate) fn take_changed_share_partitions(&mut self) -> BTreeSet<PartitionId> {
         std::mem::take(&mut self.share_changes)
     }
 

@@ -39,13 +39,13 @@ impl HighWatermarkCheckpoint {
     /// Reads a store's checkpoint.
     pub fn recover(read: &dyn LogReader) -> HighWatermarkCheckpoint {
         let mut checkpoint = HighWatermarkCheckpoint::default();
-        if let Some(former) = read.meta(LEGACY_KEY) {
+        if let Some(former) = read.meta_value(LEGACY_KEY) {
             checkpoint.written.extend(decode_entries(former));
             checkpoint.groups = checkpoint.written.keys().map(|log| log.0 / LOGS_PER_GROUP).collect();
         }
         let others = read.meta_keys(DIR_META_PREFIX).into_iter().filter(|key| key.contains(KEY_PREFIX));
         for key in read.meta_keys(KEY_PREFIX).into_iter().chain(others) {
-            checkpoint.written.extend(read.meta(&key).into_iter().flat_map(decode_entries));
+            checkpoint.written.extend(read.meta_value(&key).into_iter().flat_map(decode_entries));
         }
         checkpoint
     }
@@ -91,12 +91,12 @@ impl HighWatermarkCheckpoint {
     }
 
     /// Writes the high watermark of a log at once.
-    pub fn write_now(&mut self, cx: &mut Ctx, log: LogId, high_watermark: i64) {
+    pub fn set_and_write(&mut self, cx: &mut Ctx, log: LogId, high_watermark: i64) {
         self.set(log, high_watermark);
-        self.write(cx);
+        self.write_changed(cx);
     }
 
-    fn write(&mut self, cx: &mut Ctx) {
+    fn write_changed(&mut self, cx: &mut Ctx) {
         for group in std::mem::take(&mut self.groups) {
             let logs = LogId(group * LOGS_PER_GROUP)..LogId((group + 1) * LOGS_PER_GROUP);
             let key = dir_meta_key(logs.start.dir(), &format!("{KEY_PREFIX}{group}"));
@@ -120,8 +120,8 @@ fn decode_entries(mut value: Bytes) -> impl Iterator<Item = (LogId, i64)> {
 impl ReplicaManager {
     /// Converts the checkpoint of an earlier version.
     pub(super) fn migrate_legacy_checkpoint(&mut self, cx: &mut Ctx) {
-        if cx.log_reader().meta(LEGACY_KEY).is_some() {
-            self.checkpoint.write(cx);
+        if cx.log_reader().meta_value(LEGACY_KEY).is_some() {
+            self.checkpoint.write_changed(cx);
             cx.write(StorageOp::DeleteMeta { key: LEGACY_KEY.to_owned() });
         }
     }
@@ -129,7 +129,7 @@ impl ReplicaManager {
     /// A high watermark has changed: it is written later, and what depends on it is checked again.
     pub(super) fn on_high_watermark_moved(&mut self, now: Instant, id: PartitionId) {
         self.checkpoint.mark_changed(now, &mut self.timers, id);
-        self.touch_log(id);
+        self.mark_for_maintenance(id);
     }
 
     /// Writes what has changed.
@@ -143,7 +143,7 @@ impl ReplicaManager {
                 self.checkpoint.set(replica.log.id(), replica.high_watermark);
             }
         }
-        self.checkpoint.write(cx);
+        self.checkpoint.write_changed(cx);
     }
 
     /// At the end of a step: writes what must not wait.
@@ -180,7 +180,7 @@ mod tests {
         };
         assert_eq!([3, 200, 4].map(|log| replicas.checkpoint.get(LogId(log))), [Some(7), Some(9), None]);
         harness.step(|cx| replicas.migrate_legacy_checkpoint(cx));
-        assert_eq!(harness.store.meta(LEGACY_KEY), None);
+        assert_eq!(harness.store.meta_value(LEGACY_KEY), None);
         assert_eq!(harness.store.meta_keys(KEY_PREFIX).len(), 2);
         assert_eq!(HighWatermarkCheckpoint::recover(&harness.store).written, replicas.checkpoint.written);
     }
@@ -190,15 +190,15 @@ mod tests {
         let mut harness = StepHarness::new(1);
         let mut checkpoint = HighWatermarkCheckpoint::default();
         (0..1_000).for_each(|log| checkpoint.set(LogId(log), 1));
-        harness.step(|cx| checkpoint.write(cx));
+        harness.step(|cx| checkpoint.write_changed(cx));
         let before = harness.store.ops().len();
         checkpoint.set(LogId(70), 2);
         checkpoint.set(LogId(71), 1);
         checkpoint.remove(LogId(70));
-        harness.step(|cx| checkpoint.write(cx));
+        harness.step(|cx| checkpoint.write_changed(cx));
         assert_eq!(harness.store.ops().len(), before + 1);
         (0..1_000).for_each(|log| checkpoint.remove(LogId(log)));
-        harness.step(|cx| checkpoint.write(cx));
+        harness.step(|cx| checkpoint.write_changed(cx));
         assert!(harness.store.meta_keys(KEY_PREFIX).is_empty(), "nothing is left of logs that are gone");
     }
 }

@@ -27,7 +27,7 @@ pub(super) struct LogCleaner {
 
 impl ReplicaManager {
     /// Cleans a slice of the current log, or looks for a log to clean.
-    pub(super) fn clean_logs(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn run_cleaner_step(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         let pause_ms = match self.cleaner.in_progress.take() {
             Some(_) if !env.config.cleaner_enabled => env.config.cleaner_backoff_ms,
             Some((id, cleaning)) if !cx.log_reader().has_write_capacity() => {
@@ -46,7 +46,7 @@ impl ReplicaManager {
 
     /// Returns whether to continue at once, with this log or the next.
     fn continue_cleaning(&mut self, cx: &mut Ctx, id: PartitionId, mut cleaning: CleaningPass) -> bool {
-        self.touch_log(id);
+        self.mark_for_maintenance(id);
         if self.is_moving(id) {
             return true;
         }

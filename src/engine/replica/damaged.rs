@@ -138,7 +138,7 @@ fn emit_log_damaged(cx: &mut Ctx, partition: PartitionId, loss: &LostLogRange) {
 impl ReplicaManager {
     /// After every input: records the unreadable ranges of logs, for a report to the controller.
     pub(super) fn record_damaged_ranges(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        for error in cx.take_damage() {
+        for error in cx.take_damaged_reads() {
             let found = self.partitions.iter().find(|(_, replica)| replica.log.id() == error.log).map(|(id, _)| *id);
             let (Some(id), Some(range)) = (found, error.damaged) else { continue };
             let known = self.damages.replicas.get(&id);
@@ -151,7 +151,7 @@ impl ReplicaManager {
             (damaged.is_in_metadata, damaged.is_truncated) = (false, false);
             self.damages.has_new_damage = true;
             if env.image.partition(id).is_some_and(|state| is_damaged_leader(env, state)) {
-                self.lead_with_loss(cx, id);
+                self.accept_data_loss(cx, id);
             }
             if cx.has_mutant(Mutant::DamagedReplicaBeginsAtOnce) {
                 self.truncate_at_damage(cx, id);
@@ -160,7 +160,7 @@ impl ReplicaManager {
     }
 
     /// If nothing in the store could be read, every replica of this broker is damaged: records each one separately.
-    pub(super) fn record_store_loss(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn mark_all_replicas_damaged(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         let is_removed =
             |id: &PartitionId| env.image.partition(*id).is_none_or(|state| !state.replicas.contains(&env.broker));
         let needless: Vec<PartitionId> = self.damages.replicas.keys().copied().filter(is_removed).collect();
@@ -191,7 +191,7 @@ impl ReplicaManager {
     ) {
         let Some(damaged) = self.damages.replicas.get_mut(&id) else { return };
         if is_damaged_leader(env, state) {
-            self.lead_with_loss(cx, id);
+            self.accept_data_loss(cx, id);
         } else if state.is_replica_damaged(env.broker) {
             damaged.is_in_metadata = true;
         } else if damaged.is_in_metadata && state.isr.contains(&env.broker) {
@@ -201,7 +201,7 @@ impl ReplicaManager {
     }
 
     /// No other replica is left: removes what cannot be read, and reports what is missing.
-    fn lead_with_loss(&mut self, cx: &mut Ctx, id: PartitionId) {
+    fn accept_data_loss(&mut self, cx: &mut Ctx, id: PartitionId) {
         let (Some(damaged), Some(replica)) = (self.damages.replicas.get(&id), self.partitions.get_mut(&id)) else {
             return;
         };
@@ -227,9 +227,9 @@ impl ReplicaManager {
         }
         if replica.log.truncate(cx, from, TruncationReason::Damaged).is_err() {
             let start_offset = replica.log.start_offset();
-            replica.log.reset(cx, start_offset, TruncationReason::Damaged);
+            replica.log.reset_to_offset(cx, start_offset, TruncationReason::Damaged);
         }
-        self.after_truncation(cx, id);
+        self.on_log_truncated(cx, id);
     }
 
     /// Logs whose partitions the metadata does not know.

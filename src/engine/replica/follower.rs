@@ -204,7 +204,7 @@ impl ReplicaManager {
             forgotten: std::mem::take(&mut fetcher.to_forget).into_iter().collect(),
         };
         let request = PeerRequest::ReplicaFetch(request);
-        let id = rpc.send(cx, leader, RpcPurpose::ReplicaFetch, request, fetch_timeout_ms(env));
+        let id = rpc.send_request(cx, leader, RpcPurpose::ReplicaFetch, request, fetch_timeout_ms(env));
         fetcher.in_flight.push_back((id, fetcher.session_epoch));
         fetcher.session_epoch = fetcher.session_epoch.checked_add(1).unwrap_or(1);
         true
@@ -316,8 +316,8 @@ impl ReplicaManager {
         let is_within_first = response.batches.first().is_some_and(|first| first.header.base_offset < end);
         if is_within_first && end <= response.log_start_offset && replica.log.start_offset() < end {
             // The leader has deleted all that this log has, and starts within a batch. Only a log that starts there too can append that.
-            replica.log.reset(cx, end, TruncationReason::OutOfRange);
-            self.after_truncation(cx, id);
+            replica.log.reset_to_offset(cx, end, TruncationReason::OutOfRange);
+            self.on_log_truncated(cx, id);
         }
         let replica = self.partitions.get_mut(&id).expect("checked");
         if !response.batches.is_empty() {
@@ -375,7 +375,7 @@ impl ReplicaManager {
         let own_end = match cx.mutant {
             Some(Mutant::NoEpochComparison) => leader_end.end_offset,
             Some(Mutant::TruncateToStart) => replica.log.start_offset(),
-            _ => replica.log.epoch_end(leader_end.epoch).end_offset,
+            _ => replica.log.end_offset_for_epoch(leader_end.epoch).end_offset,
         };
         let target = if own_end < 0 { leader_end.end_offset } else { own_end.min(leader_end.end_offset) };
         self.truncate_follower(cx, env, leader, id, target);
@@ -387,7 +387,7 @@ impl ReplicaManager {
             Self::on_read_error(cx, &error);
             self.back_off_partition(cx, env, leader, id);
         }
-        self.after_truncation(cx, id);
+        self.on_log_truncated(cx, id);
     }
 
     /// The position is not within the leader's log (`AbstractFetcherThread.fetchOffsetAndTruncate`): beyond its end,
@@ -407,8 +407,8 @@ impl ReplicaManager {
                 self.truncate_follower(cx, env, leader, id, leader_end.end_offset);
             }
             _ if end < response.log_start_offset => {
-                replica.log.reset(cx, response.log_start_offset, TruncationReason::OutOfRange);
-                self.after_truncation(cx, id);
+                replica.log.reset_to_offset(cx, response.log_start_offset, TruncationReason::OutOfRange);
+                self.on_log_truncated(cx, id);
             }
             _ => self.back_off_partition(cx, env, leader, id),
         }
@@ -421,11 +421,11 @@ impl ReplicaManager {
         if let Err(error) = replica.log.truncate(cx, target, TruncationReason::DivergingEpoch) {
             Self::on_read_error(cx, &error);
         }
-        self.after_truncation(cx, id);
+        self.on_log_truncated(cx, id);
     }
 
     /// A log was truncated: lowers the high watermark to its end, and writes that at once.
-    pub(super) fn after_truncation(&mut self, cx: &Ctx, id: PartitionId) {
+    pub(super) fn on_log_truncated(&mut self, cx: &Ctx, id: PartitionId) {
         self.track_unpersisted_write(cx, id);
         let replica = self.partitions.get_mut(&id).expect("checked");
         let end = replica.log.end_offset();

@@ -86,18 +86,18 @@ impl FollowerFetchSession {
     }
 
     /// A partition has records beyond the follower's position. Returns whether to respond now.
-    pub fn mark_ready(&mut self, id: PartitionId) -> bool {
+    pub fn mark_records_ready(&mut self, id: PartitionId) -> bool {
         let is_unthrottled = self.active.contains_key(&id) && !self.throttled.contains(&id);
         is_unthrottled && self.ready.insert(id) && self.parked.is_some()
     }
 
     /// The same, but forgotten if no request waits, for a mutant.
     pub fn mark_ready_if_parked(&mut self, id: PartitionId) -> bool {
-        self.parked.is_some() && self.mark_ready(id)
+        self.parked.is_some() && self.mark_records_ready(id)
     }
 
     /// A partition's high watermark has moved: the next response has it.
-    pub fn mark_changed(&mut self, id: PartitionId) {
+    pub fn mark_high_watermark_changed(&mut self, id: PartitionId) {
         if self.active.contains_key(&id) {
             self.changed.insert(id);
         }
@@ -105,7 +105,7 @@ impl FollowerFetchSession {
 
     /// A partition's log start or a high watermark for consumers has moved. Returns whether to respond now.
     pub(super) fn mark_urgent(&mut self, id: PartitionId) -> bool {
-        self.mark_changed(id);
+        self.mark_high_watermark_changed(id);
         self.is_urgent |= self.active.contains_key(&id);
         self.is_urgent
     }
@@ -218,7 +218,7 @@ impl ReplicaManager {
             peer.early_positions.insert(position.partition, position);
             return;
         }
-        if let Err(response) = self.validate_position(cx, env, from, broker_epoch, &position) {
+        if let Err(response) = self.validate_follower_position(cx, env, from, broker_epoch, &position) {
             let peer = self.follower_sessions.get_mut(&from).expect("just opened");
             peer.responses.push(*response);
         }
@@ -248,7 +248,7 @@ impl ReplicaManager {
     }
 
     /// A follower sends its position in a partition (`Partition.fetchRecords` with `updateFetchState`).
-    fn validate_position(
+    fn validate_follower_position(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -290,7 +290,7 @@ impl ReplicaManager {
             let diverging_epoch = (position.fetch_offset > end).then_some(leader_end);
             return Err(Box::new(ReplicaFetchResult { log_start_offset: start, diverging_epoch, ..*response }));
         }
-        self.record_position(cx, env, from, broker_epoch, position);
+        self.record_follower_position(cx, env, from, broker_epoch, position);
         Ok(())
     }
 
@@ -318,7 +318,7 @@ impl ReplicaManager {
     }
 
     /// A valid position: it counts for the high watermark and the ISR, and the partition is awake in the session.
-    fn record_position(
+    fn record_follower_position(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -422,7 +422,7 @@ impl ReplicaManager {
     }
 
     /// Answers the followers for which there is news.
-    pub(super) fn serve_touched_followers(&mut self, cx: &mut Ctx) {
+    pub(super) fn respond_to_ready_followers(&mut self, cx: &mut Ctx) {
         for follower in std::mem::take(&mut self.touched_followers) {
             if self.follower_sessions.get(&follower).is_some_and(|peer| peer.parked.is_some() && peer.should_respond())
             {

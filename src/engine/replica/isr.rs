@@ -116,7 +116,7 @@ impl ReplicaManager {
         }
         if !unhandled.is_empty() {
             self.isr_changes.queue.extend(unhandled.into_keys());
-            self.back_off_isr(cx, env);
+            self.back_off_isr_changes(cx, env);
         }
     }
 
@@ -148,7 +148,7 @@ impl ReplicaManager {
             // limit it to one state of the partition.
             _ => {
                 self.isr_changes.queue.insert(id);
-                self.back_off_isr(cx, env);
+                self.back_off_isr_changes(cx, env);
             }
         }
     }
@@ -242,7 +242,7 @@ impl ReplicaManager {
         self.schedule_lag_check(cx, env, id);
     }
 
-    fn back_off_isr(&mut self, cx: &Ctx, env: &ReplicaEnv) {
+    fn back_off_isr_changes(&mut self, cx: &Ctx, env: &ReplicaEnv) {
         if !self.isr_changes.is_backing_off {
             self.isr_changes.is_backing_off = true;
             self.timers
@@ -274,7 +274,7 @@ impl ReplicaManager {
             InFlightAlterPartition::Local(request)
         } else {
             let (purpose, timeout_ms) = (RpcPurpose::AlterPartition, env.config.peer_request_timeout_ms);
-            InFlightAlterPartition::Remote(rpc.send(
+            InFlightAlterPartition::Remote(rpc.send_request(
                 cx,
                 controller,
                 purpose,

@@ -27,8 +27,8 @@ impl LogDirAllocator {
     /// Reads the stored last log ids. [`LogDirAllocator::add_log`] adds the store's logs.
     pub fn recover(read: &dyn LogReader) -> LogDirAllocator {
         let mut dirs = LogDirAllocator::default();
-        for dir in LogDirNumber::iter_first(LogDirNumber::MAX) {
-            let stored = read.meta(&dir_meta_key(dir, LAST_LOG_KEY)).filter(|value| value.len() == 8);
+        for dir in LogDirNumber::first_n(LogDirNumber::MAX) {
+            let stored = read.meta_value(&dir_meta_key(dir, LAST_LOG_KEY)).filter(|value| value.len() == 8);
             dirs.stored_last_log[dir.index()] = stored.map_or(0, |mut value| value.get_u64());
         }
         dirs.last_log = dirs.stored_last_log.iter().copied().max().unwrap_or(0);
@@ -54,8 +54,8 @@ impl LogDirAllocator {
     }
 
     /// Of the first directories the one with the fewest logs (`LogManager.nextLogDirs`).
-    pub fn emptiest(&self, count: u8) -> LogDirNumber {
-        LogDirNumber::iter_first(count).min_by_key(|dir| self.log_counts[dir.index()]).unwrap_or(LogDirNumber::FIRST)
+    pub fn dir_with_fewest_logs(&self, count: u8) -> LogDirNumber {
+        LogDirNumber::first_n(count).min_by_key(|dir| self.log_counts[dir.index()]).unwrap_or(LogDirNumber::FIRST)
     }
 
     /// The number of the last log.

@@ -39,7 +39,7 @@ impl LogMaintenanceSchedule {
     }
 
     /// Marks a log whose content or settings have changed.
-    pub fn touch(&mut self, id: PartitionId, replica: &mut Replica) {
+    pub fn mark_log_changed(&mut self, id: PartitionId, replica: &mut Replica) {
         if !std::mem::replace(&mut replica.deadlines.is_touched, true) {
             self.touched.push(id);
         }
@@ -97,14 +97,14 @@ impl Replica {
 
 impl ReplicaManager {
     /// Marks a log whose content or settings have changed.
-    pub(crate) fn touch_log(&mut self, id: PartitionId) {
+    pub(crate) fn mark_for_maintenance(&mut self, id: PartitionId) {
         if let Some(replica) = self.partitions.get_mut(&id) {
-            self.maintenance.touch(id, replica);
+            self.maintenance.mark_log_changed(id, replica);
         }
     }
 
     /// Finds the next work of the touched logs.
-    fn reschedule_touched(&mut self, cx: &Ctx) {
+    fn reschedule_log_maintenance(&mut self, cx: &Ctx) {
         for id in std::mem::take(&mut self.maintenance.touched) {
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
             replica.log.remove_replicated_transactions(replica.high_watermark);
@@ -121,7 +121,13 @@ impl ReplicaManager {
     }
 
     /// After a round: the next one, at once if there was more than a portion to do.
-    fn schedule_next_round(&mut self, now: Instant, interval_ms: u64, timer: ReplicaManagerTimer, is_done: bool) {
+    fn schedule_maintenance_round(
+        &mut self,
+        now: Instant,
+        interval_ms: u64,
+        timer: ReplicaManagerTimer,
+        is_done: bool,
+    ) {
         self.timers.set(if is_done { now.plus_millis(interval_ms) } else { now.just_after() }, timer);
     }
 
@@ -132,7 +138,7 @@ impl ReplicaManager {
             true => (env.config.own_retention_check_interval_ms, ReplicaManagerTimer::OwnRetention),
             false => (env.config.retention_check_interval_ms, ReplicaManagerTimer::Retention),
         };
-        self.reschedule_touched(cx);
+        self.reschedule_log_maintenance(cx);
         let wall_ms = cx.wall.0;
         let due = self.maintenance.retention_queue(is_own).iter().take_while(|(at, _)| *at <= wall_ms);
         let mut due: Vec<PartitionId> = due.map(|(_, id)| *id).take(env.config.partitions_per_step).collect();
@@ -147,7 +153,7 @@ impl ReplicaManager {
                 self.maintenance.retention_queue(is_own).remove(&(at, *id));
             }
         }
-        self.schedule_next_round(cx.now, interval_ms, timer, due.len() < env.config.partitions_per_step);
+        self.schedule_maintenance_round(cx.now, interval_ms, timer, due.len() < env.config.partitions_per_step);
         for id in moved {
             self.on_log_start_moved(cx, id);
             self.complete_deletion_waits(cx, env, id);
@@ -197,18 +203,18 @@ impl ReplicaManager {
     /// Removes producers that were inactive for `producer.id.expiration.ms`.
     pub(super) fn expire_producers(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaManagerTimer::Producers);
-        self.reschedule_touched(cx);
+        self.reschedule_log_maintenance(cx);
         for id in self.maintenance.with_producers.clone() {
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
             replica.log.expire_producers(cx.wall, env.config.producer_id_expiration_ms);
-            replica.guards.remove_expired();
-            self.touch_log(id);
+            replica.guards.remove_idle();
+            self.mark_for_maintenance(id);
         }
     }
 
     /// Changed logs write their checkpoints.
     pub(super) fn write_log_checkpoints(&mut self, cx: &mut Ctx, max_logs: usize) {
-        self.reschedule_touched(cx);
+        self.reschedule_log_maintenance(cx);
         let some: Vec<PartitionId> = self.maintenance.needs_checkpoint.iter().copied().take(max_logs).collect();
         for id in some {
             self.maintenance.needs_checkpoint.remove(&id);
@@ -217,7 +223,12 @@ impl ReplicaManager {
             }
         }
         let is_done = self.maintenance.needs_checkpoint.is_empty();
-        self.schedule_next_round(cx.now, LOG_CHECKPOINT_INTERVAL_MS, ReplicaManagerTimer::LogCheckpoints, is_done);
+        self.schedule_maintenance_round(
+            cx.now,
+            LOG_CHECKPOINT_INTERVAL_MS,
+            ReplicaManagerTimer::LogCheckpoints,
+            is_done,
+        );
     }
 
     /// The log that needs compaction most, if one does.
@@ -229,9 +240,9 @@ impl ReplicaManager {
             if let Some(replica) = self.partitions.get_mut(&id) {
                 replica.deadlines.cleaning_check_ms = None;
             }
-            self.touch_log(id);
+            self.mark_for_maintenance(id);
         }
-        self.reschedule_touched(cx);
+        self.reschedule_log_maintenance(cx);
         self.maintenance.cleaning.last().map(|(_, id)| *id)
     }
 

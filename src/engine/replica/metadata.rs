@@ -50,7 +50,7 @@ impl ReplicaMetadataBacklog {
     }
 
     /// All changes up to an end of the metadata were added.
-    fn set_end(&mut self, end_offset: i64) {
+    fn set_metadata_end(&mut self, end_offset: i64) {
         self.next_queue_end = end_offset;
         self.advance_queue_if_empty();
     }
@@ -108,7 +108,7 @@ impl ReplicaManager {
 
     /// Compares all replicas with the complete image: after the start, and when a snapshot has replaced the image.
     pub(super) fn apply_full_image(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        self.record_store_loss(cx, env);
+        self.mark_all_replicas_damaged(cx, env);
         for id in self.partitions.keys() {
             self.backlog.add(*id, true);
         }
@@ -117,7 +117,7 @@ impl ReplicaManager {
                 self.backlog.add(id, true);
             }
         }
-        self.backlog.set_end(env.image.end_offset);
+        self.backlog.set_metadata_end(env.image.end_offset);
         self.apply_backlog(cx, env);
     }
 
@@ -153,7 +153,7 @@ impl ReplicaManager {
                 self.backlog.add(*id, false);
             }
         }
-        self.backlog.set_end(env.image.end_offset);
+        self.backlog.set_metadata_end(env.image.end_offset);
         self.apply_backlog(cx, env);
     }
 
@@ -199,13 +199,13 @@ impl ReplicaManager {
         } else if with_settings {
             self.configure_replica(env, id, configs);
         }
-        self.apply_partition(cx, env, id, state);
+        self.apply_partition_state(cx, env, id, state);
         // Another minimum, or other brokers, may raise the high watermark and let a follower join.
         self.raise_high_watermark(cx, env, id);
         self.maybe_expand_isr(cx, env, id);
     }
 
-    fn apply_partition(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, state: &PartitionState) {
+    fn apply_partition_state(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, state: &PartitionState) {
         let replica = self.partitions.get_mut(&id).expect("just made");
         if state.leader_epoch > replica.leader_epoch {
             replica.partition_epoch = state.partition_epoch;
@@ -234,19 +234,19 @@ impl ReplicaManager {
         let (topic, config) = resolve_topic_config(env, id.topic, configs);
         let dir = self.choose_log_dir(env, id);
         let mut log = PartitionLog::create(cx, self.dirs.allocate_log_id(dir), id, &topic);
-        log.configure(&config);
+        log.configure_segments(&config);
         self.partitions.insert(id, Replica::new(log, topic, config, 0));
-        self.touch_log(id);
+        self.mark_for_maintenance(id);
     }
 
     fn configure_replica(&mut self, env: &ReplicaEnv, id: PartitionId, configs: &mut TopicConfigCache) {
         let (topic, config) = resolve_topic_config(env, id.topic, configs);
         if let Some(replica) = self.partitions.get_mut(&id) {
-            replica.log.configure(&config);
+            replica.log.configure_segments(&config);
             // Shared with the topic's other partitions.
             (replica.topic, replica.config) = (topic, config);
         }
-        self.touch_log(id);
+        self.mark_for_maintenance(id);
     }
 
     /// This broker leads a partition in a new epoch. If it led before, waiting requests continue to wait: their records
@@ -274,7 +274,7 @@ impl ReplicaManager {
             ReplicaRoleState::Follower | ReplicaRoleState::Idle => {}
         }
         self.track_unpersisted_write(cx, id);
-        self.notify_coordinator(id);
+        self.record_coordinator_change(id);
         cx.emit(EventKind::BecameLeader { partition: id, leader_epoch: state.leader_epoch, log_end, high_watermark });
         self.notify_watchers(id);
         self.raise_high_watermark(cx, env, id);
@@ -289,7 +289,7 @@ impl ReplicaManager {
         replica.leader_epoch = state.leader_epoch;
         if let ReplicaRoleState::Leader(old) = std::mem::replace(&mut replica.role, ReplicaRoleState::Follower) {
             self.deactivate_for_followers(id, old.followers.keys());
-            self.fail_waits(cx, env, id, *old);
+            self.fail_partition_waits(cx, env, id, *old);
         }
         let (leader_epoch, leader) = (state.leader_epoch, state.leader);
         cx.emit(EventKind::BecameFollower { partition: id, leader_epoch, leader });
@@ -297,7 +297,7 @@ impl ReplicaManager {
         if cx.has_mutant(Mutant::TruncateToHighWatermark) {
             self.truncate_to_high_watermark(cx, id);
         }
-        self.notify_coordinator(id);
+        self.record_coordinator_change(id);
         if let Some(leader) = leader {
             if state.is_replica_damaged(env.broker) {
                 self.truncate_at_damage(cx, id);
@@ -314,8 +314,8 @@ impl ReplicaManager {
         }
         self.stop_fetching(id);
         self.notify_watchers(id);
-        self.notify_coordinator(id);
-        self.remove_moves(cx, id);
+        self.record_coordinator_change(id);
+        self.remove_non_current_logs(cx, id);
         let replica = self.partitions.remove(&id).expect("just seen");
         self.maintenance.remove(id, &replica);
         self.checkpoint.remove(replica.log.id());
@@ -323,7 +323,7 @@ impl ReplicaManager {
         replica.log.delete(cx);
         if let ReplicaRoleState::Leader(old) = replica.role {
             self.deactivate_for_followers(id, old.followers.keys());
-            self.fail_waits(cx, env, id, *old);
+            self.fail_partition_waits(cx, env, id, *old);
         }
     }
 }

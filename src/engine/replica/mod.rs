@@ -136,7 +136,11 @@ impl ReplicaManager {
         replicas.migrate_legacy_checkpoint(cx);
         let config = Arc::new(TopicConfig::default());
         let is_data = |info: &StoreLogSummary| info.log != LogId::METADATA;
-        cx.log_reader().logs().iter().filter(|info| is_data(info)).for_each(|info| replicas.dirs.add_log(info.log));
+        cx.log_reader()
+            .log_summaries()
+            .iter()
+            .filter(|info| is_data(info))
+            .for_each(|info| replicas.dirs.add_log(info.log));
         let current = moves::current_logs(cx.log_reader());
         replicas.recover_moves(cx, &current);
         for info in current.into_iter().filter(is_data) {
@@ -149,7 +153,7 @@ impl ReplicaManager {
     }
 
     /// Lets a request change replicas, and then handles the consequences: responses, requests to other brokers, timers.
-    pub(crate) fn run_step(
+    pub(crate) fn with_step(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
@@ -231,7 +235,7 @@ impl ReplicaManager {
     /// A client has disconnected: removes its waiting requests. Its fetch sessions stay, as in Kafka.
     pub fn on_connection_closed(&mut self, connection: ConnectionId) {
         for parked in self.purgatory.request_ids_for(connection) {
-            self.cancel_parked(parked);
+            self.cancel_parked_request(parked);
         }
         self.cancel_connection_fetches(connection);
     }
@@ -252,13 +256,13 @@ impl ReplicaManager {
     }
 
     /// How many requests of clients wait.
-    pub fn parked_count(&self) -> usize {
+    pub fn parked_request_count(&self) -> usize {
         self.purgatory.len() + self.client_fetches.parked_count()
     }
 
     fn on_timer(&mut self, cx: &mut Ctx, env: &ReplicaEnv, timer: ReplicaManagerTimer) {
         match timer {
-            ReplicaManagerTimer::Parked(parked) => self.expire_parked(cx, env, parked),
+            ReplicaManagerTimer::Parked(parked) => self.expire_parked_request(cx, env, parked),
             ReplicaManagerTimer::ClientFetch(parked) => self.expire_client_fetch(cx, env, parked),
             ReplicaManagerTimer::PeerFetch(peer) => self.expire_follower_fetch(cx, peer),
             ReplicaManagerTimer::Throttle(peer) => self.unthrottle_follower(peer),
@@ -275,8 +279,8 @@ impl ReplicaManager {
             ReplicaManagerTimer::Retention => self.run_retention(cx, env, false),
             ReplicaManagerTimer::OwnRetention => self.run_retention(cx, env, true),
             ReplicaManagerTimer::Producers => self.expire_producers(cx, env),
-            ReplicaManagerTimer::Cleaner => self.clean_logs(cx, env),
-            ReplicaManagerTimer::Moves => self.continue_moves(cx, env),
+            ReplicaManagerTimer::Cleaner => self.run_cleaner_step(cx, env),
+            ReplicaManagerTimer::Moves => self.run_log_move_step(cx, env),
         }
     }
 
@@ -310,8 +314,8 @@ impl ReplicaManager {
 
     /// After every input: handles what was touched, in an order in which each step sees the previous ones.
     fn finish_step(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
-        self.serve_touched_clients(cx, env);
-        self.serve_touched_followers(cx);
+        self.complete_ready_client_fetches(cx, env);
+        self.respond_to_ready_followers(cx);
         self.record_damaged_ranges(cx, env);
         self.send_fetches(cx, rpc, env);
         self.send_isr_changes(cx, rpc, env);
@@ -326,14 +330,14 @@ impl ReplicaManager {
         {
             replica.last_write_seq = seq;
             self.unpersisted_writes.push_back((seq, id));
-            self.maintenance.touch(id, replica);
+            self.maintenance.mark_log_changed(id, replica);
         }
     }
 
     /// The store could not read a log. If a part of it is damaged, this replica leaves the ISR; otherwise the broker stops.
     pub(crate) fn on_read_error(cx: &mut Ctx, error: &LogReadError) -> ErrorCode {
         match error.damaged {
-            Some(_) => cx.record_damage(error.clone()),
+            Some(_) => cx.record_damaged_read(error.clone()),
             None => cx.emit(EventKind::StorageFailed { reason: error.to_string() }),
         }
         ErrorCode::KafkaStorageError
@@ -374,7 +378,7 @@ impl ReplicaManager {
     }
 
     /// A partition's log.
-    pub fn log(&self, id: PartitionId) -> Option<&PartitionLog> {
+    pub fn partition_log(&self, id: PartitionId) -> Option<&PartitionLog> {
         self.partitions.get(&id).map(|replica| &replica.log)
     }
 
@@ -388,7 +392,7 @@ impl ReplicaManager {
         self.partitions.get_mut(&id)
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (PartitionId, &Replica)> {
+    pub(crate) fn replicas(&self) -> impl Iterator<Item = (PartitionId, &Replica)> {
         self.partitions.iter().map(|(id, replica)| (*id, replica))
     }
 

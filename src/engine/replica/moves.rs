@@ -85,7 +85,7 @@ impl FutureLog {
 
     /// Compares the next batches with those of the current log, by their headers and up to a size. The first difference ends the future log. Returns whether
     /// there is more to compare.
-    fn compare_next_batches(&mut self, cx: &mut Ctx, log: &PartitionLog, max_bytes: u64) -> Result<bool, LogReadError> {
+    fn verify_next_batches(&mut self, cx: &mut Ctx, log: &PartitionLog, max_bytes: u64) -> Result<bool, LogReadError> {
         let (Some((start, end)), Some(from)) = (self.range, self.compared) else { return Ok(false) };
         let from = from.max(log.start_offset()).min(end);
         let headers = |id: LogId| -> Result<Vec<BatchHeader>, LogReadError> {
@@ -176,7 +176,7 @@ fn future_log_ids(read: &dyn LogReader) -> BTreeSet<LogId> {
 
 /// The current logs of a store, without future and replaced ones.
 pub fn current_logs(read: &dyn LogReader) -> Vec<StoreLogSummary> {
-    let (logs, future_ids) = (read.logs(), future_log_ids(read));
+    let (logs, future_ids) = (read.log_summaries(), future_log_ids(read));
     let mut latest: BTreeMap<PartitionId, LogId> = BTreeMap::new();
     for info in logs.iter().filter(|info| !future_ids.contains(&info.log)) {
         let log = latest.entry(info.partition).or_insert(info.log);
@@ -189,7 +189,7 @@ impl ReplicaManager {
     /// After a restart: continues moves, and deletes the logs that others have replaced.
     pub(super) fn recover_moves(&mut self, cx: &mut Ctx, current: &[StoreLogSummary]) {
         let future_ids = future_log_ids(cx.log_reader());
-        let logs = cx.log_reader().logs();
+        let logs = cx.log_reader().log_summaries();
         if future_ids.is_empty() && logs.len() == current.len() {
             return;
         }
@@ -207,10 +207,10 @@ impl ReplicaManager {
             if latest == Some(log) {
                 continue;
             }
-            let is_future = cx.log_reader().meta(&future_marker_key(log)).is_some();
+            let is_future = cx.log_reader().meta_value(&future_marker_key(log)).is_some();
             match latest {
                 // The current log may have been replaced just before the crash, and not be synced.
-                Some(latest) if !is_future => self.delete_replaced_later(cx, partition, (log, latest)),
+                Some(latest) if !is_future => self.defer_replaced_log_deletion(cx, partition, (log, latest)),
                 Some(latest) if latest.number() < log.number() && !self.moves.futures.contains_key(&partition) => {
                     self.moves.futures.insert(partition, FutureLog::from_stored(&info));
                 }
@@ -242,15 +242,15 @@ impl ReplicaManager {
 
     /// The directory for a new log.
     pub(super) fn choose_log_dir(&mut self, env: &ReplicaEnv, id: PartitionId) -> LogDirNumber {
-        self.moves.preferred.remove(&id).unwrap_or_else(|| self.dirs.emptiest(env.config.log_dirs))
+        self.moves.preferred.remove(&id).unwrap_or_else(|| self.dirs.dir_with_fewest_logs(env.config.log_dirs))
     }
 
     /// The replica is removed, with all of its logs but the current one.
-    pub(super) fn remove_moves(&mut self, cx: &mut Ctx, id: PartitionId) {
+    pub(super) fn remove_non_current_logs(&mut self, cx: &mut Ctx, id: PartitionId) {
         self.cancel_move(cx, id);
         let (removed, left) = std::mem::take(&mut self.moves.replaced).into_iter().partition(|(_, of, _)| *of == id);
         self.moves.replaced = left;
-        self.delete_replaced(cx, removed);
+        self.delete_replaced_logs(cx, removed);
     }
 
     /// Whether the replica's log has to stay as it is, for a copy.
@@ -263,14 +263,14 @@ impl ReplicaManager {
         if self.moves.replaced.front().is_some_and(|(at, ..)| *at <= seq) {
             let due = self.moves.replaced.partition_point(|(at, ..)| *at <= seq);
             let due = self.moves.replaced.drain(..due).collect();
-            self.delete_replaced(cx, due);
+            self.delete_replaced_logs(cx, due);
         }
     }
 
     /// Copies a part of the next log.
-    pub(super) fn continue_moves(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn run_log_move_step(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         self.moves.is_scheduled = false;
-        if let Some(pause_ms) = self.move_throttle_ms(cx, env) {
+        if let Some(pause_ms) = self.log_move_delay_ms(cx, env) {
             return self.schedule_moves(cx, pause_ms);
         }
         let after = self.moves.last.map_or(Bound::Unbounded, Bound::Excluded);
@@ -297,7 +297,7 @@ impl ReplicaManager {
     }
 
     /// How long the limit delays the next step.
-    fn move_throttle_ms(&self, cx: &Ctx, env: &ReplicaEnv) -> Option<u64> {
+    fn log_move_delay_ms(&self, cx: &Ctx, env: &ReplicaEnv) -> Option<u64> {
         let rate: u64 = broker_config_value(env.image, env.config, env.broker, RATE_CONFIG)?.trim().parse().ok()?;
         let (at, bytes) = self.moves.copied;
         let due = at.plus_millis(bytes.saturating_mul(1_000) / rate.max(1));
@@ -317,7 +317,7 @@ impl ReplicaManager {
         let log = &replica.log;
         future.truncate(cx, log, changed_from)?;
         let bytes = SLICE_BYTES.min(env.config.replica_fetch_max_bytes);
-        if future.compare_next_batches(cx, log, u64::from(bytes) * COMPARED_FACTOR)? {
+        if future.verify_next_batches(cx, log, u64::from(bytes) * COMPARED_FACTOR)? {
             return Ok(LogDirMoveProgress::Some);
         }
         let bytes = usize::try_from(bytes).expect("a small number");
@@ -352,20 +352,20 @@ impl ReplicaManager {
         let old = replica.log.id();
         replica.log = replica.log.move_to_log_id(cx, future.log, future.range.map_or(0, |(start, _)| start));
         // Before the mark goes: a start with the new log also finds its high watermark.
-        self.checkpoint.write_now(cx, future.log, replica.high_watermark);
+        self.checkpoint.set_and_write(cx, future.log, replica.high_watermark);
         self.moves.futures.remove(&id);
-        self.delete_replaced_later(cx, id, (old, future.log));
+        self.defer_replaced_log_deletion(cx, id, (old, future.log));
         self.track_unpersisted_write(cx, id);
         cx.emit(EventKind::LogDirChanged { partition: id, from: old.dir().0, to: future.log.dir().0 });
     }
 
     /// One log has replaced another, which is deleted when that is synced.
-    fn delete_replaced_later(&mut self, cx: &mut Ctx, id: PartitionId, (old, new): (LogId, LogId)) {
+    fn defer_replaced_log_deletion(&mut self, cx: &mut Ctx, id: PartitionId, (old, new): (LogId, LogId)) {
         cx.write_synced(StorageOp::DeleteMeta { key: future_marker_key(new) });
         self.moves.replaced.push_back((cx.persist_seq(), id, old));
     }
 
-    fn delete_replaced(&mut self, cx: &mut Ctx, replaced: VecDeque<(u64, PartitionId, LogId)>) {
+    fn delete_replaced_logs(&mut self, cx: &mut Ctx, replaced: VecDeque<(u64, PartitionId, LogId)>) {
         for (_, _, log) in replaced {
             self.checkpoint.remove(log);
             self.prepare_log_deletion(cx, log);
@@ -377,7 +377,7 @@ impl ReplicaManager {
         if let Some(future) = self.moves.futures.remove(&id) {
             self.delete_future_log(cx, future.log);
             // It can be compacted again.
-            self.touch_log(id);
+            self.mark_for_maintenance(id);
         }
     }
 

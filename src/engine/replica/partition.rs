@@ -42,7 +42,7 @@ impl VerificationGuards {
     }
 
     /// Removes those without a request since the last call: their producers were refused, or have gone.
-    pub fn remove_expired(&mut self) {
+    pub fn remove_idle(&mut self) {
         self.open.retain(|_, open| open.round == self.round);
         self.round += 1;
     }

@@ -159,7 +159,7 @@ impl ReplicaManager {
     }
 
     /// One partition of a parked request is done; its wait was removed from the leader's.
-    pub(crate) fn finish_wait(
+    pub(crate) fn complete_partition_wait(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -176,31 +176,31 @@ impl ReplicaManager {
         parked.waiting -= 1;
         if parked.waiting == 0 {
             let done = self.purgatory.remove(wait.parked).expect("just seen");
-            self.complete_parked(cx, wait.parked, done);
+            self.complete_parked_request(cx, wait.parked, done);
         }
     }
 
     /// A parked request has timed out, with the partitions that are not done.
-    pub(super) fn expire_parked(&mut self, cx: &mut Ctx, env: &ReplicaEnv, parked: u64) {
+    pub(super) fn expire_parked_request(&mut self, cx: &mut Ctx, env: &ReplicaEnv, parked: u64) {
         let Some(mut expired) = self.purgatory.remove(parked) else { return };
-        self.drop_waits(parked, &expired);
+        self.remove_request_waits(parked, &expired);
         for entry in expired.partitions.iter().filter(|entry| !entry.is_done) {
             set_partition_error(&mut expired.pending, entry.at, ErrorCode::RequestTimedOut, env.image, entry.partition);
         }
-        self.complete_parked(cx, parked, expired);
+        self.complete_parked_request(cx, parked, expired);
     }
 
     /// A parked request's client has disconnected.
-    pub(super) fn cancel_parked(&mut self, parked: u64) {
+    pub(super) fn cancel_parked_request(&mut self, parked: u64) {
         let Some(cancelled) = self.purgatory.remove(parked) else { return };
-        self.drop_waits(parked, &cancelled);
+        self.remove_request_waits(parked, &cancelled);
         if let Some(at) = cancelled.deadline {
             self.timers.cancel(at, ReplicaManagerTimer::Parked(parked));
         }
     }
 
     /// This broker no longer leads a partition: ends all requests that wait for it.
-    pub(super) fn fail_waits(
+    pub(super) fn fail_partition_waits(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -209,12 +209,12 @@ impl ReplicaManager {
     ) {
         for wait_for in [PurgatoryCondition::Replicated, PurgatoryCondition::Persisted, PurgatoryCondition::Deleted] {
             for wait in std::mem::take(old.waiters_mut(wait_for)) {
-                self.finish_wait(cx, env, id, wait, ErrorCode::NotLeaderOrFollower);
+                self.complete_partition_wait(cx, env, id, wait, ErrorCode::NotLeaderOrFollower);
             }
         }
     }
 
-    fn drop_waits(&mut self, parked: u64, request: &PurgatoryRequest) {
+    fn remove_request_waits(&mut self, parked: u64, request: &PurgatoryRequest) {
         for (index, entry) in request.partitions.iter().enumerate().filter(|(_, entry)| !entry.is_done) {
             let leader = self.partitions.get_mut(&entry.partition).and_then(|replica| replica.as_leader_mut());
             if let Some(leader) = leader {
@@ -227,7 +227,7 @@ impl ReplicaManager {
         }
     }
 
-    fn complete_parked(&mut self, cx: &mut Ctx, parked: u64, done: PurgatoryRequest) {
+    fn complete_parked_request(&mut self, cx: &mut Ctx, parked: u64, done: PurgatoryRequest) {
         if let Some(at) = done.deadline {
             self.timers.cancel(at, ReplicaManagerTimer::Parked(parked));
         }

@@ -52,7 +52,7 @@ impl RetriableBatchRejections {
 
     /// A batch was refused with a retriable error.
     pub(crate) fn record(&mut self, now: Instant, id: PartitionId, header: &BatchHeader, code: ErrorCode) {
-        if !header.has_producer() || self.earlier_error(now, id, header).is_some() {
+        if !header.has_producer_id() || self.earlier_error(now, id, header).is_some() {
             return;
         }
         if self.batches.len() >= REMEMBERED_MAX {

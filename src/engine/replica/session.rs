@@ -346,10 +346,10 @@ impl ReplicaManager {
         // Other epochs continue a session.
         let is_full = matches!(request.session_epoch, 0 | -1);
         if !is_full {
-            return self.continue_session(cx, env, version, client, request);
+            return self.continue_fetch_session(cx, env, version, client, request);
         }
         if self.client_fetches.sessions.get(&request.session_id).is_some_and(|session| session.is_usable_by(client)) {
-            self.drop_session(request.session_id);
+            self.close_client_session(request.session_id);
         }
         if request.session_epoch < 0 || request.topics.iter().all(|topic| topic.partitions.is_empty()) {
             return Ok(FetchContext::Request(FetchPartitionSet::from_request(request)));
@@ -374,7 +374,7 @@ impl ReplicaManager {
         }
     }
 
-    fn continue_session(
+    fn continue_fetch_session(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -406,13 +406,13 @@ impl ReplicaManager {
         }
         self.client_fetches.mark_used(id, cx.now);
         if self.client_fetches.session_mut(id).is_some_and(|session| session.set.is_empty()) {
-            self.drop_session(id);
+            self.close_client_session(id);
             return Ok(FetchContext::Request(FetchPartitionSet::default()));
         }
         Ok(FetchContext::Session { id, is_full: false })
     }
 
-    fn drop_session(&mut self, id: i32) {
+    fn close_client_session(&mut self, id: i32) {
         let watchers = self.client_fetches.session_watchers(id);
         self.unwatch_session(&watchers, id);
         self.client_fetches.remove_session(id);
@@ -506,7 +506,7 @@ impl ReplicaManager {
     }
 
     /// Answers the touched fetches that are now complete.
-    pub(super) fn serve_touched_clients(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn complete_ready_client_fetches(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         while let Some(parked) = self.client_fetches.touched.pop_first() {
             if let Some(fetch) = self.take_parked_fetch(parked) {
                 self.try_complete_fetch(cx, env, fetch, false);

@@ -29,7 +29,7 @@ impl ReplicaManager {
     }
 
     /// The content of one log. Only headers are read; a log that cannot be read shows no batches.
-    pub fn log_detail(&self, range: PartitionOffsetRange, read: &dyn LogReader) -> Option<ReplicaLogOutline> {
+    pub fn log_outline(&self, range: PartitionOffsetRange, read: &dyn LogReader) -> Option<ReplicaLogOutline> {
         let replica = self.partitions.get(&range.partition)?;
         let log = &replica.log;
         let (mut batches, mut bytes) = (Vec::new(), 0);
@@ -53,7 +53,7 @@ impl ReplicaManager {
         let mut producers: Vec<ProducerStateDetail> = log.producer_details().collect();
         let producer_count = producers.len();
         producers.sort_by_key(|producer| {
-            (producer.summary.open_transaction_offset().is_none(), Reverse(producer.last_offset))
+            (producer.summary.transaction_start_offset().is_none(), Reverse(producer.last_offset))
         });
         producers.truncate(DETAIL_PRODUCERS_MAX);
         Some(ReplicaLogOutline {
@@ -68,7 +68,7 @@ impl ReplicaManager {
     }
 
     /// The log of a partition, if this broker leads it.
-    pub fn leader_log_status(&self, id: PartitionId) -> Option<LeaderLogCleanupProgress> {
+    pub fn leader_cleanup_progress(&self, id: PartitionId) -> Option<LeaderLogCleanupProgress> {
         let replica = self.partitions.get(&id)?;
         replica.as_leader()?;
         let (log, leader_epoch) = (&replica.log, replica.leader_epoch);
@@ -101,7 +101,7 @@ impl ReplicaManager {
     }
 
     /// Moves a leader's log start, and notifies its followers and readers.
-    pub(crate) fn move_log_start(&mut self, cx: &mut Ctx, id: PartitionId, offset: i64) {
+    pub(crate) fn advance_log_start(&mut self, cx: &mut Ctx, id: PartitionId, offset: i64) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if replica.log.advance_start_offset(cx, offset) {
             self.on_log_start_moved(cx, id);

@@ -64,7 +64,7 @@ impl Replica {
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER` for a client of version 2 that is new here and does not start with 0.
     pub fn check_verified(&self, header: &BatchHeader, guard: Option<VerificationGuard>) -> Result<(), ErrorCode> {
         let (producer_id, epoch) = (header.producer_id, header.producer_epoch);
-        if self.log.has_open_transaction(producer_id, epoch) || self.log.is_duplicate(header) {
+        if self.log.has_open_transaction(producer_id, epoch) || self.log.is_duplicate_batch(header) {
             return Ok(());
         }
         let guard = guard.ok_or(ErrorCode::InvalidTxnState)?;
@@ -152,7 +152,7 @@ impl ReplicaManager {
                 }
                 let guard = replica.begin_verification(batch_producer, adds_partitions);
                 partitions.push(((Arc::clone(&replica.topic), data.index), partition, guard));
-                self.touch_log(partition);
+                self.mark_for_maintenance(partition);
             }
         }
         let producer = producer.filter(|_| !partitions.is_empty())?;
@@ -161,11 +161,11 @@ impl ReplicaManager {
 
     /// Renews the guards before a request is repeated, as in Kafka (`ReplicaManager.handleProduceAppend`): while the coordinator was busy, the marker of the
     /// previous transaction may have ended them. Only the next response counts, so the new guards are as safe as the old ones.
-    pub(crate) fn renew_guards(&mut self, request: &mut TxnVerificationRequest) {
+    pub(crate) fn renew_verification_guards(&mut self, request: &mut TxnVerificationRequest) {
         for (_, id, guard) in &mut request.partitions {
             if let Some(replica) = self.replica_mut(*id).filter(|replica| replica.is_leader()) {
                 *guard = replica.begin_verification(request.producer, request.adds_partitions);
-                self.touch_log(*id);
+                self.mark_for_maintenance(*id);
             }
         }
     }
@@ -190,7 +190,7 @@ impl ReplicaManager {
         }
         let guard = replica.begin_verification(producer, adds_partitions);
         let partitions = vec![((Arc::clone(&replica.topic), id.partition), id, guard)];
-        self.touch_log(id);
+        self.mark_for_maintenance(id);
         Some(TxnVerificationRequest {
             id: Arc::from(transactional_id),
             producer,
@@ -202,7 +202,7 @@ impl ReplicaManager {
 }
 
 fn first_producer_header(records: Option<&bytes::Bytes>) -> Option<BatchHeader> {
-    Batch::parse_single(records?).ok().map(|batch| batch.header).filter(BatchHeader::has_producer)
+    Batch::parse_single(records?).ok().map(|batch| batch.header).filter(BatchHeader::has_producer_id)
 }
 
 /// The error for a producer that was not verified (`ReplicaManager.handleProduceAppend`).

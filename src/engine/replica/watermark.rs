@@ -26,7 +26,7 @@ impl ReplicaManager {
         leader.stalled_since = (offset < end).then_some(cx.now);
         for (follower, progress) in &leader.followers {
             let Some(peer) = self.follower_sessions.get_mut(follower) else { continue };
-            peer.mark_changed(id);
+            peer.mark_high_watermark_changed(id);
             if progress.needs_high_watermark(cx.now, offset) && peer.mark_urgent(id) {
                 self.touched_followers.insert(*follower);
             }
@@ -53,7 +53,7 @@ impl ReplicaManager {
             leader.waits_replicated.pop_first();
             let is_enough = leader.maximal_isr().len() >= leader.min_isr(&replica.config);
             let error = if is_enough { ErrorCode::None } else { ErrorCode::NotEnoughReplicasAfterAppend };
-            self.finish_wait(cx, env, id, wait, error);
+            self.complete_partition_wait(cx, env, id, wait, error);
         }
     }
 
@@ -66,7 +66,7 @@ impl ReplicaManager {
             let due = leader.waits_persisted.first().copied().filter(|wait| wait.offset <= persisted);
             let Some(wait) = due else { return };
             leader.waits_persisted.pop_first();
-            self.finish_wait(cx, env, id, wait, ErrorCode::None);
+            self.complete_partition_wait(cx, env, id, wait, ErrorCode::None);
         }
     }
 
@@ -84,7 +84,7 @@ impl ReplicaManager {
             let Some(wait) = due else { return };
             leader.waits_deleted.pop_first();
             self.purgatory.set_response_low_watermark(wait, low_watermark);
-            self.finish_wait(cx, env, id, wait, ErrorCode::None);
+            self.complete_partition_wait(cx, env, id, wait, ErrorCode::None);
         }
     }
 
@@ -100,7 +100,7 @@ impl ReplicaManager {
             let Some(peer) = peer else { continue };
             let should_respond = match cx.has_mutant(Mutant::FetchSessionLostUpdate) {
                 true => peer.mark_ready_if_parked(id),
-                false => peer.mark_ready(id),
+                false => peer.mark_records_ready(id),
             };
             if should_respond {
                 self.touched_followers.insert(*follower);

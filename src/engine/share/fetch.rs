@@ -50,7 +50,7 @@ impl SharePartitionManager {
             if left == 0 && bytes > 0 {
                 break;
             }
-            let outcome = match self.requests[&number].may_read(context, *id) {
+            let outcome = match self.requests[&number].is_read_authorized(context, *id) {
                 true => self.read_partition(cx, context, &key, &member.1, left, &settings),
                 false => ShareLogReadOutcome::Error(ErrorCode::TopicAuthorizationFailed),
             };
@@ -134,7 +134,7 @@ impl SharePartitionManager {
         partition.in_flight.archive_before(replica.log.start_offset());
         let limit = replica.readable_end(settings.read_committed);
         let outcome = loop {
-            let from = partition.in_flight.next_available();
+            let from = partition.in_flight.next_available_offset();
             let is_new = from == partition.in_flight.end_offset();
             if from >= limit || (is_new && partition.in_flight.unfinished_count() >= settings.max_locks) {
                 break ShareLogReadOutcome::Empty;

@@ -170,12 +170,16 @@ impl ShareInFlightRecords {
         let mut records = ShareInFlightRecords::new(start.min(log_end));
         for batch in batches.iter().filter(|batch| batch.last >= start && batch.first < log_end) {
             let first = batch.first.max(records.end_offset);
-            records.extend(first - 1, InFlightState::Available, 0);
+            records.extend_to_offset(first - 1, InFlightState::Available, 0);
             // A delivery count of 0 means that these offsets were never visible to members.
             if batch.count > 0 {
                 records.finished.add(batch.state, batch.last.min(log_end - 1) + 1 - first);
             }
-            records.extend(batch.last.min(log_end - 1), InFlightState::from_delivery(batch.state), batch.count);
+            records.extend_to_offset(
+                batch.last.min(log_end - 1),
+                InFlightState::from_delivery(batch.state),
+                batch.count,
+            );
         }
         records.merge_ranges();
         records
@@ -202,7 +206,7 @@ impl ShareInFlightRecords {
     }
 
     /// The next record that can be delivered, if it exists.
-    pub fn next_available(&self) -> i64 {
+    pub fn next_available_offset(&self) -> i64 {
         let available = self.ranges().find(|(_, range)| range.state == InFlightState::Available);
         available.map_or(self.end_offset, |(first, _)| first)
     }
@@ -220,7 +224,7 @@ impl ShareInFlightRecords {
     }
 
     /// Adds the records up to an offset, if they have no state yet.
-    fn extend(&mut self, last: i64, state: InFlightState, delivery_count: i16) {
+    fn extend_to_offset(&mut self, last: i64, state: InFlightState, delivery_count: i16) {
         if last >= self.end_offset {
             self.ranges.insert(self.end_offset, ShareInFlightRange { last, state, delivery_count });
             self.end_offset = last + 1;
@@ -269,7 +273,7 @@ impl ShareInFlightRecords {
         for (_, range) in self.split_ranges_within(first, last).filter(|(_, of)| of.state == InFlightState::Available) {
             range.state = InFlightState::Archived;
         }
-        self.extend(last, InFlightState::Archived, 0);
+        self.extend_to_offset(last, InFlightState::Archived, 0);
     }
 
     /// The log start offset has risen. Members can still acknowledge deleted records that they have acquired.
@@ -282,7 +286,7 @@ impl ShareInFlightRecords {
 
     /// There are no records for members from the next one up to an offset.
     pub fn archive_available_until(&mut self, end: i64) {
-        self.archive_range(self.next_available(), end - 1);
+        self.archive_range(self.next_available_offset(), end - 1);
         self.merge_ranges();
     }
 
@@ -294,10 +298,10 @@ impl ShareInFlightRecords {
         !batch.is_hidden && (is_new || known.by_ref().take_while(|(first, _)| *first <= batch.last).any(is_available))
     }
 
-    /// Acquires records for a member. The batches are all that the log has from [`ShareInFlightRecords::next_available`] up to the last of
+    /// Acquires records for a member. The batches are all that the log has from [`ShareInFlightRecords::next_available_offset`] up to the last of
     /// them.
     pub fn acquire(&mut self, batches: &[ShareLogBatchOffsets], request: &ShareAcquireParams) -> Vec<AcquiredRecords> {
-        let (mut at, mut left) = (self.next_available(), request.max_records);
+        let (mut at, mut left) = (self.next_available_offset(), request.max_records);
         let mut acquired: Vec<AcquiredRecords> = Vec::new();
         for batch in batches {
             if left <= 0 {
@@ -314,7 +318,7 @@ impl ShareInFlightRecords {
                 if self.unfinished_count() >= request.max_locks {
                     break;
                 }
-                self.extend(batch.last, InFlightState::Available, 0);
+                self.extend_to_offset(batch.last, InFlightState::Available, 0);
             }
             let mut last = batch.last;
             if request.is_strict {
@@ -439,7 +443,7 @@ impl ShareInFlightRecords {
     }
 
     /// Releases the records of a member that is gone. Returns whether it had any.
-    pub fn release_member(&mut self, member: &str, delivery_limit: i16) -> bool {
+    pub fn release_member_records(&mut self, member: &str, delivery_limit: i16) -> bool {
         self.release_matching(delivery_limit, |lock| *lock.member == *member)
     }
 
@@ -465,7 +469,7 @@ impl ShareInFlightRecords {
     }
 
     /// When the next lock expires.
-    pub fn next_expiry(&self) -> Option<Instant> {
+    pub fn next_lock_expiry(&self) -> Option<Instant> {
         let until = |of: &ShareInFlightRange| match &of.state {
             InFlightState::Acquired(lock) => Some(lock.until),
             _ => None,
@@ -568,13 +572,13 @@ mod tests {
         let mut records = ShareInFlightRecords::new(0);
         let log = [batch(0, 4), batch(5, 9)];
         assert_eq!(records.acquire(&log, &request("a", 5)), [acquired(0, 4, 1)]);
-        assert_eq!(records.next_available(), 5);
+        assert_eq!(records.next_available_offset(), 5);
         assert_eq!(records.acquire(&log[1..], &request("b", 1)), [acquired(5, 9, 1)], "whole batches");
         assert_eq!(records.acknowledge("b", &acks(0, 0, &[1]), 1, PARAMS), Err(ErrorCode::InvalidRecordState));
         assert_eq!(records.acknowledge("a", &acks(0, 4, &[1, 2, 1, 3, 2]), 1, PARAMS), Ok(true));
-        assert_eq!((records.next_available(), records.start_offset()), (10, 0), "it is not written yet");
+        assert_eq!((records.next_available_offset(), records.start_offset()), (10, 0), "it is not written yet");
         records.on_write_done(1, true);
-        assert_eq!((records.next_available(), records.start_offset()), (1, 1));
+        assert_eq!((records.next_available_offset(), records.start_offset()), (1, 1));
         assert_eq!(records.finished_counts(), FinishedShareRecordCounts { acknowledged: 2, archived: 1 });
         assert_eq!(records.acquire(&log, &request("b", 9)), [acquired(1, 1, 2), acquired(4, 4, 2)]);
         assert_eq!(
@@ -614,10 +618,11 @@ mod tests {
             assert_eq!(records.acquire(&[batch(0, 1)], &request("a", 5)), [acquired(0, 1, count)]);
             assert_eq!(records.acknowledge("a", &acks(0, 0, &[2]), 1, PARAMS), Ok(true));
             records.on_write_done(1, true);
-            let is_lost = if count == 2 { records.expire_locks(at(100), 3) } else { records.release_member("a", 3) };
-            assert!(is_lost && !records.release_member("a", 3));
+            let is_lost =
+                if count == 2 { records.expire_locks(at(100), 3) } else { records.release_member_records("a", 3) };
+            assert!(is_lost && !records.release_member_records("a", 3));
         }
-        assert_eq!((records.start_offset(), records.next_available()), (2, 2), "archived");
+        assert_eq!((records.start_offset(), records.next_available_offset()), (2, 2), "archived");
         assert_eq!(records.finished_counts(), FinishedShareRecordCounts { acknowledged: 0, archived: 2 });
     }
 
@@ -632,7 +637,7 @@ mod tests {
         assert!(records.acquire(&log[3..], &few).is_empty());
         let strict = ShareAcquireParams { is_strict: true, ..request("a", 2) };
         assert_eq!(records.acquire(&log[3..], &strict), [acquired(10, 11, 1)]);
-        assert_eq!(records.next_available(), 12);
+        assert_eq!(records.next_available_offset(), 12);
     }
 
     #[test]
@@ -644,7 +649,7 @@ mod tests {
         let (start, complete, batches) = records.to_stored();
         assert_eq!((start, complete, batches.len()), (0, 2, 3));
         let loaded = ShareInFlightRecords::load(start, &batches, 10);
-        assert_eq!((loaded.start_offset(), loaded.end_offset(), loaded.next_available()), (0, 10, 0));
+        assert_eq!((loaded.start_offset(), loaded.end_offset(), loaded.next_available_offset()), (0, 10, 0));
         assert_eq!(loaded.to_stored(), (start, complete, batches.clone()));
         assert_eq!(ShareInFlightRecords::load(start, &batches, 3).end_offset(), 3);
         assert_eq!(ShareInFlightRecords::load(7, &[], 3), ShareInFlightRecords::new(3));
@@ -662,7 +667,7 @@ mod tests {
             while records.start_offset() < 50 {
                 now += 10;
                 let member = *rng.choose(&["a", "b", "c"]).expect("three");
-                let from = log.partition_point(|batch| batch.last < records.next_available());
+                let from = log.partition_point(|batch| batch.last < records.next_available_offset());
                 let lock = AcquisitionLock { member: Arc::from(member), until: at(now + 30) };
                 let max_records = i64::try_from(1 + rng.next_below(11)).expect("small");
                 let is_strict = rng.chance(1, 2);

@@ -49,13 +49,13 @@ impl SharePartitionManager {
     }
 
     /// The number of waiting requests.
-    pub fn parked_count(&self) -> usize {
+    pub fn parked_request_count(&self) -> usize {
         self.requests.len()
     }
 
     /// When the next timer expires.
     pub fn next_wake(&self) -> Option<Wake> {
-        let (at, timer) = self.timers.first()?;
+        let (at, timer) = self.timers.earliest()?;
         let reason = match timer {
             ShareTimer::Request(_) => "a share fetch has waited long enough",
             ShareTimer::Locks(_) => "a member loses its records",
@@ -117,7 +117,7 @@ impl SharePartitionManager {
         for (index, (id, acks)) in ids.into_iter().zip(acks).enumerate() {
             let key = SharePartitionKey::new(&group, id);
             let origin = ShareAckRequestSlot { request: number, index };
-            let result = match self.requests[&number].may_read(context, id) {
+            let result = match self.requests[&number].is_read_authorized(context, id) {
                 true => self.acknowledge(cx, context, &key, &member, acks, origin, &settings),
                 false => Some(ErrorCode::TopicAuthorizationFailed),
             };
@@ -126,7 +126,7 @@ impl SharePartitionManager {
             }
         }
         self.try_complete(cx, context, number, false);
-        self.complete_touched(cx, context);
+        self.recheck_waiting_requests(cx, context);
     }
 
     /// Handles a member's acknowledgements; `None` while their write is in progress.
@@ -162,12 +162,12 @@ impl SharePartitionManager {
                 None
             }
         };
-        self.on_partition_changed(key);
+        self.on_share_state_changed(key);
         result
     }
 
     /// After a change of a share partition: stores it, and checks waiting requests again.
-    pub(super) fn on_partition_changed(&mut self, key: &SharePartitionKey) {
+    pub(super) fn on_share_state_changed(&mut self, key: &SharePartitionKey) {
         let Some(partition) = self.partitions.get_mut(key) else { return };
         self.touched.append(&mut partition.waiting);
         self.queue_state_write(key);
@@ -198,7 +198,7 @@ impl SharePartitionManager {
     ) -> &mut SharePartition {
         let state_requests = &mut self.state_requests;
         self.partitions.entry(key.clone()).or_insert_with(|| {
-            replicas.set_watched_by_shares(key.partition, true);
+            replicas.set_share_group_watch(key.partition, true);
             let (group, partition) = (Arc::clone(&key.group), key.partition);
             state_requests.push(ShareStateRequest { group, partition, op: ShareStateOperation::Read { leader_epoch } });
             SharePartition::new(leader_epoch)
@@ -206,7 +206,7 @@ impl SharePartitionManager {
     }
 
     /// Checks the requests again that a change may have completed.
-    pub(super) fn complete_touched(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+    pub(super) fn recheck_waiting_requests(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         while let Some(number) = self.touched.pop_first() {
             self.try_complete(cx, context, number, false);
         }
@@ -258,8 +258,8 @@ impl SharePartitionManager {
         for key in self.partitions.iter().filter_map(reads).collect::<Vec<_>>() {
             let partition = self.partitions.get_mut(&key).expect("just seen");
             partition.members.remove(id);
-            partition.is_dirty |= partition.in_flight.release_member(id, limit);
-            self.on_partition_changed(&key);
+            partition.is_dirty |= partition.in_flight.release_member_records(id, limit);
+            self.on_share_state_changed(&key);
         }
     }
 
@@ -279,11 +279,11 @@ impl SharePartitionManager {
         for member in closed.map(|(member, _)| member.clone()).collect::<Vec<_>>() {
             self.end_session(context, &member);
         }
-        self.complete_touched(cx, context);
+        self.recheck_waiting_requests(cx, context);
     }
 
     /// Handles changes of partitions: new records, or another leader.
-    pub fn on_partitions_changed(
+    pub fn on_replicas_changed(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -305,10 +305,10 @@ impl SharePartitionManager {
                 self.unload_partition(&key, ErrorCode::NotLeaderOrFollower);
             }
             if !is_read {
-                context.replicas.set_watched_by_shares(*id, false);
+                context.replicas.set_share_group_watch(*id, false);
             }
         }
-        self.complete_touched(cx, context);
+        self.recheck_waiting_requests(cx, context);
     }
 
     /// Forgets a share partition, and fails its acknowledgements.
@@ -316,7 +316,7 @@ impl SharePartitionManager {
         let Some(mut partition) = self.partitions.remove(key) else { return };
         self.timers.set(&ShareTimer::Locks(key.clone()), None);
         self.touched.append(&mut partition.waiting);
-        self.complete_acks(&partition.take_acks(u64::MAX), error);
+        self.complete_acks(&partition.take_written_acks(u64::MAX), error);
     }
 
     fn complete_acks(&mut self, origins: &[ShareAckRequestSlot], error: ErrorCode) {
@@ -344,7 +344,7 @@ impl SharePartitionManager {
             }
             _ => {}
         }
-        self.complete_touched(cx, context);
+        self.recheck_waiting_requests(cx, context);
     }
 
     fn on_state_read(
@@ -361,7 +361,7 @@ impl SharePartitionManager {
             return;
         }
         let loaded = match response.error {
-            ErrorCode::None => load_in_flight(cx, context, key, response),
+            ErrorCode::None => load_in_flight_records(cx, context, key, response),
             error => Err(to_client_error(error)),
         };
         let partition = self.partitions.get_mut(key).expect("just seen");
@@ -369,14 +369,14 @@ impl SharePartitionManager {
             Ok(in_flight) => partition.initialize(response, in_flight),
             Err(error) => partition.phase = SharePartitionPhase::Failed(error),
         }
-        self.on_partition_changed(key);
+        self.on_share_state_changed(key);
     }
 
     fn on_state_written(&mut self, key: &SharePartitionKey, leader_epoch: i32, error: ErrorCode) {
         let Some(partition) = self.partitions.get_mut(key).filter(|of| of.leader_epoch == leader_epoch) else { return };
         let Some(write) = partition.writing.take() else { return };
         partition.in_flight.on_write_done(write, error.is_none());
-        let origins = partition.take_acks(write);
+        let origins = partition.take_written_acks(write);
         let may_be_written = is_retriable(error);
         let mut is_over = false;
         match (partition.phase, error) {
@@ -393,13 +393,13 @@ impl SharePartitionManager {
         if is_over {
             self.unload_partition(key, to_client_error(error));
         } else {
-            self.on_partition_changed(key);
+            self.on_share_state_changed(key);
         }
     }
 
     /// Sets the timer of a share partition's locks.
     pub(super) fn schedule_lock_timer(&mut self, key: &SharePartitionKey) {
-        let next = self.partitions.get(key).and_then(|partition| partition.in_flight.next_expiry());
+        let next = self.partitions.get(key).and_then(|partition| partition.in_flight.next_lock_expiry());
         self.timers.set(&ShareTimer::Locks(key.clone()), next);
     }
 
@@ -413,16 +413,16 @@ impl SharePartitionManager {
                     let limit = share_group_config(context.env.image, context.env.config, &key.group).delivery_limit;
                     let Some(partition) = self.partitions.get_mut(&key) else { continue };
                     partition.is_dirty |= partition.in_flight.expire_locks(cx.now, limit);
-                    self.on_partition_changed(&key);
+                    self.on_share_state_changed(&key);
                 }
             }
         }
-        self.complete_touched(cx, context);
+        self.recheck_waiting_requests(cx, context);
     }
 }
 
 /// The stored state of a share partition, or the start offset of its group.
-fn load_in_flight(
+fn load_in_flight_records(
     cx: &mut Ctx,
     context: &CoordinatorContext,
     key: &SharePartitionKey,

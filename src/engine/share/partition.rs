@@ -96,7 +96,7 @@ impl SharePartition {
     }
 
     /// Removes and returns the acknowledgements that a write contained.
-    pub fn take_acks(&mut self, write: u64) -> Vec<ShareAckRequestSlot> {
+    pub fn take_written_acks(&mut self, write: u64) -> Vec<ShareAckRequestSlot> {
         self.acks.extract_if(.., |(needed, _)| *needed <= write).map(|(_, origin)| origin).collect()
     }
 

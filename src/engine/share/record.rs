@@ -5,7 +5,7 @@
 //! between snapshots, and deletes records before the oldest snapshot that is still needed.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_legacy_string, put_length, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_length, put_legacy_string, put_varint,
 };
 use crate::share::SharePartitionKey;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -68,7 +68,7 @@ impl ShareStateRecord {
         to.put_i64(value.start_offset);
         to.put_i64(value.created_at_ms);
         to.put_i64(value.written_at_ms);
-        put_length(&mut to, value.batches.len());
+        put_compact_length(&mut to, value.batches.len());
         for batch in &value.batches {
             to.put_i64(batch.first);
             to.put_i64(batch.last);

@@ -63,9 +63,9 @@ pub struct PendingShareRequest {
 
 impl PendingShareRequest {
     /// Whether its client may read a partition now.
-    pub(super) fn may_read(&self, context: &CoordinatorContext, id: PartitionId) -> bool {
+    pub(super) fn is_read_authorized(&self, context: &CoordinatorContext, id: PartitionId) -> bool {
         let rights = Authorizer::for_client(context.env.image, context.env.config, self.client.as_deref());
-        rights.is_none_or(|rights| rights.allows_read("", id.topic.0))
+        rights.is_none_or(|rights| rights.allows_topic_read("", id.topic.0))
     }
 }
 

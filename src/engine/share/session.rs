@@ -41,12 +41,12 @@ impl ShareSession {
     }
 
     /// Adds a partition.
-    pub fn add(&mut self, id: PartitionId) {
+    pub fn add_partition(&mut self, id: PartitionId) {
         self.partitions.insert(id);
     }
 
     /// It does not read a partition any more.
-    pub fn remove(&mut self, id: PartitionId) {
+    pub fn remove_partition(&mut self, id: PartitionId) {
         self.partitions.remove(&id);
     }
 

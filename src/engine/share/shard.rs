@@ -88,7 +88,7 @@ impl ShareCoordinators {
 }
 
 impl ShareCoordinatorShard {
-    pub fn id(&self) -> PartitionId {
+    pub fn partition_id(&self) -> PartitionId {
         self.partition.id()
     }
 
@@ -113,7 +113,7 @@ impl ShareCoordinatorShard {
         if begins && context.env.image.partition(key.partition).is_none() {
             return self.ready.push(error_response(ErrorCode::UnknownTopicOrPartition));
         }
-        let decided = match next_state(self.states.get(key), &request.op, cx.wall.0) {
+        let decided = match state_change_for_request(self.states.get(key), &request.op, cx.wall.0) {
             Ok(decided) => decided,
             Err(error) => return self.ready.push(error_response(error)),
         };
@@ -134,12 +134,12 @@ impl ShareCoordinatorShard {
             }
         }
         let addressed = OutgoingShareResponse { requester, response };
-        let high_watermark = context.replicas.leader_log_info(self.id()).map_or(0, |log| log.high_watermark);
+        let high_watermark = context.replicas.leader_log_info(self.partition_id()).map_or(0, |log| log.high_watermark);
         if high_watermark >= self.end || cx.has_mutant(Mutant::ShareStateAnsweredAtOnce) {
             self.ready.push(addressed);
         } else {
             let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
-            self.partition.await_commit(self.end, deadline, addressed);
+            self.partition.add_commit_follow_up(self.end, deadline, addressed);
         }
     }
 
@@ -185,7 +185,7 @@ impl ShareCoordinatorShard {
 }
 
 /// The change that a request makes: `None`, a new state, or a tombstone.
-fn next_state(
+fn state_change_for_request(
     before: Option<&StoredShareState>,
     operation: &ShareStateOperation,
     wall_ms: i64,

@@ -51,7 +51,7 @@ impl Broker {
             PendingShareStateOperation { kind, responses: vec![None; requests.len()], left: requests.len() },
         );
         for (index, request) in requests.into_iter().enumerate() {
-            self.begin_share_state_request(cx, ShareStateCaller::Work(number, index), request);
+            self.submit_share_state_request(cx, ShareStateCaller::Work(number, index), request);
         }
     }
 
@@ -96,15 +96,15 @@ impl Broker {
                 let initialized = initialized_partitions(&responses);
                 // Another coordinator finds out by itself.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
-                    shard.on_states_initialized(cx, context, id, &initialized)
+                    shard.on_share_states_initialized(cx, context, id, &initialized)
                 });
             }
             ShareStateOperationPurpose::DeleteGroup { group, index } => {
                 let found = self.with_group_shard(cx, &group, |shard, cx, context, id| {
-                    shard.finish_share_deletion(cx, context, id, index, error);
+                    shard.finish_share_group_deletion(cx, context, id, index, error);
                 });
                 if let Err(error) = found {
-                    self.groups.shared.finish_deletions(cx, vec![(index.0, index.1, error)]);
+                    self.groups.shared.finish_group_deletions(cx, vec![(index.0, index.1, error)]);
                 }
             }
             ShareStateOperationPurpose::State { token, api } => {
@@ -118,7 +118,7 @@ impl Broker {
                 let initialized = initialized_partitions(&responses);
                 // Another coordinator finds out by itself.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
-                    shard.on_states_initialized(cx, context, id, &initialized)
+                    shard.on_share_states_initialized(cx, context, id, &initialized)
                 });
                 cx.respond(token, share_group_offsets::finish_alter_response(response, &responses));
             }
@@ -132,7 +132,7 @@ impl Broker {
                 let ended: BTreeSet<TopicId> = topics.filter(|topic| !is_left(topic)).collect();
                 // Another coordinator finds out by itself.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
-                    shard.on_states_deleted(cx, context, id, &ended)
+                    shard.on_share_states_deleted(cx, context, id, &ended)
                 });
                 cx.respond(token, share_group_offsets::finish_delete_response(response, &responses));
             }
@@ -151,11 +151,11 @@ impl Broker {
             &Arc<str>,
         ) -> R,
     ) -> Result<R, ErrorCode> {
-        self.with_groups(cx, |groups, cx, context| groups.with_shard(cx, context, group, action))
+        self.with_group_coordinators(cx, |groups, cx, context| groups.with_shard(cx, context, group, action))
     }
 
     /// Calls the leader of share partitions.
-    pub(crate) fn with_share_partitions<R>(
+    pub(crate) fn with_share_partition_manager<R>(
         &mut self,
         cx: &mut Ctx,
         action: impl FnOnce(&mut SharePartitionManager, &mut Ctx, &mut CoordinatorContext) -> R,
@@ -189,15 +189,15 @@ impl Broker {
     }
 
     /// Sends a request to the coordinator of a share partition.
-    fn begin_share_state_request(&mut self, cx: &mut Ctx, caller: ShareStateCaller, request: ShareStateRequest) {
+    fn submit_share_state_request(&mut self, cx: &mut Ctx, caller: ShareStateCaller, request: ShareStateRequest) {
         self.share_state_client.last += 1;
         let number = self.share_state_client.last;
         let deadline = cx.now.plus_millis(RETRY_TIMEOUT_MS);
         self.share_state_client.pending.insert(number, PendingShareStateRequest { caller, request, deadline });
-        self.send_share_state_request(cx, number);
+        self.send_pending_state_request(cx, number);
     }
 
-    fn send_share_state_request(&mut self, cx: &mut Ctx, number: u64) {
+    fn send_pending_state_request(&mut self, cx: &mut Ctx, number: u64) {
         let Some(call) = self.share_state_client.pending.get(&number) else { return };
         let request = call.request.clone();
         let key = SharePartitionKey::new(&request.group, request.partition);
@@ -218,7 +218,13 @@ impl Broker {
             }
             Some(broker) => {
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
-                self.rpc.send(cx, broker, RpcPurpose::ShareState(number), PeerRequest::ShareState(request), timeout_ms);
+                self.rpc.send_request(
+                    cx,
+                    broker,
+                    RpcPurpose::ShareState(number),
+                    PeerRequest::ShareState(request),
+                    timeout_ms,
+                );
             }
         }
     }
@@ -243,7 +249,7 @@ impl Broker {
             self.share_state_client.pending.remove(&number).expect("just seen");
         let response = response.unwrap_or_else(|| ShareStateResponse::from_error(request.api_name(), error));
         match caller {
-            ShareStateCaller::Leader => self.with_share_partitions(cx, |shares, cx, context| {
+            ShareStateCaller::Leader => self.with_share_partition_manager(cx, |shares, cx, context| {
                 shares.on_state_response(cx, context, &request, &response)
             }),
             ShareStateCaller::Work(work, index) => self.on_share_operation_response(cx, work, index, request, response),
@@ -253,9 +259,11 @@ impl Broker {
     /// Ends each step of a broker: notifies the leaders of share partitions of changes, and sends requests and
     /// responses. False if there was nothing to do.
     pub(crate) fn finish_share_step(&mut self, cx: &mut Ctx) -> bool {
-        let changed = self.replicas.take_share_changes();
+        let changed = self.replicas.take_changed_share_partitions();
         if !changed.is_empty() {
-            self.with_share_partitions(cx, |shares, cx, context| shares.on_partitions_changed(cx, context, &changed));
+            self.with_share_partition_manager(cx, |shares, cx, context| {
+                shares.on_replicas_changed(cx, context, &changed)
+            });
         }
         let responses = std::mem::take(&mut self.share_coordinators.shared.ready);
         let requests = self.shares.take_state_requests();
@@ -270,7 +278,7 @@ impl Broker {
             }
         }
         for request in requests {
-            self.begin_share_state_request(cx, ShareStateCaller::Leader, request);
+            self.submit_share_state_request(cx, ShareStateCaller::Leader, request);
         }
         for (operation, result) in operations {
             match result {
@@ -284,14 +292,14 @@ impl Broker {
     /// Handles expired timers.
     pub(crate) fn run_share_timers(&mut self, cx: &mut Ctx) {
         if self.shares.next_wake().is_some_and(|wake| wake.at <= cx.now) {
-            self.with_share_partitions(cx, |shares, cx, context| shares.on_wake(cx, context));
+            self.with_share_partition_manager(cx, |shares, cx, context| shares.on_wake(cx, context));
         }
         while let Some(&(at, number)) = self.share_state_client.retries.first() {
             if at > cx.now {
                 break;
             }
             self.share_state_client.retries.pop_first();
-            self.send_share_state_request(cx, number);
+            self.send_pending_state_request(cx, number);
         }
     }
 }

@@ -32,9 +32,11 @@ const ATTRIBUTES: [&str; 6] = [
 pub fn config_value(image: &MetadataImage, subscription: &str, key: &str) -> String {
     let own = image.config_override(&ConfigResource::ClientMetrics(subscription.to_owned()), key);
     let built_in = || match key {
-        "metrics" if subscription == BUILT_IN_SUBSCRIPTION => telemetry::metric_names().collect::<Vec<_>>().join(","),
+        "metrics" if subscription == BUILT_IN_SUBSCRIPTION => {
+            telemetry::requested_metric_names().collect::<Vec<_>>().join(",")
+        }
         "interval.ms" if subscription == BUILT_IN_SUBSCRIPTION => BUILT_IN_INTERVAL_MS.to_string(),
-        _ => config_table::find(ConfigScope::ClientMetrics, key)
+        _ => config_table::find_config_def(ConfigScope::ClientMetrics, key)
             .and_then(|def| def.default)
             .unwrap_or_default()
             .to_owned(),
@@ -57,7 +59,7 @@ pub fn subscription_names(image: &MetadataImage) -> BTreeSet<String> {
 /// Kafka's error message if not.
 pub fn validate(values: &BTreeMap<String, String>) -> Result<(), String> {
     for (name, config_value) in values {
-        let Some(def) = config_table::find(ConfigScope::ClientMetrics, name) else {
+        let Some(def) = config_table::find_config_def(ConfigScope::ClientMetrics, name) else {
             return Err(format!("Unknown client metrics configuration: {name}"));
         };
         def.validate(config_value)?;
@@ -75,7 +77,7 @@ fn parse_match_pattern(part: &str) -> Result<(&str, regex_lite::Regex), String> 
     if !ATTRIBUTES.contains(&attribute.trim()) || expression.contains('=') {
         return Err(illegal());
     }
-    Ok((attribute.trim(), pattern::compile(expression.trim()).map_err(|_| illegal())?))
+    Ok((attribute.trim(), pattern::compile_full_match(expression.trim()).map_err(|_| illegal())?))
 }
 
 /// The metrics that a client has to push.
@@ -90,8 +92,8 @@ pub(super) struct RequestedMetrics {
 impl RequestedMetrics {
     /// Combines all subscriptions that match a client. `attribute` returns the client's attributes.
     pub fn for_client(image: &MetadataImage, attribute: impl Fn(&str) -> Option<String>) -> RequestedMetrics {
-        let default =
-            config_table::find(ConfigScope::ClientMetrics, "interval.ms").and_then(|def| def.default?.parse().ok());
+        let default = config_table::find_config_def(ConfigScope::ClientMetrics, "interval.ms")
+            .and_then(|def| def.default?.parse().ok());
         let mut requested = RequestedMetrics { metrics: BTreeSet::new(), interval_ms: default.unwrap_or(300_000) };
         for name in subscription_names(image) {
             let matches = config_value(image, &name, "match");

@@ -16,7 +16,7 @@ impl Broker {
         for (marker_id, error) in &results {
             self.on_marker_result(cx, *marker_id, *error);
         }
-        let outgoing = self.txns.shared.take_outgoing();
+        let outgoing = self.txns.shared.take_outgoing_messages();
         let has_any = !results.is_empty() || !outgoing.is_empty();
         for message in outgoing {
             self.send_transaction_message(cx, message);
@@ -32,7 +32,7 @@ impl Broker {
             OutgoingTxnCoordinatorMessage::Markers { to, number, markers } => {
                 let request = PeerRequest::WriteTxnMarkers(WriteTxnMarkersRequest { markers });
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
-                self.rpc.send(cx, to, RpcPurpose::TxnMarkers(number), request, timeout_ms);
+                self.rpc.send_request(cx, to, RpcPurpose::TxnMarkers(number), request, timeout_ms);
             }
             OutgoingTxnCoordinatorMessage::Added { requester, results } => {
                 self.respond_add_partitions(cx, requester, results)
@@ -68,7 +68,9 @@ impl Broker {
             Some(PeerResponse::WriteTxnMarkers(response)) => Some(response.results),
             _ => None,
         };
-        self.with_txns(cx, |txns, cx, context| txns.on_marker_results(cx, context, number, results.as_deref()));
+        self.with_txn_coordinators(cx, |txns, cx, context| {
+            txns.on_marker_results(cx, context, number, results.as_deref())
+        });
     }
 
     /// Handles a coordinator's response to a leader's verification request; `None` if there was none.

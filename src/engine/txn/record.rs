@@ -5,7 +5,7 @@
 //! read. An unknown type of key is no error, because a later broker may have written it.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_length, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_compact_length, put_compact_string, put_varint,
 };
 use crate::txn::metadata::{NO_EPOCH, NO_PRODUCER, TopicPartition, TransactionMetadata, TransactionStatus};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -65,7 +65,7 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
     to.put_i64(value.producer_id);
     to.put_i16(value.producer_epoch);
     to.put_i32(value.timeout_ms);
-    to.put_i8(value.status.number());
+    to.put_i8(value.status.code());
     if value.status == TransactionStatus::Empty {
         put_varint(&mut to, 0);
     } else {
@@ -73,10 +73,10 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
         for (topic, partition) in &value.partitions {
             topics.entry(topic).or_default().push(*partition);
         }
-        put_length(&mut to, topics.len());
+        put_compact_length(&mut to, topics.len());
         for (topic, partitions) in topics {
-            put_string(&mut to, topic);
-            put_length(&mut to, partitions.len());
+            put_compact_string(&mut to, topic);
+            put_compact_length(&mut to, partitions.len());
             partitions.iter().for_each(|partition| to.put_i32(*partition));
             put_varint(&mut to, 0);
         }
@@ -113,7 +113,7 @@ fn decode_value(from: &mut CoordinatorRecordFieldReader) -> Result<TransactionMe
     let producer_id = from.read_i64()?;
     let producer_epoch = from.read_i16()?;
     let timeout_ms = from.read_i32()?;
-    let status = TransactionStatus::from_number(from.read_i8()?).ok_or(CoordinatorDecodeError)?;
+    let status = TransactionStatus::from_code(from.read_i8()?).ok_or(CoordinatorDecodeError)?;
     let mut partitions: BTreeSet<TopicPartition> = BTreeSet::new();
     for _ in 0..from.read_array_length()?.unwrap_or(0) {
         let topic = from.read_string()?;

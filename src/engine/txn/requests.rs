@@ -112,7 +112,7 @@ impl CrossShardTxnState {
     }
 
     /// The partitions of one transaction each have a result of their own.
-    pub(crate) fn set_add_results(
+    pub(crate) fn set_add_partitions_results(
         &mut self,
         request: u64,
         index: usize,
@@ -131,9 +131,9 @@ impl CrossShardTxnState {
     }
 
     /// Transactions of such requests are done.
-    pub(super) fn complete_adds(&mut self, done: Vec<CompletedAddPartitions>) {
+    pub(super) fn complete_add_partitions_entries(&mut self, done: Vec<CompletedAddPartitions>) {
         for CompletedAddPartitions { request, index, error } in done {
-            self.set_add_results(request, index, |_| error);
+            self.set_add_partitions_results(request, index, |_| error);
         }
     }
 
@@ -143,7 +143,7 @@ impl CrossShardTxnState {
     }
 
     /// Removes and returns the coordinators' messages.
-    pub(crate) fn take_outgoing(&mut self) -> Vec<OutgoingTxnCoordinatorMessage> {
+    pub(crate) fn take_outgoing_messages(&mut self) -> Vec<OutgoingTxnCoordinatorMessage> {
         std::mem::take(&mut self.outgoing)
     }
 }

@@ -24,7 +24,7 @@ pub fn txn_error_for_version(error: ErrorCode, version: i16) -> ErrorCode {
 
 /// The response to InitProducerId.
 pub fn init_producer_id_response(version: i16, result: Result<(i64, i16), ErrorCode>) -> InitProducerIdResponse {
-    let (error, (id, epoch)) = split_result(result);
+    let (error, (id, epoch)) = to_error_and_producer(result);
     let error = error_for_version(error, version, INIT_FENCED_MIN_VERSION);
     let response = InitProducerIdResponse::default().with_error_code(error.code());
     response.with_producer_id(ProducerId(id)).with_producer_epoch(epoch)
@@ -38,13 +38,13 @@ pub fn add_offsets_response(version: i16, error: ErrorCode) -> AddOffsetsToTxnRe
 
 /// The response to EndTxn.
 pub fn end_txn_response(version: i16, result: Result<(i64, i16), ErrorCode>) -> EndTxnResponse {
-    let (error, (id, epoch)) = split_result(result);
+    let (error, (id, epoch)) = to_error_and_producer(result);
     let response = EndTxnResponse::default().with_error_code(txn_error_for_version(error, version).code());
     let producer = if version >= END_HAS_PRODUCER_FROM { (id, epoch) } else { (-1, -1) };
     response.with_producer_id(ProducerId(producer.0)).with_producer_epoch(producer.1)
 }
 
-fn split_result(result: Result<(i64, i16), ErrorCode>) -> (ErrorCode, (i64, i16)) {
+fn to_error_and_producer(result: Result<(i64, i16), ErrorCode>) -> (ErrorCode, (i64, i16)) {
     match result {
         Ok(producer) => (ErrorCode::None, producer),
         Err(error) => (error, (-1, -1)),

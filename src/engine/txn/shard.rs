@@ -84,7 +84,7 @@ pub struct TxnCoordinatorShard {
 }
 
 impl TxnCoordinatorShard {
-    pub fn id(&self) -> PartitionId {
+    pub fn partition_id(&self) -> PartitionId {
         self.partition.id()
     }
 
@@ -134,7 +134,7 @@ impl TxnCoordinatorShard {
     ///
     /// # Errors
     /// `CONCURRENT_TRANSACTIONS`, or `INVALID_PRODUCER_ID_MAPPING` if the id is unknown.
-    pub(crate) fn existing_state(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
+    pub(crate) fn require_settled_state(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
         self.settled_state(id)?.ok_or(ErrorCode::InvalidProducerIdMapping)
     }
 
@@ -264,7 +264,7 @@ impl TxnCoordinatorShard {
     }
 
     /// Aborts transactions after their timeout, and removes expired transactional ids.
-    fn abort_and_expire(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+    fn enforce_timeouts(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         let now_ms = cx.wall.0;
         let expiration_ms = i64::try_from(context.env.config.transactional_id_expiration_ms).unwrap_or(i64::MAX);
         let (mut overdue, mut expired) = (Vec::new(), Vec::new());
@@ -313,7 +313,7 @@ impl TxnCoordinatorShard {
             Ok(end) => {
                 self.apply(end, id, record.value);
                 let deadline = cx.now.plus_millis(context.env.config.peer_request_timeout_ms);
-                self.partition.await_commit(end, deadline, after);
+                self.partition.add_commit_follow_up(end, deadline, after);
                 true
             }
             Err(error) => {
@@ -391,7 +391,10 @@ impl CoordinatorShard for TxnCoordinatorShard {
             self.entries.values_mut().for_each(|entry| entry.pending = None);
         }
         let transactions = self.entries.len();
-        cx.emit(EventKind::Transaction(TransactionEvent::CoordinatorLoaded { partition: self.id(), transactions }));
+        cx.emit(EventKind::Transaction(TransactionEvent::CoordinatorLoaded {
+            partition: self.partition_id(),
+            transactions,
+        }));
     }
 
     /// Starts to write the markers of transactions whose end is committed.
@@ -455,25 +458,25 @@ impl CoordinatorShard for TxnCoordinatorShard {
         }
         if self.sweep_at <= cx.now {
             self.sweep_at = cx.now.plus_millis(context.env.config.transaction_sweep_interval_ms);
-            self.abort_and_expire(cx, context);
+            self.enforce_timeouts(cx, context);
         }
     }
 
     fn flush(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, shared: &mut CrossShardTxnState) {
-        let number = self.id().partition;
+        let number = self.partition_id().partition;
         for (to, markers) in self.take_markers(cx, context) {
             shared.queue_markers(to, number, markers);
         }
-        shared.complete_adds(std::mem::take(&mut self.done));
+        shared.complete_add_partitions_entries(std::mem::take(&mut self.done));
     }
 
     fn unload(mut self, cx: &mut Ctx, shared: &mut CrossShardTxnState) {
-        let id = self.id();
+        let id = self.partition_id();
         for after in self.partition.take_all_follow_ups() {
             self.complete_write(cx, after, Err(ErrorCode::NotCoordinator));
         }
         cx.emit(EventKind::Transaction(TransactionEvent::CoordinatorUnloaded { partition: id }));
-        shared.complete_adds(self.done);
+        shared.complete_add_partitions_entries(self.done);
         shared.drop_shard_markers(id.partition);
     }
 }

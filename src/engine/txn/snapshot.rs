@@ -25,7 +25,7 @@ impl TransactionCoordinators {
     /// The transactional ids that are coordinated here, by partition and name.
     pub fn snapshot(&self) -> Vec<TransactionalIdSnapshot> {
         let of = |shard: &super::shard::TxnCoordinatorShard| {
-            let partition = shard.id().partition;
+            let partition = shard.partition_id().partition;
             let one = |(id, state): (&Arc<str>, &TransactionMetadata)| TransactionalIdSnapshot {
                 id: Arc::clone(id),
                 partition,

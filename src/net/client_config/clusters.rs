@@ -98,7 +98,7 @@ impl ClustersFile {
     ///
     /// # Errors
     /// If no cluster has this name, or its entry is wrong.
-    pub fn settings(&self, name: &str) -> Result<ClientProperties, String> {
+    pub fn cluster_properties(&self, name: &str) -> Result<ClientProperties, String> {
         let location = format!("{} [{name}]", self.path.display());
         let Some(item) = self.document.get(name) else {
             let known: Vec<&str> = self.document.iter().map(|(name, _)| name).collect();
@@ -120,7 +120,7 @@ impl ClustersFile {
                 let mut finder = own;
                 finder.set(CONFIG, path);
                 let path = finder.resolve_path(CONFIG).ok_or_else(|| format!("{location}: config names no file"))?;
-                let read = ClientProperties::read(&path).map_err(|reason| format!("{location}: {reason}"))?;
+                let read = ClientProperties::from_file(&path).map_err(|reason| format!("{location}: {reason}"))?;
                 ClientProperties { added_by: Some(location.clone()), ..read }
             }
         };
@@ -251,10 +251,10 @@ mod tests {
         let entries = clusters.entries();
         assert_eq!(entries.iter().map(|entry| entry.name.as_str()).collect::<Vec<_>>(), ["one", "two"]);
         assert_eq!(entries[1].servers.as_deref(), Some("b:1,b:2"));
-        let settings = clusters.settings("one").expect("an entry");
+        let settings = clusters.cluster_properties("one").expect("an entry");
         assert_eq!(settings.get("sasl.password.command"), Some("pass kafka"));
-        assert_eq!(clusters.settings("two").expect("an entry").is_read_only, Some(true));
-        assert!(clusters.settings("three").expect_err("none").ends_with("there are one, two"));
+        assert_eq!(clusters.cluster_properties("two").expect("an entry").is_read_only, Some(true));
+        assert!(clusters.cluster_properties("three").expect_err("none").ends_with("there are one, two"));
     }
 
     #[test]
@@ -289,7 +289,7 @@ mod tests {
         let (folder, path) = file("[one]\nconfig = \"client.properties\"\nclient.id = \"mine\"\n");
         fs::write(folder.path().join("client.properties"), "bootstrap.servers=a:1\nclient.id=other\n")
             .expect("written");
-        let settings = ClustersFile::load(&path).expect("read").settings("one").expect("an entry");
+        let settings = ClustersFile::load(&path).expect("read").cluster_properties("one").expect("an entry");
         assert_eq!((settings.get("bootstrap.servers"), settings.get("client.id")), (Some("a:1"), Some("mine")));
     }
 

@@ -74,7 +74,11 @@ pub fn parse_certificates(bytes: &[u8], password: Option<&Secret>) -> Result<Vec
 ///
 /// # Errors
 /// What is missing, without secrets.
-pub fn parse_identity(bytes: &[u8], store: Option<&Secret>, key: Option<&Secret>) -> Result<TlsIdentity, String> {
+pub fn parse_client_identity(
+    bytes: &[u8],
+    store: Option<&Secret>,
+    key: Option<&Secret>,
+) -> Result<TlsIdentity, String> {
     match detect_format(bytes)? {
         KeyStoreFormat::Pem => parse_pem_identity(bytes, bytes, key.or(store)),
         KeyStoreFormat::Der => Err("it holds a certificate, but not its key".to_owned()),
@@ -139,7 +143,7 @@ pub fn parse_pem_identity(
     let text = String::from_utf8_lossy(key);
     let key = if text.contains("BEGIN ENCRYPTED PRIVATE KEY") || text.contains("Proc-Type: 4,ENCRYPTED") {
         let password = password.ok_or("the key has a password, and none is given: ssl.key.password")?;
-        decrypt_pem(&text, password.reveal()).map_err(key_error_message)?
+        decrypt_pem_key(&text, password.reveal()).map_err(key_error_message)?
     } else {
         PrivateKeyDer::from_pem_slice(key).map_err(|_| "there is a certificate, but no key for it".to_owned())?
     };
@@ -147,7 +151,7 @@ pub fn parse_pem_identity(
 }
 
 /// Decrypts the first encrypted key of a text: in PKCS8, or in OpenSSL's traditional format.
-fn decrypt_pem(text: &str, password: &str) -> Result<PrivateKeyDer<'static>, KeyStoreError> {
+fn decrypt_pem_key(text: &str, password: &str) -> Result<PrivateKeyDer<'static>, KeyStoreError> {
     // `pem` takes everything before an empty line for headers.
     let has_headers = text.contains("DEK-Info:");
     let lines: Vec<&str> = text.split_inclusive('\n').filter(|line| has_headers || !line.trim().is_empty()).collect();
@@ -206,7 +210,7 @@ impl<'a> JksReader<'a> {
         self.take(usize::from(length))
     }
 
-    fn read_bytes(&mut self) -> Option<&'a [u8]> {
+    fn read_length_prefixed(&mut self) -> Option<&'a [u8]> {
         let length = self.read_u32()?;
         self.take(length)
     }
@@ -215,7 +219,7 @@ impl<'a> JksReader<'a> {
         if version == 2 {
             self.read_utf()?;
         }
-        Some(CertificateDer::from(self.read_bytes()?.to_vec()))
+        Some(CertificateDer::from(self.read_length_prefixed()?.to_vec()))
     }
 
     fn read_entry(&mut self, version: usize) -> Option<JksEntry> {
@@ -225,7 +229,7 @@ impl<'a> JksReader<'a> {
         self.take(8)?;
         match tag {
             1 => {
-                let key = Some(self.read_bytes()?.to_vec());
+                let key = Some(self.read_length_prefixed()?.to_vec());
                 let count = self.read_u32()?;
                 let chain = (0..count).map(|_| self.read_certificate(version)).collect::<Option<Vec<_>>>()?;
                 Some(JksEntry { key, chain })
@@ -336,7 +340,7 @@ mod tests {
             (store!("sha512.p12"), "changeit"),
             (store!("key.pem"), "changeit"),
         ] {
-            let found = parse_identity(store, changeit.as_ref(), password(key).as_ref())
+            let found = parse_client_identity(store, changeit.as_ref(), password(key).as_ref())
                 .unwrap_or_else(|reason| panic!("{reason}"));
             let verification = crate::tls::CertVerification::Disabled;
             TlsClientConfig::new(ClientTlsOptions {
@@ -358,7 +362,7 @@ mod tests {
         let found = if name.ends_with(".pem") {
             parse_pem_identity(&fixture("x509/v1.pem"), bytes, password(secret).as_ref())?
         } else {
-            parse_identity(bytes, password(secret).as_ref(), None)?
+            parse_client_identity(bytes, password(secret).as_ref(), None)?
         };
         let (length, verification) = (found.chain.len(), crate::tls::CertVerification::Disabled);
         TlsClientConfig::new(ClientTlsOptions { identity: Some(found), verification, ..ClientTlsOptions::default() })
@@ -440,7 +444,7 @@ mod tests {
         }
         let changeit = password("changeit");
         for (store, store_password) in [(store!("key.jks"), &changeit), (store!("key.pem"), &None)] {
-            let reason = parse_identity(store, store_password.as_ref(), wrong.as_ref()).err().expect("wrong");
+            let reason = parse_client_identity(store, store_password.as_ref(), wrong.as_ref()).err().expect("wrong");
             assert!(reason.contains("ssl.key.password"), "{reason}");
         }
         assert_eq!(

@@ -130,9 +130,9 @@ impl ClientProperties {
     ///
     /// # Errors
     /// Why it cannot be read.
-    pub fn read(path: &Path) -> Result<ClientProperties, String> {
+    pub fn from_file(path: &Path) -> Result<ClientProperties, String> {
         let name = path.display().to_string();
-        let bytes = read_limited(path).map_err(|error| format!("{name}: {error}"))?;
+        let bytes = read_size_limited_file(path).map_err(|error| format!("{name}: {error}"))?;
         let settings = properties::parse(&properties::decode_text(&bytes)).and_then(providers::resolve_references);
         let settings = settings.map_err(|reason| format!("{name}, {reason}"))?;
         let value = |setting: properties::ClientPropertiesEntry| {
@@ -148,7 +148,7 @@ impl ClientProperties {
     }
 
     /// The address of the cluster, if it is set.
-    pub fn servers(&self) -> Option<&str> {
+    pub fn bootstrap_servers(&self) -> Option<&str> {
         self.first_non_empty(&["bootstrap.servers", "metadata.broker.list"]).map(|(_, servers)| servers)
     }
 
@@ -208,7 +208,7 @@ impl ClientProperties {
             let text = std::env::var(name)
                 .map_err(|_| self.config_error(&variable, format!("the variable {name} is not set")))?;
             (variable, text)
-        } else if let Some(bytes) = self.read_file(&file)? {
+        } else if let Some(bytes) = self.read_referenced_file(&file)? {
             (file, properties::decode_text(&bytes))
         } else if let Some(line) = self.get(&command) {
             let text = run_shell_command(line).map_err(|reason| self.config_error(&command, reason))?;
@@ -232,18 +232,18 @@ impl ClientProperties {
     }
 
     /// The contents of the file that a setting names, or of all files in a folder.
-    fn read_file(&self, key: &str) -> Result<Option<Vec<u8>>, String> {
+    fn read_referenced_file(&self, key: &str) -> Result<Option<Vec<u8>>, String> {
         let Some(path) = self.resolve_path(key) else { return Ok(None) };
         let failed = |error| self.config_error(key, format!("{}: {error}", path.display()));
         if !path.is_dir() {
-            return read_limited(&path).map(Some).map_err(failed);
+            return read_size_limited_file(&path).map(Some).map_err(failed);
         }
         let entries = fs::read_dir(&path).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(failed)?;
         let mut files: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).filter(|path| path.is_file()).collect();
         files.sort();
         let mut all = Vec::new();
         for file in files {
-            all.extend(read_limited(&file).map_err(failed)?);
+            all.extend(read_size_limited_file(&file).map_err(failed)?);
             all.push(b'\n');
         }
         Ok(Some(all))
@@ -258,7 +258,8 @@ impl ClientProperties {
         {
             return Err(self.config_error(key, "it is about security and not known here: ignoring it could be unsafe"));
         }
-        let servers = options.servers.or(self.servers()).or(options.fallback_servers).unwrap_or(DEFAULT_SERVERS);
+        let servers =
+            options.servers.or(self.bootstrap_servers()).or(options.fallback_servers).unwrap_or(DEFAULT_SERVERS);
         let addresses = BrokerAddress::parse_list(servers)?;
         let protocol = self.security_protocol(servers)?;
         if options.is_insecure && !protocol.uses_tls() {
@@ -268,7 +269,7 @@ impl ClientProperties {
         let account = if protocol.uses_sasl() { Some(Arc::new(self.sasl_account(&addresses)?)) } else { None };
         let client_id = self.get("client.id").filter(|name| !name.is_empty()).unwrap_or(options.client_id).to_owned();
         let registry = self.registry_config().transpose().map(|registry| registry.map(Arc::new));
-        let has_client_certificate = tls.is_some() && self.has_identity();
+        let has_client_certificate = tls.is_some() && self.has_client_certificate();
         let is_read_only = self.is_read_only.unwrap_or(false);
         Ok(ConnectionConfig { addresses, client_id, tls, has_client_certificate, account, is_read_only, registry })
     }
@@ -370,11 +371,11 @@ impl ClientProperties {
         }
         // With `probe`, librdkafka uses the authorities of the system.
         let key = &format!("{prefix}ssl.ca.location");
-        if let Some(bytes) = if self.get(key) == Some("probe") { None } else { self.read_file(key)? } {
+        if let Some(bytes) = if self.get(key) == Some("probe") { None } else { self.read_referenced_file(key)? } {
             all.extend(keystores::parse_certificates(&bytes, None).map_err(|reason| self.config_error(key, reason))?);
         }
         let key = &format!("{prefix}ssl.truststore.location");
-        if let Some(bytes) = self.read_file(key)? {
+        if let Some(bytes) = self.read_referenced_file(key)? {
             let password = self.resolve_secret(&format!("{prefix}ssl.truststore.password"))?;
             all.extend(
                 keystores::parse_certificates(&bytes, password.as_ref())
@@ -385,7 +386,7 @@ impl ClientProperties {
     }
 
     /// Whether there is a client certificate.
-    fn has_identity(&self) -> bool {
+    fn has_client_certificate(&self) -> bool {
         let keys = [
             "ssl.keystore.location",
             "ssl.keystore.certificate.chain",
@@ -402,14 +403,14 @@ impl ClientProperties {
     fn load_client_identity(&self) -> Result<Option<TlsIdentity>, String> {
         let key_password = self.resolve_secret("ssl.key.password")?;
         let key = "ssl.keystore.location";
-        if let Some(bytes) = self.read_file(key)? {
+        if let Some(bytes) = self.read_referenced_file(key)? {
             let password = self.resolve_secret("ssl.keystore.password")?;
-            let identity = keystores::parse_identity(&bytes, password.as_ref(), key_password.as_ref());
+            let identity = keystores::parse_client_identity(&bytes, password.as_ref(), key_password.as_ref());
             return identity.map(Some).map_err(|reason| self.config_error(key, reason));
         }
         let part = |inline: &[&'static str], file: &'static str| match self.first_non_empty(inline) {
             Some((key, text)) => Ok(Some((key, normalize_pem(text).into_bytes()))),
-            None => self.read_file(file).map(|bytes| bytes.map(|bytes| (file, bytes))),
+            None => self.read_referenced_file(file).map(|bytes| bytes.map(|bytes| (file, bytes))),
         };
         let chain = part(&["ssl.keystore.certificate.chain", "ssl.certificate.pem"], "ssl.certificate.location")?;
         let private = part(&["ssl.keystore.key", "ssl.key.pem"], "ssl.key.location")?;
@@ -457,7 +458,7 @@ fn run_shell_command(command: &str) -> Result<String, String> {
 }
 
 /// Reads a file with settings, keys or certificates, of at most 16 MiB.
-fn read_limited(path: &Path) -> io::Result<Vec<u8>> {
+fn read_size_limited_file(path: &Path) -> io::Result<Vec<u8>> {
     const BYTES_MAX: u64 = 16 << 20;
     let mut bytes = Vec::new();
     if fs::File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {

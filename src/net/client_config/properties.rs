@@ -73,7 +73,7 @@ fn parse_librdkafka(text: &str) -> Vec<Result<ClientPropertiesEntry, String>> {
 }
 
 /// Whether a line continues in the next: an odd number of backslashes at its end.
-fn is_continued(line: &str) -> bool {
+fn has_line_continuation(line: &str) -> bool {
     line.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1
 }
 
@@ -85,7 +85,7 @@ fn parse_java(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
         if logical_line.is_empty() || logical_line.starts_with(['#', '!']) {
             continue;
         }
-        while is_continued(&logical_line) {
+        while has_line_continuation(&logical_line) {
             logical_line.pop();
             let Some((_, next)) = lines.next() else { break };
             logical_line.push_str(next.trim_start());

@@ -26,7 +26,7 @@ impl ConfigDir {
     }
 
     fn connection_config(&self, text: &str) -> Result<ConnectionConfig, String> {
-        ClientProperties::read(&self.write("client.properties", text))?.connection_config(OPTIONS)
+        ClientProperties::from_file(&self.write("client.properties", text))?.connection_config(OPTIONS)
     }
 }
 
@@ -120,7 +120,7 @@ fn an_unsupported_security_setting_is_an_error_with_its_line() {
 fn an_unknown_harmless_setting_is_a_warning_with_its_line() {
     let folder = ConfigDir::new();
     let path = folder.write("client.properties", "acks=all\nbootstrap.server=a:1\nssl.key.password=\"x\"\n");
-    let warnings = ClientProperties::read(&path).expect("read").warnings();
+    let warnings = ClientProperties::from_file(&path).expect("read").warnings();
     assert_eq!(warnings.len(), 2, "{warnings:?}");
     assert!(warnings[0].ends_with("line 2: bootstrap.server: it is not known here, and left out"), "{warnings:?}");
     assert!(warnings[1].contains("line 3: ssl.key.password: the quotes"), "{warnings:?}");

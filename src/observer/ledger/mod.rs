@@ -190,7 +190,7 @@ impl Ledger {
                 None => {}
             }
         }
-        self.mark_skipped_lost(partition, offset, tag);
+        self.mark_skipped_as_lost(partition, offset, tag);
         let tracked = self.partitions.get_mut(partition).expect("made above");
         if tracked.window.len() == WINDOW_MAX {
             tracked.window.pop_front();
@@ -233,7 +233,7 @@ impl Ledger {
     }
 
     /// Counts acknowledged records as lost if a consumer passed their offsets without finding them.
-    fn mark_skipped_lost(&mut self, partition: &TopicPartition, offset: i64, tag: Option<LedgerTag>) {
+    fn mark_skipped_as_lost(&mut self, partition: &TopicPartition, offset: i64, tag: Option<LedgerTag>) {
         let tracked = self.partitions.get_mut(partition).expect("a partition that is read");
         let ahead = tracked.unread.split_off(&(offset + 1));
         let passed = std::mem::replace(&mut tracked.unread, ahead);

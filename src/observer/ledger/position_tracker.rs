@@ -71,7 +71,7 @@ impl LedgerConsumerPositionTracker {
     }
 
     /// Whether it has a position in this many partitions.
-    pub fn has_min_positions(&self, partitions: usize) -> bool {
+    pub fn has_at_least_positions(&self, partitions: usize) -> bool {
         partitions > 0 && self.positions.len() >= partitions
     }
 }
@@ -102,9 +102,9 @@ mod tests {
         let (mut ledger, mut tracker) = (Ledger::default(), LedgerConsumerPositionTracker::default());
         ledger.start_workload(LOAD, Acks::Leader);
         tracker.update_position(&mut ledger, &partition(), None, -1);
-        assert!(!tracker.has_min_positions(1));
+        assert!(!tracker.has_at_least_positions(1));
         tracker.update_position(&mut ledger, &partition(), Some(0), 0);
-        assert!(tracker.has_min_positions(1));
+        assert!(tracker.has_at_least_positions(1));
         for number in 1..=6_u64 {
             ledger.on_acked(LedgerTag { load: LOAD, number }, &partition(), i64::try_from(number).expect("small") - 1);
         }

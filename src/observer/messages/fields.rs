@@ -109,7 +109,7 @@ fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &m
             None => "",
         };
         let assigned = if header.leader_epoch < 0 { "the leader assigns it" } else { "" };
-        let attributes = format_attributes(&header);
+        let attributes = format_batch_attributes(&header);
         for (name, value, note, from, to) in [
             ("BaseOffset", header.base_offset.to_string(), assigned, 0, 8),
             ("BatchLength", header.length.to_string(), "", 8, 12),
@@ -140,7 +140,7 @@ fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &m
 }
 
 /// `gzip, transactional`.
-fn format_attributes(header: &BatchHeader) -> String {
+fn format_batch_attributes(header: &BatchHeader) -> String {
     let compression = match header.compression_number() {
         0 => "uncompressed",
         1 => "gzip",

@@ -126,7 +126,7 @@ struct CapturedMessage {
 }
 
 impl CapturedMessage {
-    fn api(&self) -> &'static str {
+    fn api_name(&self) -> &'static str {
         match &self.recorded.body {
             CapturedMessageBody::Peer(message) => summary::peer_api_name(message),
             CapturedMessageBody::Request(header, _) | CapturedMessageBody::Response(header, _) => header.api.name(),
@@ -137,7 +137,7 @@ impl CapturedMessage {
     /// Whether it belongs to a client's request that is not routine.
     fn is_notable_client_message(&self) -> bool {
         let is_client = |end: &CapturedMessageEndpoint| matches!(end, CapturedMessageEndpoint::Client(_));
-        (is_client(&self.from) || is_client(&self.to)) && !ROUTINE_APIS.contains(&self.api())
+        (is_client(&self.from) || is_client(&self.to)) && !ROUTINE_APIS.contains(&self.api_name())
     }
 
     fn summary(&self) -> &NetworkMessageSummary {
@@ -200,17 +200,17 @@ impl MessageCaptureRing {
 
     /// A message is in flight, and is expected to arrive at that time. False if the ring does not know it.
     pub fn set_arrival_time(&mut self, key: InFlightMessageKey, at: Instant) -> bool {
-        self.set_state(key, NetworkMessageState::InFlight(Some(at.0 / 1_000))).is_some()
+        self.set_message_state(key, NetworkMessageState::InFlight(Some(at.0 / 1_000))).is_some()
     }
 
     /// A link holds a message. False if the ring does not know it.
     pub fn record_held(&mut self, key: InFlightMessageKey) -> bool {
-        self.set_state(key, NetworkMessageState::Held).is_some()
+        self.set_message_state(key, NetworkMessageState::Held).is_some()
     }
 
     /// A message has arrived. False if the ring does not know it.
     pub fn record_delivered(&mut self, key: InFlightMessageKey, at: Instant) -> bool {
-        let id = self.set_state(key, NetworkMessageState::Delivered(at.0 / 1_000));
+        let id = self.set_message_state(key, NetworkMessageState::Delivered(at.0 / 1_000));
         if let Some(id) = id {
             self.arrivals = (self.arrivals.0 + 1, id);
         }
@@ -219,7 +219,7 @@ impl MessageCaptureRing {
 
     /// A message will never arrive. False if the ring does not know it.
     pub fn record_dropped(&mut self, key: InFlightMessageKey, at: Instant, reason: &'static str) -> bool {
-        self.set_state(key, NetworkMessageState::Dropped(at.0 / 1_000, reason)).is_some()
+        self.set_message_state(key, NetworkMessageState::Dropped(at.0 / 1_000, reason)).is_some()
     }
 
     /// Drops the messages in flight to receivers that are gone.
@@ -231,14 +231,14 @@ impl MessageCaptureRing {
     }
 
     /// Changes the state of a message in flight, and returns its id. `None` if the ring has lost it, or it is no longer in flight.
-    fn set_state(&mut self, key: InFlightMessageKey, state: NetworkMessageState) -> Option<u64> {
+    fn set_message_state(&mut self, key: InFlightMessageKey, state: NetworkMessageState) -> Option<u64> {
         let newest = self.older.iter_mut().chain(&mut self.entries).rev().find(|entry| entry.key == key);
         let entry = newest.filter(|entry| entry.state.is_in_flight())?;
         entry.state = state;
         Some(entry.id)
     }
 
-    fn entry(&self, id: u64) -> Option<&CapturedMessage> {
+    fn message_by_id(&self, id: u64) -> Option<&CapturedMessage> {
         let first = self.entries.front()?.id;
         match id.checked_sub(first) {
             Some(index) => self.entries.get(usize::try_from(index).ok()?),
@@ -247,18 +247,18 @@ impl MessageCaptureRing {
     }
 
     /// All messages, in the order in which they were sent.
-    fn all(&self) -> impl Iterator<Item = &CapturedMessage> {
+    fn messages(&self) -> impl Iterator<Item = &CapturedMessage> {
         self.older.iter().chain(&self.entries)
     }
 
     /// The key and the state of a message; `None` if the ring has lost it.
     pub fn key_and_state(&self, id: u64) -> Option<(InFlightMessageKey, NetworkMessageState)> {
-        self.entry(id).map(|entry| (entry.key, entry.state))
+        self.message_by_id(id).map(|entry| (entry.key, entry.state))
     }
 
     /// The API of a message, and `orders-app → broker 1`.
     pub fn api_and_route(&self, id: u64) -> Option<(&'static str, String)> {
-        self.entry(id).map(|entry| (entry.api(), format!("{} → {}", entry.from, entry.to)))
+        self.message_by_id(id).map(|entry| (entry.api_name(), format!("{} → {}", entry.from, entry.to)))
     }
 
     /// How many messages have arrived so far, and the id of the last one.
@@ -272,7 +272,7 @@ impl MessageCaptureRing {
         let matches_term = |entry: &CapturedMessage| {
             (filter.has_routine || !entry.summary().is_routine) && filter.matches(&entry.to_row(0))
         };
-        self.entry(id).is_some_and(matches_term)
+        self.message_by_id(id).is_some_and(matches_term)
     }
 
     /// What was sent from one end to another (a broker, or the clients) in the last second and neither lost nor held, as far as the ring goes
@@ -304,18 +304,18 @@ impl MessageCaptureRing {
     }
 
     /// The messages that the console requests. Without a selection it shows the details of the newest, or, while paused, of the next to arrive.
-    pub fn view(&self, request: &NetworkMessagesRequest, is_paused: bool) -> NetworkMessagesView {
+    pub fn messages_view(&self, request: &NetworkMessagesRequest, is_paused: bool) -> NetworkMessagesView {
         let filter = NetworkMessageFilter::parse(&request.filter);
         // A fetch is not routine if its response is not.
         let notable: BTreeSet<InFlightMessageKey> = self
-            .all()
+            .messages()
             .filter(|entry| !entry.summary().is_routine && entry.summary().is_response)
             .map(|entry| entry.key.counterpart())
             .collect();
         let mut messages: Vec<NetworkMessageRow> = Vec::new();
         // Ids are consecutive, and messages that are not kept have ids too.
-        let mut next = self.all().next().map_or(0, |entry| entry.id);
-        for entry in self.all() {
+        let mut next = self.messages().next().map_or(0, |entry| entry.id);
+        for entry in self.messages() {
             let is_undelivered = matches!(entry.state, NetworkMessageState::Dropped(..) | NetworkMessageState::Held);
             let is_routine = entry.summary().is_routine && !is_undelivered && !notable.contains(&entry.key);
             let message = entry.to_row(u32::try_from(entry.id - next).unwrap_or(u32::MAX));
@@ -332,7 +332,7 @@ impl MessageCaptureRing {
         };
         let chosen = request.selected.and_then(find).or_else(next).or(messages.last());
         let detail = chosen.and_then(|message| {
-            let entry = self.entry(message.id)?;
+            let entry = self.message_by_id(message.id)?;
             Some(fields::message_detail(entry.id, &entry.recorded.body))
         });
         NetworkMessagesView {
@@ -419,7 +419,7 @@ mod tests {
     fn the_oldest_message_is_evicted_and_its_updates_are_ignored() {
         let mut ring = ring_with(CAPACITY as u64 + 3);
         ring.record_delivered(key(0), Instant::from_millis(9));
-        let view = ring.view(&NetworkMessagesRequest::default(), false);
+        let view = ring.messages_view(&NetworkMessagesRequest::default(), false);
         assert_eq!((view.messages.len(), view.messages[0].id), (CAPACITY, 3));
         assert!(view.messages.iter().all(|message| message.state.is_in_flight()));
     }
@@ -446,7 +446,7 @@ mod tests {
             InFlightMessageKey::Client(ConnectionId(1), 7, RpcDirection::Request),
             Instant::from_millis(900),
         );
-        let view = ring.view(&NetworkMessagesRequest::default(), false);
+        let view = ring.messages_view(&NetworkMessagesRequest::default(), false);
         let first: Vec<_> = view.messages[..2].iter().map(|message| (message.id, message.hidden_before)).collect();
         assert_eq!((first, view.messages.len()), (vec![(7, 0), (100, 92)], CAPACITY + 1));
         assert_eq!(view.messages[0].state, NetworkMessageState::Delivered(900_000));
@@ -461,7 +461,7 @@ mod tests {
         ring.record_dropped(key(0), Instant::from_millis(5), "link is cut");
         ring.record_delivered(key(0), Instant::from_millis(6));
         assert_eq!(
-            ring.view(&NetworkMessagesRequest::default(), false).messages[0].state,
+            ring.messages_view(&NetworkMessagesRequest::default(), false).messages[0].state,
             NetworkMessageState::Dropped(5_000, "link is cut")
         );
     }
@@ -472,7 +472,7 @@ mod tests {
         ring.record_dropped(key(1), Instant::from_millis(5), "link is cut");
         let shown = |filter: &str| {
             let request = NetworkMessagesRequest { filter: filter.to_owned(), ..NetworkMessagesRequest::default() };
-            ring.view(&request, false).messages.iter().map(|message| message.id).collect::<Vec<_>>()
+            ring.messages_view(&request, false).messages.iter().map(|message| message.id).collect::<Vec<_>>()
         };
         assert_eq!(shown("beginq 2"), [0, 1]);
         assert_eq!(shown("beginq error"), [1]);

@@ -34,13 +34,13 @@ pub(super) struct NetworkMessageSummary {
 
 pub(super) fn summarize(body: &CapturedMessageBody) -> NetworkMessageSummary {
     match body {
-        CapturedMessageBody::Peer(message) => summarize_peer(message),
-        CapturedMessageBody::Request(..) | CapturedMessageBody::Response(..) => summarize_client(body),
-        CapturedMessageBody::Outline(outline) => summarize_outline(outline),
+        CapturedMessageBody::Peer(message) => summarize_peer_message(message),
+        CapturedMessageBody::Request(..) | CapturedMessageBody::Response(..) => summarize_client_message(body),
+        CapturedMessageBody::Outline(outline) => summarize_header(outline),
     }
 }
 
-fn summarize_outline(outline: &CapturedMessageHeader) -> NetworkMessageSummary {
+fn summarize_header(outline: &CapturedMessageHeader) -> NetworkMessageSummary {
     let CapturedMessageHeader { api, version, correlation_id, is_response, size } = *outline;
     let kibibytes = size / 1_024;
     let text = match (api, is_response) {
@@ -52,7 +52,7 @@ fn summarize_outline(outline: &CapturedMessageHeader) -> NetworkMessageSummary {
     NetworkMessageSummary { api, version, correlation_id, is_response, size, text, error: None, is_routine: false }
 }
 
-fn summarize_client(body: &CapturedMessageBody) -> NetworkMessageSummary {
+fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary {
     let (header, is_response) = match body {
         CapturedMessageBody::Request(header, _) => (header, false),
         CapturedMessageBody::Response(header, _) => (header, true),
@@ -160,7 +160,7 @@ pub(super) fn peer_api_name(message: &PeerMessage) -> &'static str {
     }
 }
 
-fn summarize_peer(message: &PeerMessage) -> NetworkMessageSummary {
+fn summarize_peer_message(message: &PeerMessage) -> NetworkMessageSummary {
     let (api, is_response) = (peer_api_name(message), matches!(message.body, PeerMessageBody::Response(_)));
     let (summary, error, is_routine) = match &message.body {
         PeerMessageBody::Request(request) => {

@@ -94,7 +94,7 @@ pub fn describe_link_faults(links: &LinkFaultTable) -> Vec<ActiveFaultDescriptio
         }
         let spec = LinkSelector { from: vec![from], to: vec![to], one_way: !both };
         let arrow = if both { "⇄" } else { "→" };
-        for (kind, label) in fault_labels(faults, links.held_count((from, to))) {
+        for (kind, label) in fault_labels(faults, links.held_message_count((from, to))) {
             let text = format!("link {} {arrow} {} {label}", format_link_end(from), format_link_end(to));
             let of = |other: BrokerId| match kind {
                 FaultGlyphKind::Cut if other == CLIENTS => "no client".to_owned(),
@@ -125,8 +125,8 @@ pub fn link_reports(links: &LinkFaultTable, passed: &BTreeMap<Link, (u64, u64)>)
     let report = |link: Link| NetworkLinkReport {
         link,
         faults: links.faults(link),
-        held: links.held_count(link),
-        lost: links.lost_count(link),
+        held: links.held_message_count(link),
+        lost: links.lost_message_count(link),
         passed: passed.get(&link).copied(),
     };
     known.into_iter().map(report).collect()

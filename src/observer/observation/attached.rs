@@ -42,7 +42,7 @@ impl Observer {
     }
 
     /// Adopts the newest metadata, from any broker.
-    pub fn set_image(&mut self, image: Arc<MetadataImage>) {
+    pub fn set_metadata_image(&mut self, image: Arc<MetadataImage>) {
         self.replace_image(&image);
         self.refresh_brokers();
     }
@@ -53,10 +53,10 @@ impl Observer {
     }
 
     /// Adds a controller that is not a broker: it is only part of the quorum.
-    pub fn add_controller(&mut self, id: BrokerId) {
+    pub fn add_controller_only_node(&mut self, id: BrokerId) {
         let at_ms = self.time.at_ms;
         self.brokers.entry(id).or_insert_with(|| ObservedBroker::new(id, 0, at_ms)).is_controller_only = true;
-        self.refresh_liveness();
+        self.apply_liveness_to_partitions();
     }
 
     /// All known nodes, and whether each is only a controller.
@@ -77,7 +77,7 @@ impl Observer {
     }
 
     /// Whether any group has a lag.
-    pub fn has_group_lag(&self) -> bool {
+    pub fn any_group_has_lag(&self) -> bool {
         self.groups.has_lag()
     }
 
@@ -87,7 +87,7 @@ impl Observer {
     }
 
     /// The present users of a topic, a line each: groups that read it, and whether it is written to.
-    pub fn describe_topic_users(&self, topic: &str) -> Vec<String> {
+    pub fn describe_topic_usage(&self, topic: &str) -> Vec<String> {
         let groups = self
             .groups
             .groups_reading_topic(topic, &self.group_data_source())
@@ -161,7 +161,7 @@ impl Observer {
             true => AttachedGroupLag::Pending,
             false => {
                 let end = |topic: &str, partition| self.partitions.by_name(topic, partition)?.high_watermark;
-                let stats = self.groups.stats(group, &self.group_data_source(), end);
+                let stats = self.groups.predicate_stats(group, &self.group_data_source(), end);
                 let lag = stats.and_then(|stats| u64::try_from(stats.lag?).ok());
                 lag.map_or(AttachedGroupLag::None, AttachedGroupLag::Records)
             }

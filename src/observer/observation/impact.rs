@@ -255,7 +255,7 @@ impl Observer {
             }
             copies.partitions += 1;
             copies.in_sync += u32::from(state.isr.contains(&follower));
-            copies.behind += partition.replica_lag(follower).0;
+            copies.behind += partition.replica_lag_and_divergence(follower).0;
         }
         copies
     }

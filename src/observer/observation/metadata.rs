@@ -35,7 +35,12 @@ impl Observer {
     pub(super) fn replace_image(&mut self, newest: &Arc<MetadataImage>) {
         let delta = MetadataImage::diff(&self.image, newest);
         if !self.is_attached {
-            self.record_rule_result(rules::check_metadata_change(&self.setup.cluster, &self.image, newest, &delta));
+            self.record_invariant_result(rules::check_metadata_change(
+                &self.setup.cluster,
+                &self.image,
+                newest,
+                &delta,
+            ));
         }
         self.image = Arc::clone(newest);
         for (id, topic) in &delta.removed_topics {
@@ -52,7 +57,7 @@ impl Observer {
         for id in &delta.partitions {
             let Some(topic) = image.topics.get(&id.topic) else { continue };
             let Some(state) = topic.partitions.get(&id.partition) else {
-                self.partitions.remove_one(*id);
+                self.partitions.remove_partition(*id);
                 continue;
             };
             let configured = match min_isr {

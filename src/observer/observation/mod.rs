@@ -115,7 +115,7 @@ pub struct HostEventDescription {
     pub text: String,
     pub broker: Option<BrokerId>,
     pub cause: Option<CausalEventId>,
-    /// It lasts until [`Observer::end_event`] (a cut, a slow disk).
+    /// It lasts until [`Observer::end_host_event`] (a cut, a slow disk).
     pub is_ongoing: bool,
 }
 
@@ -237,7 +237,7 @@ impl Observer {
     pub fn new(setup: ObserverConfig) -> Observer {
         let brokers: BTreeMap<BrokerId, ObservedBroker> =
             setup.brokers.iter().map(|(id, port)| (*id, ObservedBroker::new(*id, *port, 0))).collect();
-        let liveness = brokers.iter().map(|(id, broker)| (*id, broker.liveness())).collect();
+        let liveness = brokers.iter().map(|(id, broker)| (*id, broker.availability())).collect();
         Observer {
             setup: Arc::new(setup),
             is_attached: false,
@@ -287,7 +287,7 @@ impl Observer {
             self.revision += 1;
         }
         self.time = moment;
-        let totals = self.partitions.totals();
+        let totals = self.partitions.health_counts();
         let at_ms = moment.at_ms;
         self.stalls.push(at_ms, totals.no_leader + totals.stalled);
         let bytes_in = self.brokers.values().map(|broker| broker.byte_rates().0).sum();
@@ -307,16 +307,16 @@ impl Observer {
     /// Adds a broker. It is down until its host reports otherwise.
     pub fn add_broker(&mut self, broker: BrokerId, port: u16) {
         self.brokers.entry(broker).or_insert_with(|| ObservedBroker::new(broker, port, self.time.at_ms));
-        self.refresh_liveness();
+        self.apply_liveness_to_partitions();
     }
 
     /// Removes a broker permanently.
     pub fn remove_broker(&mut self, broker: BrokerId) {
         self.io.forget_broker(broker);
         if let Some(entry) = self.brokers.remove(&broker).and_then(|broker| broker.state_event) {
-            self.events.end(entry, self.time.at_ms);
+            self.events.end_for_event(entry, self.time.at_ms);
         }
-        self.refresh_liveness();
+        self.apply_liveness_to_partitions();
     }
 
     /// Sets the addresses for clients.
@@ -343,7 +343,7 @@ impl Observer {
     }
 
     /// Sets a notice about this machine that the user must know: `machine stalled 1.2 s`.
-    pub fn set_notice(&mut self, notice: Option<String>) {
+    pub fn set_machine_notice(&mut self, notice: Option<String>) {
         if self.notice != notice {
             self.notice = notice;
             self.revision += 1;
@@ -409,7 +409,7 @@ impl Observer {
         // Without another cause, the end of a start, stop or suspension is caused by its beginning.
         let follows = matches!(state, BrokerState::Running | BrokerState::Stopped);
         let cause = cause.or(before.filter(|_| follows));
-        broker.set_host_state(at_ms, state.clone(), line.is_some().then_some(event));
+        broker.set_process_state(at_ms, state.clone(), line.is_some().then_some(event));
         self.io.forget_broker(id);
         if state.is_dead() {
             self.quorum.end_term(id, at_ms);
@@ -417,10 +417,10 @@ impl Observer {
         match line {
             Some((kind, text)) => {
                 if let Some(before) = before {
-                    self.events.end(before, at_ms);
+                    self.events.end_for_event(before, at_ms);
                 }
                 let is_ongoing = state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Starting);
-                self.events.add(NewClusterEvent {
+                self.events.add_or_merge(NewClusterEvent {
                     event,
                     cause,
                     at_ms,
@@ -443,13 +443,22 @@ impl Observer {
         let event = self.events.allocate_host_event_id();
         let HostEventDescription { kind, text, broker, cause, is_ongoing } = note;
         let at_ms = self.time.at_ms;
-        self.events.add(NewClusterEvent { event, cause, at_ms, kind, text, broker, partition: None, is_ongoing });
+        self.events.add_or_merge(NewClusterEvent {
+            event,
+            cause,
+            at_ms,
+            kind,
+            text,
+            broker,
+            partition: None,
+            is_ongoing,
+        });
         event
     }
 
     /// Ends an ongoing event of the host.
-    pub fn end_event(&mut self, event: CausalEventId) {
-        self.events.end(event, self.time.at_ms);
+    pub fn end_host_event(&mut self, event: CausalEventId) {
+        self.events.end_for_event(event, self.time.at_ms);
     }
 
     /// What the next snapshot of a broker should contain: everything if that is little; else the partitions in view, those that need
@@ -551,7 +560,7 @@ impl Observer {
                 partition: Some((id, partition.name.clone())),
                 is_ongoing: true,
             };
-            self.events.add(new);
+            self.events.add_or_merge(new);
         }
     }
 
@@ -566,7 +575,7 @@ impl Observer {
                 if broker.state == BrokerState::Running
                     && let Some(start) = broker.state_event
                 {
-                    self.events.end(start, at_ms);
+                    self.events.end_for_event(start, at_ms);
                 }
             }
             if broker.is_back
@@ -580,7 +589,7 @@ impl Observer {
         }
         if is_changed {
             self.revision += 1;
-            self.refresh_liveness();
+            self.apply_liveness_to_partitions();
         }
         self.update_controller();
         self.revert_uncommitted_elections();
@@ -601,7 +610,7 @@ impl Observer {
                         self.events.end_for_partition(TimelineEventKind::LeaderLost, id, at_ms);
                     }
                     self.update_partition(id, |partition| {
-                        partition.revert_to(committed);
+                        partition.revert_to_committed(committed);
                         Some(())
                     });
                     self.revision += 1;
@@ -613,8 +622,8 @@ impl Observer {
     }
 
     /// Updates the partitions after a change of the brokers' states.
-    fn refresh_liveness(&mut self) {
-        let liveness: LivenessByBroker = self.brokers.iter().map(|(id, broker)| (*id, broker.liveness())).collect();
+    fn apply_liveness_to_partitions(&mut self) {
+        let liveness: LivenessByBroker = self.brokers.iter().map(|(id, broker)| (*id, broker.availability())).collect();
         if liveness == self.liveness {
             return;
         }
@@ -635,7 +644,7 @@ impl Observer {
     }
 
     /// The metadata that the views show.
-    pub fn image(&self) -> &Arc<MetadataImage> {
+    pub fn metadata_image(&self) -> &Arc<MetadataImage> {
         &self.image
     }
 
@@ -655,14 +664,14 @@ impl Observer {
         let session_timeout_ms = self.setup.cluster.broker_session_timeout_ms;
         let expects_fence = self.can_predict_fencing();
         let cards = self.brokers.values().filter(|broker| !broker.is_controller_only).map(|broker| {
-            let fence_at_ms = broker.fence_at_ms(session_timeout_ms, expects_fence);
+            let fence_at_ms = broker.predicted_fencing_ms(session_timeout_ms, expects_fence);
             let card = broker.to_card(
                 self.partitions.broker_partition_counts(broker.id),
                 self.quorum_role(broker),
                 fence_at_ms,
                 samples,
             );
-            let card = if self.is_attached { broker.mask_attached_card(card) } else { card };
+            let card = if self.is_attached { broker.clear_unknown_card_fields(card) } else { card };
             let heartbeat_at_ms = fence_at_ms.map(|at_ms| at_ms.saturating_sub(session_timeout_ms));
             let rack = self.image.brokers.get(&broker.id).and_then(|registered| registered.rack.clone());
             BrokerCard { last_heartbeat_ms: heartbeat_at_ms, rack, ..card }
@@ -683,13 +692,13 @@ impl Observer {
             wall_ms: self.time.wall_ms,
             utc_offset_s: self.setup.utc_offset_s,
             clock: self.time.clock,
-            host: self.host_info(),
+            host: self.cluster_info(),
             totals: PartitionHealthCounts {
                 bytes_in_per_s: (!self.is_attached)
                     .then(|| brokers.iter().filter_map(|card| card.bytes_in_per_s).sum()),
                 bytes_out_per_s: (!self.is_attached)
                     .then(|| brokers.iter().filter_map(|card| card.bytes_out_per_s).sum()),
-                ..self.partitions.totals()
+                ..self.partitions.health_counts()
             },
             rows: self.partitions.rows(request, &self.liveness),
             timeline,
@@ -698,7 +707,7 @@ impl Observer {
                 ..self.health_summary()
             },
             explanation: request.explain.as_ref().and_then(|about| self.explain(about)),
-            verdict: self.rules_verdict(),
+            verdict: self.invariant_verdict(),
             ledger: self.ledger.as_ref().map(|report| LedgerView {
                 unknown_since_ms: self.unknown_since_ms.or(report.counts.unknown_since_ms),
                 ..report.counts
@@ -714,7 +723,7 @@ impl Observer {
             wire: None,
             pipelines: request.pipelines.map(|samples| Box::new(self.pipeline_graph(samples))),
             quorum: request.quorum.then(|| Box::new(self.quorum_view())),
-            partition: request.partition.as_ref().and_then(|name| self.partition_view(name)),
+            partition: request.partition.as_ref().and_then(|name| self.partition_with_committed_offsets(name)),
             partition_detail: request.partition_detail.as_ref().and_then(|request| self.partition_detail_view(request)),
             link_faults: request.faults.as_ref().map(|request| Box::new(self.faults_view(request))),
             brokers,

@@ -32,9 +32,15 @@ const READERS_MAX: usize = 100;
 
 impl Observer {
     /// A partition with its replicas, and the groups that read it.
-    pub(super) fn partition_view(&self, name: &PartitionName) -> Option<PartitionCommittedOffsetsView> {
+    pub(super) fn partition_with_committed_offsets(
+        &self,
+        name: &PartitionName,
+    ) -> Option<PartitionCommittedOffsetsView> {
         let row = self.partitions.by_name(&name.topic, name.partition)?.row(&self.liveness);
-        Some(PartitionCommittedOffsetsView { row, groups: self.groups.committed_offsets_in(name, READERS_MAX) })
+        Some(PartitionCommittedOffsetsView {
+            row,
+            groups: self.groups.committed_offsets_in_partition(name, READERS_MAX),
+        })
     }
 
     pub fn partition_id(&self, named: &PartitionArg) -> Option<PartitionId> {
@@ -150,7 +156,7 @@ impl PredicateValueSource for Observer {
     }
 
     fn cluster_metric(&self, count: ClusterMetric) -> Option<u64> {
-        let totals = self.partitions.totals();
+        let totals = self.partitions.health_counts();
         let counts = || self.ledger.as_ref().filter(|_| self.unknown_since_ms.is_none()).map(|report| report.counts);
         Some(match count {
             ClusterMetric::Alive => self.serving_broker_count() as u64,
@@ -169,7 +175,7 @@ impl PredicateValueSource for Observer {
         })
     }
 
-    fn topic_applications(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
+    fn applications_using_topic(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
         self.image.topic_by_name(topic)?;
         Some(self.pipeline_graph(0).applications_accessing(access, topic))
     }
@@ -180,7 +186,7 @@ impl PredicateValueSource for Observer {
             let known = self.partitions.by_name(topic, partition)?;
             known.reachable_leader(&self.liveness).and(known.high_watermark)
         };
-        let stats = self.groups.stats(group, &self.group_data_source(), end)?;
+        let stats = self.groups.predicate_stats(group, &self.group_data_source(), end)?;
         let is_awaited = self.is_attached && self.group_lag(group) == AttachedGroupLag::Pending;
         let stats = GroupPredicateValues { lag: stats.lag.filter(|_| !is_awaited), ..stats };
         Some(stats.with_share_stats(self.share_group_stats(group)))

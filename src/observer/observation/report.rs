@@ -23,7 +23,7 @@ fn raw_broker_ids(brokers: &[BrokerId]) -> Vec<i32> {
 
 impl Observer {
     /// The present state. For all partitions or groups it needs a pass over them: with a copy ([`Observer::clone_for_recording`]) no other reader waits.
-    pub fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
+    pub fn cluster_report(&self, scope: &ClusterReportScope) -> ClusterReport {
         let names: Vec<&PartitionName> = match &scope.partitions {
             ReportItemSelection::All => self.partitions.names_with_prefix("").collect(),
             ReportItemSelection::One(topic) => self.partitions.names_in_topic(topic).collect(),
@@ -107,7 +107,7 @@ impl Observer {
             ReplicaReport {
                 broker: broker.0,
                 log_end: replica_report.map(|replica_report| replica_report.log_end),
-                behind: replica_report.map(|_| partition.replica_lag(*broker).0),
+                behind: replica_report.map(|_| partition.replica_lag_and_divergence(*broker).0),
                 bytes: replica_report.map(|replica_report| replica_report.size_bytes),
             }
         };

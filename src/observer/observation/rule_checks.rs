@@ -24,7 +24,7 @@ impl Observer {
     }
 
     /// Stores the result of a rule. Only the first violation counts: most of the others follow from it.
-    pub fn record_rule_result(&mut self, result: Result<(), InvariantViolation>) {
+    pub fn record_invariant_result(&mut self, result: Result<(), InvariantViolation>) {
         let Err(InvariantViolation { rule, what: description }) = result else { return };
         if self.broken.is_some() {
             return;
@@ -40,7 +40,7 @@ impl Observer {
     }
 
     /// The result of the rules.
-    pub(super) fn rules_verdict(&self) -> InvariantVerdict {
+    pub(super) fn invariant_verdict(&self) -> InvariantVerdict {
         InvariantVerdict {
             broken: self.broken.as_ref().map(|(_, broken)| broken.clone()),
             unknown_since_ms: self.unknown_since_ms,

@@ -55,7 +55,7 @@ impl Observer {
         self.xray.apply_snapshot(snapshot);
         if !self.is_attached {
             let checked = self.rules.check_snapshot(snapshot);
-            self.record_rule_result(checked);
+            self.record_invariant_result(checked);
         }
         if !self.is_attached {
             self.adopt_image_if_newer(snapshot);
@@ -70,7 +70,7 @@ impl Observer {
             let partition = replica.partition;
             if let Some(update) = self.partitions.compute_replica_update(at_ms, id, replica) {
                 self.update_partition(partition, |partition| {
-                    partition.apply_update(update);
+                    partition.apply_replica_update(update);
                     Some(())
                 });
             }

@@ -117,7 +117,7 @@ impl ClientTopicTraffic {
     }
 
     /// The last transfer before a moment: its time, and the timestamp of one of its records.
-    pub(crate) fn transfer_before(&self, at_ms: u64) -> Option<(u64, i64)> {
+    pub(crate) fn last_transfer_before(&self, at_ms: u64) -> Option<(u64, i64)> {
         self.marks.into_iter().flatten().rev().find(|(last_transfer_ms, _)| *last_transfer_ms <= at_ms)
     }
 
@@ -144,12 +144,12 @@ impl ClientTopicTraffic {
 
 impl ObservedClient {
     /// The longest recent time between a response with records and the next fetch, in milliseconds.
-    pub fn fetch_gap_ms(&self) -> u64 {
+    pub fn max_fetch_gap_ms(&self) -> u64 {
         self.pause.map_or(0, |(_, pause_ms)| pause_ms)
     }
 
     /// The longest recent throttle time because of a quota, in milliseconds.
-    pub fn throttle_ms(&self) -> u64 {
+    pub fn max_throttle_ms(&self) -> u64 {
         self.throttle.map_or(0, |(_, throttle_ms)| throttle_ms)
     }
 
@@ -279,8 +279,8 @@ impl ObservedClientTraffic {
     }
 
     /// The longest recent throttle time of the clients with a client id and host, in milliseconds.
-    pub fn throttle_ms(&self, client_id: &Arc<str>, host: &Arc<str>) -> u64 {
-        self.by_id_and_host(client_id, host).map(ObservedClient::throttle_ms).max().unwrap_or(0)
+    pub fn max_throttle_ms(&self, client_id: &Arc<str>, host: &Arc<str>) -> u64 {
+        self.by_id_and_host(client_id, host).map(ObservedClient::max_throttle_ms).max().unwrap_or(0)
     }
 
     /// Since when clients are counted without a gap: rates are known a second later. `None`: they are not counted.

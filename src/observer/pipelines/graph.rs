@@ -210,7 +210,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         }
         let DetectedApplication { name, kind } = named;
         let name: Arc<str> = Arc::from(name);
-        let instances = ids.filter_map(names::streams_instance).map(|instance| (instance, Arc::clone(&name)));
+        let instances = ids.filter_map(names::streams_instance_prefix).map(|instance| (instance, Arc::clone(&name)));
         self.instances.extend(instances);
         self.application_of_group.insert(Arc::clone(&group.name), Arc::clone(&name));
         let exists = |topic: &&Arc<str>| !topic.starts_with("__") && self.input.image.topic_ids.contains_key(&***topic);
@@ -287,7 +287,7 @@ impl<'a> PipelineGraphBuilder<'a> {
                 TopicTrafficDirection::Writes if is_recent => {
                     let owner = self.application_of_producer(key, client, &groups);
                     let samples = self.input.samples;
-                    self.builder_for(owner, key, client).add_write(&topic, stream, samples);
+                    self.application_builder_for(owner, key, client).add_write(&topic, stream, samples);
                 }
                 TopicTrafficDirection::Writes => {}
                 TopicTrafficDirection::Reads => self.add_reads(key, client, &groups, &topic, stream),
@@ -315,11 +315,11 @@ impl<'a> PipelineGraphBuilder<'a> {
         let (share, samples) = (readers.len().max(1) as u64, self.input.samples);
         for group in &readers {
             let owner = PipelineApplicationIdentity::from_known_name(&self.application_of_group[group]);
-            self.builder_for(owner, key, client).add_read(topic, stream, share, samples);
+            self.application_builder_for(owner, key, client).add_read(topic, stream, share, samples);
         }
         if readers.is_empty() && !names::is_observer_client(&key.client_id) {
             let owner = self.application_from_client_id(key, client);
-            self.builder_for(owner, key, client).add_read(topic, stream, 1, samples);
+            self.application_builder_for(owner, key, client).add_read(topic, stream, 1, samples);
         }
     }
 
@@ -331,7 +331,7 @@ impl<'a> PipelineGraphBuilder<'a> {
 
     /// The application of a client by a client id that its framework generated.
     fn application_from_generated_id(&self, key: &'a ObservedClientKey) -> Option<PipelineApplicationIdentity> {
-        if let Some(instance) = names::streams_instance(&key.client_id) {
+        if let Some(instance) = names::streams_instance_prefix(&key.client_id) {
             let name = self.instances.get(instance).cloned();
             if let Some(name) = name {
                 return Some(PipelineApplicationIdentity {
@@ -398,7 +398,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         // A Java producer without a client id gets one from its transactional id.
         let is_unnamed = default.is_some() || key.client_id.strip_prefix("producer-") == Some(&*key.transactional_id);
         if is_unnamed && !key.transactional_id.is_empty() {
-            return PipelineApplicationIdentity::from_known_name(&Arc::from(names::strip_counters(
+            return PipelineApplicationIdentity::from_known_name(&Arc::from(names::strip_counter_suffixes(
                 &key.transactional_id,
             )));
         }
@@ -415,7 +415,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         }
     }
 
-    fn builder_for(
+    fn application_builder_for(
         &mut self,
         owner: PipelineApplicationIdentity,
         key: &ObservedClientKey,
@@ -433,8 +433,8 @@ impl<'a> PipelineGraphBuilder<'a> {
         if let Some(process) = key.process.as_ref().filter(|process| !draft.processes.contains(*process)) {
             draft.processes.insert(process.clone());
         }
-        draft.pause_ms = draft.pause_ms.max(client.fetch_gap_ms());
-        draft.throttle_ms = draft.throttle_ms.max(client.throttle_ms());
+        draft.pause_ms = draft.pause_ms.max(client.max_fetch_gap_ms());
+        draft.throttle_ms = draft.throttle_ms.max(client.max_throttle_ms());
         draft.measured = draft.measured.worst_of(measured);
         draft
     }
@@ -506,7 +506,7 @@ impl<'a> PipelineApplicationBuilder<'a> {
         let read = |edge: PipelineEdge| {
             let rate = edge.records_per_s.or(if is_counted { Some(0) } else { edge.commits_per_s });
             let of_topic = inputs.iter().filter(|(topic, _)| *topic == edge.topic);
-            let last = of_topic.filter_map(|(_, stream)| stream.transfer_before(u64::MAX)).max();
+            let last = of_topic.filter_map(|(_, stream)| stream.last_transfer_before(u64::MAX)).max();
             // Clients fetch ahead, so records of a group that lags are much older when it processes them.
             let behind_ms = edge.age_ms.filter(|behind_ms| *behind_ms >= BOTTLENECK_LAG_MS);
             let fetched_ms = last.and_then(|mark| age_from_timestamp_ms(input.moment, mark.0, mark.1));
@@ -515,7 +515,7 @@ impl<'a> PipelineApplicationBuilder<'a> {
         let written = |edge: PipelineEdge| {
             // The last written record was made from the last record that was read before it.
             let at_ms = written_ms.get(&edge.topic).copied().unwrap_or(0);
-            let last = inputs.iter().filter_map(|(_, stream)| stream.transfer_before(at_ms)).max();
+            let last = inputs.iter().filter_map(|(_, stream)| stream.last_transfer_before(at_ms)).max();
             PipelineEdge {
                 age_ms: last.and_then(|(_, timestamp_ms)| age_from_timestamp_ms(input.moment, at_ms, timestamp_ms)),
                 ..edge

@@ -54,7 +54,7 @@ fn strip_number_suffix(text: &str) -> &str {
 /// The application that a client names in its client id.
 pub fn application_of_client(client_id: &str) -> Option<DetectedApplication> {
     if let Some((name, rest)) = split_at_uuid(client_id)
-        && (streams_instance(client_id).is_some() || rest == "-admin")
+        && (streams_instance_prefix(client_id).is_some() || rest == "-admin")
     {
         return application_if_nonempty(name, ApplicationFramework::Streams);
     }
@@ -67,7 +67,7 @@ pub fn application_of_client(client_id: &str) -> Option<DetectedApplication> {
 }
 
 /// The common prefix of the clients of one instance of Kafka Streams: its `client.id`, or `APP-UUID`.
-pub fn streams_instance(client_id: &str) -> Option<&str> {
+pub fn streams_instance_prefix(client_id: &str) -> Option<&str> {
     let threads = ["-StreamThread-", "-StateUpdater-"];
     let of_thread = threads.iter().find_map(|thread| {
         let (instance, rest) = client_id.rsplit_once(thread)?;
@@ -93,10 +93,10 @@ pub fn application_of_transactional_id(id: &str) -> Option<DetectedApplication> 
 
 /// The application in a transactional id: `enrich-1` and `enrich-2` belong to `enrich`. Flink appends the numbers of the subtask and of the
 /// transaction (`enrich-0-112`).
-pub fn strip_counters(id: &str) -> &str {
+pub fn strip_counter_suffixes(id: &str) -> &str {
     let without_uuid = split_at_uuid(id).filter(|(_, rest)| rest.is_empty()).map_or(id, |(name, _)| name);
     let shorter = strip_number_suffix(without_uuid);
-    if shorter.len() == id.len() || shorter.is_empty() { id } else { strip_counters(shorter) }
+    if shorter.len() == id.len() || shorter.is_empty() { id } else { strip_counter_suffixes(shorter) }
 }
 
 /// The application of a group, by its name and the client ids of its members.
@@ -114,7 +114,9 @@ pub fn application_of_group<'a>(group: &str, client_ids: impl Iterator<Item = &'
         Some(found) if found.kind == ApplicationFramework::Connect && group == format!("connect-{}", found.name) => {
             found
         }
-        _ if client_ids.clone().any(|id| streams_instance(id).is_some()) => of_kind(ApplicationFramework::Streams),
+        _ if client_ids.clone().any(|id| streams_instance_prefix(id).is_some()) => {
+            of_kind(ApplicationFramework::Streams)
+        }
         _ => of_kind(ApplicationFramework::Clients),
     }
 }
@@ -238,7 +240,7 @@ mod tests {
             ("-StreamThread-1-consumer", None),
             ("shop-1", None),
         ] {
-            assert_eq!(streams_instance(id), instance, "{id}");
+            assert_eq!(streams_instance_prefix(id), instance, "{id}");
         }
         assert_eq!(parse_connect_client_id("connect-configs"), Some(("connect", "configs")));
         assert_eq!(parse_connect_client_id("connect-configs-leader"), Some(("connect", "configs-leader")));
@@ -259,7 +261,7 @@ mod tests {
             ("-7", "-7"),
             (&format!("shop-{ID}"), "shop"),
         ] {
-            assert_eq!(strip_counters(id), name, "{id}");
+            assert_eq!(strip_counter_suffixes(id), name, "{id}");
         }
     }
 

@@ -24,7 +24,7 @@ pub trait ConsoleBackend {
     fn poll_change(&mut self) -> ViewUpdateKind;
 
     /// Runs a line of the command language. Syntax errors come back as a reply too.
-    fn submit(&mut self, line: &str) -> ConsoleCommandId;
+    fn submit_command(&mut self, line: &str) -> ConsoleCommandId;
 
     /// All replies since the last call, oldest first.
     fn take_replies(&mut self) -> Vec<ConsoleCommandReply>;
@@ -47,7 +47,7 @@ pub trait ConsoleBackend {
     }
 
     /// Requests new data at once, for hosts that request it periodically ([`HostCapabilities::refresh`](super::HostCapabilities::refresh)).
-    fn refresh(&mut self) {}
+    fn request_refresh(&mut self) {}
 
     /// The possible completions of `line`, live values included. The line may be empty.
     fn complete_line(&self, line: &str) -> LineCompletion;
@@ -78,11 +78,11 @@ pub trait ConsoleBackend {
     fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId;
 
     /// Starts reading a topic as a consumer without a group would.
-    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId;
+    fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId;
 
     /// Starts reading all partitions of a topic.
     fn open_tail(&mut self, topic: &str, from: TailStart) -> TailId {
-        self.open_reader(&TopicTailRequest { topic: topic.to_owned(), from, ..TopicTailRequest::default() })
+        self.open_tail_reader(&TopicTailRequest { topic: topic.to_owned(), from, ..TopicTailRequest::default() })
     }
 
     /// Records that arrived since the last call, at most `limit`.

@@ -29,7 +29,7 @@ pub struct ClusterProblemDiagnosis {
 
 impl ClusterProblemDiagnosis {
     /// The suspects in a sentence, if the diagnosis cannot tell which of them is at fault.
-    pub fn candidates_sentence(&self) -> Option<String> {
+    pub fn suspects_sentence(&self) -> Option<String> {
         let names: Vec<String> = self.suspects.iter().map(ToString::to_string).collect();
         (!self.is_certain && !names.is_empty()).then(|| format!("One of these is at fault: {}.", names.join(", ")))
     }
@@ -37,12 +37,12 @@ impl ClusterProblemDiagnosis {
     /// Every sentence: symptom, cause, suspects and details.
     pub fn sentences(&self) -> impl Iterator<Item = String> {
         let first = [self.symptom.clone(), self.summary.clone()];
-        first.into_iter().chain(self.candidates_sentence()).chain(self.details.iter().cloned())
+        first.into_iter().chain(self.suspects_sentence()).chain(self.details.iter().cloned())
     }
 
     /// Whether a suspect is this broker, its disk, or one of its links.
-    pub fn involves(&self, id: BrokerId) -> bool {
-        self.suspects.iter().any(|suspect| suspect.involves(id))
+    pub fn involves_broker(&self, id: BrokerId) -> bool {
+        self.suspects.iter().any(|suspect| suspect.involves_broker(id))
     }
 }
 
@@ -163,7 +163,7 @@ impl FaultSuspect {
     }
 
     /// Whether it is this broker, its disk, or one of its links.
-    pub fn involves(&self, id: BrokerId) -> bool {
+    pub fn involves_broker(&self, id: BrokerId) -> bool {
         match self {
             FaultSuspect::Broker { broker } | FaultSuspect::Disk { broker } | FaultSuspect::ClientLink { broker } => {
                 *broker == id

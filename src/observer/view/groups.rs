@@ -281,7 +281,7 @@ pub const STUCK_AFTER_MS: u64 = 8_000;
 
 impl GroupDetail {
     /// Whether its members share records.
-    pub fn is_share(&self) -> bool {
+    pub fn is_share_group(&self) -> bool {
         self.other_kind.as_deref() == Some(SHARE_GROUP_TYPE)
     }
 

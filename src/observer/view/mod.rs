@@ -52,7 +52,7 @@ pub use partition_detail::{
 };
 pub use pipelines::{
     ApplicationFramework, LocalProcess, PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph,
-    PipelineTopic, format_client_metrics,
+    PipelineTopic, labeled_client_metrics,
 };
 pub use quorum::{
     CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, QuorumLeaderTerm, QuorumMemberView, QuorumOutage,

@@ -203,7 +203,7 @@ impl PipelineApplication {
 }
 
 /// The metrics that a client reports, each as a name and a value.
-pub fn format_client_metrics(measured: &ClientMetrics) -> Vec<(&'static str, String)> {
+pub fn labeled_client_metrics(measured: &ClientMetrics) -> Vec<(&'static str, String)> {
     let time = |us: u64| match us {
         ..10_000 => format!("{}.{} ms", us / 1_000, us / 100 % 10),
         _ => format_duration(us / 1_000),

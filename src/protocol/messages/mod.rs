@@ -116,23 +116,23 @@ fn take_varint(from: &mut Bytes) -> Result<u32, String> {
 }
 
 /// A compact length: 0 for null, otherwise the number plus one.
-fn put_length(to: &mut BytesMut, length: Option<usize>) {
+fn put_compact_length(to: &mut BytesMut, length: Option<usize>) {
     put_varint(to, length.map_or(0, |length| u32::try_from(length + 1).expect("a message is below 2 GiB")));
 }
 
-fn take_length(from: &mut Bytes) -> Result<Option<usize>, String> {
+fn take_compact_length(from: &mut Bytes) -> Result<Option<usize>, String> {
     let length = take_varint(from)?.checked_sub(1);
     length.map(|length| usize::try_from(length).map_err(truncated_error)).transpose()
 }
 
 impl NullableField for StrBytes {
     fn write_nullable(value: Option<&StrBytes>, to: &mut BytesMut) {
-        put_length(to, value.map(|text| text.len()));
+        put_compact_length(to, value.map(|text| text.len()));
         to.put_slice(value.map_or("", |text| text.as_str()).as_bytes());
     }
 
     fn read_nullable(from: &mut Bytes) -> Result<Option<StrBytes>, String> {
-        let Some(length) = take_length(from)? else { return Ok(None) };
+        let Some(length) = take_compact_length(from)? else { return Ok(None) };
         if length > from.remaining() {
             return Err(truncated_error(()));
         }
@@ -142,12 +142,12 @@ impl NullableField for StrBytes {
 
 impl<T: WireField> NullableField for Vec<T> {
     fn write_nullable(value: Option<&Vec<T>>, to: &mut BytesMut) {
-        put_length(to, value.map(Vec::len));
+        put_compact_length(to, value.map(Vec::len));
         value.into_iter().flatten().for_each(|element| element.write_to(to));
     }
 
     fn read_nullable(from: &mut Bytes) -> Result<Option<Vec<T>>, String> {
-        let Some(length) = take_length(from)? else { return Ok(None) };
+        let Some(length) = take_compact_length(from)? else { return Ok(None) };
         let mut elements = Vec::with_capacity(length.min(MAX_PREALLOCATED));
         for _ in 0..length {
             elements.push(T::read_from(from)?);
@@ -175,7 +175,7 @@ impl_non_null_fields! {
 }
 
 /// Skips tagged fields, which later versions have added.
-pub(super) fn skip_tags(from: &mut Bytes) -> Result<(), String> {
+pub(super) fn skip_tagged_fields(from: &mut Bytes) -> Result<(), String> {
     for _ in 0..take_varint(from)? {
         take_varint(from)?;
         let size = usize::try_from(take_varint(from)?).map_err(truncated_error)?;
@@ -202,7 +202,7 @@ macro_rules! message {
 
             fn read_from(from: &mut bytes::Bytes) -> Result<$name, String> {
                 let value = $name { $($field: $crate::messages::WireField::read_from(from)?,)* };
-                $crate::messages::skip_tags(from)?;
+                $crate::messages::skip_tagged_fields(from)?;
                 Ok(value)
             }
         }

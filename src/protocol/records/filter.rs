@@ -4,7 +4,9 @@
 //! state of producers do not change. A remaining record keeps its bytes, except its timestamp delta. Unlike in Kafka, a
 //! batch is compressed again with the codec's default level.
 
-use super::{BatchBodyError, Record, decode_record, iter_records, put_length, put_varint, take_nullable, take_varint};
+use super::{
+    BatchBodyError, Record, decode_record, iter_records, put_length, put_varint, take_nullable_bytes, take_varint,
+};
 use crate::batch::Batch;
 use bytes::{Buf, BufMut, BytesMut};
 
@@ -37,7 +39,7 @@ pub fn filter_batch(
     let mut body = BytesMut::with_capacity(records.bytes.len());
     let (mut count, mut max_timestamp) = (0, -1);
     for _ in 0..header.record_count.max(0) {
-        let mut bytes = take_nullable(&mut records.bytes)?.ok_or(BatchBodyError::Malformed)?;
+        let mut bytes = take_nullable_bytes(&mut records.bytes)?.ok_or(BatchBodyError::Malformed)?;
         let record = decode_record(&batch.header, bytes.clone())?;
         if !should_retain(&record) {
             continue;

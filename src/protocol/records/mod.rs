@@ -117,13 +117,13 @@ impl BatchBuilder {
         record.put_u8(0);
         put_varint(&mut record, timestamp.wrapping_sub(self.header.base_timestamp));
         put_varint(&mut record, i64::from(self.header.last_offset_delta));
-        put_nullable(&mut record, key);
-        put_nullable(&mut record, value);
+        put_nullable_bytes(&mut record, key);
+        put_nullable_bytes(&mut record, value);
         put_length(&mut record, headers.len());
         for (name, value) in headers {
             put_length(&mut record, name.len());
             record.put_slice(name.as_bytes());
-            put_nullable(&mut record, value.as_deref());
+            put_nullable_bytes(&mut record, value.as_deref());
         }
         put_length(&mut self.records, record.len());
         self.records.put_slice(&record);
@@ -145,7 +145,7 @@ impl BatchBuilder {
     }
 
     /// The size of the records so far, before compression, in bytes.
-    pub fn size_in_bytes(&self) -> usize {
+    pub fn uncompressed_size(&self) -> usize {
         self.records.len()
     }
 
@@ -200,7 +200,7 @@ impl Iterator for RecordIter {
             return None;
         }
         self.remaining -= 1;
-        let record = take_nullable(&mut self.bytes)
+        let record = take_nullable_bytes(&mut self.bytes)
             .and_then(|bytes| bytes.ok_or(BatchBodyError::Malformed))
             .and_then(|bytes| decode_record(&self.header, bytes));
         if record.is_err() {
@@ -214,14 +214,14 @@ fn decode_record(header: &BatchHeader, mut bytes: Bytes) -> Result<Record, Batch
     bytes.try_get_u8().map_err(|_| BatchBodyError::Malformed)?;
     let timestamp_delta = take_varint(&mut bytes)?;
     let offset_delta = take_varint(&mut bytes)?;
-    let key = take_nullable(&mut bytes)?;
-    let value = take_nullable(&mut bytes)?;
+    let key = take_nullable_bytes(&mut bytes)?;
+    let value = take_nullable_bytes(&mut bytes)?;
     let count = take_length(&mut bytes)?.ok_or(BatchBodyError::Malformed)?;
     // Limits the preallocation, because the count may be wrong.
     let mut headers = Vec::with_capacity(count.min(8));
     for _ in 0..count {
-        let name = take_nullable(&mut bytes)?.ok_or(BatchBodyError::Malformed)?;
-        headers.push((String::from_utf8_lossy(&name).into_owned(), take_nullable(&mut bytes)?));
+        let name = take_nullable_bytes(&mut bytes)?.ok_or(BatchBodyError::Malformed)?;
+        headers.push((String::from_utf8_lossy(&name).into_owned(), take_nullable_bytes(&mut bytes)?));
     }
     let timestamp = match header.is_log_append_time() {
         true => header.max_timestamp,
@@ -234,7 +234,7 @@ fn put_length(to: &mut BytesMut, length: usize) {
     put_varint(to, i64::try_from(length).expect("a length fits 63 bits"));
 }
 
-fn put_nullable(to: &mut BytesMut, bytes: Option<&[u8]>) {
+fn put_nullable_bytes(to: &mut BytesMut, bytes: Option<&[u8]>) {
     match bytes {
         Some(bytes) => {
             put_length(to, bytes.len());
@@ -257,7 +257,7 @@ fn take_length(from: &mut Bytes) -> Result<Option<usize>, BatchBodyError> {
     }
 }
 
-fn take_nullable(from: &mut Bytes) -> Result<Option<Bytes>, BatchBodyError> {
+fn take_nullable_bytes(from: &mut Bytes) -> Result<Option<Bytes>, BatchBodyError> {
     let Some(length) = take_length(from)? else { return Ok(None) };
     if from.len() < length {
         return Err(BatchBodyError::Malformed);

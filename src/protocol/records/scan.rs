@@ -7,7 +7,7 @@
 //!
 //! The order of fields is that of `DefaultRecord`; lengths, counts and offsets have 32 bits there, times 64.
 
-use super::{BatchBodyError, Compression, iter_records, put_length, put_varint, take_nullable, take_varint};
+use super::{BatchBodyError, Compression, iter_records, put_length, put_varint, take_nullable_bytes, take_varint};
 use crate::batch::{Batch, BatchHeader};
 use crate::varint;
 use bytes::{Buf, BufMut, BytesMut};
@@ -46,7 +46,7 @@ pub fn renumber_offsets(batch: &Batch) -> Result<Batch, BatchBodyError> {
     let mut records = iter_records(batch)?.bytes;
     let mut body = BytesMut::with_capacity(records.len());
     for offset_delta in 0..batch.header.record_count {
-        let mut rest = take_nullable(&mut records)?.ok_or(BatchBodyError::Malformed)?;
+        let mut rest = take_nullable_bytes(&mut records)?.ok_or(BatchBodyError::Malformed)?;
         let mut start = BytesMut::with_capacity(16);
         start.put_u8(rest.try_get_u8().map_err(|_| BatchBodyError::Malformed)?);
         put_varint(&mut start, take_varint(&mut rest)?);
@@ -83,13 +83,13 @@ fn scan_record(base_timestamp: i64, mut rest: RecordFieldReader<'_>) -> Result<V
     let timestamp =
         base_timestamp.checked_add(rest.read_varint(varint::MAX_BYTES_64)?).ok_or(BatchBodyError::Malformed)?;
     let offset_delta = rest.read_varint_i32()?;
-    let has_key = rest.skip_nullable()?;
-    rest.skip_nullable()?;
+    let has_key = rest.skip_nullable_bytes()?;
+    rest.skip_nullable_bytes()?;
     for _ in 0..rest.read_length()?.ok_or(BatchBodyError::Malformed)? {
-        if !rest.skip_nullable()? {
+        if !rest.skip_nullable_bytes()? {
             return Err(BatchBodyError::Malformed);
         }
-        rest.skip_nullable()?;
+        rest.skip_nullable_bytes()?;
     }
     if rest.0.is_empty() {
         Ok(ValidatedRecordSummary { timestamp, offset_delta, has_key })
@@ -131,7 +131,7 @@ impl<'a> RecordFieldReader<'a> {
 
     /// Skips nullable bytes, and returns whether they are not null.
     #[inline]
-    fn skip_nullable(&mut self) -> Result<bool, BatchBodyError> {
+    fn skip_nullable_bytes(&mut self) -> Result<bool, BatchBodyError> {
         let Some(length) = self.read_length()? else { return Ok(false) };
         self.read_bytes(length).map(|_| true)
     }
@@ -238,7 +238,7 @@ mod tests {
     fn body_with_offset_delta(batch: &Batch, delta: i64) -> Bytes {
         let mut records = batch.body().clone();
         let mut body = BytesMut::new();
-        while let Ok(Some(mut record)) = take_nullable(&mut records) {
+        while let Ok(Some(mut record)) = take_nullable_bytes(&mut records) {
             let length = record.len();
             let mut changed = BytesMut::new();
             changed.put_u8(record.get_u8());

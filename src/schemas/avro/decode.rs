@@ -23,7 +23,7 @@ impl AvroSchema {
     ///
     /// # Errors
     /// What does not fit, and why.
-    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
+    pub fn decode_to_json(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
         let text_max = TEXT_MAX.0 + TEXT_MAX.1 * bytes.len();
         let mut reader =
             AvroDecoder { avro: self, rest: bytes, text: String::with_capacity(bytes.len() * 2), text_max, depth: 0 };

@@ -11,7 +11,7 @@ impl AvroSchema {
     /// The canonical text of a parsed schema, with its references included.
     pub fn inline_references(schema: &Json, others: &[&Json], normalize: bool) -> String {
         let mut declared = ReferencedAvroTypes(BTreeMap::new());
-        others.iter().for_each(|other| declared.collect(other, ""));
+        others.iter().for_each(|other| declared.collect_declarations(other, ""));
         AvroSchema::canonical_text(&declared.inline(schema, ""), normalize)
     }
 }
@@ -28,15 +28,15 @@ fn may_contain_types(name: &str) -> bool {
 }
 
 impl<'a> ReferencedAvroTypes<'a> {
-    fn collect(&mut self, json: &'a Json, enclosing: &str) {
+    fn collect_declarations(&mut self, json: &'a Json, enclosing: &str) {
         let name = declared_name(json, enclosing);
         if let Some(name) = &name {
             self.0.insert(name.clone(), (json, enclosing.to_owned()));
         }
         let namespace = name.as_deref().map_or(enclosing, namespace_of).to_owned();
-        json.items().iter().for_each(|inner| self.collect(inner, &namespace));
+        json.items().iter().for_each(|inner| self.collect_declarations(inner, &namespace));
         let places = json.fields().iter().filter(|(name, _)| may_contain_types(name));
-        places.for_each(|(_, inner)| self.collect(inner, &namespace));
+        places.for_each(|(_, inner)| self.collect_declarations(inner, &namespace));
     }
 
     /// The same type, with each name replaced by its declaration at its first use.

@@ -74,22 +74,29 @@ fn compatibility_follows_the_avro_rules() {
         (list("int"), list("long"), &[]),
         (list("long"), list("int"), &["TYPE_MISMATCH"]),
     ] {
-        let found = CompatibilityLevel::Backward.check(&schema(&read), &schema(&written), "version 1", false);
+        let found =
+            CompatibilityLevel::Backward.find_incompatibilities(&schema(&read), &schema(&written), "version 1", false);
         let found: Vec<&str> = found.iter().map(|difference| difference.kind).collect();
         assert_eq!(found, kinds, "{written} read as {read}");
         // In the other direction the same pair has the same result.
-        let forward = CompatibilityLevel::Forward.check(&schema(&written), &schema(&read), "version 1", false);
+        let forward =
+            CompatibilityLevel::Forward.find_incompatibilities(&schema(&written), &schema(&read), "version 1", false);
         assert_eq!(forward.len(), kinds.len(), "{written} read as {read}");
-        let full = CompatibilityLevel::Full.check(&schema(&read), &schema(&written), "version 1", false);
+        let full =
+            CompatibilityLevel::Full.find_incompatibilities(&schema(&read), &schema(&written), "version 1", false);
         assert!(full.len() >= kinds.len());
-        assert!(CompatibilityLevel::None.check(&schema(&read), &schema(&written), "version 1", false).is_empty());
+        assert!(
+            CompatibilityLevel::None
+                .find_incompatibilities(&schema(&read), &schema(&written), "version 1", false)
+                .is_empty()
+        );
     }
 }
 
 #[test]
 fn an_incompatibility_names_its_path_and_schemas() {
     let (old, new) = (record(r#"{"name":"total","type":"double"}"#), record(r#"{"name":"sum","type":"double"}"#));
-    let found = CompatibilityLevel::Backward.check(&schema(&new), &schema(&old), "version 3", false);
+    let found = CompatibilityLevel::Backward.find_incompatibilities(&schema(&new), &schema(&old), "version 3", false);
     assert_eq!(
         found.iter().map(ToString::to_string).collect::<Vec<_>>(),
         [
@@ -181,7 +188,7 @@ fn values_are_decoded_to_readable_json() {
     let order = schema(&order);
     let text = r#"{"id":-7,"city":"Bern","at":"2026-01-31T12:00:00Z","total":"12.34","paid":{"Card":{"no":1}},"tags":{"a":[true,false],"b":[]}}"#;
     let bytes = order.encode(&Json::parse(text).expect("JSON")).unwrap_or_else(|error| panic!("{error}"));
-    assert_eq!(order.decode(&bytes).as_deref(), Ok(text));
+    assert_eq!(order.decode_to_json(&bytes).as_deref(), Ok(text));
     // Avro's own JSON names the type of each value of a union.
     let own = text.replace("\"Bern\"", r#"{"string":"Bern"}"#);
     assert_eq!(order.encode(&Json::parse(&own).expect("JSON")), Ok(bytes));
@@ -200,7 +207,7 @@ fn a_schema_error_names_the_field_path() {
     assert_eq!(error_of(r#"{"id":1.5}"#), "id: a number is no long");
     let bytes = order.encode(&Json::parse(r#"{"id":1}"#).expect("JSON")).expect("the default fills in");
     assert_eq!(bytes, [2, 0]);
-    let wrong = |bytes: &[u8]| order.decode(bytes).expect_err("no order").to_string();
+    let wrong = |bytes: &[u8]| order.decode_to_json(bytes).expect_err("no order").to_string();
     assert_eq!(wrong(&[2]), "lines: it needs 1 byte, and 0 are left");
     assert_eq!(wrong(&[2, 0, 9]), "1 bytes are left after its end");
 }
@@ -215,7 +222,7 @@ fn defaults_come_from_the_schema_and_nothing_is_lost() {
     let round_trip = |text: &str| {
         let bytes =
             schema.encode(&Json::parse_with_duplicates(text).expect("JSON")).map_err(|error| error.to_string())?;
-        schema.decode(&bytes).map_err(|error| error.to_string())
+        schema.decode_to_json(&bytes).map_err(|error| error.to_string())
     };
     let uuid = "30313233-3435-3637-3839-616263646566";
     assert_eq!(round_trip("{}"), Ok(format!(r#"{{"paid":"2.56","day":"1970-01-02","u":"{uuid}"}}"#)));
@@ -229,11 +236,11 @@ fn defaults_come_from_the_schema_and_nothing_is_lost() {
 #[test]
 fn decoding_hostile_records_terminates() {
     let nulls = schema(r#"{"type":"array","items":"null"}"#);
-    assert!(nulls.decode(&[0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0]).is_err());
+    assert!(nulls.decode_to_json(&[0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0]).is_err());
     let list = schema(&record(r#"{"name":"next","type":["null","Order"]}"#));
-    assert!(list.decode(&[2; 100_000]).expect_err("too deep").to_string().contains("deeper"));
+    assert!(list.decode_to_json(&[2; 100_000]).expect_err("too deep").to_string().contains("deeper"));
     let never = schema(&record(r#"{"name":"self","type":"Order"}"#));
-    assert!(never.decode(&[]).is_err() && never.encode(&Json::Null).is_err());
+    assert!(never.decode_to_json(&[]).is_err() && never.encode(&Json::Null).is_err());
 }
 
 fn any_type() -> impl Strategy<Value = String> {
@@ -262,10 +269,10 @@ proptest! {
     #[test]
     fn decoded_values_round_trip(kind in any_type(), bytes in proptest::collection::vec(any::<u8>(), 0..40)) {
         let schema = schema(&kind);
-        if let Ok(text) = schema.decode(&bytes) {
+        if let Ok(text) = schema.decode_to_json(&bytes) {
             let value = Json::parse(&text).expect("JSON");
             let again = schema.encode(&value).map_err(|error| TestCaseError::fail(format!("{text}: {error}")))?;
-            let again = schema.decode(&again).map_err(|error| TestCaseError::fail(format!("{text}: {error}")))?;
+            let again = schema.decode_to_json(&again).map_err(|error| TestCaseError::fail(format!("{text}: {error}")))?;
             prop_assert_eq!(Json::parse(&again), Ok(value));
         }
     }

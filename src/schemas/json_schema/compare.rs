@@ -227,12 +227,12 @@ impl JsonCompatChecker<'_> {
         if self.depth > DEPTH_MAX || self.steps > STEPS_MAX {
             self.add_incompatibility("TYPE_CHANGED", at, "the schemas are too large to compare".to_owned());
         } else {
-            self.compare_by_form(old, new, documents, at);
+            self.compare_by_shape(old, new, documents, at);
         }
         self.depth -= 1;
     }
 
-    fn compare_by_form(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
+    fn compare_by_shape(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         match (classify_schema(old), classify_schema(new)) {
             (_, JsonSchemaShape::Any) | (JsonSchemaShape::Never, _) => {}

@@ -96,7 +96,7 @@ impl JsonSchema {
             if name.is_empty() { (from, &self.documents[from].1) } else { self.find_document(name, from)? };
         let schema = if fragment.is_empty() || fragment.starts_with('/') {
             fragment.split('/').skip(1).try_fold(root, |at, part| {
-                let part = unescape_pointer(part);
+                let part = unescape_pointer_segment(part);
                 match at {
                     Json::List(items) => items.get(part.parse::<usize>().ok()?),
                     at => at.get(&part),
@@ -209,7 +209,7 @@ fn find_by_id<'a>(json: &'a Json, base: &str, names: &[&str]) -> Option<&'a Json
 }
 
 /// A part of a JSON pointer (RFC 6901), without its escapes and those of URIs.
-fn unescape_pointer(part: &str) -> String {
+fn unescape_pointer_segment(part: &str) -> String {
     percent_decode_str(part).decode_utf8_lossy().replace("~1", "/").replace("~0", "~")
 }
 

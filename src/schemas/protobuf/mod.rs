@@ -89,7 +89,7 @@ fn rename_descriptor(bytes: &[u8], name: &str) -> Result<Vec<u8>, String> {
 }
 
 /// Adds a file to the pool, with its imports that need no reference.
-fn add_file(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<(), String> {
+fn add_file_to_pool(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<(), String> {
     let bytes = decode_base64_descriptor(text).map(|bytes| rename_descriptor(&bytes, name)).transpose()?;
     let file = match &bytes {
         Some(bytes) => FileDescriptorProto::decode(bytes.as_slice()).map_err(|error| format_error_chain(&error))?,
@@ -99,7 +99,7 @@ fn add_file(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<(), Str
         if let Some(source) =
             builtin::builtin_proto_source(imported).filter(|_| pool.get_file_by_name(imported).is_none())
         {
-            add_file(pool, imported, &source)?;
+            add_file_to_pool(pool, imported, &source)?;
         }
     }
     // The bytes contain options that other files declare; the parsed `file` does not.
@@ -120,22 +120,22 @@ impl ProtobufSchema {
         let mut pool = DescriptorPool::global();
         for (name, text) in others {
             if pool.get_file_by_name(name).is_none() {
-                add_file(&mut pool, name, text).map_err(|reason| format!("{name}: {reason}"))?;
+                add_file_to_pool(&mut pool, name, text).map_err(|reason| format!("{name}: {reason}"))?;
             }
         }
         let before = pool.clone();
-        add_file(&mut pool, MAIN_FILE_NAME, text)?;
+        add_file_to_pool(&mut pool, MAIN_FILE_NAME, text)?;
         let file = pool.get_file_by_name(MAIN_FILE_NAME).ok_or("its file is not there")?;
         let declared = file.messages().len() + file.enums().len() + file.extensions().len() + file.services().len();
         if declared + file.public_dependencies().len() == 0 {
             return Err("there is no message in it".to_owned());
         }
-        let source = decode_base64_descriptor(text).and_then(|_| round_trip_source(&file, before));
+        let source = decode_base64_descriptor(text).and_then(|_| source_if_round_trips(&file, before));
         Ok((ProtobufSchema { file }, source.unwrap_or_else(|| text.to_owned())))
     }
 
     /// The tokens of a text, without comments and white space.
-    pub fn normalize(text: &str) -> String {
+    pub fn normalize_source(text: &str) -> String {
         parser::normalize_source(text).unwrap_or_else(|_| text.to_owned())
     }
 
@@ -185,7 +185,7 @@ impl ProtobufSchema {
     ///
     /// # Errors
     /// Why it does not fit.
-    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
+    pub fn decode_to_json(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
         let (message, bytes) = self.read_message_type(bytes)?;
         let name = message.full_name().to_owned();
         let message = DynamicMessage::decode(message, bytes);
@@ -208,9 +208,9 @@ impl ProtobufSchema {
 }
 
 /// The source of a file, if it gives the same file when parsed.
-fn round_trip_source(file: &FileDescriptor, mut pool: DescriptorPool) -> Option<String> {
+fn source_if_round_trips(file: &FileDescriptor, mut pool: DescriptorPool) -> Option<String> {
     let text = print::format_file(file);
-    add_file(&mut pool, MAIN_FILE_NAME, &text).ok()?;
+    add_file_to_pool(&mut pool, MAIN_FILE_NAME, &text).ok()?;
     (pool.get_file_by_name(MAIN_FILE_NAME)?.encode_to_vec() == file.encode_to_vec()).then_some(text)
 }
 

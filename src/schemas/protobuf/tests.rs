@@ -74,14 +74,14 @@ fn values_are_decoded_to_readable_json() {
     let order = schema(order);
     let text = r#"{"id":7,"city":"Bern","at":"2026-01-31T12:00:00Z","counts":{"a":1},"kind":"PAID","lines":[{"n":1},{"n":0}]}"#;
     let bytes = encoded(&order, text).unwrap_or_else(|error| panic!("{error}"));
-    assert_eq!(order.decode(&bytes).as_deref(), Ok(text));
+    assert_eq!(order.decode_to_json(&bytes).as_deref(), Ok(text));
     // A nested message of the first one: two indexes in zigzag encoding.
     let line = order.file.messages().next().expect("Order").child_messages().position(|inner| inner.name() == "Line");
     let index = u8::try_from(2 * line.expect("it is there")).expect("small");
-    assert_eq!(order.decode(&[4, 0, index, 8, 5]).as_deref(), Ok(r#"{"n":5}"#));
+    assert_eq!(order.decode_to_json(&[4, 0, index, 8, 5]).as_deref(), Ok(r#"{"n":5}"#));
     assert!(encoded(&order, r#"{"town":1}"#).expect_err("no such field").to_string().contains("town"));
     for wrong in [&[][..], &[2, 8], &[0, 0xff], &[0xff; 12], &[0x7e, 0]] {
-        assert!(order.decode(wrong).is_err(), "{wrong:?}");
+        assert!(order.decode_to_json(wrong).is_err(), "{wrong:?}");
     }
 }
 
@@ -103,7 +103,7 @@ fn imports_resolve_to_the_references() {
     let order = "syntax = \"proto3\"; import \"customer.proto\"; message Order { Customer by = 1; }";
     let (order, _) = ProtobufSchema::parse(order, &[("customer.proto", customer)]).expect("a schema");
     let text = r#"{"by":{"name":"Anna"}}"#;
-    assert_eq!(encoded(&order, text).and_then(|bytes| order.decode(&bytes)).as_deref(), Ok(text));
+    assert_eq!(encoded(&order, text).and_then(|bytes| order.decode_to_json(&bytes)).as_deref(), Ok(text));
     assert!(ProtobufSchema::parse("syntax = \"proto3\"; import \"none.proto\";", &[]).is_err());
     assert!(ProtobufSchema::parse("message", &[]).is_err() && ProtobufSchema::parse("", &[]).is_err());
 }
@@ -136,13 +136,13 @@ fn every_record_decodes_to_json() {
         ("0042070a034348461002", r#"{"city":"","price":{"currency_code":"CHF","units":2,"nanos":0}"#),
     ] {
         let (bytes, text) = (from_hex(bytes), format!("{text}{rest}"));
-        assert_eq!(event.decode(&bytes), Ok(text.clone()));
-        assert_eq!(encoded(&event, &text).and_then(|bytes| event.decode(&bytes)), Ok(text));
+        assert_eq!(event.decode_to_json(&bytes), Ok(text.clone()));
+        assert_eq!(encoded(&event, &text).and_then(|bytes| event.decode_to_json(&bytes)), Ok(text));
     }
     let numbers = r#"{"city":"","share":0.1,"names":{"-1":"b","2":"a"},"id":18446744073709551615}"#;
-    assert_eq!(encoded(&event, numbers).and_then(|bytes| event.decode(&bytes)).as_deref(), Ok(numbers));
+    assert_eq!(encoded(&event, numbers).and_then(|bytes| event.decode_to_json(&bytes)).as_deref(), Ok(numbers));
     assert_eq!(
-        encoded(&event, r#"{"id":"7","share":"NaN"}"#).and_then(|bytes| event.decode(&bytes)).as_deref(),
+        encoded(&event, r#"{"id":"7","share":"NaN"}"#).and_then(|bytes| event.decode_to_json(&bytes)).as_deref(),
         Ok(r#"{"city":"","share":"NaN","names":{},"id":7}"#)
     );
     for (wrong, reason) in [
@@ -175,7 +175,7 @@ fn decoding_hostile_records_terminates() {
     for _ in 0..2_000 {
         inner = field(10, &[field(10, b"x/A"), field(18, &inner)].concat());
     }
-    assert!(event.decode(&[vec![0], inner].concat()).is_ok());
+    assert!(event.decode_to_json(&[vec![0], inner].concat()).is_ok());
 }
 
 #[test]

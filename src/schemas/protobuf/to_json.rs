@@ -30,7 +30,7 @@ pub(super) fn to_json(message: &DynamicMessage, bytes: usize) -> String {
 }
 
 fn write_message(message: &DynamicMessage, out: &mut ProtoJsonWriter) {
-    if !write_well_known(message, out) {
+    if !try_write_well_known(message, out) {
         out.text.push('{');
         write_fields(message, false, out);
         out.text.push('}');
@@ -57,7 +57,7 @@ fn write_fields(message: &DynamicMessage, mut needs_comma: bool, out: &mut Proto
 }
 
 /// Adds a message with a special notation. False: it has none, or none for this value.
-fn write_well_known(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
+fn try_write_well_known(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
     let descriptor = message.descriptor();
     let Some(name) = descriptor.full_name().strip_prefix("google.protobuf.") else { return false };
     match name {
@@ -112,7 +112,7 @@ fn write_any(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
         Some(inner) => {
             let before = out.text.len();
             out.text.push_str(",\"value\":");
-            if !self::write_well_known(&inner, out) {
+            if !self::try_write_well_known(&inner, out) {
                 out.text.truncate(before);
                 write_fields(&inner, true, out);
             }

@@ -108,17 +108,17 @@ impl RegistrySchemaIndex {
     }
 
     /// The lowest id of a schema with this identity.
-    pub fn find_id(&self, fingerprint: &SchemaFingerprint) -> Option<i32> {
+    pub fn id_by_fingerprint(&self, fingerprint: &SchemaFingerprint) -> Option<i32> {
         self.ids_by_fingerprint.get(fingerprint)?.first().copied()
     }
 
     /// The highest id so far.
-    pub fn last_id(&self) -> i32 {
+    pub fn highest_id(&self) -> i32 {
         self.last_id
     }
 
     /// The subjects and versions with the schema of an id.
-    pub fn versions_by_id(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
+    pub fn subject_versions_by_id(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
         let keys = self.schemas.get(&id).into_iter().flat_map(|known| &known.versions);
         let is_included = move |key: &&SubjectVersion| deleted || self.version(key).is_some_and(|it| !it.is_deleted);
         keys.filter(is_included).map(|(subject, version)| (subject.as_str(), *version))

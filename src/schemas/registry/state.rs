@@ -123,13 +123,13 @@ impl RegistryState {
     }
 
     /// The highest id so far.
-    pub fn last_id(&self) -> i32 {
-        self.index.last_id()
+    pub fn max_schema_id(&self) -> i32 {
+        self.index.highest_id()
     }
 
     /// The subjects and versions with the schema of an id.
-    pub fn versions_by_id(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
-        self.index.versions_by_id(id, deleted)
+    pub fn versions_with_schema_id(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
+        self.index.subject_versions_by_id(id, deleted)
     }
 
     /// The subjects with a prefix that have an included version.
@@ -195,7 +195,7 @@ impl RegistryState {
     }
 
     /// The ids of the schemas that reference a version.
-    pub fn referencing_ids(&self, subject: &str, version: i32, deleted: bool) -> Vec<i32> {
+    pub fn referencing_schema_ids(&self, subject: &str, version: i32, deleted: bool) -> Vec<i32> {
         let is_last = self.index.latest_undeleted(subject).is_some_and(|(last, _)| last == version);
         let mut ids: Vec<i32> = self.index.referencing_ids(subject, version, deleted).collect();
         if is_last {
@@ -207,13 +207,14 @@ impl RegistryState {
     }
 
     /// The settings of a subject itself, or of all if its name is empty.
-    pub fn config(&self, subject: &str) -> Option<SubjectConfig> {
+    pub fn explicit_config(&self, subject: &str) -> Option<SubjectConfig> {
         self.configs.get(subject).copied()
     }
 
     /// The effective settings of a subject.
     pub fn effective_config(&self, subject: &str) -> EffectiveSubjectConfig {
-        let (own, all) = (self.config(subject).unwrap_or_default(), self.config("").unwrap_or_default());
+        let (own, all) =
+            (self.explicit_config(subject).unwrap_or_default(), self.explicit_config("").unwrap_or_default());
         EffectiveSubjectConfig {
             compatibility: own.compatibility.or(all.compatibility).unwrap_or(CompatibilityLevel::Backward),
             is_lenient: own.is_lenient.or(all.is_lenient).unwrap_or(false),
@@ -222,13 +223,13 @@ impl RegistryState {
     }
 
     /// The mode of a subject itself, or of all if its name is empty.
-    pub fn mode(&self, subject: &str) -> Option<RegistryMode> {
+    pub fn explicit_mode(&self, subject: &str) -> Option<RegistryMode> {
         self.modes.get(subject).copied()
     }
 
     /// The effective mode of a subject.
     pub fn effective_mode(&self, subject: &str) -> RegistryMode {
-        self.mode(subject).or_else(|| self.mode("")).unwrap_or(RegistryMode::ReadWrite)
+        self.explicit_mode(subject).or_else(|| self.explicit_mode("")).unwrap_or(RegistryMode::ReadWrite)
     }
 
     /// Parses a schema, and replaces its text by the canonical form.
@@ -283,7 +284,7 @@ impl RegistryState {
         let mut found = Vec::new();
         for (version, old) in versions.into_iter().rev() {
             let old = self.parse_and_canonicalize(&mut RawSchema::clone(&old.source), false)?;
-            let differences = level.check(new, &old, &format!("version {version}"), is_lenient);
+            let differences = level.find_incompatibilities(new, &old, &format!("version {version}"), is_lenient);
             found.extend(differences.iter().map(ToString::to_string));
         }
         if !found.is_empty() {
@@ -382,7 +383,7 @@ impl RegistryState {
             given => given.unwrap_or(last + 1),
         };
         let fingerprint = source.fingerprint();
-        let id = id.or_else(|| self.index.find_id(&fingerprint)).unwrap_or(self.last_id() + 1);
+        let id = id.or_else(|| self.index.id_by_fingerprint(&fingerprint)).unwrap_or(self.max_schema_id() + 1);
         let source = match self.index.schema_by_id(id) {
             Some(_) if self.index.fingerprint(id) != Some(&fingerprint) => {
                 return Err(registry_error(42207, format!("another schema has the number {id}")));
@@ -396,7 +397,7 @@ impl RegistryState {
         // This one replaces an older version that was deleted.
         let older = self.index.versions(subject).filter(|(_, it)| it.is_deleted && it.id == id);
         let older = older.map(|(version, _)| *version).filter(|older| *older < number);
-        let free = older.filter(|older| self.referencing_ids(subject, *older, true).is_empty());
+        let free = older.filter(|older| self.referencing_schema_ids(subject, *older, true).is_empty());
         records.extend(
             free.map(|older| SchemasTopicRecord {
                 key: SchemasTopicKey::Schema(subject.to_owned(), older),
@@ -407,7 +408,7 @@ impl RegistryState {
     }
 
     fn check_unreferenced(&self, subject: &str, version: i32, deleted: bool) -> Result<(), RegistryError> {
-        match self.referencing_ids(subject, version, deleted).first() {
+        match self.referencing_schema_ids(subject, version, deleted).first() {
             Some(id) => Err(registry_error(42206, format!("the schema {id} needs version {version} of {subject}"))),
             None => Ok(()),
         }
@@ -447,8 +448,8 @@ impl RegistryState {
 
     /// The settings that are removed with the last version of a subject.
     fn config_tombstones(&self, subject: &str) -> Vec<SchemasTopicRecord> {
-        let mode = self.mode(subject).map(|_| SchemasTopicKey::Mode(subject.to_owned()));
-        let config = self.config(subject).map(|_| SchemasTopicKey::Config(subject.to_owned()));
+        let mode = self.explicit_mode(subject).map(|_| SchemasTopicKey::Mode(subject.to_owned()));
+        let config = self.explicit_config(subject).map(|_| SchemasTopicKey::Config(subject.to_owned()));
         mode.into_iter().chain(config).map(|key| SchemasTopicRecord { key, value: None }).collect()
     }
 
@@ -468,9 +469,9 @@ impl RegistryState {
             return Err(registry_error(40405, format!("{subject} has to be deleted before it is removed for good")));
         }
         let versions = if is_permanent { all.iter().map(|(version, _)| *version).collect() } else { live };
-        let own = |id: &i32| self.versions_by_id(*id, true).all(|(other, _)| other == subject);
+        let own = |id: &i32| self.versions_with_schema_id(*id, true).all(|(other, _)| other == subject);
         for version in &versions {
-            if self.referencing_ids(subject, *version, is_permanent).iter().any(|id| !own(id)) {
+            if self.referencing_schema_ids(subject, *version, is_permanent).iter().any(|id| !own(id)) {
                 self.check_unreferenced(subject, *version, is_permanent)?;
             }
         }
@@ -488,7 +489,7 @@ impl RegistryState {
 
     /// Changes the given settings, and keeps the others.
     pub fn plan_set_config(&self, subject: &str, requested: SubjectConfig) -> PlannedRegistryWrite<SubjectConfig> {
-        let old = self.config(subject).unwrap_or_default();
+        let old = self.explicit_config(subject).unwrap_or_default();
         let config = SubjectConfig {
             compatibility: requested.compatibility.or(old.compatibility),
             is_lenient: requested.is_lenient.or(old.is_lenient),
@@ -510,7 +511,7 @@ impl RegistryState {
 
     /// Removes the settings of a subject, or of all. Returns the old ones.
     pub fn plan_delete_config(&self, subject: &str) -> Result<PlannedRegistryWrite<SubjectConfig>, RegistryError> {
-        let old = match self.config(subject) {
+        let old = match self.explicit_config(subject) {
             None if !subject.is_empty() => return Err(registry_error(40401, format!("nothing is set for {subject}"))),
             old => old.unwrap_or_default(),
         };
@@ -549,7 +550,7 @@ impl RegistryState {
 
     /// Removes the mode of a subject, or of all. Returns the old one.
     pub fn plan_delete_mode(&self, subject: &str) -> Result<PlannedRegistryWrite<RegistryMode>, RegistryError> {
-        let old = match self.mode(subject) {
+        let old = match self.explicit_mode(subject) {
             None if !subject.is_empty() => {
                 return Err(registry_error(40409, format!("{subject} has no mode of its own")));
             }

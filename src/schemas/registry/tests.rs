@@ -46,7 +46,7 @@ fn the_same_schema_has_one_id_and_one_version_per_subject() {
     assert_eq!(register(state, "a", &order(&[ID])), Ok((1, 1)), "again");
     assert_eq!(register(state, "b", &order(&[ID])), Ok((1, 1)), "elsewhere");
     assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((2, 2)));
-    assert_eq!(state.versions_by_id(1, false).collect::<Vec<_>>(), [("a", 1), ("b", 1)]);
+    assert_eq!(state.versions_with_schema_id(1, false).collect::<Vec<_>>(), [("a", 1), ("b", 1)]);
     assert_eq!(state.version("a", None, false).map(|(version, it)| (version, it.id)), Ok((2, 2)));
 }
 
@@ -141,7 +141,7 @@ fn a_referenced_schema_cannot_be_deleted() {
     };
     assert_eq!(register(state, "order", &reference(2)), Err(42201), "there is no such version");
     assert_eq!(register(state, "order", &reference(1)), Ok((1, 2)));
-    assert_eq!(state.referencing_ids("customer", 1, false), [2]);
+    assert_eq!(state.referencing_schema_ids("customer", 1, false), [2]);
     assert_eq!(
         state.plan_delete_version("customer", Some(1), false).map(|_| ()).map_err(|error| error.code),
         Err(42206)
@@ -222,7 +222,7 @@ fn a_schema_keeps_its_text_and_comments_do_not_change_its_id() {
     let sale = |version| with_fields(typed_body("PROTOBUF", user), &[("references", reference(version))]);
     assert_eq!(register(state, "c", &sale(-1)), Ok((1, 3)), "the last version");
     assert_eq!(register(state, "c", &sale(1)), Ok((1, 3)), "which is this one");
-    assert_eq!(state.referencing_ids("meta", 1, false), [3]);
+    assert_eq!(state.referencing_schema_ids("meta", 1, false), [3]);
 }
 
 #[test]

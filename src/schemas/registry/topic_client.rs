@@ -149,7 +149,7 @@ async fn run_topic_client(
                 None => return,
             },
             () = writer.step(POLL_TIMEOUT), if !in_flight.is_empty() => {
-                for delivery in writer.client.take_deliveries() {
+                for delivery in writer.client.take_delivery_reports() {
                     on_delivery(&mut in_flight, delivery.record, delivery.outcome.map_err(|reason| reason.to_string()));
                 }
             }
@@ -193,7 +193,7 @@ fn on_delivery(in_flight: &mut VecDeque<PendingRegistryWrite>, record: u64, outc
 fn apply_records(reader: &mut TcpClientDriver<Consumer>, shared: &SharedSchemaRegistryState) {
     let records = reader.client.take_records();
     let error = reader.client.take_errors().into_iter().next().map(|error| error.message);
-    let error = error.or_else(|| reader.last_failure().map(str::to_owned));
+    let error = error.or_else(|| reader.last_connection_failure().map(str::to_owned));
     let mut replayed = shared.lock();
     for record in records {
         let record = record.record;

@@ -39,7 +39,7 @@ pub fn referenced_tables(db: &mut Connection, sql: &str) -> rusqlite::Result<Ref
     let found = Arc::new(Mutex::new(ReferencedTables::default()));
     let collected = Arc::clone(&found);
     db.authorizer(Some(move |context: AuthContext<'_>| {
-        let mut collected = super::super::lock(&collected);
+        let mut collected = super::super::lock_unpoisoned(&collected);
         match context.action {
             AuthAction::Read { table_name, .. } => _ = collected.read.insert(table_name.to_owned()),
             AuthAction::Insert { table_name } => _ = collected.written.insert(table_name.to_owned()),
@@ -51,7 +51,7 @@ pub fn referenced_tables(db: &mut Connection, sql: &str) -> rusqlite::Result<Ref
     let prepared = db.prepare(sql).map(drop);
     db.authorizer(None::<fn(AuthContext<'_>) -> Authorization>)?;
     prepared?;
-    let mut tables = std::mem::take(&mut *super::super::lock(&found));
+    let mut tables = std::mem::take(&mut *super::super::lock_unpoisoned(&found));
     tables.read.extend(scanned_tables(db, sql)?);
     tables.read.retain(|name| !name.starts_with("sqlite_"));
     Ok(tables)

@@ -5,7 +5,7 @@
 use super::super::SqlContext;
 use super::super::decoding::{self, KeyOrValue};
 use super::super::range::TopicScanRange;
-use super::super::statement::{quote_identifier, sqlite_message};
+use super::super::statement::{quote_identifier, sqlite_error_message};
 use super::super::topic_reader::PartitionOffsetRanges;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_net::TcpClientDriver;
@@ -36,7 +36,7 @@ impl Drop for CompactedTopicTable {
 }
 
 /// Reads new records, after the first ones.
-async fn run_update_reader(
+async fn follow_topic_updates(
     config: ConnectionConfig,
     ends: PartitionOffsetRanges,
     updates: mpsc::Sender<Result<Vec<ConsumerRecord>, String>>,
@@ -69,11 +69,11 @@ impl CompactedTopicTable {
     pub fn create_and_load(db: &Connection, shared: &SqlContext, topic: &str) -> Result<CompactedTopicTable, String> {
         let columns = "partition integer, offset integer, timestamp integer, key text primary key, value text, headers text, topic text";
         let make = format!("create temp table {} ({columns})", quote_identifier(topic));
-        db.execute_batch(&make).map_err(|error| sqlite_message(&error))?;
+        db.execute_batch(&make).map_err(|error| sqlite_error_message(&error))?;
         let (sender, updates) = mpsc::channel(CHANNEL_CAPACITY);
         let task = shared
             .runtime
-            .spawn(run_update_reader(shared.config.clone(), shared.offset_bounds(topic), sender))
+            .spawn(follow_topic_updates(shared.config.clone(), shared.offset_bounds(topic), sender))
             .abort_handle();
         let lookup = CompactedTopicTable { topic: topic.to_owned(), updates, task };
         let mut feed = shared.open_reader(topic, &TopicScanRange::default());
@@ -81,7 +81,7 @@ impl CompactedTopicTable {
             records
                 .iter()
                 .try_for_each(|record| lookup.upsert(db, shared, partition, record))
-                .map_err(|error| sqlite_message(&error))?;
+                .map_err(|error| sqlite_error_message(&error))?;
         }
         Ok(lookup)
     }
@@ -93,7 +93,7 @@ impl CompactedTopicTable {
     pub(crate) fn apply_updates(&mut self, db: &Connection, shared: &SqlContext) -> Result<(), String> {
         while let Ok(updates) = self.updates.try_recv() {
             for ConsumerRecord { partition, record, .. } in updates? {
-                self.upsert(db, shared, partition.partition, &record).map_err(|error| sqlite_message(&error))?;
+                self.upsert(db, shared, partition.partition, &record).map_err(|error| sqlite_error_message(&error))?;
             }
         }
         Ok(())

@@ -11,7 +11,7 @@ mod lookup;
 mod processor;
 
 use super::statement::quote_identifier;
-use super::{QueryError, SqlInsertDestination, SqlSession, lock};
+use super::{QueryError, SqlInsertDestination, SqlSession, lock_unpoisoned};
 use kafkarium_admin::topic_copy;
 use kafkarium_client::consumer::OffsetResetStrategy;
 use kafkarium_client::producer::ProducerRecord;
@@ -64,8 +64,9 @@ impl SqlSession {
         while !self.shared.monitor.should_stop() {
             let mut processor =
                 SqlTransactionalProcessor::open(&self.shared.config, &plan.stream, group, reset, &transactional_id);
-            let ended = self.process_stream(&mut processor, &mut plan, &mut statement, &mut progress, on_progress);
-            self.shared.runtime.block_on(processor.leave());
+            let ended =
+                self.process_until_stopped(&mut processor, &mut plan, &mut statement, &mut progress, on_progress);
+            self.shared.runtime.block_on(processor.leave_group());
             if let Some(reason) = ended.map_err(QueryError::Query)? {
                 on_progress(progress, Some(&reason));
                 std::thread::sleep(RESTART_BACKOFF);
@@ -75,7 +76,7 @@ impl SqlSession {
     }
 
     /// Processes until the user ends it, or a restart is needed: then it returns why.
-    fn process_stream(
+    fn process_until_stopped(
         &self,
         processor: &mut SqlTransactionalProcessor,
         plan: &mut StreamQueryPlan,
@@ -124,12 +125,12 @@ impl SqlSession {
     ) -> Result<Vec<ProducerRecord>, String> {
         self.shared.reset_query_start();
         {
-            let mut state = lock(&self.shared.state);
+            let mut state = lock_unpoisoned(&self.shared.state);
             state.overrides.insert(stream.to_owned(), records);
             state.insert_target = SqlInsertDestination::Collected(Vec::new());
         }
-        statement.raw_execute().map_err(|error| super::sqlite_message(&error))?;
-        match std::mem::take(&mut lock(&self.shared.state).insert_target) {
+        statement.raw_execute().map_err(|error| super::sqlite_error_message(&error))?;
+        match std::mem::take(&mut lock_unpoisoned(&self.shared.state).insert_target) {
             SqlInsertDestination::Collected(records) => Ok(records),
             _ => Ok(Vec::new()),
         }
@@ -159,7 +160,7 @@ impl SqlSession {
         if named.read.contains(target) {
             return reject(format!("{target} would be read and written, for ever: insert into another topic"));
         }
-        let settings = topic_copy::fetch_all_configs(&topics, self.catalog.transport()).map_err(QueryError::Query)?;
+        let settings = topic_copy::fetch_topic_configs(&topics, self.catalog.transport()).map_err(QueryError::Query)?;
         let is_compacted = |name: &&String| {
             let own = settings.get(*name).map(|settings| settings.overrides.as_slice()).unwrap_or_default();
             own.iter().any(|setting| setting.key == "cleanup.policy" && setting.value.contains("compact"))

@@ -85,11 +85,11 @@ fn build_batches(records: &[ProducerRecord]) -> Result<BTreeMap<TopicPartition, 
     for record in records {
         let at = TopicPartition::new(&record.topic, record.partition.expect("it was given one"));
         let (builder, bytes, full) = open.entry(at).or_insert_with(|| (BatchBuilder::new(), 0, Vec::new()));
-        if *bytes > 0 && *bytes + record.size() > BATCH_BYTES {
+        if *bytes > 0 && *bytes + record.estimated_size() > BATCH_BYTES {
             full.push(build(std::mem::take(builder))?);
             *bytes = 0;
         }
-        *bytes += record.size();
+        *bytes += record.estimated_size();
         builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
     }
     let close = |(at, (builder, _, mut full)): (TopicPartition, (BatchBuilder, usize, Vec<Batch>))| {
@@ -154,7 +154,7 @@ impl SqlTransactionalProcessor {
             ));
         }
         let mut errors = self.source.client.take_errors();
-        errors.extend(self.source.client.member().failure().cloned());
+        errors.extend(self.source.client.member().fatal_error().cloned());
         if let Some(error) = errors.into_iter().next() {
             return Err(error.message);
         }
@@ -197,11 +197,11 @@ impl SqlTransactionalProcessor {
 
     /// Sends the offsets of the group, once everything is written.
     fn send_offsets(&mut self) {
-        if self.target.client.written_offsets().is_none() {
+        if self.target.client.written_base_offsets().is_none() {
             return;
         }
         let Some(attempt) = &self.attempt else { return };
-        self.target.client.set_offsets(TxnGroupOffsets {
+        self.target.client.set_offsets_to_commit(TxnGroupOffsets {
             group: self.group.clone(),
             member_id: attempt.member.clone(),
             instance_id: None,
@@ -232,7 +232,7 @@ impl SqlTransactionalProcessor {
 
     /// The records to process now: those of a transaction that was aborted, or new ones. Empty while it has to wait.
     pub(crate) fn next_batch(&mut self) -> &[ConsumerRecord] {
-        if self.target.client.has_transaction() || self.source.client.member().valid_generation().is_none() {
+        if self.target.client.has_transaction() || self.source.client.member().owned_partitions_generation().is_none() {
             return &[];
         }
         let mut bytes = self.batch.iter().map(record_size).sum::<usize>();
@@ -252,7 +252,7 @@ impl SqlTransactionalProcessor {
     pub fn write_results(&mut self, records: &[ProducerRecord]) -> Result<(), String> {
         let member = self.source.client.member();
         // The group may have removed it meanwhile: then the records come again.
-        let Some(generation) = member.valid_generation() else { return Ok(()) };
+        let Some(generation) = member.owned_partitions_generation() else { return Ok(()) };
         let next_position = |read: &ConsumerRecord| {
             let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             (read.partition.clone(), position)
@@ -274,10 +274,10 @@ impl SqlTransactionalProcessor {
     }
 
     /// Leaves the group.
-    pub async fn leave(&mut self) {
+    pub async fn leave_group(&mut self) {
         let now_ms = self.source.now_ms();
         self.source.client.leave(now_ms, LEAVE_TIMEOUT_MS);
-        while !self.source.client.member().has_left() {
+        while !self.source.client.member().has_left_or_failed() {
             self.source.step(POLL_TIMEOUT).await;
         }
     }

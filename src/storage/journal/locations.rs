@@ -27,7 +27,7 @@ struct JournalSegmentIndex {
 
 impl JournalIndex {
     /// Adds the next writes of a segment.
-    pub fn add(&self, first_op: WriteSeq, file: &Arc<JournalSegmentFile>, payload_positions: &[u64]) {
+    pub fn add_payload_positions(&self, first_op: WriteSeq, file: &Arc<JournalSegmentFile>, payload_positions: &[u64]) {
         let mut segments = self.segments.write().unwrap_or_else(PoisonError::into_inner);
         let segment = segments
             .entry(first_op)

@@ -80,7 +80,7 @@ impl CrcSeed {
         crc32c::crc32c_append(crc, covered)
     }
 
-    fn end_mark(self, next_op: WriteSeq) -> [u8; END_MARK] {
+    fn encode_end_mark(self, next_op: WriteSeq) -> [u8; END_MARK] {
         let mut mark = [0; END_MARK];
         mark[4..8].copy_from_slice(&self.crc(0, &next_op.to_le_bytes()).to_le_bytes());
         mark[8..].copy_from_slice(&next_op.to_le_bytes());
@@ -181,7 +181,7 @@ impl JournalEncoder {
             }
         }
         let from = self.arena.len();
-        self.arena.put_slice(&seed.end_mark(first_op + ops.len() as u64));
+        self.arena.put_slice(&seed.encode_end_mark(first_op + ops.len() as u64));
         self.push_arena_chunk(from);
         bytes as u64
     }
@@ -202,7 +202,7 @@ impl JournalEncoder {
         let held_back = if is_at_once { 0 } else { END_MARK };
         let (start, rest) = (first.start, first.start + held_back);
         first.start = rest;
-        file.run_observed(|file| self.write_chunks(file, position + held_back as u64))?;
+        file.run_observed_change(|file| self.write_chunks(file, position + held_back as u64))?;
         if !is_at_once {
             file.write_all_at(&self.arena[start..rest], position)?;
         }
@@ -253,7 +253,7 @@ impl JournalSegment {
     ) -> io::Result<JournalSegment> {
         let salt = RandomState::new().hash_one(generation).to_le_bytes();
         let seed = CrcSeed { generation, salt: u32::from_le_bytes([salt[0], salt[1], salt[2], salt[3]]) };
-        let path = directory.join(file_name(seed));
+        let path = directory.join(segment_file_name(seed));
         let (file, former_path) = match reuse {
             Some(old) => (DataFile::open(old)?, old.to_owned()),
             None => {
@@ -271,7 +271,7 @@ impl JournalSegment {
         header.put_u64_le(first_op);
         header.put_u32_le(seed.salt);
         header.put_u32_le(crc32c::crc32c(&header));
-        header.put_slice(&seed.end_mark(first_op));
+        header.put_slice(&seed.encode_end_mark(first_op));
         file.write_all_at(&header, 0)?;
         // A power loss may undo this. The header has all that a start needs.
         files::rename(&former_path, &path)?;
@@ -289,7 +289,7 @@ impl JournalSegment {
     pub fn from_replay(replay: &ParsedJournalSegment, all: bool) -> io::Result<JournalSegment> {
         let file = DataFile::open(&replay.path)?;
         let has_votes = replay.records.iter().any(|record| record.log == LogId::METADATA);
-        let (position, next_op) = (replay.end as u64, replay.next_op());
+        let (position, next_op) = (replay.end as u64, replay.next_op_number());
         let is_synced = all || has_votes;
         if is_synced {
             file.as_file().sync_data()?;
@@ -349,7 +349,7 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn sync_votes(&mut self) -> io::Result<()> {
+    pub fn sync_votes_and_metadata(&mut self) -> io::Result<()> {
         if self.has_votes { self.sync() } else { Ok(()) }
     }
 
@@ -369,7 +369,7 @@ impl JournalSegment {
         }
         let file = self.file.get_or_open()?;
         // The end mark comes first, because the process can be killed meanwhile.
-        file.write_all_at(&self.seed.end_mark(self.synced.next_op), self.synced.position)?;
+        file.write_all_at(&self.seed.encode_end_mark(self.synced.next_op), self.synced.position)?;
         let end = self.synced.position + END_MARK as u64;
         file.set_len(end)?;
         file.set_len(end.next_multiple_of(GROWTH_BYTES))
@@ -386,12 +386,12 @@ impl JournalSegment {
     }
 
     /// The number of its first write.
-    pub fn first_op(&self) -> WriteSeq {
+    pub fn first_op_number(&self) -> WriteSeq {
         self.first_op
     }
 
     /// The number that its next write would have.
-    pub fn next_op(&self) -> WriteSeq {
+    pub fn next_op_number(&self) -> WriteSeq {
         self.next_op
     }
 
@@ -399,14 +399,14 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn mark_spare(self) -> io::Result<PathBuf> {
+    pub fn mark_reusable(self) -> io::Result<PathBuf> {
         // Not zeros: a segment whose beginning the disk has lost must not be mistaken for a retired one.
         self.file.get_or_open()?.write_all_at(RETIRED_MAGIC, 0)?;
         Ok(self.path().to_owned())
     }
 }
 
-fn file_name(seed: CrcSeed) -> String {
+fn segment_file_name(seed: CrcSeed) -> String {
     format!("journal-{:010}-{:08x}", seed.generation, seed.salt)
 }
 

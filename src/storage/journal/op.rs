@@ -1,6 +1,6 @@
 //! The payload of an operation in the journal, after `log` and `kind`. It is the same in every format.
 
-use crate::tail::meta_owner;
+use crate::tail::log_for_meta_key;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::Batch;
@@ -23,7 +23,7 @@ pub(super) const LAST_KIND: u8 = REWRITE;
 /// because votes, epochs and that log are valid only together.
 pub(super) fn owning_log(op: &StorageOp) -> LogId {
     let owner = || match op {
-        StorageOp::PutMeta { key, .. } | StorageOp::DeleteMeta { key } => meta_owner(key),
+        StorageOp::PutMeta { key, .. } | StorageOp::DeleteMeta { key } => log_for_meta_key(key),
         _ => None,
     };
     op.log_id().or_else(owner).unwrap_or(LogId::METADATA)

@@ -192,7 +192,7 @@ impl ParsedJournalSegment {
     }
 
     /// The number after its last write, even if that is missing; [`WriteSeq::MAX`] if it is unknown how many are.
-    pub fn next_op(&self) -> WriteSeq {
+    pub fn next_op_number(&self) -> WriteSeq {
         let last = self.records.last().map_or(self.first_op, |record| record.number + 1);
         last.max(self.damage.last().map_or(0, |damage| damage.missing.end))
     }
@@ -251,7 +251,7 @@ impl JournalSegmentParser<'_> {
         let replaced = usize::try_from(PAGE - at as u64 % PAGE).ok().filter(|replaced| *replaced < PREFIX_BYTES)?;
         let number = self.expected.filter(|_| self.format == JournalFormat::Current)?;
         let found = self.bytes.get(at..at + END_MARK)?;
-        let mut torn = self.seed.end_mark(number);
+        let mut torn = self.seed.encode_end_mark(number);
         torn[..replaced.min(4)].copy_from_slice(&found[..replaced.min(4)]);
         if replaced > 4 {
             let length = (&found[..4]).get_u32_le();
@@ -283,8 +283,8 @@ impl JournalSegmentParser<'_> {
             length.and_then(|length| at.checked_add(PREFIX_BYTES)?.checked_add(length)).filter(|next| *next > at);
         // The length may be right although the record is not: then the next one begins where expected.
         let probable = expected.and_then(|next| Some((next, self.frame_at(next)?)));
-        let (at, frame) =
-            probable.or_else(|| self.candidate_positions(at + 1).find_map(|at| Some((at, self.frame_at(at)?))))?;
+        let (at, frame) = probable
+            .or_else(|| self.candidate_frame_positions(at + 1).find_map(|at| Some((at, self.frame_at(at)?))))?;
         Some(match frame {
             // Without numbers it is unknown how many are missing: at least one.
             JournalFrame::Record(record, next) if self.format == JournalFormat::V1 => {
@@ -295,7 +295,7 @@ impl JournalSegmentParser<'_> {
     }
 
     /// Where records can begin from a place on: not in zeros, which are at the end of a file and where the disk has lost data.
-    fn candidate_positions(&self, from: usize) -> impl Iterator<Item = usize> {
+    fn candidate_frame_positions(&self, from: usize) -> impl Iterator<Item = usize> {
         let (mut at, mut next_nonzero) = (from, from);
         std::iter::from_fn(move || {
             if next_nonzero <= at {

@@ -60,7 +60,7 @@ fn read_ops(replay: &ParsedJournalSegment) -> Vec<String> {
 fn every_operation_reads_back_and_names_the_one_before_it() {
     let (_directory, segment) = write_segment(&ops());
     let replay = read(segment.path());
-    assert_eq!((replay.generation(), replay.first_op, replay.next_op()), (3, FIRST_OP, FIRST_OP + 12));
+    assert_eq!((replay.generation(), replay.first_op, replay.next_op_number()), (3, FIRST_OP, FIRST_OP + 12));
     assert_eq!((read_ops(&replay), &replay.damage[..]), (debug_texts(&ops()), &[][..]));
     let previous: Vec<_> = replay.records.iter().filter_map(|record| record.previous).collect();
     assert_eq!(previous, [0, 17, 18, 19, 20, 0, 22, 21, 24, 25, 26, 27], "each log has a chain, and so have votes");
@@ -72,9 +72,11 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
     let (_directory, segment) = write_segment(&ops);
     let (full, heads) = (
         read(segment.path()),
-        ParsedJournalSegment::read_sparse(segment.path(), &|_, _| false).expect("readable").expect("sound"),
+        ParsedJournalSegment::read_with_selected_bodies(segment.path(), &|_, _| false)
+            .expect("readable")
+            .expect("sound"),
     );
-    assert_eq!((heads.first_op, heads.next_op(), heads.end), (full.first_op, full.next_op(), full.end));
+    assert_eq!((heads.first_op, heads.next_op_number(), heads.end), (full.first_op, full.next_op_number(), full.end));
     for (head, full) in heads.records.iter().zip(&full.records) {
         assert_eq!(
             (head.number, head.previous, head.log, head.payload_position),
@@ -102,7 +104,8 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
         .collect();
     for at in 0..full.end + END_MARK {
         file.write_all_at(&[bytes[at] ^ 0x10], at as u64).expect("written");
-        let is_taken = ParsedJournalSegment::read_sparse(segment.path(), &|_, _| false).expect("readable").is_some();
+        let is_taken =
+            ParsedJournalSegment::read_with_selected_bodies(segment.path(), &|_, _| false).expect("readable").is_some();
         file.write_all_at(&bytes[at..=at], at as u64).expect("written");
         // The checksum identifies the mark.
         assert_eq!(is_taken, at < MAGIC.len() || bodies.iter().any(|body| body.contains(&at)), "byte {at}");
@@ -112,7 +115,7 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
 #[test]
 fn old_records_in_a_reused_file_are_ignored() {
     let (directory, segment) = write_segment(&ops());
-    let old = segment.mark_spare().expect("retired");
+    let old = segment.mark_reusable().expect("retired");
     assert!(ParsedJournalSegment::read(&old).expect("readable").is_none());
     let mut segment = JournalSegment::create(directory.path(), 4, 29, Some(&old)).expect("reused");
     segment.append(&ops()[..2], &mut JournalEncoder::default()).expect("written");

@@ -6,12 +6,12 @@
 //! last write. Without damage only one segment of the journal at a time is in memory, and of all but its newest part only the headers of batches are
 //! read, unless the machine was rebooted without a clean stop. A file that shows a loss is removed only after the loss marker is in the database.
 //!
-//! Not here: the state that the broker rebuilds from its logs (`Broker::recover`), and its reaction to losses.
+//! Not here: the state that the broker rebuilds from its logs (`Broker::recover_from_store`), and its reaction to losses.
 
 mod boot;
 mod repair;
 
-use crate::backlog::limit_open_files;
+use crate::backlog::close_excess_segment_file;
 use crate::flush::{FlushChanges, StoredLogMetadata};
 use crate::full_segment::SealedJournalSegment;
 use crate::journal::{JournalIndex, JournalReadError, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
@@ -97,7 +97,7 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
         let logs = rows.iter().map(|(id, row)| (*id, CachedLog::new_uncached(row.partition, &row.topic, row.bounds)));
         let mut repair =
             JournalReplayer::new(LogStoreCache::new_evicting(logs.collect(), meta), flushed_op, lost.clone());
-        repair.record_holes(&tables.first_holes());
+        repair.record_damaged_ranges(&tables.first_damaged_ranges());
         repair
     };
     let spare = if older > 0 { meta.clone() } else { BTreeMap::new() };
@@ -106,20 +106,21 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
         Some(replayed) => replayed,
         None => (begin(spare), RecoveredJournalSegments::new(options, flushed_op)),
     };
-    journal.add_remaining(&mut repair, &heads)?;
+    journal.add_remaining_segments(&mut repair, &heads)?;
     obsolete.append(&mut journal.obsolete);
     let is_damaged = repair.finish(clean_mark.map(|mark| mark.last_op));
     let RecoveredJournalSegments { mut waiting, locations, damaged, after_damage, .. } = journal;
     let is_rewritten = is_damaged || !repair.unflushed.is_empty();
     if is_rewritten {
         for SealedJournalSegment { segment, writes, last_op, .. } in waiting.drain(..) {
-            let ops = writes.read(flushed_op, &SyncedLogStarts::default()).map_err(io_error_at(directory))?;
-            tables.commit(&FlushChanges::from_ops(ops, last_op, &rows), &mut rows).map_err(in_database)?;
+            let ops =
+                writes.read_unflushed_ops(flushed_op, &SyncedLogStarts::default()).map_err(io_error_at(directory))?;
+            tables.commit_flush(&FlushChanges::from_ops(ops, last_op, &rows), &mut rows).map_err(in_database)?;
             flushed_op = last_op;
             obsolete.push(segment.path().to_owned());
         }
         let ops = std::mem::take(&mut repair.unflushed);
-        tables.commit(&FlushChanges::from_ops(ops, repair.last_op, &rows), &mut rows).map_err(in_database)?;
+        tables.commit_flush(&FlushChanges::from_ops(ops, repair.last_op, &rows), &mut rows).map_err(in_database)?;
         flushed_op = repair.last_op;
         obsolete.extend(after_damage);
         rename_damaged_segments(directory, damaged)?;
@@ -187,10 +188,10 @@ impl RecoveredJournalSegments<'_> {
     ) -> Result<Option<(JournalReplayer, RecoveredJournalSegments<'a>)>, StoreError> {
         let mut journal = RecoveredJournalSegments::new(options, repair.last_op);
         for head in heads {
-            let replay =
-                ParsedJournalSegment::read_sparse(&head.path, &|_, _| false).map_err(io_error_at(&head.path))?;
+            let replay = ParsedJournalSegment::read_with_selected_bodies(&head.path, &|_, _| false)
+                .map_err(io_error_at(&head.path))?;
             let Some(replay) = replay else { return Ok(None) };
-            let next = replay.next_op();
+            let next = replay.next_op_number();
             journal.add_segment(&mut repair, replay, Some(next))?;
             // Batches without bodies must not stay in memory for readers.
             repair.cache.evict(0, journal.flushed, repair.last_op);
@@ -202,7 +203,7 @@ impl RecoveredJournalSegments<'_> {
     }
 
     /// Adds all segments that were not added yet.
-    fn add_remaining(
+    fn add_remaining_segments(
         &mut self,
         repair: &mut JournalReplayer,
         heads: &[JournalSegmentHeader],
@@ -227,7 +228,7 @@ impl RecoveredJournalSegments<'_> {
         next: Option<WriteSeq>,
     ) -> Result<(), StoreError> {
         let path = replay.path.clone();
-        if replay.is_empty() || next.unwrap_or_else(|| replay.next_op()) <= self.flushed + 1 {
+        if replay.is_empty() || next.unwrap_or_else(|| replay.next_op_number()) <= self.flushed + 1 {
             self.obsolete.push(path);
             return Ok(());
         }
@@ -238,10 +239,10 @@ impl RecoveredJournalSegments<'_> {
         if !is_intact {
             self.damaged.push(path);
         } else if repair.is_intact() {
-            self.locations.add(segment.first_op(), segment.file(), &payloads);
+            self.locations.add_payload_positions(segment.first_op_number(), segment.file(), &payloads);
             let ops = std::mem::take(&mut repair.unflushed);
             self.waiting.push_back(SealedJournalSegment::new(segment, &ops, repair.last_op, Instant::now()));
-            limit_open_files(&self.waiting);
+            close_excess_segment_file(&self.waiting);
             repair.cache.evict(self.options.hot_bytes, self.flushed, repair.last_op);
         } else {
             self.after_damage.push(path);

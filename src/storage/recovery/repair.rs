@@ -61,7 +61,7 @@ impl JournalReplayer {
     }
 
     /// Records ranges of the database that cannot be read, except those that were recorded before.
-    pub fn record_holes(&mut self, holes: &[(LogId, Range<i64>)]) {
+    pub fn record_damaged_ranges(&mut self, holes: &[(LogId, Range<i64>)]) {
         let recorded = self.cache.meta_keys_with_prefix(kafkarium_engine::io::LOSS_META_PREFIX);
         for (log, hole) in holes {
             let Some(partition) = self.cache.log(*log).map(|log| log.partition) else { continue };
@@ -98,7 +98,7 @@ impl JournalReplayer {
                 repair.last_op = if missing.end == WriteSeq::MAX { missing.start } else { missing.end - 1 };
                 if let Some(log) = found.log {
                     repair.attributed.insert(missing.start);
-                    repair.mark_broken(log, &reason);
+                    repair.record_log_loss(log, &reason);
                     repair.last_op_by_log.insert(log, missing.start);
                 }
                 repair.gaps.push(JournalGap { missing, reason });
@@ -121,11 +121,11 @@ impl JournalReplayer {
         match previous {
             Some(previous) if previous > self.flushed && previous != last => {
                 self.attributed.insert(previous);
-                self.mark_broken(log, &self.gap_reason(previous));
+                self.record_log_loss(log, &self.gap_reason(previous));
             }
             // The first format has no chains: there a log that continues at its end counts as complete.
             None if !self.gaps.is_empty() && !self.continues_log(&op) => {
-                self.mark_broken(log, &self.gap_reason(number))
+                self.record_log_loss(log, &self.gap_reason(number))
             }
             _ => {}
         }
@@ -164,7 +164,7 @@ impl JournalReplayer {
     }
 
     /// Records that a log has lost writes here: its later ones do not count.
-    fn mark_broken(&mut self, log: LogId, reason: &str) {
+    fn record_log_loss(&mut self, log: LogId, reason: &str) {
         if log == LogId::METADATA {
             self.lost.values.get_or_insert_with(|| reason.to_owned());
         }

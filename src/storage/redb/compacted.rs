@@ -4,7 +4,8 @@
 //! batch, and after it it begins with one, which is in the index.
 
 use super::stream::{
-    floor_value, lookup_position, missing_byte_error, parse_checked_batch, parse_checked_header, visit_headers,
+    chunk_containing, missing_byte_error, parse_checked_batch, parse_checked_header, search_start_position,
+    visit_headers,
 };
 use super::writer::DbFlushWriter;
 use super::{DatabaseError, HEADER_SIZE, REWRITTEN, Result, VALUE_SIZE};
@@ -119,7 +120,7 @@ pub(super) fn corrupt_batch_in_run(
 
 impl DbFlushWriter<'_> {
     /// Removes a range from the stream and from the runs, and adds its remaining batches as runs.
-    pub(super) fn rewrite(&mut self, log: LogId, rewrite: &CompactedRange, end_position: u64) -> Result<()> {
+    pub(super) fn replace_batches(&mut self, log: LogId, rewrite: &CompactedRange, end_position: u64) -> Result<()> {
         self.remove_from_stream(log, &rewrite.range, end_position)?;
         self.remove_from_runs(log, &rewrite.range)?;
         self.put_run(log, &rewrite.batches)
@@ -127,7 +128,7 @@ impl DbFlushWriter<'_> {
 
     /// Removes the batches of the stream that begin within a range.
     fn remove_from_stream(&mut self, log: LogId, range: &Range<i64>, end_position: u64) -> Result<()> {
-        let Some(from) = lookup_position(&self.index, log, range.start)? else { return Ok(()) };
+        let Some(from) = search_start_position(&self.index, log, range.start)? else { return Ok(()) };
         let (mut begin, mut after) = (None, None);
         visit_headers(&self.data, log, from, end_position, |header, position| {
             if header.base_offset >= range.end {
@@ -141,11 +142,11 @@ impl DbFlushWriter<'_> {
         })?;
         let Some(begin) = begin else { return Ok(()) };
         let part = |at: u64| usize::try_from(at).expect("an offset within a value");
-        let before = floor_value(&self.data, log, begin)?.filter(|(key, _)| *key < begin);
+        let before = chunk_containing(&self.data, log, begin)?.filter(|(key, _)| *key < begin);
         let behind = match after {
             Some((_, position)) => {
                 let (key, value) =
-                    floor_value(&self.data, log, position)?.ok_or_else(|| missing_byte_error(log, position))?;
+                    chunk_containing(&self.data, log, position)?.ok_or_else(|| missing_byte_error(log, position))?;
                 Some((position, value.slice(part(position - key)..)))
             }
             None => None,

@@ -38,7 +38,7 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
-use stream::{floor_value, lookup_position, missing_byte_error, visit_headers};
+use stream::{chunk_containing, missing_byte_error, search_start_position, visit_headers};
 use writer::DbFlushWriter;
 
 /// The size of a full value: with redb's 24 bytes beside it exactly one page of 64 KiB. One byte more would take 128
@@ -266,20 +266,20 @@ impl LogDatabase {
     /// # Errors
     /// The disk's error, or [`DatabaseError::Hole`] where the first of them cannot be read.
     pub fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
-        let (intact, is_all) = self.range_before_hole(log, within)?;
+        let (intact, is_all) = self.range_before_damage(log, within)?;
         let before = into.len();
         match catch_redb_panic(|| self.read_intact(log, intact.clone(), max_bytes, into)) {
             Ok(is_complete) => Ok(is_complete && is_all),
             Err(DatabaseError::Damaged(_)) => {
                 into.truncate(before);
-                Ok(self.read_damaged(log, intact, max_bytes, into)? && is_all)
+                Ok(self.read_damaged_log(log, intact, max_bytes, into)? && is_all)
             }
             Err(error) => Err(error),
         }
     }
 
     /// The part of these offsets that lies before the first known hole, and whether that is all of them.
-    fn range_before_hole(&self, log: LogId, within: Range<i64>) -> Result<(Range<i64>, bool)> {
+    fn range_before_damage(&self, log: LogId, within: Range<i64>) -> Result<(Range<i64>, bool)> {
         match lock_unpoisoned(&self.holes).first_within(log, &within) {
             Some(hole) if hole.start <= within.start => Err(DatabaseError::Hole(hole)),
             Some(hole) => Ok((within.start..hole.start, false)),
@@ -310,7 +310,7 @@ impl LogDatabase {
             let mut data = write.open_table(DATA)?;
             let end = write.open_table(LOGS)?.get(log.0)?.and_then(|row| StoredLogMetadata::decode(row.value()));
             let end = end.map_or(0, |row| row.end_position);
-            let from = lookup_position(&write.open_table(INDEX)?, log, offset.unwrap_or(i64::MAX))?;
+            let from = search_start_position(&write.open_table(INDEX)?, log, offset.unwrap_or(i64::MAX))?;
             let from = if found.is_some() { None } else { from };
             visit_headers(&data, log, from.unwrap_or(end), end, |header, position| {
                 if offset.is_none_or(|offset| header.base_offset <= offset && offset <= header.last_offset()) {
@@ -319,7 +319,7 @@ impl LogDatabase {
                 ControlFlow::Continue(())
             })?;
             if let Some((_, at)) = found.filter(|(_, at)| *at < u64::MAX) {
-                let (key, value) = floor_value(&data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
+                let (key, value) = chunk_containing(&data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
                 let mut value = value.to_vec();
                 let byte = usize::try_from(at - key).ok().and_then(|index| value.get_mut(index));
                 let byte = byte.ok_or_else(|| missing_byte_error(log, at))?;
@@ -343,10 +343,10 @@ impl LogDatabase {
         within: Range<i64>,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
-        let (intact, is_all) = self.range_before_hole(log, within.clone())?;
+        let (intact, is_all) = self.range_before_damage(log, within.clone())?;
         let (mut next, mut is_visiting) = (intact.start, false);
         let scanned = catch_redb_panic(|| {
-            self.scan_intact(log, intact.clone(), &mut |header| {
+            self.scan_intact_headers(log, intact.clone(), &mut |header| {
                 next = header.next_offset();
                 is_visiting = true;
                 let flow = visit(header);
@@ -364,7 +364,7 @@ impl LogDatabase {
         }
     }
 
-    fn scan_intact(
+    fn scan_intact_headers(
         &self,
         log: LogId,
         within: Range<i64>,
@@ -379,7 +379,7 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error; the database refuses further writes then.
-    pub fn commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, StoredLogMetadata>) -> Result<()> {
+    pub fn commit_flush(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, StoredLogMetadata>) -> Result<()> {
         let touched = changes.deleted.iter().chain(changes.logs.keys());
         let before: Vec<_> = touched.map(|log| (*log, rows.get(log).cloned())).collect();
         match catch_redb_panic(|| self.commit_without_repair(changes, rows)) {
@@ -420,7 +420,7 @@ impl LogDatabase {
             let mut meta = write.open_table(META)?;
             for log in &changes.deleted {
                 holes.remove_log(*log);
-                writer.clear(*log)?;
+                writer.clear_log(*log)?;
                 writer.logs.remove(log.0)?;
                 rows.remove(log);
             }
@@ -458,7 +458,7 @@ impl LogDatabase {
     }
 
     /// The first damaged range of each log that has one.
-    pub fn first_holes(&self) -> Vec<(LogId, Range<i64>)> {
+    pub fn first_damaged_ranges(&self) -> Vec<(LogId, Range<i64>)> {
         lock_unpoisoned(&self.holes).first_of_each_log().collect()
     }
 

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::checksummed_file::checksums_path;
 use crate::flush::{FlushChanges, StoredLogMetadata, UnflushedLogChanges};
-use crate::tail::{LogOffsetBounds, collect_up_to, meta_prefix, visit_headers};
+use crate::tail::{LogOffsetBounds, collect_within_max_bytes, meta_key_prefix, visit_headers};
 use crate::{WriteSeq, batch_size, files, lock_unpoisoned};
 use bytes::Bytes;
 use kafkarium_engine::data_loss::StoreDataLoss;
@@ -53,7 +53,7 @@ enum SalvagedLogRange {
 pub fn open_or_repair(path: &Path, cache_bytes: usize) -> Result<OpenedDatabase> {
     let opened = LogDatabase::open(path, cache_bytes).and_then(|tables| match tables.load_metadata() {
         Ok(contents) => Ok(OpenedDatabase { tables, contents, lost: StoreDataLoss::default() }),
-        Err(DatabaseError::Damaged(reason)) => tables.repair(&reason),
+        Err(DatabaseError::Damaged(reason)) => tables.repair_log_metadata(&reason),
         Err(error) => Err(error),
     });
     // Kept for manual recovery.
@@ -81,7 +81,7 @@ pub fn open_or_repair(path: &Path, cache_bytes: usize) -> Result<OpenedDatabase>
 
 impl LogDatabase {
     /// [`LogDatabase::read`] for a damaged log.
-    pub(super) fn read_damaged(
+    pub(super) fn read_damaged_log(
         &self,
         log: LogId,
         within: Range<i64>,
@@ -89,9 +89,9 @@ impl LogDatabase {
         into: &mut Vec<Batch>,
     ) -> Result<bool> {
         let (before, mut is_complete) = (into.len(), true);
-        let hole = self.visit_until_hole(log, within.clone(), &mut |batches| {
+        let hole = self.visit_until_damage(log, within.clone(), &mut |batches| {
             let wanted = batches.iter().filter(|batch| batch.header.last_offset() >= within.start);
-            is_complete = collect_up_to(wanted, max_bytes, into);
+            is_complete = collect_within_max_bytes(wanted, max_bytes, into);
             is_complete
         })?;
         match hole {
@@ -108,7 +108,7 @@ impl LogDatabase {
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
         let mut outcome = ControlFlow::Continue(());
-        let hole = self.visit_until_hole(log, within.clone(), &mut |batches| {
+        let hole = self.visit_until_damage(log, within.clone(), &mut |batches| {
             let wanted = batches.iter().filter(|batch| batch.header.last_offset() >= within.start);
             outcome = visit_headers(wanted, visit);
             outcome.is_continue()
@@ -117,7 +117,7 @@ impl LogDatabase {
     }
 
     /// Visits a log's batches until `visit` returns false, or up to the first hole, which is recorded.
-    fn visit_until_hole(
+    fn visit_until_damage(
         &self,
         log: LogId,
         within: Range<i64>,
@@ -178,7 +178,7 @@ impl LogDatabase {
     fn damaged_batch_end(&self, log: LogId, within: Range<i64>) -> i64 {
         let mut end = within.end;
         let scanned = catch_redb_panic(|| {
-            self.scan_intact(log, within.clone(), &mut |header| {
+            self.scan_intact_headers(log, within.clone(), &mut |header| {
                 end = header.next_offset();
                 ControlFlow::Break(())
             })
@@ -206,13 +206,13 @@ impl LogDatabase {
     fn next_batch_start(&self, log: LogId, after: i64, end: i64) -> Result<i64> {
         let Some(database) = self.database() else { return Ok(end) };
         let read = database.begin_read()?;
-        let of_stream = first_key(&read, INDEX, log, after + 1..end)?;
-        let of_runs = first_key(&read, REWRITTEN, log, after + 1..end)?;
+        let of_stream = first_readable_offset(&read, INDEX, log, after + 1..end)?;
+        let of_runs = first_readable_offset(&read, REWRITTEN, log, after + 1..end)?;
         Ok(of_stream.into_iter().chain(of_runs).min().unwrap_or(end))
     }
 
     /// Copies what can be read of a database with damaged names to a new one.
-    fn repair(self, reason: &str) -> Result<OpenedDatabase> {
+    fn repair_log_metadata(self, reason: &str) -> Result<OpenedDatabase> {
         let (mut contents, mut lost) = self.salvage_metadata(reason)?;
         if contents.rows.is_empty() && contents.meta.is_empty() {
             return Err(DatabaseError::Damaged(reason.to_owned()));
@@ -325,7 +325,7 @@ impl LogDatabase {
 }
 
 /// The first offset of a log in a table of offsets; skips what cannot be read.
-fn first_key<V: redb::Value + 'static>(
+fn first_readable_offset<V: redb::Value + 'static>(
     read: &ReadTransaction,
     table: TableDefinition<(u64, i64), V>,
     log: LogId,
@@ -407,7 +407,7 @@ fn salvage_meta_values(read: &ReadTransaction, logs: &[LogId], into: &mut BTreeM
     for letter in 'a'..='z' {
         take(&letter.to_string(), &char::from(letter as u8 + 1).to_string());
     }
-    for prefix in logs.iter().map(|log| meta_prefix(*log)) {
+    for prefix in logs.iter().map(|log| meta_key_prefix(*log)) {
         take(&prefix, &format!("{prefix}\u{10FFFF}"));
     }
     false

@@ -9,7 +9,7 @@ use super::stream::{read_stream, scan_stream};
 use super::{DATA, DbReadSnapshot, INDEX, LOGS, Result};
 use crate::flush::StoredLogMetadata;
 use crate::lock_unpoisoned;
-use crate::tail::{collect_up_to, visit_headers};
+use crate::tail::{collect_within_max_bytes, visit_headers};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
 use redb::{Database, ReadableDatabase};
@@ -28,7 +28,7 @@ impl DbReadSnapshot {
     }
 
     /// Where a log's stream ends.
-    pub(super) fn end_position(&self, log: LogId) -> Result<u64> {
+    pub(super) fn stream_end_position(&self, log: LogId) -> Result<u64> {
         let row = self.logs.get(log.0)?.and_then(|row| StoredLogMetadata::decode(row.value()));
         Ok(row.map_or(0, |row| row.end_position))
     }
@@ -40,7 +40,7 @@ impl DbReadSnapshot {
             let mut runs = StoredCompactedBatchCursor::starting_at(rewritten, log, within.clone())?;
             while let Some(run) = runs.next_run()? {
                 let complete = read_stream(self, log, from..run.first, max_bytes, into)?
-                    && collect_up_to(run.batches.iter(), max_bytes, into);
+                    && collect_within_max_bytes(run.batches.iter(), max_bytes, into);
                 if !complete {
                     return Ok(false);
                 }

@@ -20,10 +20,10 @@ pub(super) fn scan_stream(
     if within.is_empty() {
         return Ok(ControlFlow::Continue(()));
     }
-    let Some(position) = lookup_position(&tables.index, log, within.start)? else {
+    let Some(position) = search_start_position(&tables.index, log, within.start)? else {
         return Ok(ControlFlow::Continue(()));
     };
-    let end = tables.end_position(log)?;
+    let end = tables.stream_end_position(log)?;
     let mut broke = ControlFlow::Continue(());
     visit_headers(&tables.data, log, position, end, |header, _| {
         if header.last_offset() < within.start {
@@ -49,10 +49,10 @@ pub(super) fn read_stream(
     if within.is_empty() {
         return Ok(true);
     }
-    let Some(position) = lookup_position(&tables.index, log, within.start)? else { return Ok(true) };
-    let key = floor_key(&tables.data, log, position)?.ok_or_else(|| missing_byte_error(log, position))?;
+    let Some(position) = search_start_position(&tables.index, log, within.start)? else { return Ok(true) };
+    let key = chunk_start_position(&tables.data, log, position)?.ok_or_else(|| missing_byte_error(log, position))?;
 
-    let available = usize::try_from(tables.end_position(log)? - position).unwrap_or(usize::MAX);
+    let available = usize::try_from(tables.stream_end_position(log)? - position).unwrap_or(usize::MAX);
     let mut buffer = BytesMut::with_capacity(available.min(max_bytes.min(MAX_READ_BYTES) + 2 * VALUE_SIZE));
     let mut skip = usize::try_from(position - key).expect("an offset within a value");
     let taken = into.iter().map(Batch::size).sum();
@@ -72,7 +72,7 @@ pub(super) fn read_stream(
         let value = value.value();
         buffer.put_slice(value.get(skip..).ok_or_else(|| missing_byte_error(log, position))?);
         skip = 0;
-        if finder.advance(&buffer)?.is_break() {
+        if finder.scan_buffer(&buffer)?.is_break() {
             break;
         }
     }
@@ -105,7 +105,7 @@ struct BatchBoundaryFinder {
 }
 
 impl BatchBoundaryFinder {
-    fn advance(&mut self, buffer: &[u8]) -> Result<ControlFlow<()>> {
+    fn scan_buffer(&mut self, buffer: &[u8]) -> Result<ControlFlow<()>> {
         while let Some(header) = buffer.get(self.at..).and_then(|rest| rest.first_chunk::<HEADER_SIZE>()) {
             let header = parse_checked_header(header)?;
             let size = header.batch_size();
@@ -131,7 +131,7 @@ impl BatchBoundaryFinder {
 }
 
 /// The position of the batch where a search for `offset` has to start.
-pub(super) fn lookup_position(
+pub(super) fn search_start_position(
     index: &impl ReadableTable<(u64, i64), u64>,
     log: LogId,
     offset: i64,
@@ -144,7 +144,7 @@ pub(super) fn lookup_position(
 }
 
 /// The value that holds a position, with its own position.
-pub(super) fn floor_value(
+pub(super) fn chunk_containing(
     data: &impl ReadableTable<(u64, u64), &'static [u8]>,
     log: LogId,
     position: u64,
@@ -154,7 +154,7 @@ pub(super) fn floor_value(
 }
 
 /// The position of the value that holds a position.
-pub(super) fn floor_key(
+pub(super) fn chunk_start_position(
     data: &impl ReadableTable<(u64, u64), &'static [u8]>,
     log: LogId,
     position: u64,
@@ -178,7 +178,7 @@ pub(super) fn visit_headers(
         while filled < HEADER_SIZE {
             let at = position + filled as u64;
             if !(value.0..value.0 + value.1.len() as u64).contains(&at) {
-                value = floor_value(data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
+                value = chunk_containing(data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
                 if filled == 0 && at >= value.0 + value.1.len() as u64 {
                     // There may be a gap where a batch should begin: the stream continues after it.
                     let next = data.range((log.0, at)..(log.0, end_position))?.next().transpose()?;

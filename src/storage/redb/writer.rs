@@ -1,6 +1,6 @@
 //! Writes the changes of a flush to one log in the database.
 
-use super::stream::{floor_key, floor_value, lookup_position, missing_byte_error, visit_headers};
+use super::stream::{chunk_containing, chunk_start_position, missing_byte_error, search_start_position, visit_headers};
 use super::{DatabaseError, Result, VALUE_SIZE};
 use crate::flush::{StoredLogMetadata, UnflushedLogChanges};
 use crate::tail::LogOffsetBounds;
@@ -35,22 +35,22 @@ impl DbFlushWriter<'_> {
             (None, None) => return Err(DatabaseError::Damaged(format!("log {} was never made", log.0))),
         };
         if change.cleared {
-            self.clear(log)?;
+            self.clear_log(log)?;
         } else if let Some(end_offset) = change.truncate_to {
             self.truncate(log, end_offset, &mut row)?;
         }
         for rewrite in &change.rewrites {
-            self.rewrite(log, rewrite, row.end_position)?;
+            self.replace_batches(log, rewrite, row.end_position)?;
         }
         self.append(log, &change.appends, &mut row)?;
         if change.trimmed {
-            self.trim(log, change.bounds)?;
+            self.delete_before_start(log, change.bounds)?;
         }
         row.bounds = change.bounds;
         Ok(row)
     }
 
-    pub(super) fn clear(&mut self, log: LogId) -> Result<()> {
+    pub(super) fn clear_log(&mut self, log: LogId) -> Result<()> {
         self.data.retain_in((log.0, 0)..=(log.0, u64::MAX), |_, _| false)?;
         self.index.retain_in((log.0, i64::MIN)..=(log.0, i64::MAX), |_, _| false)?;
         self.rewritten.retain_in((log.0, i64::MIN)..=(log.0, i64::MAX), |_, _| false)?;
@@ -60,7 +60,7 @@ impl DbFlushWriter<'_> {
     /// Removes the batches that hold an offset at or above `end_offset`.
     fn truncate(&mut self, log: LogId, end_offset: i64, row: &mut StoredLogMetadata) -> Result<()> {
         self.truncate_runs(log, end_offset)?;
-        let Some(from) = lookup_position(&self.index, log, end_offset)? else { return Ok(()) };
+        let Some(from) = search_start_position(&self.index, log, end_offset)? else { return Ok(()) };
         let mut at = None;
         visit_headers(&self.data, log, from, row.end_position, |header, position| {
             if header.last_offset() < end_offset {
@@ -70,7 +70,7 @@ impl DbFlushWriter<'_> {
             ControlFlow::Break(())
         })?;
         let Some((base_offset, position)) = at else { return Ok(()) };
-        let retained = match floor_value(&self.data, log, position)? {
+        let retained = match chunk_containing(&self.data, log, position)? {
             Some((key, value)) if key < position => {
                 let retained = usize::try_from(position - key).expect("an offset within a value");
                 Some((key, value.get(..retained).ok_or_else(|| missing_byte_error(log, position))?.to_vec()))
@@ -113,16 +113,16 @@ impl DbFlushWriter<'_> {
     }
 
     /// Removes the values wholly before the first batch that is still needed.
-    fn trim(&mut self, log: LogId, bounds: LogOffsetBounds) -> Result<()> {
+    fn delete_before_start(&mut self, log: LogId, bounds: LogOffsetBounds) -> Result<()> {
         if bounds.start == bounds.end {
-            return self.clear(log);
+            return self.clear_log(log);
         }
         self.trim_runs(log, bounds.start)?;
         let floor_entry = self.index.range((log.0, i64::MIN)..=(log.0, bounds.start))?.next_back().transpose()?;
         let Some((offset, position)) = floor_entry.map(|(key, position)| (key.value().1, position.value())) else {
             return Ok(());
         };
-        if let Some(key) = floor_key(&self.data, log, position)? {
+        if let Some(key) = chunk_start_position(&self.data, log, position)? {
             self.data.retain_in((log.0, 0)..(log.0, key), |_, _| false)?;
         }
         self.index.retain_in((log.0, i64::MIN)..(log.0, offset), |_, _| false)?;

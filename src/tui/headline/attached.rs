@@ -33,7 +33,7 @@ pub(super) fn down_since_attach_headline(view: &ClusterView) -> Option<StatusHea
             vec![subject, plain_span(". No response since this console connected. "), follows],
         ],
     );
-    Some(result.with_subject(ExplanationSubject::Broker(broker)))
+    Some(result.with_explanation_subject(ExplanationSubject::Broker(broker)))
 }
 
 /// No broker has responded for a while.

@@ -19,12 +19,12 @@ pub(super) fn outage_cause_headline(view: &ClusterView) -> Option<StatusHeadline
     let (FaultSuspect::Disk { broker } | FaultSuspect::Broker { broker }) = *diagnosis.suspects.first()? else {
         return None;
     };
-    let headline = cause_headline(diagnosis, HeadlineSeverity::Bad, super::recovery_hint(view, broker));
-    Some(headline.with_subject(ExplanationSubject::Broker(broker)))
+    let headline = cause_headline(diagnosis, HeadlineSeverity::Bad, super::broker_recovery_key_hint(view, broker));
+    Some(headline.with_explanation_subject(ExplanationSubject::Broker(broker)))
 }
 
 /// A disk or link whose measurements explain a symptom.
-pub(super) fn device_headline(view: &ClusterView) -> Option<StatusHeadline> {
+pub(super) fn disk_or_link_headline(view: &ClusterView) -> Option<StatusHeadline> {
     use DiagnosisCause::{ClientLinkDown, LinkDown, LinkLosesMessages, SlowDisk, SlowLink};
     let diagnosis = find_diagnosis(view, |cause| {
         matches!(cause, LinkDown | ClientLinkDown | LinkLosesMessages | SlowDisk | SlowLink)
@@ -41,16 +41,16 @@ fn cause_headline(diagnosis: &ClusterProblemDiagnosis, level: HeadlineSeverity, 
     let first = if level == HeadlineSeverity::Bad { error_span(first) } else { strong_span(first) };
     let medium = vec![first.clone(), plain_span(format!(" {second}"))];
     let end = diagnosis
-        .candidates_sentence()
+        .suspects_sentence()
         .map_or_else(|| key_hint_span(format!(" {keys}.")), |text| plain_span(format!(" {text}")));
     let long = [medium.clone(), vec![end]].concat();
     new_headline(diagnosis.cause.label().to_uppercase(), level, [vec![first], medium, long])
 }
 
 /// Adds the suspects to the headline of a symptom whose cause is not known.
-pub(super) fn with_suspects(mut headline: StatusHeadline, view: &ClusterView) -> StatusHeadline {
+pub(super) fn with_suspected_causes(mut headline: StatusHeadline, view: &ClusterView) -> StatusHeadline {
     let unknown = find_diagnosis(view, |cause| cause == DiagnosisCause::Unknown);
-    if let Some(suspects) = unknown.and_then(ClusterProblemDiagnosis::candidates_sentence) {
+    if let Some(suspects) = unknown.and_then(ClusterProblemDiagnosis::suspects_sentence) {
         let short = headline.variants[0].clone();
         headline.variants[1] =
             [short.clone(), vec![plain_span(" The cause is not known: w lists the suspects.")]].concat();
@@ -60,7 +60,7 @@ pub(super) fn with_suspects(mut headline: StatusHeadline, view: &ClusterView) ->
 }
 
 /// On the Groups screen: the selected group if it falls behind, or with `any` the worst one.
-pub(super) fn lag_headline(view: &ClusterView, any: bool) -> Option<StatusHeadline> {
+pub(super) fn group_lag_headline(view: &ClusterView, any: bool) -> Option<StatusHeadline> {
     let lagging = view.health.lagging.as_ref()?;
     let selected = view.groups.as_ref()?.detail.as_ref().map(|detail| &detail.name);
     if !any && selected != Some(&lagging.group) {
@@ -76,5 +76,5 @@ pub(super) fn lag_headline(view: &ClusterView, any: bool) -> Option<StatusHeadli
     let long = vec![waiting_span(&diagnosis.symptom), plain_span(format!(" {}", diagnosis.summary))];
     let chip = if diagnosis.cause == DiagnosisCause::NoLeader { "CANNOT READ" } else { "LAG GROWS" };
     let headline = new_headline(chip, HeadlineSeverity::Notice, [short, medium, long]);
-    Some(headline.with_subject(ExplanationSubject::Group(lagging.group.clone())))
+    Some(headline.with_explanation_subject(ExplanationSubject::Group(lagging.group.clone())))
 }

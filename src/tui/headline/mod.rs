@@ -42,25 +42,25 @@ pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
 
 fn select_headline(view: &ClusterView) -> StatusHeadline {
     let with_subject = |candidate: Option<StatusHeadline>, about: ExplanationSubject| {
-        candidate.map(|candidate| candidate.with_subject(about))
+        candidate.map(|candidate| candidate.with_explanation_subject(about))
     };
-    let with_suspects = |headline| diagnosis::with_suspects(headline, view);
+    let with_suspects = |headline| diagnosis::with_suspected_causes(headline, view);
     let of_quorum = |candidate| with_subject(candidate, ExplanationSubject::Quorum);
     attached::unreachable_headline(view)
         .or_else(|| all_down_headline(view))
-        .or_else(|| violation_headline(view))
+        .or_else(|| invariant_violation_headline(view))
         .or_else(|| records_lost_headline(view))
         .or_else(|| disk::permanent_loss_headline(view))
         .or_else(|| with_subject(wire::paused_headline(view), ExplanationSubject::Clock))
-        .or_else(|| diagnosis::lag_headline(view, false))
-        .or_else(|| groups::for_selected_group(view))
+        .or_else(|| diagnosis::group_lag_headline(view, false))
+        .or_else(|| groups::selected_group_headline(view))
         .or_else(|| of_quorum(quorum::problem_headline(view)))
         .or_else(|| of_quorum(quorum::new_controller_headline(view)))
         .or_else(|| diagnosis::outage_cause_headline(view))
         .or_else(|| quorum::no_spare_voter_headline(view))
         .or_else(|| attached::down_since_attach_headline(view))
         .or_else(|| broker_down_headline(view))
-        .or_else(|| diagnosis::device_headline(view))
+        .or_else(|| diagnosis::disk_or_link_headline(view))
         .or_else(|| with_subject(leaderless_headline(view), worst_partition_subject(view, PartitionSeverity::NoLeader)))
         .or_else(|| {
             with_subject(catch_up_headline(view), worst_partition_subject(view, PartitionSeverity::MissingCopy))
@@ -71,7 +71,7 @@ fn select_headline(view: &ClusterView) -> StatusHeadline {
                 worst_partition_subject(view, PartitionSeverity::Stalled),
             )
         })
-        .or_else(|| diagnosis::lag_headline(view, true))
+        .or_else(|| diagnosis::group_lag_headline(view, true))
         .or_else(|| groups::find_stuck_headline(view))
         .or_else(|| disk::repairable_loss_headline(view))
         .or_else(|| reassignment_headline(view))
@@ -94,7 +94,7 @@ fn worst_partition_subject(view: &ClusterView, severity: PartitionSeverity) -> E
 }
 
 /// The key that brings a broker back. It cannot start while its disk accepts no writes.
-fn recovery_hint(view: &ClusterView, broker: BrokerId) -> &'static str {
+fn broker_recovery_key_hint(view: &ClusterView, broker: BrokerId) -> &'static str {
     match view.brokers.iter().find(|card| card.id == broker) {
         Some(card) if card.state == BrokerState::Suspended => "S resumes it",
         Some(card) if card.cannot_start() => "H heals its disk",
@@ -127,7 +127,7 @@ fn all_down_headline(view: &ClusterView) -> Option<StatusHeadline> {
                 ],
             ],
         )
-        .with_subject(ExplanationSubject::Broker(starting.id)));
+        .with_explanation_subject(ExplanationSubject::Broker(starting.id)));
     }
     let frozen = view.brokers.iter().filter(|card| card.state == BrokerState::Suspended).count();
     let key = match frozen {
@@ -156,12 +156,14 @@ fn all_down_headline(view: &ClusterView) -> Option<StatusHeadline> {
                 ],
             ],
         )
-        .with_subject(last.map_or(ExplanationSubject::Headline, |card| ExplanationSubject::Broker(card.id))),
+        .with_explanation_subject(
+            last.map_or(ExplanationSubject::Headline, |card| ExplanationSubject::Broker(card.id)),
+        ),
     )
 }
 
 /// Worse than lost records: the cluster has broken one of its guarantees.
-fn violation_headline(view: &ClusterView) -> Option<StatusHeadline> {
+fn invariant_violation_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let broken = view.verdict.broken.as_ref()?;
     let ago = format_duration(view.at_ms.saturating_sub(broken.at_ms));
     let rule = || error_span(format!("{} does not hold", broken.rule));
@@ -222,7 +224,7 @@ fn broker_down_headline(view: &ClusterView) -> Option<StatusHeadline> {
         _ if ago_ms < RECENT_MS && (outage.elected > 0 || view.totals.no_leader > 0) => failover_headline(view, outage),
         _ => still_down_headline(view, outage),
     };
-    Some(selected.with_subject(ExplanationSubject::Broker(outage.broker)))
+    Some(selected.with_explanation_subject(ExplanationSubject::Broker(outage.broker)))
 }
 
 fn awaiting_fencing_headline(view: &ClusterView, outage: &OutageSummary, fence_at: u64) -> StatusHeadline {
@@ -300,7 +302,7 @@ fn failover_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
                 // The partitions with a new leader come first.
                 let lacks = if elected > 0 { "has none" } else { "has no leader" };
                 medium.push(strong_span(format!("{} {lacks}.", offline.name)));
-                long.extend(offline_clause(offline, lacks));
+                long.extend(leaderless_partition_clause(offline, lacks));
             }
         }
     }
@@ -315,7 +317,7 @@ fn failover_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
 }
 
 /// A partition without a leader, and the reason. `lacks` is the verb.
-fn offline_clause(offline: &UnhealthyPartition, lacks: &str) -> StyledSentence {
+fn leaderless_partition_clause(offline: &UnhealthyPartition, lacks: &str) -> StyledSentence {
     match offline.waits_for {
         Some(broker) => {
             vec![
@@ -340,7 +342,7 @@ fn still_down_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHead
     let missing = pluralize(u64::from(view.totals.missing_copy), "partition");
     let are = if view.totals.missing_copy == 1 { "is" } else { "are" };
     let broker = outage.broker;
-    let key = recovery_hint(view, broker);
+    let key = broker_recovery_key_hint(view, broker);
     let level = if view.totals.no_leader > 0 { HeadlineSeverity::Bad } else { HeadlineSeverity::Notice };
     let mut long = vec![
         strong_span(format!("Broker {broker} {has_been} {ago}. ")),
@@ -349,7 +351,7 @@ fn still_down_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHead
     if let Some(worst) = view.health.worst.first().filter(|worst| worst.severity != PartitionSeverity::MissingCopy) {
         long[1] = plain_span(format!("{missing} {are} under-replicated. "));
         match worst.severity {
-            PartitionSeverity::NoLeader => long.extend(offline_clause(worst, "has no leader")),
+            PartitionSeverity::NoLeader => long.extend(leaderless_partition_clause(worst, "has no leader")),
             _ => long.push(waiting_span(format!("{} ", format_stalled_clause(worst)))),
         }
     }
@@ -493,7 +495,7 @@ fn under_replicated_headline(view: &ClusterView) -> Option<StatusHeadline> {
     }
     let partitions = pluralize(u64::from(view.totals.missing_copy), "partition");
     let are = if view.totals.missing_copy == 1 { "is" } else { "are" };
-    let (short, long) = match lag_if_excessive(view) {
+    let (short, long) = match excessive_consumer_lag(view) {
         0 => (
             "They can be written and read.".to_owned(),
             "They can be written and read; one more loss may stop them.".to_owned(),
@@ -518,7 +520,7 @@ fn under_replicated_headline(view: &ClusterView) -> Option<StatusHeadline> {
 }
 
 /// Acknowledged records that the program's own consumers have not read, if there are more than usual.
-fn lag_if_excessive(view: &ClusterView) -> u64 {
+fn excessive_consumer_lag(view: &ClusterView) -> u64 {
     /// Records of this time may still be in flight.
     const SECONDS: u64 = 5;
     let behind = view.ledger.map_or(0, |ledger| ledger.acked.saturating_sub(ledger.readable));

@@ -48,7 +48,7 @@ pub struct StatusHeadline {
 
 impl StatusHeadline {
     /// The same headline with another subject for `w`.
-    pub(crate) fn with_subject(self, subject: ExplanationSubject) -> StatusHeadline {
+    pub(crate) fn with_explanation_subject(self, subject: ExplanationSubject) -> StatusHeadline {
         StatusHeadline { subject, ..self }
     }
 

@@ -5,7 +5,7 @@ use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, DialogResponse};
 use crate::pen::{Pen, split_to_width, styled, width, wrap};
-use crate::text_input::{edit_input, insert_text};
+use crate::text_input::{apply_key, insert_text};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::DeleteCommandPreview;
 use ratatui::layout::Rect;
@@ -47,7 +47,7 @@ impl DeletionConfirmation {
     }
 
     /// How much of the name the user has typed.
-    fn format_progress(&self) -> String {
+    fn format_typing_progress(&self) -> String {
         let name = self.preview.name.chars();
         let right = name.clone().zip(self.input.value().chars()).take_while(|(name, typed)| name == typed).count();
         format!("{right} of {} letters", name.count())
@@ -78,12 +78,12 @@ impl ConfirmDialog {
             if key.code == KeyCode::Enter && confirmation.is_confirmed() {
                 return DialogResponse::close_with(self.cmd.clone());
             }
-            edit_input(&mut confirmation.input, key);
-            return DialogResponse::stay();
+            apply_key(&mut confirmation.input, key);
+            return DialogResponse::stay_open();
         }
         match key.code {
             KeyCode::Char(typed) if typed == self.key => DialogResponse::close_with(self.cmd.clone()),
-            _ => DialogResponse::stay(),
+            _ => DialogResponse::stay_open(),
         }
     }
 
@@ -174,7 +174,7 @@ impl ConfirmDialog {
         }
         pen.draw_text(x, last, cells, "Type its name to continue:", theme.fg(ColorRole::Text));
         let after = super::draw_input(pen, x, last + 1, 40.min(cells / 2), &confirmation.input, true);
-        pen.draw_text(after + 2, last + 1, 24, &confirmation.format_progress(), theme.fg(ColorRole::Dim));
+        pen.draw_text(after + 2, last + 1, 24, &confirmation.format_typing_progress(), theme.fg(ColorRole::Dim));
         let role = if confirmation.is_confirmed() { ColorRole::Dead } else { ColorRole::Faint };
         let keys = [
             styled("Esc", theme.bold(ColorRole::Focus)),
@@ -211,7 +211,7 @@ impl CommandOutputDialog {
         let step = |scroll: usize, by: isize| scroll.min(last).saturating_add_signed(by).min(last);
         match key.code {
             KeyCode::Esc | KeyCode::Enter | KeyCode::Char('q') => return DialogResponse::close(),
-            KeyCode::Char('y') => return DialogResponse::stay_with(Cmd::Copy(self.lines.join("\n"))),
+            KeyCode::Char('y') => return DialogResponse::stay_open_with(Cmd::Copy(self.lines.join("\n"))),
             KeyCode::Down | KeyCode::Char('j') => self.scroll = step(self.scroll, 1),
             KeyCode::Up | KeyCode::Char('k') => self.scroll = step(self.scroll, -1),
             KeyCode::PageDown | KeyCode::Char(' ') => self.scroll = step(self.scroll, 15),
@@ -220,7 +220,7 @@ impl CommandOutputDialog {
             KeyCode::End | KeyCode::Char('G') => self.scroll = last,
             _ => {}
         }
-        DialogResponse::stay()
+        DialogResponse::stay_open()
     }
 
     pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {

@@ -21,13 +21,13 @@ pub fn on_key(
     let lines = build_lines(context.theme, subject, context.view, page_width(area)).len();
     if let Some(to) = scroll_for_key(*scroll, key, lines, visible_row_count(lines, area)) {
         *scroll = to;
-        return DialogResponse::stay();
+        return DialogResponse::stay_open();
     }
     match key.code {
         KeyCode::Esc | KeyCode::Enter | KeyCode::Char('w' | 'q') => DialogResponse::close(),
         KeyCode::Char('u') => DialogResponse::close_with(Cmd::Run("undo".into())),
         KeyCode::Char('H') => DialogResponse::close_with(Cmd::Run("heal".into())),
-        _ => DialogResponse::stay(),
+        _ => DialogResponse::stay_open(),
     }
 }
 
@@ -42,7 +42,13 @@ fn visible_row_count(lines: usize, area: Rect) -> usize {
 }
 
 /// Draws the chain.
-pub fn draw(pen: &mut Pen<'_>, subject: &ExplanationSubject, scroll: usize, view: &ClusterView, area: Rect) {
+pub fn draw_explanation(
+    pen: &mut Pen<'_>,
+    subject: &ExplanationSubject,
+    scroll: usize,
+    view: &ClusterView,
+    area: Rect,
+) {
     let theme = pen.theme;
     let mut keys = Vec::new();
     if !view.faults.is_empty() && view.host.can.faults {
@@ -72,7 +78,12 @@ pub fn draw(pen: &mut Pen<'_>, subject: &ExplanationSubject, scroll: usize, view
     for (y, line) in (inside.y + 2..).zip(&lines[first..first + visible_rows]) {
         pen.draw_styled(inside.x, y, inside.width, line);
     }
-    pen.draw_more_line(inside.x, inside.bottom().saturating_sub(1), inside.width, lines.len() - visible_rows - first);
+    pen.draw_hidden_row_count(
+        inside.x,
+        inside.bottom().saturating_sub(1),
+        inside.width,
+        lines.len() - visible_rows - first,
+    );
 }
 
 /// The chain of causes, or that there is none.
@@ -89,7 +100,7 @@ fn build_lines(
         lines.push(vec![styled("Earlier causes are no longer kept.", theme.fg(ColorRole::Dim))]);
     }
     for step in explanation.into_iter().flat_map(|explanation| &explanation.steps) {
-        let mark = mark::for_event(step.kind);
+        let mark = mark::event_indicator(step.kind);
         let moment = if step.expected && step.at_ms <= view.at_ms {
             "then".to_owned()
         } else if step.expected {

@@ -4,7 +4,7 @@
 
 use super::draw_input;
 use crate::glyphs;
-use crate::pen::{Pen, truncate_words};
+use crate::pen::{Pen, truncate_at_word_boundary};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use ratatui::layout::Rect;
 use tui_input::Input;
@@ -111,6 +111,12 @@ impl FormField {
         let (glyph, message, role) = validation.glyph_message_color();
         let at = x + cells + 1;
         let available = row.right().saturating_sub(at);
-        pen.draw_text(at, row.y, available, &truncate_words(&format!("{glyph} {message}"), available), theme.fg(role));
+        pen.draw_text(
+            at,
+            row.y,
+            available,
+            &truncate_at_word_boundary(&format!("{glyph} {message}"), available),
+            theme.fg(role),
+        );
     }
 }

@@ -16,7 +16,7 @@ use super::fields::{FormField, FormFieldValidation, FormFieldValue};
 use crate::input::{KeyCode, KeyEvent};
 use crate::msg::{Cmd, DialogResponse};
 use crate::pen::{Pen, wrap};
-use crate::text_input::{edit_input, insert_text};
+use crate::text_input::{apply_key, insert_text};
 use crate::theme::ColorRole;
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{Command, GroupCommand, Reply};
@@ -114,10 +114,10 @@ impl GroupResetForm {
                 _ => return DialogResponse { close: false, cmds: self.request_preview().into_iter().collect() },
             },
             KeyCode::Tab | KeyCode::BackTab => self.focus = 1 - self.focus,
-            KeyCode::Up | KeyCode::Down => self.select_adjacent(key.code == KeyCode::Down),
+            KeyCode::Up | KeyCode::Down => self.select_adjacent_suggestion(key.code == KeyCode::Down),
             _ => {
                 if let FormFieldValue::Text(input) = &mut self.fields[self.focus].content {
-                    edit_input(input, key);
+                    apply_key(input, key);
                 }
             }
         }
@@ -133,7 +133,7 @@ impl GroupResetForm {
     }
 
     /// Puts the next or the previous suggestion into the field with the focus.
-    fn select_adjacent(&mut self, is_next: bool) {
+    fn select_adjacent_suggestion(&mut self, is_next: bool) {
         let mut options =
             if self.focus == 0 { self.topics.iter().map(|name| &**name).collect() } else { POSITIONS.to_vec() };
         if !is_next {
@@ -191,11 +191,11 @@ mod tests {
         let press = |form: &mut GroupResetForm, code| form.on_key(&KeyEvent::new(code, KeyModifiers::NONE));
         let line = "group reset 'billing eu' payments --to earliest";
         assert_eq!(press(&mut form, KeyCode::Down).cmds, [Cmd::Query(line.to_owned())]);
-        form.set_preview("group reset 'billing eu' orders --to earliest", Reply::done("table\nNothing has changed"));
+        form.set_preview("group reset 'billing eu' orders --to earliest", Reply::success("table\nNothing has changed"));
         assert!(!press(&mut form, KeyCode::Enter).close);
         form.set_preview(line, Reply::failed("billing eu has 1 member"));
         assert!(!press(&mut form, KeyCode::Enter).close);
-        form.set_preview(line, Reply::done("table\nNothing has changed"));
+        form.set_preview(line, Reply::success("table\nNothing has changed"));
         assert_eq!(press(&mut form, KeyCode::Enter), DialogResponse::close_with(Cmd::Run(format!("{line} --execute"))));
     }
 }

@@ -13,7 +13,7 @@ pub(super) fn mask_secrets(line: &str) -> String {
     let before = line[..first].rfind(char::is_whitespace).map_or(0, |blank| blank + 1);
     // Whether these are settings of brokers: any unknown one may be a secret.
     if redact_line(&format!("{}x=x", &line[..before])).contains(HIDDEN_VALUE) {
-        return mask_settings(line);
+        return mask_secret_settings(line);
     }
     // A line that is not a command, or not yet, is shown up to its first secret.
     let visible = redact_line(line);
@@ -24,7 +24,7 @@ pub(super) fn mask_secrets(line: &str) -> String {
 }
 
 /// The words of a line, with the values of secret settings hidden. Quoted blanks do not end a word.
-fn mask_settings(line: &str) -> String {
+fn mask_secret_settings(line: &str) -> String {
     let mut masked = String::with_capacity(line.len());
     let (mut word, mut quote, mut is_hidden) = (String::new(), None, false);
     for letter in line.chars() {

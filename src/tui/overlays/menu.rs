@@ -3,7 +3,7 @@
 //! Invariants: `↵` alone changes nothing: actions that only read come first, and for the others the first `↵` shows the
 //! effect. The key of an action runs it at once.
 
-use super::{draw_dialog_frame, letters_as_arrows, move_selection};
+use super::{draw_dialog_frame, move_selection_for_key, vim_keys_as_arrows};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
@@ -69,7 +69,7 @@ impl ActionMenu {
     }
 
     pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
-        let key = letters_as_arrows(key);
+        let key = vim_keys_as_arrows(key);
         match key.code {
             KeyCode::Esc => DialogResponse::close(),
             KeyCode::Enter => match self.items.get(self.list.index) {
@@ -84,18 +84,18 @@ impl ActionMenu {
             },
             KeyCode::Char(typed) => match self.items.iter().find(|item| item.key == typed) {
                 Some(item) => DialogResponse::close_with(item.cmd.clone()),
-                None => DialogResponse::stay(),
+                None => DialogResponse::stay_open(),
             },
             KeyCode::Home | KeyCode::End => {
                 self.list.index = if key.code == KeyCode::Home { 0 } else { self.items.len().saturating_sub(1) };
                 self.is_effect_shown = false;
                 DialogResponse { close: false, cmds: self.request_preview() }
             }
-            _ if move_selection(&mut self.list, self.items.len(), &key) => {
+            _ if move_selection_for_key(&mut self.list, self.items.len(), &key) => {
                 self.is_effect_shown = false;
                 DialogResponse { close: false, cmds: self.request_preview() }
             }
-            _ => DialogResponse::stay(),
+            _ => DialogResponse::stay_open(),
         }
     }
 
@@ -122,7 +122,7 @@ impl ActionMenu {
             pen.draw_text(inside.x + 32, y, inside.width.saturating_sub(32), &item.note, theme.fg(ColorRole::Dim));
             y += 1;
         }
-        pen.draw_more_line(inside.x + 5, y, inside.width, shown.below);
+        pen.draw_hidden_row_count(inside.x + 5, y, inside.width, shown.below);
         y += u16::from(shown.below > 0);
         let line = match self.items.get(self.list.index).map(|item| &item.cmd) {
             Some(Cmd::Run(line)) => line.as_str(),
@@ -131,7 +131,7 @@ impl ActionMenu {
         if self.is_effect_shown {
             let again = [
                 styled("press ", theme.fg(ColorRole::Dim)),
-                styled(glyphs::ENTER, theme.badge(ColorRole::Focus)),
+                styled(glyphs::ENTER, theme.badge_style(ColorRole::Focus)),
                 styled(format!(" again to {line}"), theme.bold(ColorRole::Text)),
             ];
             pen.draw_styled(inside.x, y + 1, inside.width, &again);

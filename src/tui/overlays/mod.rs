@@ -94,9 +94,9 @@ impl Dialog {
             Dialog::GroupReset(form) => form.on_paste(&line),
             Dialog::Confirm(confirm) => {
                 confirm.on_paste(&line);
-                DialogResponse::stay()
+                DialogResponse::stay_open()
             }
-            _ => DialogResponse::stay(),
+            _ => DialogResponse::stay_open(),
         }
     }
 
@@ -105,7 +105,7 @@ impl Dialog {
         match self {
             Dialog::Palette(palette) => palette.draw(pen, area),
             Dialog::Help(help) => help.draw(pen, view, area),
-            Dialog::Explain(about, scroll) => explain::draw(pen, about, *scroll, view, area),
+            Dialog::Explain(about, scroll) => explain::draw_explanation(pen, about, *scroll, view, area),
             Dialog::Form(form) => form.draw(pen, view, area),
             Dialog::Fault(form) => form.draw(pen, area),
             Dialog::GroupReset(form) => form.draw(pen, area),
@@ -139,7 +139,7 @@ pub(crate) fn draw_dialog_frame(
     }
     let mut pieces: Vec<StyledText<'_>> = Vec::new();
     for (key, label) in keys {
-        pieces.extend(theme.key_hint(*key, format!(" {label}   ")));
+        pieces.extend(theme.styled_key_hint(*key, format!(" {label}   ")));
     }
     pen.draw_styled(inside.x, inside.bottom() - 1, inside.width, &pieces);
     Rect { height: inside.height - 1, ..inside }
@@ -197,7 +197,7 @@ pub(crate) fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &
 /// The scroll position of a text after a key, if the key scrolls; `visible_rows` lines are visible.
 pub(crate) fn scroll_for_key(now: usize, key: &KeyEvent, lines: usize, visible_rows: usize) -> Option<usize> {
     let positions = lines.saturating_sub(visible_rows) + 1;
-    Some(SelectionMove::from_pager_key(key.code)?.apply(
+    Some(SelectionMove::from_pager_key(key.code)?.target_index(
         now.min(positions - 1),
         positions,
         visible_rows.saturating_sub(1).max(1),
@@ -205,14 +205,14 @@ pub(crate) fn scroll_for_key(now: usize, key: &KeyEvent, lines: usize, visible_r
 }
 
 /// Moves the selection of a dialog's list. Returns whether the key does that.
-pub(crate) fn move_selection(list: &mut ListState<()>, total: usize, key: &KeyEvent) -> bool {
+pub(crate) fn move_selection_for_key(list: &mut ListState<()>, total: usize, key: &KeyEvent) -> bool {
     let to = SelectionMove::from_dialog_key(key.code);
     to.into_iter().for_each(|to| list.move_selection(to, total, 10, |_| Some(())));
     to.is_some()
 }
 
 /// `j` and `k` as the arrow keys, in a dialog without a text field.
-fn letters_as_arrows(key: &KeyEvent) -> KeyEvent {
+fn vim_keys_as_arrows(key: &KeyEvent) -> KeyEvent {
     match key.code {
         KeyCode::Char('j') => KeyEvent::new(KeyCode::Down, key.modifiers),
         KeyCode::Char('k') => KeyEvent::new(KeyCode::Up, key.modifiers),

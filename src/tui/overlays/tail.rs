@@ -3,7 +3,7 @@
 //! Invariants: at most [`RECORDS_MAX`] records are kept. A selected record stays at its place, and new ones appear above it. A
 //! record is shown once.
 
-use super::{DialogResponse, draw_dialog_frame, letters_as_arrows, move_selection};
+use super::{DialogResponse, draw_dialog_frame, move_selection_for_key, vim_keys_as_arrows};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
@@ -58,7 +58,7 @@ impl TopicTailDialog {
     }
 
     pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
-        let key = letters_as_arrows(key);
+        let key = vim_keys_as_arrows(key);
         match key.code {
             KeyCode::Esc if self.has_selection() => self.list = ListState::default(),
             KeyCode::Esc | KeyCode::Char('q') => return DialogResponse::close_with(Cmd::CloseTail),
@@ -66,19 +66,19 @@ impl TopicTailDialog {
             KeyCode::Char('y') => {
                 let record = self.records.get(self.list.index);
                 return match record.and_then(|record| record.value.clone()) {
-                    Some(value) => DialogResponse::stay_with(Cmd::Copy(value)),
-                    None => DialogResponse::stay(),
+                    Some(value) => DialogResponse::stay_open_with(Cmd::Copy(value)),
+                    None => DialogResponse::stay_open(),
                 };
             }
             _ => {
                 let was_following = !self.has_selection();
-                move_selection(&mut self.list, self.records.len(), &key);
+                move_selection_for_key(&mut self.list, self.records.len(), &key);
                 if was_following && self.list.index == 0 {
                     self.list.selected = None;
                 }
             }
         }
-        DialogResponse::stay()
+        DialogResponse::stay_open()
     }
 
     /// Draws the list and the selected record.
@@ -133,7 +133,7 @@ impl TopicTailDialog {
         pen.draw_text(area.x, area.y, area.width, &heading, theme.fg(ColorRole::Faint));
         let rows = usize::from(area.height.saturating_sub(1));
         let shown = visible_range(0, self.list.index, rows, self.records.len());
-        pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
+        pen.draw_hidden_row_count(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
         let records = self.records.iter().enumerate().skip(shown.first).take(shown.count);
         for (y, (index, record)) in (area.y + 1..).zip(records) {
             if self.has_selection() && self.list.index == index {
@@ -167,7 +167,7 @@ impl TopicTailDialog {
         let Some(record) = self.records.get(self.list.index) else { return };
         let title = format!("{}-{} @ {}", self.topic, record.partition, format_offset(record.offset));
         let rule = [styled(title, theme.bold(ColorRole::Text))];
-        pen.draw_rule(area.x, area.right(), area.y, &rule, &[]);
+        pen.draw_titled_rule(area.x, area.right(), area.y, &rule, &[]);
         let mut lines = vec![
             ("key", record.key.clone().unwrap_or_else(|| "– (none)".into()), ColorRole::Client),
             ("time", format_time_of_day(record.timestamp_ms, view.utc_offset_s, 3), ColorRole::Text),

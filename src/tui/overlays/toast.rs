@@ -36,7 +36,7 @@ impl Toast {
     }
 
     /// Whether `'` has a target.
-    pub(crate) fn has_target(&self) -> bool {
+    pub(crate) fn has_jump_target(&self) -> bool {
         self.partition.is_some() || self.broker.is_some()
     }
 }
@@ -51,7 +51,7 @@ pub enum ToastPosition {
 }
 
 /// Draws the newest two, or the newest one at the top.
-pub fn draw(pen: &mut Pen<'_>, toasts: &[Toast], area: Rect, position: ToastPosition) {
+pub fn draw_newest_toasts(pen: &mut Pen<'_>, toasts: &[Toast], area: Rect, position: ToastPosition) {
     let cells = 46.min(area.width);
     let mut bottom = area.bottom();
     for toast in toasts.iter().rev().take(if position == ToastPosition::Top { 1 } else { 2 }) {
@@ -65,7 +65,7 @@ pub fn draw(pen: &mut Pen<'_>, toasts: &[Toast], area: Rect, position: ToastPosi
 }
 
 fn has_key_hints(toast: &Toast) -> bool {
-    toast.has_target() || toast.level == HeadlineSeverity::Bad
+    toast.has_jump_target() || toast.level == HeadlineSeverity::Bad
 }
 
 fn level_color_and_glyph(level: HeadlineSeverity) -> (ColorRole, &'static str) {
@@ -99,10 +99,10 @@ fn draw_toast(pen: &mut Pen<'_>, toast: &Toast, lines: &[(String, bool)], area: 
     }
     if has_key_hints(toast) {
         let mut pieces = Vec::new();
-        if toast.has_target() {
-            pieces.extend(theme.key_hint("'", " go there   "));
+        if toast.has_jump_target() {
+            pieces.extend(theme.styled_key_hint("'", " go there   "));
         }
-        pieces.extend(theme.key_hint("Esc", " dismiss"));
+        pieces.extend(theme.styled_key_hint("Esc", " dismiss"));
         pen.draw_styled(inside.x + 1, inside.bottom() - 1, cells, &pieces);
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! Not here: playing the lesson, and reading answers (the command line).
 
-use super::replace_symbols;
+use super::symbols_to_words;
 use crate::screens::learn::text::choice_letter;
 use kafkarium_observer::lesson_model::{Paragraph, QuizQuestion, ShownLessonPart};
 use std::fmt::Write;
@@ -48,7 +48,7 @@ pub fn text_wrapping_options<'a>(width: usize) -> Options<'a> {
 }
 
 fn wrap_plain_text(text: &str) -> String {
-    textwrap::fill(&replace_symbols(&remove_visual_references(text)), text_wrapping_options(WIDTH))
+    textwrap::fill(&symbols_to_words(&remove_visual_references(text)), text_wrapping_options(WIDTH))
 }
 
 /// A passage as text, with an empty line after each paragraph.
@@ -63,7 +63,7 @@ pub fn format_lesson_part(passage: &ShownLessonPart) -> String {
 }
 
 fn format_paragraph(paragraph: &Paragraph) -> String {
-    let text = replace_symbols(&remove_visual_references(&paragraph.text()));
+    let text = symbols_to_words(&remove_visual_references(&paragraph.text()));
     if text.is_empty() {
         return text;
     }
@@ -75,7 +75,7 @@ fn format_paragraph(paragraph: &Paragraph) -> String {
 fn format_question(question: &QuizQuestion) -> String {
     let mut text = format!("{}\n", wrap_plain_text(&question.text));
     for (index, choice) in question.choices.iter().enumerate() {
-        writeln!(text, "  {}: {}", choice_letter(index), replace_symbols(&choice.text))
+        writeln!(text, "  {}: {}", choice_letter(index), symbols_to_words(&choice.text))
             .expect("a string takes everything");
     }
     text
@@ -95,7 +95,7 @@ pub fn parse_choice(line: &str, question: &QuizQuestion) -> Option<usize> {
 }
 
 /// The right answer, and after it the reason.
-pub fn format_answer(question: &QuizQuestion, chosen: Option<usize>) -> String {
+pub fn format_correct_answer(question: &QuizQuestion, chosen: Option<usize>) -> String {
     let right = question.choices.iter().position(|choice| choice.is_right).unwrap_or(0);
     let mut paragraphs = Vec::new();
     let wrong = chosen.filter(|chosen| *chosen != right).and_then(|chosen| question.choices.get(chosen));
@@ -135,9 +135,9 @@ mod tests {
         let parsed = ["a", " B) ", "2", "", "c", "3", "ab"].map(|line| parse_choice(line, &question));
         assert_eq!(parsed, [Some(0), Some(1), Some(1), None, None, None, None]);
         assert!(format_question(&question).contains("\n  a: Broker 1.\n  b: Broker 3.\n"));
-        assert_eq!(format_answer(&question, Some(1)), "Right b: Broker 3.\n\nIt was in sync.\n");
-        assert_eq!(format_answer(&question, None), "The answer is b: Broker 3.\n\nIt was in sync.\n");
-        let wrong = format_answer(&question, Some(0));
+        assert_eq!(format_correct_answer(&question, Some(1)), "Right b: Broker 3.\n\nIt was in sync.\n");
+        assert_eq!(format_correct_answer(&question, None), "The answer is b: Broker 3.\n\nIt was in sync.\n");
+        let wrong = format_correct_answer(&question, Some(0));
         assert_eq!(wrong, "Not quite.\n\nIt is dead.\n\nThe answer is b: Broker 3.\n\nIt was in sync.\n");
     }
 

@@ -52,10 +52,10 @@ impl PlainModeReporter {
         self.last_event = Some(newest_event_id(view));
         (self.at_ms, self.clock, self.chip) = (view.at_ms, view.clock, headline.chip);
         self.ledger_counts = view.ledger.as_ref().map(ledger_counts);
-        let mut lines = sentences::describe_cluster(view);
+        let mut lines = sentences::describe_name_and_addresses(view);
         lines.extend(sentences::describe_status(view));
         lines.push("Type a command and press Enter. help lists the commands, quit leaves.".to_owned());
-        lines.iter().map(|line| replace_symbols(line)).collect()
+        lines.iter().map(|line| symbols_to_words(line)).collect()
     }
 
     /// The changes since the last view. `now_ms` is real time since the start, for the limit of the rate.
@@ -92,7 +92,7 @@ impl PlainModeReporter {
     }
 
     /// Whether changes still have to be counted, even without new ones.
-    pub fn has_suppressed(&self) -> bool {
+    pub fn has_suppressed_changes(&self) -> bool {
         self.suppressed > 0
     }
 
@@ -124,7 +124,7 @@ impl PlainModeReporter {
             if same_kind.len() > SAME_KIND_MAX {
                 let last_ms = same_kind.iter().map(|event| event.at_ms).max().unwrap_or(view.at_ms);
                 let more = format_count((same_kind.len() - SAME_KIND_MAX) as u64);
-                counts.push((last_ms, format!("And {more} more like it: {}.", event_kind_label(kind))));
+                counts.push((last_ms, format!("And {more} more like it: {}.", plural_event_label(kind))));
                 // The user's topics come before Kafka's own.
                 same_kind.sort_by_key(|event| event.text.starts_with("__"));
                 same_kind.truncate(SAME_KIND_MAX);
@@ -178,7 +178,7 @@ fn newest_event_id(view: &ClusterView) -> u64 {
 
 /// A line of the log: the time, then the event.
 fn format_log_line(view: &ClusterView, at_ms: u64, what: &str) -> String {
-    replace_symbols(&format!("{}: {what}", format_cluster_time(view, at_ms, 1)))
+    symbols_to_words(&format!("{}: {what}", format_cluster_time(view, at_ms, 1)))
 }
 
 /// An event as a sentence: with a capital if it begins with a word, and a full stop. Names keep their case.
@@ -199,7 +199,7 @@ fn to_sentence(text: &str) -> String {
 }
 
 /// Replaces symbols that a screen reader cannot read with words.
-pub fn replace_symbols(text: &str) -> String {
+pub fn symbols_to_words(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
         match character {
@@ -219,7 +219,7 @@ pub fn replace_symbols(text: &str) -> String {
     out
 }
 
-fn event_kind_label(kind: TimelineEventKind) -> &'static str {
+fn plural_event_label(kind: TimelineEventKind) -> &'static str {
     match kind {
         TimelineEventKind::BrokerDied => "brokers died",
         TimelineEventKind::BrokerStopped => "brokers stopped",

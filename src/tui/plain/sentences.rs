@@ -20,7 +20,7 @@ use std::fmt::Write;
 const ROWS_MAX: usize = 100;
 
 /// The name of the cluster, and how clients connect to it.
-pub fn describe_cluster(view: &ClusterView) -> Vec<String> {
+pub fn describe_name_and_addresses(view: &ClusterView) -> Vec<String> {
     let brokers = pluralize(view.brokers.len() as u64, "broker");
     let mut lines = vec![match view.host.world {
         Some(world) => format!("Kafkarium: a simulated cluster of {brokers}, seed {}.", world.seed),

@@ -68,7 +68,7 @@ fn the_line_rate_is_bounded_and_omitted_lines_are_counted() {
     // Once it is quiet, every change was printed or counted.
     let quiet = view(20_000, &[]);
     lines.extend(reporter.report_changes(&quiet, 20_000));
-    assert!(!reporter.has_suppressed());
+    assert!(!reporter.has_suppressed_changes());
     for line in &lines {
         let counted = line.strip_suffix(" happened too fast to list.");
         let number = counted.and_then(|line| line.split(": ").nth(1)).and_then(|line| line.split(' ').next());
@@ -102,6 +102,6 @@ fn a_change_of_the_ledger_is_printed() {
 
 #[test]
 fn glyphs_are_words_and_no_escape_gets_through() {
-    assert_eq!(replace_symbols("link 1 ⇄ 3 cut, ISR 1,2 → 1, kill −9"), "link 1 and 3 cut, ISR 1,2 to 1, kill -9");
-    assert_eq!(replace_symbols("\x1b[31mred\u{7}"), " [31mred ");
+    assert_eq!(symbols_to_words("link 1 ⇄ 3 cut, ISR 1,2 → 1, kill −9"), "link 1 and 3 cut, ISR 1,2 to 1, kill -9");
+    assert_eq!(symbols_to_words("\x1b[31mred\u{7}"), " [31mred ");
 }

@@ -1,7 +1,7 @@
 //! The hint row while a key waits for its second press.
 
 use crate::model::PendingKeyConfirm;
-use crate::pen::{Pen, styled, truncate_words, width};
+use crate::pen::{Pen, styled, truncate_at_word_boundary, width};
 use crate::theme::ColorRole;
 use crate::{keymap, overlays};
 use kafkarium_observer::view::CommandEffectSeverity;
@@ -28,12 +28,12 @@ pub(super) fn draw_confirm_hint(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, 
     let fits = x + width(press) + width(key) + width(&act) + width(&warning) <= until;
     let head = [
         styled(if fits { press } else { "" }, theme.fg(ColorRole::Dim)),
-        styled(key, theme.badge(ColorRole::Focus)),
+        styled(key, theme.badge_style(ColorRole::Focus)),
         styled(act, theme.bold(ColorRole::Text)),
     ];
     let mut at = pen.draw_styled(x, y, until.saturating_sub(x), &head);
     let available = until.saturating_sub(at);
-    at = pen.draw_text(at, y, available, &truncate_words(&warning, available), theme.fg(role));
+    at = pen.draw_text(at, y, available, &truncate_at_word_boundary(&warning, available), theme.fg(role));
     if pending.branches && severity != CommandEffectSeverity::Refused {
         at = pen.draw_text(
             at,

@@ -26,7 +26,7 @@ pub enum PortInUseChoice {
 }
 
 /// Draws the page of a terminal that is too small. It must draw something useful at any size.
-pub(crate) fn draw_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: bool) {
+pub(crate) fn draw_terminal_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: bool) {
     let theme = pen.theme;
     let now = format!("{} × {}", area.width, area.height);
     let min_size = format!("{} × {}", MIN_SIZE.0, MIN_SIZE.1);
@@ -42,7 +42,7 @@ pub(crate) fn draw_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: bool) {
         vec![styled("q", theme.bold(ColorRole::Focus)), styled(" quit", theme.fg(ColorRole::Dim))],
     ];
     if can_pause {
-        lines[3].extend(theme.key_hint("    Space", " pause"));
+        lines[3].extend(theme.styled_key_hint("    Space", " pause"));
     }
     let spread = if area.height >= 9 { 2 } else { 1 };
     let height = lines.len() as u16 * spread - (spread - 1);
@@ -64,7 +64,7 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUseErrorPage
         y,
         cells,
         &[
-            styled(" CANNOT START ", theme.badge(ColorRole::Dead)),
+            styled(" CANNOT START ", theme.badge_style(ColorRole::Dead)),
             styled(format!(" Port {} is taken by another program.", page.port), theme.bold(ColorRole::Text)),
         ],
     );
@@ -88,7 +88,7 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUseErrorPage
     choices.push(("r", "try again".into(), String::new()));
     choices.push(("q", "quit".into(), String::new()));
     for (key, what, command) in choices {
-        let at = pen.draw_text(x, y, 3, &format!(" {key} "), theme.badge(ColorRole::Focus));
+        let at = pen.draw_text(x, y, 3, &format!(" {key} "), theme.badge_style(ColorRole::Focus));
         let at = pen.draw_text(at + 1, y, cells.saturating_sub(4), &what, theme.fg(ColorRole::Text));
         pen.draw_text(at + 4, y, area.right().saturating_sub(at + 4), &command, theme.fg(ColorRole::Dim));
         y += 1;

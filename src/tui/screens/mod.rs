@@ -58,7 +58,7 @@ pub struct MouseWheel {
 
 impl MouseWheel {
     /// How it moves a selection.
-    pub(crate) fn to_move(self) -> SelectionMove {
+    pub(crate) fn to_selection_move(self) -> SelectionMove {
         if self.is_up { SelectionMove::Up } else { SelectionMove::Down }
     }
 }
@@ -166,7 +166,7 @@ const DEFAULTS: ScreenSpec = ScreenSpec {
     on_move: |_, _| Vec::new(),
     on_click: |_, _, _| None,
     // The wheel moves the selection, at any place.
-    on_wheel: |model, _, wheel| (model.screen_spec().on_move)(model, wheel.to_move()),
+    on_wheel: |model, _, wheel| (model.screen_spec().on_move)(model, wheel.to_selection_move()),
     headline: |_| None,
     draw: |_, _, _, _| {},
     draw_hints: |pen, model, _, frame| {
@@ -175,12 +175,12 @@ const DEFAULTS: ScreenSpec = ScreenSpec {
 };
 
 /// Opens a screen as it was.
-fn show(model: &mut Model, screen: Screen) -> Vec<Cmd> {
+fn show_screen(model: &mut Model, screen: Screen) -> Vec<Cmd> {
     model.screen = screen;
     Vec::new()
 }
 
 /// `Esc` on a screen without steps of its own: removes the messages, or else opens the Cluster screen.
 fn dismiss_or_show_cluster(model: &mut Model) -> Vec<Cmd> {
-    if dismiss_notices(model) { Vec::new() } else { show(model, Screen::Cluster) }
+    if dismiss_notices(model) { Vec::new() } else { show_screen(model, Screen::Cluster) }
 }

@@ -119,7 +119,11 @@ impl<W: Write> AsciicastWriter<W> {
 ///
 /// # Errors
 /// If the file cannot be made or written.
-pub fn create(path: &std::path::Path, size: (u16, u16), now_ms: u64) -> io::Result<AsciicastWriter<std::fs::File>> {
+pub fn create_recording_file(
+    path: &std::path::Path,
+    size: (u16, u16),
+    now_ms: u64,
+) -> io::Result<AsciicastWriter<std::fs::File>> {
     let since_1970 = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     let header = AsciicastHeader {
         columns: size.0,

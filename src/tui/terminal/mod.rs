@@ -72,7 +72,7 @@ pub fn restore() {
     let _ = disable_raw_mode();
     let panics = std::mem::take(&mut *OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner));
     for panic in panics {
-        let _ = writeln!(escape::stderr(), "{panic}");
+        let _ = writeln!(escape::sanitized_stderr(), "{panic}");
     }
 }
 
@@ -120,7 +120,7 @@ fn copy_to_clipboard(text: &str) -> io::Result<ClipboardCopyDestination> {
     let variable = |name| std::env::var(name).unwrap_or_default();
     let clipboard = match detect_clipboard(&variable("TMUX"), &variable("STY"), &variable("TERM")) {
         // By default tmux ignores the sequence from a program (`set-clipboard external`).
-        ClipboardCopyDestination::Tmux if !load_into_tmux(text) => ClipboardCopyDestination::None,
+        ClipboardCopyDestination::Tmux if !copy_to_tmux_buffer(text) => ClipboardCopyDestination::None,
         clipboard => clipboard,
     };
     if clipboard == ClipboardCopyDestination::Terminal {
@@ -132,7 +132,7 @@ fn copy_to_clipboard(text: &str) -> io::Result<ClipboardCopyDestination> {
 }
 
 /// Passes a text to tmux: to its newest buffer, and with `-w` (since 3.2) to its terminal's clipboard. Returns whether that worked.
-fn load_into_tmux(text: &str) -> bool {
+fn copy_to_tmux_buffer(text: &str) -> bool {
     let load = |flags: &[&str]| -> io::Result<bool> {
         let mut command = Command::new("tmux");
         command.arg("load-buffer").args(flags).arg("-");
@@ -182,7 +182,7 @@ pub struct TerminalFeatures {
 
 /// Queries the background (OSC 11) and the width of a symbol (prints it, and queries the cursor). Every terminal
 /// answers the second query, which ends the wait. The symbol is in the first row, and is erased.
-pub fn probe() -> TerminalFeatures {
+pub fn probe_features() -> TerminalFeatures {
     let mut out = io::stdout();
     let started = Instant::now();
     if write!(out, "\x1b]11;?\x07\x1b[H◆\x1b[6n").and_then(|()| out.flush()).is_err() {
@@ -208,7 +208,7 @@ pub fn probe() -> TerminalFeatures {
             break;
         }
     }
-    result.is_light = parse_is_light(&response);
+    result.is_light = parse_is_light_background(&response);
     // The first frame would not erase the symbol, because it does not know about it.
     let _ = write!(out, "\x1b[H\x1b[2K").and_then(|()| out.flush());
     result
@@ -253,7 +253,7 @@ fn parse_cursor_column(response: &[u8]) -> Option<u16> {
 }
 
 /// The brightness of `ESC ] 11 ; rgb : RRRR / GGGG / BBBB`.
-fn parse_is_light(response: &[u8]) -> Option<bool> {
+fn parse_is_light_background(response: &[u8]) -> Option<bool> {
     let text = String::from_utf8_lossy(response);
     let (_, rest) = text.split_once("]11;rgb:")?;
     let mut channels = rest.split(['/', '\x07', '\x1b']).take(3).map(|channel| {
@@ -321,9 +321,9 @@ mod tests {
     fn responses_are_found_among_other_bytes() {
         assert_eq!(parse_cursor_column(b"x\x1b]11;rgb:ffff/ffff/ffff\x07\x1b[3;2R"), Some(2));
         assert_eq!(parse_cursor_column(b"\x1b[A"), None);
-        assert_eq!(parse_is_light(b"\x1b]11;rgb:ffff/ffff/e0e0\x1b\\"), Some(true));
-        assert_eq!(parse_is_light(b"\x1b]11;rgb:0e0e/1313/1b1b\x07"), Some(false));
-        assert_eq!(parse_is_light(b"\x1b]11;rgb:zz"), None);
+        assert_eq!(parse_is_light_background(b"\x1b]11;rgb:ffff/ffff/e0e0\x1b\\"), Some(true));
+        assert_eq!(parse_is_light_background(b"\x1b]11;rgb:0e0e/1313/1b1b\x07"), Some(false));
+        assert_eq!(parse_is_light_background(b"\x1b]11;rgb:zz"), None);
     }
 
     #[test]

@@ -83,7 +83,7 @@ impl ScreenRecording {
         now_ms: u64,
     ) -> io::Result<ScreenRecording> {
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-        let mut recorder = asciicast::create(path, size, now_ms).map_err(named)?;
+        let mut recorder = asciicast::create_recording_file(path, size, now_ms).map_err(named)?;
         // The console's cursor is hidden before the recording begins.
         recorder.write_output(now_ms, "\x1b[?25l").map_err(named)?;
         capture.start();

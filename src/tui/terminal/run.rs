@@ -8,7 +8,7 @@
 use super::recording::{ScreenRecording, TeeStdout, TerminalOutputCapture};
 use super::saving::{self, LessonReplayFn};
 use super::{events, scores};
-use crate::draw::{downgrade_for_terminal, draw};
+use crate::draw::{downgrade_for_terminal, draw_console};
 use crate::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, Msg};
@@ -95,7 +95,7 @@ pub enum ConsoleExitReason {
 ///
 /// # Errors
 /// If the terminal cannot be used. One that is closed later is [`ConsoleExitReason::TerminalGone`].
-pub fn run(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Result<ConsoleExitReason> {
+pub fn run_console(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Result<ConsoleExitReason> {
     let signals = terminal::listen_for_signals()?;
     terminal::enter_raw_mode(options.mouse)?;
     let (theme, probe) = detect_theme(&options);
@@ -166,7 +166,7 @@ fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalFeatures) {
     let variable = |name: &str| std::env::var(name).unwrap_or_default();
     let term = variable("TERM");
     let is_basic = matches!(&term[..], "linux" | "dumb" | "");
-    let probe = if is_basic { TerminalFeatures::default() } else { terminal::probe() };
+    let probe = if is_basic { TerminalFeatures::default() } else { terminal::probe_features() };
     let locale = [variable("LC_ALL"), variable("LC_CTYPE"), variable("LANG")].into_iter().find(|name| !name.is_empty());
     let utf8 = locale.is_none_or(|name| name.to_lowercase().replace('-', "").contains("utf8"));
     // GNU screen passes COLORTERM on, but reads colours of 24 bits as other attributes.
@@ -251,7 +251,7 @@ impl ConsoleApp {
             model.screen = crate::screen::Screen::Learn;
         }
         model.learn.scores = options.lessons_file.as_deref().map(scores::load).unwrap_or_default();
-        model.history = options.history_file.as_deref().map(read_history).unwrap_or_default();
+        model.history = options.history_file.as_deref().map(read_command_history).unwrap_or_default();
         let record = options.record.as_deref();
         let recording = record
             .map(|path| ScreenRecording::start(path, (size.width, size.height), &screen.capture, 0))
@@ -280,7 +280,7 @@ impl ConsoleApp {
                 // All waiting events are handled before the next frame.
                 loop {
                     self.on_event(backend, event::read()?);
-                    if self.drain_outbox(backend)? {
+                    if self.run_terminal_commands(backend)? {
                         return Ok(ConsoleExitReason::Quit);
                     }
                     if !terminal::wait_for_input(Duration::ZERO)? {
@@ -296,7 +296,7 @@ impl ConsoleApp {
                 }
             }
             self.driver.poll_cluster(backend, self.started_at.elapsed());
-            if self.drain_outbox(backend)? {
+            if self.run_terminal_commands(backend)? {
                 return Ok(ConsoleExitReason::Quit);
             }
             if self.driver.is_frame_due(self.started_at.elapsed()) {
@@ -312,7 +312,7 @@ impl ConsoleApp {
         self.driver.request_frame();
         let now = self.started_at.elapsed();
         match events::to_msg(event) {
-            Some(Msg::Key(key)) if self.late_filter.consumes(&key) => {
+            Some(Msg::Key(key)) if self.late_filter.consumes_key(&key) => {
                 if let Some(is_light) = self.late_filter.is_light.take() {
                     self.driver.model.theme = self.driver.model.theme.with_background(is_light);
                 }
@@ -327,21 +327,21 @@ impl ConsoleApp {
     }
 
     /// Runs the commands that the driver leaves to the terminal, until there are no more. Returns whether the user quits.
-    fn drain_outbox(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<bool> {
+    fn run_terminal_commands(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<bool> {
         while !self.driver.outbox.is_empty() {
             let cmd = self.driver.outbox.remove(0);
             if cmd == Cmd::Quit {
                 return Ok(true);
             }
-            if let Some(msg) = self.execute(backend, cmd)? {
-                self.driver.dispatch(backend, msg);
+            if let Some(msg) = self.run_terminal_command(backend, cmd)? {
+                self.driver.dispatch_message(backend, msg);
             }
         }
         Ok(false)
     }
 
     /// Runs a command that needs the terminal or a file. An immediate result goes back to the console.
-    fn execute(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> io::Result<Option<Msg>> {
+    fn run_terminal_command(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> io::Result<Option<Msg>> {
         let failure = |reason| notice_from_result(Err(reason));
         Ok(Some(match cmd {
             Cmd::Copy(text) => copy_with_notice(&text)?,
@@ -449,12 +449,12 @@ impl ConsoleApp {
         let Size { width, height } = self.screen.terminal.size()?;
         if (width, height) != (self.driver.model.area.width, self.driver.model.area.height) {
             self.write_to_recording(|recording, now_ms| recording.record_resize(now_ms, width, height));
-            self.driver.dispatch(backend, Msg::Resize(width, height));
+            self.driver.dispatch_message(backend, Msg::Resize(width, height));
         }
         self.driver.refresh_view(backend);
-        self.drain_outbox(backend)?;
+        self.run_terminal_commands(backend)?;
         let model = &self.driver.model;
-        self.screen.draw(|area, buffer| draw(model, &model.view, &model.theme, area, buffer))?;
+        self.screen.draw(|area, buffer| draw_console(model, &model.view, &model.theme, area, buffer))?;
         let view = Arc::clone(&self.driver.model.view);
         self.write_to_recording(|recording, now_ms| recording.record_frame(now_ms, &view));
         self.save_lesson_scores();
@@ -463,7 +463,7 @@ impl ConsoleApp {
     }
 }
 
-fn read_history(file: &Path) -> Vec<String> {
+fn read_command_history(file: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(file).unwrap_or_default();
     text.lines().filter(|line| !line.is_empty()).map(str::to_string).collect()
 }
@@ -498,12 +498,12 @@ struct LateOscReplyFilter {
 
 impl LateOscReplyFilter {
     /// Whether a key is a part of such a response.
-    fn consumes(&mut self, key: &KeyEvent) -> bool {
+    fn consumes_key(&mut self, key: &KeyEvent) -> bool {
         let (alt, control) = (key.modifiers.contains(KeyModifiers::ALT), key.modifiers.contains(KeyModifiers::CONTROL));
         match (self.response.take(), key.code) {
             (_, KeyCode::Char(']')) if alt => self.response = Some("]".to_owned()),
             (Some(response), KeyCode::Char('g' | '\\')) if alt || control => {
-                self.is_light = terminal::parse_is_light(response.as_bytes());
+                self.is_light = terminal::parse_is_light_background(response.as_bytes());
             }
             (Some(response), KeyCode::Char(next)) if next.is_ascii_hexdigit() || ";rg:/".contains(next) => {
                 self.response = Some(format!("{response}{next}"));
@@ -521,7 +521,7 @@ mod tests {
     #[test]
     fn a_late_response_sets_the_background_and_other_keys_pass() {
         let mut filter = LateOscReplyFilter::default();
-        let mut press = |key, modifiers| filter.consumes(&KeyEvent::new(KeyCode::Char(key), modifiers));
+        let mut press = |key, modifiers| filter.consumes_key(&KeyEvent::new(KeyCode::Char(key), modifiers));
         assert!(press(']', KeyModifiers::ALT) && !press('q', KeyModifiers::NONE) && !press('1', KeyModifiers::NONE));
         assert!(press(']', KeyModifiers::ALT));
         assert!("11;rgb:ffff/ffff/ffff".chars().all(|key| press(key, KeyModifiers::NONE)));

@@ -12,7 +12,7 @@ use crate::commands::{self, ConsoleOnlyCommand};
 use crate::driver::{ConsoleModelDriver, render_screenshot, whole_millis};
 use crate::headline;
 use crate::msg::Msg;
-use crate::plain::{PlainModeReporter, replace_symbols, sentences};
+use crate::plain::{PlainModeReporter, sentences, symbols_to_words};
 use crate::theme::{Theme, ThemeName};
 use crate::update::update;
 use kafkarium_command::placement::format_kafka_reassign_flags;
@@ -51,7 +51,7 @@ const SCREEN_SIZE: (u16, u16) = (120, 36);
 ///
 /// # Errors
 /// If writing to `out` fails, also because of a closed pipe.
-pub fn run(
+pub fn run_plain_mode(
     backend: &mut impl ConsoleBackend,
     input: impl BufRead + Send + 'static,
     out: impl Write,
@@ -114,10 +114,10 @@ impl<W: Write> PlainModeOutput<W> {
 
     fn print_lines(&mut self, lines: &[String]) -> io::Result<()> {
         for line in lines {
-            writeln!(self.out, "{}", replace_symbols(line))?;
+            writeln!(self.out, "{}", symbols_to_words(line))?;
         }
         self.out.flush()?;
-        let text: String = lines.iter().map(|line| format!("{}\r\n", replace_symbols(line))).collect();
+        let text: String = lines.iter().map(|line| format!("{}\r\n", symbols_to_words(line))).collect();
         self.write_to_recording(|recorder, now_ms| recorder.write_output(now_ms, &text))
     }
 
@@ -135,7 +135,7 @@ impl<W: Write> PlainModeOutput<W> {
         if let Err(error) = write(recorder, now_ms) {
             let ended = format!("The recording {} ended: {error}", path.display());
             self.recorder = None;
-            writeln!(self.out, "{}", replace_symbols(&ended))?;
+            writeln!(self.out, "{}", symbols_to_words(&ended))?;
         }
         Ok(())
     }
@@ -218,7 +218,8 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         }
         self.reported_at = Some(Instant::now());
         // Countdowns and ages change the headline without an event.
-        if self.backend.poll_change() == ViewUpdateKind::Nothing && !self.reporter.has_suppressed() && !at_once {
+        if self.backend.poll_change() == ViewUpdateKind::Nothing && !self.reporter.has_suppressed_changes() && !at_once
+        {
             return Ok(());
         }
         let view = self.backend.view(&ViewRequest::default());
@@ -244,7 +245,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         let line = &*redact_line(line.trim_start_matches(':').trim());
         if let Some(pending) = self.confirmation.take() {
             if line == pending.expected {
-                return self.submit(&pending.line);
+                return self.submit_command(&pending.line);
             }
             self.has_failed |= pending.would_fail;
             match line {
@@ -267,7 +268,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 self.out.print_lines(&help)
             }
             "status" => self.print_view(&plain, sentences::describe_status),
-            "brokers" if rest.is_empty() => self.print_view(&plain, sentences::describe_cluster),
+            "brokers" if rest.is_empty() => self.print_view(&plain, sentences::describe_name_and_addresses),
             "partitions" => {
                 let opened = Some(BTreeSet::new());
                 self.print_view(
@@ -293,7 +294,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 })
             }
             "screenshot" if !rest.is_empty() => self.save_screenshot(Path::new(rest)),
-            "record" => self.control_recording(rest),
+            "record" => self.run_record_command(rest),
             "keep" if !rest.is_empty() => {
                 let result = self.backend.export_recording().and_then(|file| write_new_file(Path::new(rest), &file));
                 self.out.print_line(result.unwrap_or_else(|reason| format!("Failed: {reason}")))
@@ -375,7 +376,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 .print_line(format!("Same as kafka-reassign-partitions.sh --bootstrap-server {server} {options}"))?;
         }
         let Some(command) = command.filter(|_| needs_confirmation && !(is_read_only && preview.is_some())) else {
-            return self.submit(line);
+            return self.submit_command(line);
         };
         let would_fail = effect.is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
         let Some(preview) = preview else {
@@ -407,9 +408,9 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         false
     }
 
-    fn submit(&mut self, line: &str) -> io::Result<()> {
+    fn submit_command(&mut self, line: &str) -> io::Result<()> {
         self.out.write_to_recording(|recorder, now_ms| recorder.write_marker(now_ms, line))?;
-        self.pending_command = Some(self.backend.submit(line));
+        self.pending_command = Some(self.backend.submit_command(line));
         Ok(())
     }
 
@@ -428,7 +429,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     }
 
     fn save_lesson(&mut self, line: &str) -> io::Result<()> {
-        let result = match commands::parse(line) {
+        let result = match commands::parse_console_command(line) {
             Some(Ok(ConsoleOnlyCommand::Save { name: Some(name), overwrite })) => {
                 saving::save_lesson(self.backend, self.replay, Path::new(""), &name, overwrite)
             }
@@ -438,7 +439,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         self.out.print_line(result.unwrap_or_else(|reason| format!("Failed: {reason}")))
     }
 
-    fn control_recording(&mut self, rest: &str) -> io::Result<()> {
+    fn run_record_command(&mut self, rest: &str) -> io::Result<()> {
         match rest {
             "" => self.out.print_line("record needs a file, or off."),
             "off" if self.out.recorder.is_none() => self.out.print_line("Nothing is recorded."),
@@ -455,7 +456,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
 
     fn start_recording(&mut self, path: &Path) -> io::Result<()> {
         self.out.finish_recording();
-        let recorder = asciicast::create(path, SCREEN_SIZE, self.out.now_ms())
+        let recorder = asciicast::create_recording_file(path, SCREEN_SIZE, self.out.now_ms())
             .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
         self.out.recorder = Some((path.to_owned(), recorder));
         Ok(())

@@ -99,7 +99,7 @@ pub(crate) fn quit(model: &mut Model) -> Vec<Cmd> {
 /// Opens the palette with the beginning of a line.
 pub(crate) fn open_palette(model: &mut Model, line: &str) -> Vec<Cmd> {
     let palette = palette::CommandPalette::new(Arc::clone(&model.commands), &model.history, line);
-    let requests = palette.request_preview();
+    let requests = palette.request_completion_and_preview();
     model.overlays.push(Dialog::Palette(Box::new(palette)));
     requests
 }
@@ -121,7 +121,7 @@ pub(crate) fn open_new_topic_form(model: &mut Model) -> Vec<Cmd> {
 
 /// Whether the cluster cannot be changed from here. Then a message gives the reason.
 pub(crate) fn reject_if_read_only(model: &mut Model) -> bool {
-    let rejection = attached::unavailable_reason(&model.view, true);
+    let rejection = attached::action_unavailable_reason(&model.view, true);
     if let Some((title, reason)) = &rejection {
         show_toast(model, HeadlineSeverity::Notice, title.clone(), (*reason).to_owned());
     }

@@ -64,11 +64,11 @@ pub(crate) fn select_adjacent_broker(model: &mut Model, to_next: bool) -> Vec<Cm
     };
     let Some(card) = brokers.get(next) else { return Vec::new() };
     model.cluster.broker = Some(card.id);
-    request_broker_preview(model)
+    request_broker_forecast(model)
 }
 
 /// Requests the effect for the selected column.
-pub(crate) fn request_broker_preview(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn request_broker_forecast(model: &mut Model) -> Vec<Cmd> {
     model.pending_confirm = None;
     model.pending_change = None;
     match selected_broker(model) {
@@ -82,18 +82,18 @@ pub(crate) fn kill_or_start_command(card: &BrokerCard) -> String {
 }
 
 /// Kills the selected broker.
-pub(crate) fn kill_broker(model: &mut Model) -> Vec<Cmd> {
-    run_on_broker(model, true, |card| format!("kill {}", card.id))
+pub(crate) fn kill_selected_broker(model: &mut Model) -> Vec<Cmd> {
+    run_on_selected_broker(model, true, |card| format!("kill {}", card.id))
 }
 
 /// Cuts the selected broker's power.
 pub(crate) fn cut_broker_power(model: &mut Model) -> Vec<Cmd> {
-    run_on_broker(model, true, |card| format!("powerloss {}", card.id))
+    run_on_selected_broker(model, true, |card| format!("powerloss {}", card.id))
 }
 
 /// Suspends or resumes the selected broker.
 pub(crate) fn toggle_suspend(model: &mut Model) -> Vec<Cmd> {
-    run_on_broker(model, false, |card| match card.state {
+    run_on_selected_broker(model, false, |card| match card.state {
         BrokerState::Suspended => format!("resume {}", card.id),
         _ => format!("suspend {}", card.id),
     })
@@ -101,7 +101,7 @@ pub(crate) fn toggle_suspend(model: &mut Model) -> Vec<Cmd> {
 
 /// Restarts the selected broker, or starts it.
 pub(crate) fn restart_broker(model: &mut Model) -> Vec<Cmd> {
-    run_on_broker(model, false, |card| match card.state.is_dead() {
+    run_on_selected_broker(model, false, |card| match card.state.is_dead() {
         true => format!("start {}", card.id),
         false => format!("restart {}", card.id),
     })
@@ -120,17 +120,17 @@ pub(crate) fn undo_last_fault(_: &mut Model) -> Vec<Cmd> {
 /// Deletes the topic of the selected partition, after a confirmation.
 pub(crate) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
     match model.cluster.list.selected.as_ref().map(|name| name.topic.to_string()) {
-        Some(topic) => submit(model, &delete_topic_line(&topic)),
+        Some(topic) => submit_or_confirm(model, &delete_topic_command(&topic)),
         None => Vec::new(),
     }
 }
 
-pub(crate) fn delete_topic_line(name: &str) -> String {
+pub(crate) fn delete_topic_command(name: &str) -> String {
     Command::Topic(TopicCommand::Delete { name: name.to_owned() }).to_string()
 }
 
 /// Runs a command on the selected broker. The effect of a kill is always shown first, that of a reversible command only if it is severe.
-fn run_on_broker(model: &mut Model, always_preview: bool, line: impl Fn(&BrokerCard) -> String) -> Vec<Cmd> {
+fn run_on_selected_broker(model: &mut Model, always_preview: bool, line: impl Fn(&BrokerCard) -> String) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else {
         return show_refusal(model, "No broker is selected; h and l choose one.");
     };
@@ -186,7 +186,7 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> 
 }
 
 /// Sends a line, after a confirmation if it is destructive.
-pub(crate) fn submit(model: &mut Model, line: &str) -> Vec<Cmd> {
+pub(crate) fn submit_or_confirm(model: &mut Model, line: &str) -> Vec<Cmd> {
     // The parsed command decides, not its spelling: `topic rm` deletes too.
     let command = parse_line(line).ok();
     if let Some(tail) = command.as_ref().and_then(live_tail_cmd) {
@@ -261,7 +261,7 @@ fn irreversible_warning(command: &Command) -> &'static str {
 }
 
 /// Why the cluster would refuse a setting of a command. An attached cluster may have settings that are unknown here.
-fn invalid_setting(command: &Command, is_attached: bool) -> Option<String> {
+fn invalid_setting_reason(command: &Command, is_attached: bool) -> Option<String> {
     let (scope, settings) = match command {
         Command::Topic(TopicCommand::Alter { config, .. }) => (ConfigScope::Topic, config),
         Command::Config(ConfigCommand::Alter { entity: ConfigEntity::Topic(_), set, .. }) => (ConfigScope::Topic, set),
@@ -270,7 +270,7 @@ fn invalid_setting(command: &Command, is_attached: bool) -> Option<String> {
         }) => (ConfigScope::Broker, set),
         _ => return None,
     };
-    settings.iter().find_map(|setting| match config_table::find(scope, &setting.key) {
+    settings.iter().find_map(|setting| match config_table::find_config_def(scope, &setting.key) {
         Some(definition) => definition.validate(&setting.value).err(),
         None => {
             (scope == ConfigScope::Topic && !is_attached).then(|| format!("Topics have no setting {}.", setting.key))
@@ -284,7 +284,7 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     if super::actions::reject_if_read_only(model) {
         return Vec::new();
     }
-    if let Some(reason) = invalid_setting(command, model.view.host.attached.is_some()) {
+    if let Some(reason) = invalid_setting_reason(command, model.view.host.attached.is_some()) {
         return show_refusal(model, &reason);
     }
     let line = &command.to_string();
@@ -325,7 +325,7 @@ pub(crate) fn open_menu(model: &mut Model, title: String, items: Vec<menu::MenuI
 }
 
 /// Opens the list of the selected broker's links, to cut one.
-pub(crate) fn open_cut_menu(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn open_cut_link_menu(model: &mut Model) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
     let id = card.id;
     let items = model
@@ -417,7 +417,7 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
             'D',
             format!("delete {}", name.topic),
             "with all its records",
-            delete_topic_line(&name.topic),
+            delete_topic_command(&name.topic),
         ));
     }
     let title = match (&card, &partition) {

@@ -100,7 +100,7 @@ fn is_clock_command(line: &str) -> bool {
 }
 
 /// The reply to a command.
-pub(super) fn on_reply(model: &mut Model, reply: ConsoleCommandReply) {
+pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) {
     match reply.outcome {
         ConsoleCommandOutcome::Done { summary, output } => {
             model.toasts.retain(|old| old.title != reply.line);

@@ -47,7 +47,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         Msg::View(view) => cluster_updates::on_view(model, view),
         Msg::Reply(reply) => {
             access::on_command_reply(model, &reply.line);
-            cluster_updates::on_reply(model, reply);
+            cluster_updates::on_command_reply(model, reply);
             Vec::new()
         }
         Msg::Forecast(forecast) => changes::on_forecast(model, forecast),
@@ -59,7 +59,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         }
         Msg::ClusterSwitched(commands) => {
             model.commands = commands;
-            on_cluster_change(model);
+            on_cluster_switched(model);
             Vec::new()
         }
         Msg::Topics(topics) => {
@@ -91,14 +91,14 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             Vec::new()
         }
         Msg::QueryReply(line, reply) => on_background_reply(model, &line, reply),
-        Msg::SavedQueries(names) => query::open_saved_menu(model, &names),
-        Msg::SavedQuery(sql) => query::run_saved(model, &sql),
+        Msg::SavedQueries(names) => query::open_saved_queries_menu(model, &names),
+        Msg::SavedQuery(sql) => query::run_saved_query(model, &sql),
         Msg::Notice { is_ok, text } => {
             show_toast(model, if is_ok { HeadlineSeverity::Good } else { HeadlineSeverity::Bad }, text, String::new());
             Vec::new()
         }
     };
-    let cmds = resolve_command_lines(model, cmds);
+    let cmds = dispatch_command_lines(model, cmds);
     records::rewrap_value(model);
     cmds
 }
@@ -127,12 +127,12 @@ fn on_tick(model: &mut Model, now_ms: u64) -> Vec<Cmd> {
     model.pressed_key = model.pressed_key.filter(|echo| now_ms.saturating_sub(echo.since_ms) < KEY_ECHO_MS);
     let mut cmds = changes::refresh_confirm_dialog(model);
     cmds.extend(pipelines::request_sample(model));
-    cmds.extend(access::request_if_due(model));
+    cmds.extend(access::request_lists_if_due(model));
     cmds
 }
 
 /// The console shows another cluster: selections, records and marks are no longer valid.
-fn on_cluster_change(model: &mut Model) {
+fn on_cluster_switched(model: &mut Model) {
     for screen in Screen::ALL {
         (screen.spec().on_cluster_change)(model);
     }
@@ -228,7 +228,7 @@ pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
 fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
     if row.action.is_some() && !row.requirement.is_available(&model.view.host) {
         if let Some((title, reason)) =
-            attached::unavailable_reason(&model.view, row.requirement == KeyBindingRequirement::Change)
+            attached::action_unavailable_reason(&model.view, row.requirement == KeyBindingRequirement::Change)
         {
             show_toast(model, HeadlineSeverity::Notice, title, reason.to_owned());
         }
@@ -244,11 +244,11 @@ fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
 
 /// Resolves lines: the console runs its own commands, and all others go to the cluster (after a confirmation, if they are
 /// destructive).
-fn resolve_command_lines(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
+fn dispatch_command_lines(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
     let mut out = Vec::new();
     for cmd in cmds {
         match cmd {
-            Cmd::Run(line) => out.extend(run_line(model, line.trim().trim_start_matches(':').trim())),
+            Cmd::Run(line) => out.extend(run_command_line(model, line.trim().trim_start_matches(':').trim())),
             // The tab of the open screen goes one step back.
             Cmd::Open(screen) if screen == model.screen => {}
             Cmd::Open(screen) => out.extend(press_key(model, screen.tab_key())),
@@ -272,9 +272,9 @@ fn resolve_command_lines(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
     out
 }
 
-fn run_line(model: &mut Model, line: &str) -> Vec<Cmd> {
+fn run_command_line(model: &mut Model, line: &str) -> Vec<Cmd> {
     let line = &*redact_line(line);
-    let command = match commands::parse(line) {
+    let command = match commands::parse_console_command(line) {
         Some(Err(reason)) => {
             match model.overlays.last_mut() {
                 Some(Dialog::Palette(palette)) => palette.show_error(reason),
@@ -295,16 +295,18 @@ fn run_line(model: &mut Model, line: &str) -> Vec<Cmd> {
     }
     match command {
         Some(command) => run_console_command(model, command),
-        None => changes::submit(model, line),
+        None => changes::submit_or_confirm(model, line),
     }
 }
 
 fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cmd> {
     match command {
         ConsoleOnlyCommand::Theme(name) => {
-            change_theme(model, super::theme::Theme { name, ..model.theme }.with_depth(model.depth))
+            change_theme(model, super::theme::Theme { name, ..model.theme }.with_color_depth(model.depth))
         }
-        ConsoleOnlyCommand::AnsiColors => change_theme(model, model.theme.with_depth(super::theme::ColorDepth::Ansi16)),
+        ConsoleOnlyCommand::AnsiColors => {
+            change_theme(model, model.theme.with_color_depth(super::theme::ColorDepth::Ansi16))
+        }
         ConsoleOnlyCommand::Mouse(on) => {
             model.mouse = on;
             return vec![Cmd::Mouse(on)];
@@ -326,7 +328,7 @@ fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cm
         ConsoleOnlyCommand::PartitionDetail { partition: name, offset } => {
             partition::open_at_offset(model, name, offset)
         }
-        ConsoleOnlyCommand::Sql(sql) if sql.is_empty() => return query::open(model, ""),
+        ConsoleOnlyCommand::Sql(sql) if sql.is_empty() => return query::open_topic_query(model, ""),
         ConsoleOnlyCommand::Sql(sql) => return query::open_and_run(model, &sql),
         ConsoleOnlyCommand::Learn(None) => model.screen = Screen::Learn,
         ConsoleOnlyCommand::Learn(Some(lesson)) => return learn::open_lesson(model, lesson),

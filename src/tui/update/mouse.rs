@@ -26,7 +26,7 @@ pub(super) fn on_mouse(model: &mut Model, mouse: MouseEvent) -> Vec<Cmd> {
         _ if !model.overlays.is_empty() => Vec::new(),
         MouseEventKind::Down(MouseButton::Left) => on_click(model, at),
         MouseEventKind::Drag(MouseButton::Left) => match model.drag_axis {
-            Some(axis) => seek_timeline(model, &axis, mouse.column),
+            Some(axis) => go_to_nearest_event(model, &axis, mouse.column),
             None => Vec::new(),
         },
         MouseEventKind::Down(MouseButton::Right) => {
@@ -72,7 +72,7 @@ fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
         let axis = TimeAxis::new(frame.timeline, &model.view);
         model.drag_axis = Some(axis);
         // The view has moved since the first click of a double click.
-        return if is_double { Vec::new() } else { seek_timeline(model, &axis, x) };
+        return if is_double { Vec::new() } else { go_to_nearest_event(model, &axis, x) };
     }
     match (model.screen_spec().on_click)(model, frame, MouseClick { at, is_double }) {
         Some(cmds) => cmds,
@@ -82,7 +82,7 @@ fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
 }
 
 /// Selects the event nearest to a column of the timeline, and shows its time if it is recorded.
-fn seek_timeline(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<Cmd> {
+fn go_to_nearest_event(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<Cmd> {
     let nearest = model
         .view
         .timeline

@@ -46,7 +46,7 @@ pub(crate) fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Shows the next view of the recording, or runs a step of a simulated cluster.
-pub(crate) fn step(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn step_forward(model: &mut Model) -> Vec<Cmd> {
     let next_ms = model.view.recorded.and_then(|recorded| recorded.next_ms);
     seek_forward(model, next_ms, "step")
 }
@@ -90,7 +90,7 @@ fn seek_forward(model: &mut Model, at_ms: Option<u64>, line: &str) -> Vec<Cmd> {
 }
 
 /// Starts a new history.
-pub(crate) fn branch_history(_: &mut Model) -> Vec<Cmd> {
+pub(crate) fn start_new_branch(_: &mut Model) -> Vec<Cmd> {
     vec![Cmd::Run("branch".to_owned())]
 }
 
@@ -136,7 +136,7 @@ pub(crate) fn go_to_present_or_list_end(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     let was_on_timeline = model.cluster.event.is_some() || model.cluster.pane == ClusterPane::Timeline;
-    model.cluster.leave_timeline();
+    model.cluster.focus_partitions();
     if model.view.is_past() {
         return vec![Cmd::Submit(REWIND_TO_END.to_owned())];
     }
@@ -246,7 +246,7 @@ fn go_to_event(model: &mut Model, event: u64, at_ms: u64) {
 
 fn return_to_present(model: &mut Model) {
     model.past = None;
-    model.cluster.leave_timeline();
+    model.cluster.focus_partitions();
 }
 
 fn toggle_playback(model: &mut Model) {
@@ -320,13 +320,13 @@ pub(super) fn go_to_previous_bookmark(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the target of the newest message that has one; without such a message, a mark.
-pub(crate) fn go_to_toast_target(model: &mut Model) -> Vec<Cmd> {
-    let Some(index) = model.toasts.iter().rposition(Toast::has_target) else {
+pub(crate) fn go_to_toast_or_bookmark(model: &mut Model) -> Vec<Cmd> {
+    let Some(index) = model.toasts.iter().rposition(Toast::has_jump_target) else {
         return go_to_previous_bookmark(model);
     };
     let toast = model.toasts.remove(index);
     model.screen = Screen::Cluster;
-    model.cluster.leave_timeline();
+    model.cluster.focus_partitions();
     if let Some(broker) = toast.broker {
         model.cluster.broker = Some(broker);
     }

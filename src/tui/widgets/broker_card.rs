@@ -27,7 +27,7 @@ const RACK_CELLS_MIN: u16 = 3;
 /// Draws a card. `selected`: keys act on this broker.
 pub fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard, selected: bool) {
     let theme = pen.theme;
-    let mark = mark::for_broker(card);
+    let mark = mark::broker_indicator(card);
     let silent = !card.state.is_responsive();
     let border = match (selected, mark.role) {
         (true, _) => theme.fg(ColorRole::Focus),
@@ -35,7 +35,7 @@ pub fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard
         _ => theme.fg(ColorRole::Line),
     };
     let mut title = vec![styled(format!("{} broker {}", mark.glyph, card.id), theme.bold(mark.role))];
-    if let Some(quorum) = mark::for_quorum_role(card.quorum) {
+    if let Some(quorum) = mark::quorum_role_indicator(card.quorum) {
         title.push(styled(format!(" {}", quorum.glyph), theme.fg(quorum.role)));
     }
     let port = [styled(card.port.to_string(), theme.fg(ColorRole::Faint))];
@@ -107,23 +107,23 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, card: &BrokerCard) -> u16 {
         pen.draw_text_right(from, end, y, &unit, theme.fg(ColorRole::Text));
         y += 1;
     }
-    draw_disk(pen, Rect { y, height: 1, ..inside }, card, shown == 2);
+    draw_disk_or_fault(pen, Rect { y, height: 1, ..inside }, card, shown == 2);
     after
 }
 
 /// The last row: the disk usage, or the first fault.
-fn draw_disk(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled: bool) {
+fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled: bool) {
     let theme = pen.theme;
     let (mut x, end, y) = (row.x, row.right(), row.y);
     if labelled {
         x = pen.draw_text(x, y, 5, "disk ", theme.fg(ColorRole::Dim));
     }
     let chips: Vec<String> =
-        card.faults.iter().map(|chip| format!("{} {}", mark::for_fault(chip.kind).glyph, chip.text)).collect();
+        card.faults.iter().map(|chip| format!("{} {}", mark::fault_indicator(chip.kind).glyph, chip.text)).collect();
     if let Some(first) = chips.first() {
         let more = if chips.len() > 1 { format!(" +{}", chips.len() - 1) } else { String::new() };
         let text = format!("{first}{more}");
-        let style = theme.bold(mark::for_fault(card.faults[0].kind).role);
+        let style = theme.bold(mark::fault_indicator(card.faults[0].kind).role);
         if labelled {
             pen.draw_text_right(x, end, y, &text, style)
         } else {
@@ -136,8 +136,8 @@ fn draw_disk(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled: bool) {
             let share = if labelled { format!("{} %", used / 10) } else { format!("{}%", used / 10) };
             let cells = end.saturating_sub(x + 5);
             let full = (u32::from(used.min(1_000)) * u32::from(cells)).div_ceil(1_000) as u16;
-            let at = pen.repeat_glyph(x, y, full, glyphs::COMMITTED, theme.fg(ColorRole::Dim));
-            pen.repeat_glyph(at, y, cells - full, glyphs::SPARK[0], theme.fg(ColorRole::Line));
+            let at = pen.draw_repeated_glyph(x, y, full, glyphs::COMMITTED, theme.fg(ColorRole::Dim));
+            pen.draw_repeated_glyph(at, y, cells - full, glyphs::SPARK[0], theme.fg(ColorRole::Line));
             pen.draw_text_right(x, end, y, &share, theme.fg(ColorRole::Text));
         }
         None => {
@@ -153,7 +153,7 @@ fn draw_disk(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled: bool) {
 /// Draws the card of a broker that does not respond.
 fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerCard) -> u16 {
     let theme = pen.theme;
-    let mark = mark::for_broker(card);
+    let mark = mark::broker_indicator(card);
     let ago = format_duration(view.at_ms.saturating_sub(card.since_ms));
     let (x, mut y, cells) = (inside.x, inside.y, inside.width);
     let chip = format!(" {} ", mark.label.to_uppercase());
@@ -162,7 +162,7 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
         view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&card.id));
     let since = if was_never_up { String::new() } else { format!(" {ago}") };
     let first =
-        pen.draw_styled(x, y, cells, &[styled(chip, theme.badge(mark.role)), styled(since, theme.fg(mark.role))]);
+        pen.draw_styled(x, y, cells, &[styled(chip, theme.badge_style(mark.role)), styled(since, theme.fg(mark.role))]);
     y += 1;
     let cause = match &card.state {
         BrokerState::Crashed { message } | BrokerState::Silent { reason: message } => message.as_str(),
@@ -200,7 +200,7 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
         _ => ("R", " starts it"),
     };
     if view.host.can.faults {
-        pen.draw_styled(x, y, cells, &theme.key_hint(key, word));
+        pen.draw_styled(x, y, cells, &theme.styled_key_hint(key, word));
     }
     first
 }
@@ -208,13 +208,13 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
 /// The two heading rows of a short terminal.
 pub fn draw_compact(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard, selected: bool) {
     let theme = pen.theme;
-    let mark = mark::for_broker(card);
+    let mark = mark::broker_indicator(card);
     let (x, y, cells) = (area.x, area.y, area.width);
     let mut name = theme.bold(mark.role);
     if selected {
         name = name.add_modifier(Modifier::UNDERLINED);
     }
-    let quorum = mark::for_quorum_role(card.quorum);
+    let quorum = mark::quorum_role_indicator(card.quorum);
     let head: [StyledText<'_>; 4] = [
         styled(mark.glyph, theme.bold(mark.role)),
         styled(" ", Style::new()),
@@ -240,7 +240,7 @@ pub fn draw_compact(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &Br
         return;
     }
     if let Some(chip) = card.faults.first() {
-        let fault = mark::for_fault(chip.kind);
+        let fault = mark::fault_indicator(chip.kind);
         pen.draw_text(
             x,
             y + 1,

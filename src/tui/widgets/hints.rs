@@ -39,7 +39,7 @@ impl KeyHintRow {
         let theme = pen.theme;
         let mut at = self.x;
         for (key, word) in keys {
-            let cells = pen.width(key) + width(word) + 3;
+            let cells = pen.text_width(key) + width(word) + 3;
             if at + cells > self.until {
                 break;
             }

@@ -69,7 +69,7 @@ pub fn compute_segments(row: &PartitionRow, replica: &ReplicaView, scale: u64, c
 }
 
 /// Draws one replica at (`x`, `y`): symbol, bar, lag. `flash` inverts the symbol (the leader is new).
-pub fn draw(
+pub fn draw_replica(
     pen: &mut Pen<'_>,
     x: u16,
     y: u16,
@@ -79,7 +79,7 @@ pub fn draw(
     flash: bool,
 ) {
     let healthy = row.severity == PartitionSeverity::Healthy;
-    let mark = mark::for_replica(replica.role);
+    let mark = mark::replica_indicator(replica.role);
     let blocks_watermark = row.severity == PartitionSeverity::Stalled
         && replica.role == ReplicaSyncStatus::InSync
         && replica.log_end.is_some()
@@ -98,10 +98,10 @@ pub fn draw(
 
 fn draw_bar(pen: &mut Pen<'_>, x: u16, y: u16, cells: LogBarSegments, role: ColorRole) {
     let theme = pen.theme;
-    let at = pen.repeat_glyph(x, y, cells.committed, glyphs::COMMITTED, theme.fg(role));
-    let at = pen.repeat_glyph(at, y, cells.uncommitted, glyphs::ABOVE_HW, theme.fg(role.dimmed()));
-    let at = pen.repeat_glyph(at, y, cells.divergent, glyphs::CUT, theme.fg(ColorRole::Dead));
-    pen.repeat_glyph(at, y, cells.missing, glyphs::MISSING, theme.fg(ColorRole::Faint));
+    let at = pen.draw_repeated_glyph(x, y, cells.committed, glyphs::COMMITTED, theme.fg(role));
+    let at = pen.draw_repeated_glyph(at, y, cells.uncommitted, glyphs::ABOVE_HW, theme.fg(role.dimmed()));
+    let at = pen.draw_repeated_glyph(at, y, cells.divergent, glyphs::CUT, theme.fg(ColorRole::Dead));
+    pen.draw_repeated_glyph(at, y, cells.missing, glyphs::MISSING, theme.fg(ColorRole::Faint));
 }
 
 fn lag_label(

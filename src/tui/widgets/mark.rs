@@ -23,10 +23,10 @@ const fn new_indicator(role: ColorRole, glyph: &'static str, label: &'static str
 }
 
 /// The state of a broker. A running broker has the symbol of its fault, but not that of a cut link, which means dead.
-pub fn for_broker(card: &BrokerCard) -> StatusIndicator {
+pub fn broker_indicator(card: &BrokerCard) -> StatusIndicator {
     match &card.state {
         BrokerState::Running => match card.faults.iter().find(|chip| chip.kind != FaultGlyphKind::Cut) {
-            Some(chip) => for_fault(chip.kind),
+            Some(chip) => fault_indicator(chip.kind),
             None => new_indicator(ColorRole::Sync, glyphs::ALIVE, "up"),
         },
         BrokerState::Starting => new_indicator(ColorRole::Lag, glyphs::STARTING, "starting"),
@@ -42,7 +42,7 @@ pub fn for_broker(card: &BrokerCard) -> StatusIndicator {
 }
 
 /// The role of a broker in the quorum; `None` for an observer.
-pub fn for_quorum_role(role: QuorumRoleView) -> Option<StatusIndicator> {
+pub fn quorum_role_indicator(role: QuorumRoleView) -> Option<StatusIndicator> {
     match role {
         QuorumRoleView::Observer => None,
         QuorumRoleView::Voter => Some(new_indicator(ColorRole::Faint, glyphs::VOTER, "voter")),
@@ -51,7 +51,7 @@ pub fn for_quorum_role(role: QuorumRoleView) -> Option<StatusIndicator> {
     }
 }
 
-pub fn for_fault(kind: FaultGlyphKind) -> StatusIndicator {
+pub fn fault_indicator(kind: FaultGlyphKind) -> StatusIndicator {
     match kind {
         FaultGlyphKind::Down => new_indicator(ColorRole::Dead, glyphs::DEAD, "down"),
         FaultGlyphKind::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
@@ -65,7 +65,7 @@ pub fn for_fault(kind: FaultGlyphKind) -> StatusIndicator {
 }
 
 /// The state of a partition.
-pub fn for_severity(severity: PartitionSeverity) -> StatusIndicator {
+pub fn partition_health_indicator(severity: PartitionSeverity) -> StatusIndicator {
     match severity {
         PartitionSeverity::NoLeader => new_indicator(ColorRole::Dead, glyphs::DEAD, "no leader"),
         PartitionSeverity::Stalled => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "HW stalled"),
@@ -76,8 +76,10 @@ pub fn for_severity(severity: PartitionSeverity) -> StatusIndicator {
 
 /// `50 partitions, 31 under-replicated`: the text of a topic with a single row.
 pub fn format_collapsed_topic(folded: CollapsedPartitions) -> String {
-    let (short, all) =
-        (for_severity(PartitionSeverity::MissingCopy).label, for_severity(PartitionSeverity::Healthy).label);
+    let (short, all) = (
+        partition_health_indicator(PartitionSeverity::MissingCopy).label,
+        partition_health_indicator(PartitionSeverity::Healthy).label,
+    );
     let how = if folded.under_replicated == 0 {
         all.to_owned()
     } else {
@@ -86,7 +88,7 @@ pub fn format_collapsed_topic(folded: CollapsedPartitions) -> String {
     format!("{}, {how}", pluralize(folded.partitions.into(), "partition"))
 }
 
-pub fn for_replica(role: ReplicaSyncStatus) -> StatusIndicator {
+pub fn replica_indicator(role: ReplicaSyncStatus) -> StatusIndicator {
     match role {
         ReplicaSyncStatus::Leader => new_indicator(ColorRole::Lead, glyphs::LEADER, "leader"),
         ReplicaSyncStatus::InSync => new_indicator(ColorRole::Sync, glyphs::ALIVE, "in sync"),
@@ -163,7 +165,7 @@ pub fn event_priority(kind: TimelineEventKind) -> u8 {
 }
 
 /// The look and name of an event.
-pub fn for_event(kind: TimelineEventKind) -> StatusIndicator {
+pub fn event_indicator(kind: TimelineEventKind) -> StatusIndicator {
     use TimelineEventKind as K;
     match kind {
         K::BrokerDied => new_indicator(ColorRole::Dead, glyphs::DEAD, "died"),

@@ -108,7 +108,7 @@ pub fn zoom_in(now: u64) -> u64 {
 
 /// The offsets per cell with which all important points fit: where logs end, diverge and stall, and the records of two
 /// seconds. `before` is kept if it fits, so that the scale is stable.
-pub fn auto_scale(view: &PartitionDetailView, cells: u16, before: u64) -> u64 {
+pub fn auto_offsets_per_cell(view: &PartitionDetailView, cells: u16, before: u64) -> u64 {
     let end = max_log_end(view);
     let of_replica = |replica: &kafkarium_observer::view::ReplicaLogView| {
         let counts = !matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::Suspended);
@@ -139,7 +139,7 @@ pub fn is_short_log(view: &PartitionDetailView, cells: u16) -> bool {
 }
 
 /// The start of the axis while it follows the end.
-pub fn start_when_following(view: &PartitionDetailView, cells: u16, per_cell: u64) -> i64 {
+pub fn start_offset_when_following(view: &PartitionDetailView, cells: u16, per_cell: u64) -> i64 {
     let end = max_log_end(view);
     let length = i64::try_from(per_cell.saturating_mul(u64::from(cells))).unwrap_or(i64::MAX / 4);
     let jump = (length / 4).max(1);

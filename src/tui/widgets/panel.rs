@@ -25,12 +25,12 @@ pub fn draw_panel(
     frame: ScreenLayout,
 ) -> Rect {
     if has_borders(frame) {
-        return pen.draw_pane(area, title, details, focused);
+        return pen.draw_pane_border(area, title, details, focused);
     }
     let title = [styled(title, pen.theme.bold(if focused { ColorRole::Focus } else { ColorRole::Text }))];
     let inside = Rect { x: area.x + 1, width: area.width.saturating_sub(2), ..area };
     if area.height > 0 {
-        pen.draw_rule(inside.x, inside.right(), area.y, &title, details);
+        pen.draw_titled_rule(inside.x, inside.right(), area.y, &title, details);
     }
     Rect { y: area.y + 1, height: area.height.saturating_sub(1), ..inside }
 }

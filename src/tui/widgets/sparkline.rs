@@ -12,7 +12,7 @@ pub fn draw(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, history: &[u64], styl
     let shown = &history[history.len().saturating_sub(cells as usize)..];
     let top = shown.iter().copied().max().unwrap_or(0).max(1);
     let missing = cells - shown.len() as u16;
-    pen.repeat_glyph(x, y, missing, SPARK[0], style);
+    pen.draw_repeated_glyph(x, y, missing, SPARK[0], style);
     for (column, &sample) in (x + missing..).zip(shown) {
         pen.draw_text(column, y, 1, bar_glyph(sample, top), style);
     }

@@ -144,20 +144,20 @@ fn draw_title(
     ];
     for (key, word, need, means_something) in keys {
         if need.is_available(&view.host) && means_something {
-            details.extend(theme.key_hint(format!("  {key}"), format!(" {word}")));
+            details.extend(theme.styled_key_hint(format!("  {key}"), format!(" {word}")));
         }
     }
     if styled_width(&left) + styled_width(&details) + 4 > area.width {
         details.truncate(1);
     }
     let end = area.right().saturating_sub(u16::from(frame.width >= WidthBreakpoint::Medium));
-    pen.draw_rule(area.x, end, area.y, &left, &details);
+    pen.draw_titled_rule(area.x, end, area.y, &left, &details);
 }
 
 /// The selected event, as a sentence with its time.
 pub fn describe_event(pen: &Pen<'_>, view: &ClusterView, event: &TimelineEvent) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
-    let mark = mark::for_event(event.kind);
+    let mark = mark::event_indicator(event.kind);
     let moment = format_event_time(view, event);
     let distance = match view.at_ms.checked_sub(event.at_ms) {
         Some(ago) => format!("  {} ago", format_duration(ago)),
@@ -210,7 +210,7 @@ fn draw_lane(
             continue;
         }
         taken[index] = true;
-        let mark = mark::for_event(event.kind);
+        let mark = mark::event_indicator(event.kind);
         let is_later = event.at_ms > view.at_ms;
         let mut style = if is_later { theme.fg(ColorRole::Faint) } else { theme.bold(mark.role) };
         if cursor == Some(event.id) {
@@ -231,11 +231,17 @@ fn draw_lane(
             draw_event_text(pen, y, axis, &mut taken, event, from..to, event.at_ms > view.at_ms);
         }
     }
-    draw_durations(pen, y, axis, &mut taken, &events);
+    draw_event_durations(pen, y, axis, &mut taken, &events);
 }
 
 /// Draws a line from each event to its end, in the cells that are not taken.
-fn draw_durations(pen: &mut Pen<'_>, y: u16, axis: TimeAxis, taken: &mut [bool], events: &[(&TimelineEvent, u16)]) {
+fn draw_event_durations(
+    pen: &mut Pen<'_>,
+    y: u16,
+    axis: TimeAxis,
+    taken: &mut [bool],
+    events: &[(&TimelineEvent, u16)],
+) {
     let theme = pen.theme;
     for (event, column) in events.iter().rev() {
         let until = match event.until_ms {
@@ -243,7 +249,7 @@ fn draw_durations(pen: &mut Pen<'_>, y: u16, axis: TimeAxis, taken: &mut [bool],
             None if event.ongoing => axis.end,
             None => continue,
         };
-        let style = theme.fg(mark::for_event(event.kind).role.dimmed());
+        let style = theme.fg(mark::event_indicator(event.kind).role.dimmed());
         for x in column + 1..until {
             let index = usize::from(x - axis.x);
             if !taken[index] {
@@ -265,7 +271,7 @@ fn draw_event_text(
     is_later: bool,
 ) {
     let theme = pen.theme;
-    let mark = mark::for_event(event.kind);
+    let mark = mark::event_indicator(event.kind);
     let style = match mark.role {
         _ if is_later => theme.fg(ColorRole::Faint),
         ColorRole::Dead if event.ongoing => theme.bold(ColorRole::Dead),
@@ -315,7 +321,7 @@ fn draw_metrics(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, axis: TimeAxi
 fn draw_axis(pen: &mut Pen<'_>, y: u16, view: &ClusterView, axis: TimeAxis, area: Rect) {
     let theme = pen.theme;
     let line = theme.fg(ColorRole::Line);
-    pen.repeat_glyph(axis.x, y, axis.width(), "─", line);
+    pen.draw_repeated_glyph(axis.x, y, axis.width(), "─", line);
     let ticks = if axis.width() >= 90 { 6 } else { 3 };
     for tick in (1..=ticks).rev() {
         let ago = axis.window_ms * tick / ticks;
@@ -323,7 +329,7 @@ fn draw_axis(pen: &mut Pen<'_>, y: u16, view: &ClusterView, axis: TimeAxis, area
         let text = format!("⊥ −{} ", format_round_duration(ago));
         pen.draw_text(x, y, axis.end.saturating_sub(x), &text, theme.fg(ColorRole::Faint));
     }
-    let chip = theme.badge(clock_color(view));
+    let chip = theme.badge_style(clock_color(view));
     let word = format!(" {} ", clock_label(view));
     pen.draw_text(axis.end + 1, y, area.right().saturating_sub(axis.end + 1), &word, chip);
 }
@@ -339,20 +345,20 @@ fn draw_single_row(
 ) {
     let theme = pen.theme;
     let y = area.y;
-    let chip = theme.badge(clock_color(view));
+    let chip = theme.badge_style(clock_color(view));
     if let Some(event) = chosen {
         let pieces = describe_event(pen, view, event);
         pen.draw_styled(area.x, y, axis.end.saturating_sub(area.x), &pieces);
     } else {
         let label = theme.fg(if focused { ColorRole::Focus } else { ColorRole::Faint });
         pen.draw_text(area.x + 1, y, 6, &format!("−{}", format_round_duration(axis.window_ms)), label);
-        pen.repeat_glyph(axis.x, y, axis.width(), "─", theme.fg(ColorRole::Line));
+        pen.draw_repeated_glyph(axis.x, y, axis.width(), "─", theme.fg(ColorRole::Line));
         // Of events at the same time, the most important one has the cell.
         let mut events: Vec<&TimelineEvent> = view.timeline.events.iter().collect();
         events.sort_by_key(|event| mark::event_priority(event.kind));
         for event in events {
             if let Some(column) = axis.column_of(event.at_ms) {
-                let mark = mark::for_event(event.kind);
+                let mark = mark::event_indicator(event.kind);
                 pen.draw_text(column, y, 1, mark.glyph, theme.bold(mark.role));
             }
         }

@@ -2,7 +2,7 @@
 
 use super::consumer::BackgroundConsumerTask;
 use super::reassigner::ReassignerTask;
-use super::{WorkloadTasks, lock, one_shot};
+use super::{WorkloadTasks, lock_ignoring_poison, one_shot};
 use crate::COMMAND_TIMEOUT;
 use crate::any_consumer::{AnyConsumer, new_member_id};
 use crate::commands::{ConsumerControlAction, WorkloadClientControl};
@@ -49,7 +49,7 @@ impl WorkloadClientControl for &WorkloadTasks {
     }
 
     fn start_consumer(&mut self, join: &BackgroundConsumerSpec) -> bool {
-        let mut readers = lock(&self.shared.consumers);
+        let mut readers = lock_ignoring_poison(&self.shared.consumers);
         if readers.get(&join.name).is_some_and(BackgroundConsumerTask::is_running) {
             return false;
         }
@@ -64,7 +64,7 @@ impl WorkloadClientControl for &WorkloadTasks {
     }
 
     fn stop_consumers(&mut self, name: Option<&str>) -> Vec<String> {
-        let readers = lock(&self.shared.consumers);
+        let readers = lock_ignoring_poison(&self.shared.consumers);
         let selected =
             readers.iter().filter(|(known, reader)| reader.is_running() && name.is_none_or(|name| name == *known));
         let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
@@ -73,7 +73,7 @@ impl WorkloadClientControl for &WorkloadTasks {
     }
 
     fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool {
-        let mut readers = lock(&self.shared.consumers);
+        let mut readers = lock_ignoring_poison(&self.shared.consumers);
         let Some(reader) = readers.get(name).filter(|reader| reader.is_running()) else { return false };
         match action {
             ConsumerControlAction::Kill => drop(readers.remove(name)),
@@ -104,7 +104,7 @@ impl WorkloadClientControl for &WorkloadTasks {
     }
 
     fn start_reassigner(&mut self, reassigner: ReassignmentStateMachine) {
-        let mut movers = lock(&self.reassigners);
+        let mut movers = lock_ignoring_poison(&self.reassigners);
         movers.retain(ReassignerTask::is_running);
         movers.push(ReassignerTask::spawn(
             &self.runtime,
@@ -114,7 +114,7 @@ impl WorkloadClientControl for &WorkloadTasks {
     }
 
     fn stop_reassigners(&mut self) {
-        lock(&self.reassigners).iter().for_each(ReassignerTask::stop);
+        lock_ignoring_poison(&self.reassigners).iter().for_each(ReassignerTask::stop);
     }
 
     fn on_topic_deleted(&mut self, topic: &str) {

@@ -135,7 +135,7 @@ async fn run_consumer(
             changed = control_receiver.changed(), if !is_leaving => if changed.is_err() { return },
         }
         let now = Instant::from_millis(driver.now_ms());
-        driver.client.process_due(now, &mut |_| {});
+        driver.client.process_due_records(now, &mut |_| {});
         generation.send_replace(driver.client.generation());
     }
 }

@@ -28,7 +28,7 @@ const FETCH_MAX_WAIT_MS: u32 = 1;
 ///
 /// # Errors
 /// Why nothing can be read.
-pub(super) async fn read_existing(
+pub(super) async fn read_existing_records(
     config: ConnectionConfig,
     request: TopicTailRequest,
     max: usize,
@@ -55,7 +55,9 @@ pub(super) async fn read_existing(
         }
         if last_received.elapsed() > IDLE_TIMEOUT {
             if records.is_empty() {
-                return Err(driver.last_failure().map_or_else(|| "no leader answers".to_owned(), str::to_owned));
+                return Err(driver
+                    .last_connection_failure()
+                    .map_or_else(|| "no leader answers".to_owned(), str::to_owned));
             }
             break;
         }

@@ -3,7 +3,7 @@
 //! It is in no group, because group members can be paused, slowed down and killed, and the ledger has to find every
 //! record.
 
-use super::{WorkloadShared, lock};
+use super::{WorkloadShared, lock_ignoring_poison};
 use crate::consumers::LedgerConsumer;
 use kafkarium_client::consumer::StartOffset;
 use kafkarium_net::TcpClientDriver;
@@ -27,8 +27,8 @@ pub(super) async fn run_ledger_consumer(
     let mut driver = TcpClientDriver::from_config(consumer, shared.connection_config(&client_id));
     loop {
         driver.step(POLL_TIMEOUT).await;
-        let clock_ms = *lock(&shared.clock_ms);
-        driver.client.report_records(clock_ms, &mut lock(&shared.ledger), &mut |_| {});
+        let clock_ms = *lock_ignoring_poison(&shared.clock_ms);
+        driver.client.report_records(clock_ms, &mut lock_ignoring_poison(&shared.ledger), &mut |_| {});
         if !*ready.borrow() && driver.client.has_all_positions() {
             ready.send_replace(true);
         }

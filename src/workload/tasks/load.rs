@@ -4,7 +4,7 @@
 
 use super::consumer::BackgroundConsumerTask;
 use super::ledger_consumer::run_ledger_consumer;
-use super::{WorkloadShared, lock};
+use super::{WorkloadShared, lock_ignoring_poison};
 use crate::consumers::RateLimitedConsumer;
 use crate::load::{LoadProducer, LoadProducerStatus};
 use crate::source::LoadRecordSource;
@@ -73,7 +73,7 @@ impl LoadProducerTask {
     ) -> LoadProducerTask {
         let (stop, stopped) = watch::channel(false);
         let status = Arc::new(Mutex::new(LoadProducerStatus { is_running: true, ..LoadProducerStatus::default() }));
-        lock(&shared.ledger).start_workload(id, source.acks());
+        lock_ignoring_poison(&shared.ledger).start_workload(id, source.acks());
         let topics = source.topics();
         let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
         let run =
@@ -83,7 +83,7 @@ impl LoadProducerTask {
     }
 
     pub(crate) fn is_running(&self) -> bool {
-        lock(&self.status).is_running && !*self.stop.borrow()
+        lock_ignoring_poison(&self.status).is_running && !*self.stop.borrow()
     }
 
     pub(crate) fn stop(&self) {
@@ -102,7 +102,7 @@ impl LoadProducerTask {
     }
 
     pub(crate) fn status(&self) -> LoadProducerStatus {
-        LoadProducerStatus { is_running: self.is_running(), ..*lock(&self.status) }
+        LoadProducerStatus { is_running: self.is_running(), ..*lock_ignoring_poison(&self.status) }
     }
 }
 
@@ -128,20 +128,20 @@ impl LoadTaskRunner {
     async fn run(mut self, load: LoadProducer) {
         let mut stopped = self.stopped.clone();
         let prepared = tokio::select! {
-            start = self.prepare_topics() => Some(start),
+            start = self.create_topics() => Some(start),
             _ = stopped.wait_for(|stopped| *stopped) => None,
         };
         let Some(start) = prepared else { return };
         let (follower, ready) = self.start_ledger_consumer(start);
         self.start_demo_consumers(start);
         self.produce_until_done(load, &ready).await;
-        lock(&self.status).is_running = false;
+        lock_ignoring_poison(&self.status).is_running = false;
         tokio::time::sleep(READER_LINGER).await;
         drop(follower);
     }
 
     /// Creates the topics. Returns where readers have to start to miss no record of this load.
-    async fn prepare_topics(&mut self) -> StartOffset {
+    async fn create_topics(&mut self) -> StartOffset {
         let topics = self.source.topics();
         let are_there = loop {
             match self.send_request(ClientMetadataCache::build_request(Some(&topics), false)).await {
@@ -196,7 +196,7 @@ impl LoadTaskRunner {
         if !matches!(self.source, LoadRecordSource::Demo) {
             return;
         }
-        let mut readers = lock(&self.shared.consumers);
+        let mut readers = lock_ignoring_poison(&self.shared.consumers);
         // A stop reaches the load first, and its readers then: none may start after that.
         if *self.stopped.borrow() {
             return;
@@ -217,16 +217,16 @@ impl LoadTaskRunner {
             if *self.stopped.borrow() {
                 driver.client.stop(now);
             }
-            let speed = *lock(&self.shared.speed);
-            driver.client.send_due(now, wall_ms(), speed, usize::from(*has_reader.borrow()));
+            let speed = *lock_ignoring_poison(&self.shared.speed);
+            driver.client.send_due_records(now, wall_ms(), speed, usize::from(*has_reader.borrow()));
             if driver.client.is_done(now) {
                 return;
             }
-            let wait = driver.client.next_poll_at().since(now).min(POLL_TIMEOUT);
+            let wait = driver.client.next_poll_at().duration_since(now).min(POLL_TIMEOUT);
             driver.step(wait).await;
             let now = Instant::from_millis(driver.now_ms());
-            driver.client.report_deliveries(now, &mut lock(&self.shared.ledger), &mut |_| {});
-            *lock(&self.status) = driver.client.status;
+            driver.client.report_deliveries(now, &mut lock_ignoring_poison(&self.shared.ledger), &mut |_| {});
+            *lock_ignoring_poison(&self.status) = driver.client.status;
         }
     }
 }

@@ -31,7 +31,7 @@ use tail::TailReader;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // Consistent after every operation, even if a thread panicked.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -65,11 +65,11 @@ struct WorkloadShared {
 impl WorkloadShared {
     /// How a client of this name reaches the cluster.
     fn connection_config(&self, client_id: &str) -> ConnectionConfig {
-        ConnectionConfig { client_id: client_id.to_owned(), ..lock(&self.connection_config).clone() }
+        ConnectionConfig { client_id: client_id.to_owned(), ..lock_ignoring_poison(&self.connection_config).clone() }
     }
 
     fn schemas(&self) -> Option<Arc<SchemaCache>> {
-        lock(&self.schemas).clone()
+        lock_ignoring_poison(&self.schemas).clone()
     }
 }
 
@@ -130,7 +130,7 @@ impl WorkloadTasks {
 
     /// Tasks that start from now on use these servers, unless they [log in](WorkloadTasks::set_connection_config).
     pub fn set_bootstrap_servers(&self, servers: &str) {
-        let mut config = lock(&self.shared.connection_config);
+        let mut config = lock_ignoring_poison(&self.shared.connection_config);
         if config.tls.is_none() {
             *config = plaintext_config(servers);
         }
@@ -138,7 +138,7 @@ impl WorkloadTasks {
 
     /// Tasks that start from now on use this access.
     pub fn set_connection_config(&self, config: ConnectionConfig) {
-        *lock(&self.shared.connection_config) = config;
+        *lock_ignoring_poison(&self.shared.connection_config) = config;
     }
 
     /// Readers that start from now on decode records with the schemas of a registry.
@@ -146,22 +146,22 @@ impl WorkloadTasks {
     /// # Errors
     /// If it does not answer.
     pub fn set_schema_registry(&self, registry: SchemaRegistryClientConfig) -> Result<(), String> {
-        *lock(&self.shared.schemas) = Some(SchemaCache::new(Arc::new(registry))?);
+        *lock_ignoring_poison(&self.shared.schemas) = Some(SchemaCache::new(Arc::new(registry))?);
         Ok(())
     }
 
     /// Sets the speed of cluster time: thousandths of real time; 0 while it is paused. Loads follow it.
     pub fn set_clock_speed(&self, permille: u32) {
-        *lock(&self.shared.speed) = ClockSpeed { permille };
+        *lock_ignoring_poison(&self.shared.speed) = ClockSpeed { permille };
     }
 
     /// Sets cluster time, in milliseconds, for the times in the ledger.
     pub fn set_cluster_time(&self, at_ms: u64) {
-        *lock(&self.shared.clock_ms) = at_ms;
+        *lock_ignoring_poison(&self.shared.clock_ms) = at_ms;
     }
 
     fn allocate_id(&self) -> u64 {
-        let mut last = lock(&self.last_id);
+        let mut last = lock_ignoring_poison(&self.last_id);
         *last += 1;
         *last
     }
@@ -171,20 +171,20 @@ impl WorkloadTasks {
     pub fn start_demo(&self) -> bool {
         let id = WorkloadId(self.run_id + self.allocate_id());
         let shared = Arc::clone(&self.shared);
-        self.start_unless_running(DEMO, || LoadProducerTask::spawn_demo(&self.runtime, shared, id))
+        self.start_load_unless_running(DEMO, || LoadProducerTask::spawn_demo(&self.runtime, shared, id))
     }
 
     fn spawn_load(&self, produce: &ProduceCommandArgs) -> bool {
         let id = WorkloadId(self.run_id + self.allocate_id());
         let shared = Arc::clone(&self.shared);
         let name = produce.workload_name();
-        self.start_unless_running(name, || {
+        self.start_load_unless_running(name, || {
             LoadProducerTask::spawn_from_options(&self.runtime, shared, id, produce.clone())
         })
     }
 
-    fn start_unless_running(&self, name: &str, start: impl FnOnce() -> LoadProducerTask) -> bool {
-        let mut loads = lock(&self.loads);
+    fn start_load_unless_running(&self, name: &str, start: impl FnOnce() -> LoadProducerTask) -> bool {
+        let mut loads = lock_ignoring_poison(&self.loads);
         if loads.get(name).is_some_and(LoadProducerTask::is_running) {
             return false;
         }
@@ -194,12 +194,12 @@ impl WorkloadTasks {
 
     /// Ends the load with a name, or all, the demo included. Returns the names of those that ran. Records in flight are still tracked for a moment.
     pub fn stop_load(&self, name: Option<&str>) -> Vec<String> {
-        let loads = lock(&self.loads);
+        let loads = lock_ignoring_poison(&self.loads);
         let selected = loads.iter().filter(|(known, load)| load.is_running() && name.is_none_or(|name| name == *known));
         let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
         names.iter().for_each(|name| loads[name].stop());
         if names.iter().any(|name| name == DEMO) {
-            let readers = lock(&self.shared.consumers);
+            let readers = lock_ignoring_poison(&self.shared.consumers);
             (1..=demo::CONSUMER_COUNT)
                 .filter_map(|number| readers.get(&demo::consumer_name(number)))
                 .for_each(BackgroundConsumerTask::leave);
@@ -209,36 +209,37 @@ impl WorkloadTasks {
 
     /// A topic is deleted, or about to be: loads that write to it alone end, and its records are no longer followed.
     pub fn on_topic_deleted(&self, topic: &str) {
-        lock(&self.loads)
+        lock_ignoring_poison(&self.loads)
             .values()
             .filter(|load| load.is_running() && load.writes_only_to(topic))
             .for_each(LoadProducerTask::abort);
-        lock(&self.shared.ledger).on_topic_deleted(topic);
+        lock_ignoring_poison(&self.shared.ledger).on_topic_deleted(topic);
     }
 
     /// Whether throttles were removed that an earlier move had left; true only once.
     pub fn take_throttles_cleared(&self) -> bool {
-        lock(&self.reassigners).iter().any(ReassignerTask::take_throttles_cleared)
+        lock_ignoring_poison(&self.reassigners).iter().any(ReassignerTask::take_throttles_cleared)
     }
 
     /// Ends everything at once.
     pub fn shut_down(&self) {
-        lock(&self.loads).clear();
-        lock(&self.shared.consumers).clear();
-        lock(&self.tails).clear();
-        lock(&self.reassigners).clear();
+        lock_ignoring_poison(&self.loads).clear();
+        lock_ignoring_poison(&self.shared.consumers).clear();
+        lock_ignoring_poison(&self.tails).clear();
+        lock_ignoring_poison(&self.reassigners).clear();
     }
 
     /// How every load is doing, by name; ended ones too.
     pub fn load_statuses(&self) -> Vec<(String, LoadProducerStatus)> {
-        lock(&self.loads).iter().map(|(name, load)| (name.clone(), load.status())).collect()
+        lock_ignoring_poison(&self.loads).iter().map(|(name, load)| (name.clone(), load.status())).collect()
     }
 
     /// The newest generations of the groups of background consumers.
     pub fn group_generations(&self) -> BTreeMap<String, i32> {
         let mut newest = BTreeMap::new();
-        for (group, generation) in
-            lock(&self.shared.consumers).values().filter_map(BackgroundConsumerTask::group_and_generation)
+        for (group, generation) in lock_ignoring_poison(&self.shared.consumers)
+            .values()
+            .filter_map(BackgroundConsumerTask::group_and_generation)
         {
             let known = newest.entry(group.to_owned()).or_insert(generation);
             *known = generation.max(*known);
@@ -248,7 +249,7 @@ impl WorkloadTasks {
 
     /// The ledger's report; `None` if there was no load.
     pub fn ledger_report(&self) -> Option<LedgerReport> {
-        let ledger = lock(&self.shared.ledger);
+        let ledger = lock_ignoring_poison(&self.shared.ledger);
         (!ledger.is_empty()).then(|| ledger.report())
     }
 
@@ -260,7 +261,7 @@ impl WorkloadTasks {
     ) -> WorkloadTaskAbortHandle {
         let written = one_shot::produce_once(
             self.shared.connection_config(one_shot::CLIENT_ID),
-            OneShotProduceSpec::from_draft(draft),
+            OneShotProduceSpec::from_form(draft),
         );
         let topic = draft.topic.clone();
         let task = self.runtime.spawn(async move { done(written.await.map(|written| written.to_text(&topic))) });
@@ -271,9 +272,9 @@ impl WorkloadTasks {
     ///
     /// # Errors
     /// Why nothing can be read.
-    pub fn read_existing(&self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    pub fn read_existing_records(&self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         let (done, outcome) = mpsc::channel();
-        let read = existing_records::read_existing(
+        let read = existing_records::read_existing_records(
             self.shared.connection_config(one_shot::CLIENT_ID),
             request.clone(),
             max,
@@ -295,18 +296,18 @@ impl WorkloadTasks {
             self.shared.schemas(),
             request,
         );
-        lock(&self.tails).insert(id, tail);
+        lock_ignoring_poison(&self.tails).insert(id, tail);
         id
     }
 
     /// Records that arrived since the last call, at most `limit`.
     pub fn poll_tail(&self, tail: TailId, limit: usize) -> TailUpdate {
-        lock(&self.tails).get(&tail).map(|tail| tail.poll(limit)).unwrap_or_default()
+        lock_ignoring_poison(&self.tails).get(&tail).map(|tail| tail.poll(limit)).unwrap_or_default()
     }
 
     /// Ends a tail. Unknown ids are ignored.
     pub fn close_tail(&self, tail: TailId) {
-        lock(&self.tails).remove(&tail);
+        lock_ignoring_poison(&self.tails).remove(&tail);
     }
 }
 

@@ -30,7 +30,7 @@ pub(super) async fn produce_once(config: ConnectionConfig, job: OneShotProduceSp
         let now_ms = driver.now_ms();
         driver.client.queue_records(now_ms, wall_ms());
         driver.step(POLL_TIMEOUT).await;
-        driver.client.collect_deliveries().map_err(|reason| match driver.last_failure() {
+        driver.client.collect_deliveries().map_err(|reason| match driver.last_connection_failure() {
             Some(failure) => format!("{reason} ({failure})"),
             None => reason.to_string(),
         })?;
@@ -65,8 +65,8 @@ pub(super) async fn consume_until_done(
         TcpClientDriver::from_config(OneShotConsumer::new(reader, consume, Instant::ZERO, wall_ms()), config);
     while !driver.client.is_done() {
         let now = Instant::from_millis(driver.now_ms());
-        driver.step(driver.client.next_poll_at().since(now).min(POLL_TIMEOUT)).await;
-        let failure = driver.last_failure().map(str::to_owned);
+        driver.step(driver.client.next_poll_at().duration_since(now).min(POLL_TIMEOUT)).await;
+        let failure = driver.last_connection_failure().map(str::to_owned);
         let now = Instant::from_millis(driver.now_ms());
         while let Some(fetched) = driver.client.take_fetched(now) {
             let texts = decode_records(fetched.clone(), filter_schemas).await;

@@ -6,7 +6,7 @@
 //!
 //! Not here: the display of records.
 
-use super::lock;
+use super::lock_ignoring_poison;
 use super::one_shot::decode_records;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
@@ -97,7 +97,7 @@ impl TailReader {
     }
 
     pub(super) fn poll(&self, limit: usize) -> TailUpdate {
-        let batch = lock(&self.shared.buffer).take_batch(limit);
+        let batch = lock_ignoring_poison(&self.shared.buffer).take_batch(limit);
         self.shared.taken.notify_one();
         batch
     }
@@ -132,7 +132,7 @@ async fn run_tail(
     let mut last_error: Option<(Instant, String)> = None;
     loop {
         // From an earlier offset on, no record is dropped: reading waits until some are taken.
-        while keeps_all && lock(&shared.buffer).records.len() >= BUFFER_MAX / 2 {
+        while keeps_all && lock_ignoring_poison(&shared.buffer).records.len() >= BUFFER_MAX / 2 {
             shared.taken.notified().await;
         }
         driver.step(POLL_TIMEOUT).await;
@@ -149,7 +149,7 @@ async fn run_tail(
                 format!("{partition} has no leader that answers")
             }
             (None, None) if started_at.elapsed() > IDLE_TIMEOUT && driver.client.positions().next().is_none() => {
-                driver.last_failure().map_or_else(|| format!("there is no topic {topic}"), str::to_owned)
+                driver.last_connection_failure().map_or_else(|| format!("there is no topic {topic}"), str::to_owned)
             }
             _ => String::new(),
         };
@@ -159,7 +159,7 @@ async fn run_tail(
         let matching: Vec<DisplayRecord> = decoded.into_iter().filter(|record| request.query.matches(record)).collect();
         let ahead = |(_, next, end): (_, Option<i64>, i64)| u64::try_from(end - next.unwrap_or(end)).unwrap_or(0);
         let left = driver.client.positions().map(ahead).sum();
-        let mut buffer = lock(&shared.buffer);
+        let mut buffer = lock_ignoring_poison(&shared.buffer);
         buffer.read += read;
         buffer.remaining = left;
         matching.into_iter().for_each(|record| buffer.push(record, keeps_all));

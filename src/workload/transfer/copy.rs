@@ -60,7 +60,7 @@ pub struct TopicCopyTaskStatus<'a> {
 
 /// Copies until everything is done, it fails, or `is_ending` becomes true. What it writes is committed only while its
 /// `lock` holds. `on_progress` is called after every poll.
-pub async fn run(
+pub async fn run_copy(
     options: &TopicCopyOptions,
     copier: &mut TopicCopier,
     lock: &GroupMembershipTopicLock,
@@ -113,7 +113,7 @@ pub async fn run(
         if leaving.is_none() && has_gathered && !target.client.has_transaction() {
             match copier.next_transaction(bytes, filter) {
                 Ok(Some(batches)) => {
-                    oversized = describe_oversized(&batches, copier);
+                    oversized = describe_oversized_batch(&batches, copier);
                     target.client.begin_with_batches(batches);
                     started_at = Instant::now();
                 }
@@ -121,14 +121,14 @@ pub async fn run(
                 Err(reason) => return CopyOrResendOutcome::Failed(reason),
             }
         }
-        let last_error = source.last_failure().or(target.last_failure());
+        let last_error = source.last_connection_failure().or(target.last_connection_failure());
         on_progress(TopicCopyTaskStatus { copier, received: source.received_bytes(), last_error });
     }
 }
 
 /// The error for a batch that is larger than its topic allows. Such a batch has a single record.
-fn describe_oversized(batches: &BTreeMap<TopicPartition, Vec<Batch>>, copier: &TopicCopier) -> Option<String> {
-    copier.tasks().find_map(|(from, copy)| {
+fn describe_oversized_batch(batches: &BTreeMap<TopicPartition, Vec<Batch>>, copier: &TopicCopier) -> Option<String> {
+    copier.partition_copies().find_map(|(from, copy)| {
         let size = batches.get(&copy.to)?.iter().map(Batch::size).max().filter(|size| *size > copy.bytes_max)?;
         let (topic, limit) = (&copy.to.topic, copy.bytes_max);
         Some(format!(
@@ -144,7 +144,7 @@ fn new_source_consumer(copier: &TopicCopier) -> Consumer {
     let consumer_options =
         ConsumerOptions { read_committed: true, raw_batches: true, reset, ..ConsumerOptions::default() };
     let mut consumer = Consumer::new_unassigned(consumer_options);
-    for (from, partition) in copier.tasks().filter(|(_, partition)| !partition.is_done()) {
+    for (from, partition) in copier.partition_copies().filter(|(_, partition)| !partition.is_done()) {
         consumer.assign(from.clone(), StartOffset::Offset(partition.progress.next_offset), -1);
     }
     consumer
@@ -153,8 +153,8 @@ fn new_source_consumer(copier: &TopicCopier) -> Consumer {
 /// Takes what was read, and reads no more of what was read to its end.
 fn pass_batches_to_copier(consumer: &mut Consumer, copier: &mut TopicCopier) {
     let batches = consumer.take_batches();
-    copier.add_fetched(batches, |partition| consumer.position(partition).map(|(next, _)| next));
-    let is_assigned = |partition: &&TopicPartition| consumer.has_partition(partition);
+    copier.add_fetched_batches(batches, |partition| consumer.position(partition).map(|(next, _)| next));
+    let is_assigned = |partition: &&TopicPartition| consumer.is_assigned(partition);
     let done: Vec<TopicPartition> = copier.fully_fetched_partitions().filter(is_assigned).cloned().collect();
     done.iter().for_each(|partition| consumer.revoke(partition));
 }
@@ -166,11 +166,11 @@ fn advance_transaction(
     (group, lock): (&str, &GroupMembershipTopicLock),
     elapsed: Duration,
 ) -> Result<(), CopyOrResendOutcome> {
-    if let Some(at) = producer.written_offsets() {
-        let (positions, metadata) = copier.on_written(&at);
+    if let Some(at) = producer.written_base_offsets() {
+        let (positions, metadata) = copier.on_batches_written(&at);
         producer.set_commit_metadata(metadata);
         let (group, MemberIdAndGeneration { member_id, generation }) = (group.to_owned(), lock.member_generation());
-        producer.set_offsets(TxnGroupOffsets { group, member_id, instance_id: None, generation, positions });
+        producer.set_offsets_to_commit(TxnGroupOffsets { group, member_id, instance_id: None, generation, positions });
     }
     match producer.take_outcome() {
         None => Ok(()),

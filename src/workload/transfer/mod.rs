@@ -66,8 +66,8 @@ pub fn detailed_outcome_after_abort(
 pub type LargestRecord = Option<(String, usize)>;
 
 pub fn find_largest_record(records: &[ProducerRecord]) -> LargestRecord {
-    let largest = records.iter().max_by_key(|record| record.size());
-    largest.map(|record| (record.topic.clone(), record.size()))
+    let largest = records.iter().max_by_key(|record| record.estimated_size());
+    largest.map(|record| (record.topic.clone(), record.estimated_size()))
 }
 
 /// How a transfer ends whose transaction was given up after this time.

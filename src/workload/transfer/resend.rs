@@ -105,7 +105,7 @@ struct DeadLetterResender<'a> {
 
 /// Sends until everything is done, it fails, or `is_ending` becomes true. What it sends is committed only while its
 /// `lock` holds; a dry run needs none. `on_sent` gets each record that was sent.
-pub async fn run(
+pub async fn run_resend(
     config: &DeadLetterResendOptions,
     lock: Option<&GroupMembershipTopicLock>,
     partitions: BTreeMap<TopicPartition, DeadLetterResendProgress>,
@@ -211,7 +211,7 @@ impl<'a> DeadLetterResender<'a> {
         let left = usize::try_from(self.config.max_records - self.stats.sent).unwrap_or(usize::MAX);
         while records.len() < left.min(TXN_RECORDS_MAX) && bytes < TXN_BYTES_MAX {
             let Some(read) = self.waiting.pop_front() else { break };
-            let Some(record) = self.prepare_resend(&read) else { continue };
+            let Some(record) = self.record_to_resend(&read) else { continue };
             let size = |field: &Option<bytes::Bytes>| field.as_ref().map_or(0, bytes::Bytes::len);
             bytes += size(&record.key) + size(&record.value);
             records.push(record);
@@ -250,7 +250,7 @@ impl<'a> DeadLetterResender<'a> {
     }
 
     /// What to send for a dead letter, if it is wanted and was not sent before.
-    fn prepare_resend(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
+    fn record_to_resend(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
         let (at, offset) = (&read.partition, read.record.offset);
         let partition_state = self
             .uncommitted
@@ -358,7 +358,8 @@ mod tests {
     #[test]
     fn a_record_goes_back_once_and_what_was_left_out_can_follow() {
         let mut config = config(u64::MAX);
-        config.filter = kafkarium_command::record_filter::parse("value = 3 or value = 6", 0, 0).expect("a condition");
+        config.filter =
+            kafkarium_command::record_filter::parse_record_filter("value = 3 or value = 6", 0, 0).expect("a condition");
         let at = TopicPartition::new("dead", 0);
         let partitions: BTreeMap<_, _> =
             [(at.clone(), DeadLetterResendProgress { done: ProcessedOffsets::default(), end: 9 })].into();

@@ -42,7 +42,7 @@ struct OneBroker;
 impl ClusterApi for OneBroker {
     fn execute(&self, command: Line) -> Reply {
         match command.to_string().as_str() {
-            "kill 2" => Reply::done_with_data("Broker 2 is dead.", json!({"brokers": [2]})),
+            "kill 2" => Reply::success_with_data("Broker 2 is dead.", json!({"brokers": [2]})),
             "wait lost = 1 --within 1s" => Reply::timed_out("lost is 0"),
             line => Reply::failed(format!("`{line}`: there is only broker 2")),
         }
@@ -163,7 +163,7 @@ fn ctl_finds_the_only_running_cluster() {
     assert!(exit == ExitStatus::Unreachable && err.contains("no kafkarium runs"), "{err}");
     let default = home.path().join(".local/share/kafkarium");
     let mut held = DataDir::open(&DataDirLocation::Folder(default)).expect("free");
-    let server = ControlSocketServer::bind(&held.default_socket(), Arc::new(OneBroker)).expect("bound");
+    let server = ControlSocketServer::bind(&held.default_socket_path(), Arc::new(OneBroker)).expect("bound");
     held.record_lock_owner(Some(server.path().to_owned())).expect("told");
     assert_eq!(run(home.path(), &["ctl", "kill", "2"]).0, ExitStatus::Done);
     let other = DataDir::open(&DataDirLocation::Folder(home.path().join("run/kafkarium/1-a"))).expect("free");

@@ -43,7 +43,7 @@ fn access_console(columns: u16, rows: u16) -> FakeConsole {
         { "user": "app", "client_id": null, "ip": null, "key": "producer_byte_rate", "value": 1_000_000.0 },
         { "user": "", "client_id": "reports", "ip": null, "key": "request_percentage", "value": 50.0 },
     ]);
-    respond(&mut console, [acls(), users, quotas].map(|data| Reply::done_with_data("", data)));
+    respond(&mut console, [acls(), users, quotas].map(|data| Reply::success_with_data("", data)));
     console
 }
 
@@ -135,7 +135,7 @@ fn a_missing_right_is_shown_with_the_command_that_grants_it() {
     let refused = "reader lacks the right Describe on the cluster (CLUSTER_AUTHORIZATION_FAILED). An administrator gives it:\n  \
                    kafka-acls.sh --bootstrap-server a:1 --add --allow-principal User:reader --operation Describe --cluster";
     let none = Reply::failed("No Authorizer is configured: every client may do everything");
-    respond(&mut console, [Reply::failed(refused), none, Reply::done_with_data("", json!([]))]);
+    respond(&mut console, [Reply::failed(refused), none, Reply::success_with_data("", json!([]))]);
     let text = console.text();
     for expected in ["--allow-principal User:reader", "No Authorizer is configured", "No quota."] {
         assert!(text.contains(expected), "{expected} is not in\n{text}");

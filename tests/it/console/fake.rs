@@ -633,7 +633,7 @@ impl ConsoleBackend for FakeCluster {
         ViewUpdateKind::Nothing
     }
 
-    fn submit(&mut self, line: &str) -> ConsoleCommandId {
+    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
         self.submitted.push(line.to_string());
         match line {
             "pause" => self.paused = true,
@@ -724,7 +724,7 @@ impl ConsoleBackend for FakeCluster {
         )
     }
 
-    fn open_reader(&mut self, _request: &TopicTailRequest) -> TailId {
+    fn open_tail_reader(&mut self, _request: &TopicTailRequest) -> TailId {
         TailId(1)
     }
 

@@ -6,7 +6,7 @@ use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::ConsoleBackend;
-use kafkarium_tui::draw::draw;
+use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -43,7 +43,7 @@ fn faults_at_every_breakpoint_and_theme() {
     assert_screen!("faults_200x60", faults_console(dark(), 200, 60, "jjl"));
     assert_screen!("faults_light", faults_console(theme(ThemeName::Light), 120, 36, "G"));
     assert_screen!("faults_high_contrast", faults_console(theme(ThemeName::HighContrast), 120, 36, "lll"));
-    assert_screen!("faults_16_colours", faults_console(dark().with_depth(ColorDepth::Ansi16), 120, 36, "lll"));
+    assert_screen!("faults_16_colours", faults_console(dark().with_color_depth(ColorDepth::Ansi16), 120, 36, "lll"));
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
     assert_screen!("faults_no_colour_ascii", faults_console(ascii, 80, 24, "lll"));
 }
@@ -123,7 +123,7 @@ fn simulated_screen(brokers: i32, columns: u16, rows: u16, keys: &str) -> String
         refresh(&mut model);
     }
     let mut buffer = ratatui::buffer::Buffer::empty(model.area);
-    draw(&model, &model.view, &model.theme, model.area, &mut buffer);
+    draw_console(&model, &model.view, &model.theme, model.area, &mut buffer);
     let steps = kafkarium_tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
     screenshot::to_text(&buffer)
         .replace(&format!("step {steps} "), &format!("step {} ", "n".repeat(steps.chars().count())))

@@ -43,7 +43,7 @@ fn groups_at_every_breakpoint_and_theme() {
     );
     assert_screen!(
         "groups_16_colours",
-        groups_console(Scenario::Failover, dark().with_depth(ColorDepth::Ansi16), 120, 36, "jj")
+        groups_console(Scenario::Failover, dark().with_color_depth(ColorDepth::Ansi16), 120, 36, "jj")
     );
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
     assert_screen!("groups_no_colour_ascii", groups_console(Scenario::Failover, ascii, 80, 24, ""));

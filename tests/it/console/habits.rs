@@ -134,7 +134,7 @@ fn w_explains_the_headline_on_every_screen() {
 #[test]
 fn a_theme_applies_in_sixteen_colours_and_reports_if_it_is_active_already() {
     let mut console =
-        FakeConsole::new(Scenario::Healthy, theme(ThemeName::Dark).with_depth(ColorDepth::Ansi16), 80, 24);
+        FakeConsole::new(Scenario::Healthy, theme(ThemeName::Dark).with_color_depth(ColorDepth::Ansi16), 80, 24);
     let before = console.buffer();
     super::run_in_palette(&mut console, "theme light");
     assert_ne!(before.content[0].bg, console.buffer().content[0].bg);

@@ -9,7 +9,7 @@ use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_lessons::lessons;
 use kafkarium_observer::lesson_model::{LessonSceneElement, ShownLessonPart};
 use kafkarium_observer::view::{ConsoleBackend, LessonPage, LessonReaderAction, LessonState, LessonView};
-use kafkarium_tui::draw::draw;
+use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
@@ -96,7 +96,7 @@ impl LessonConsole {
     fn buffer(&mut self) -> Buffer {
         self.refresh();
         let mut buffer = Buffer::empty(self.model.area);
-        draw(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
+        draw_console(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
         buffer
     }
 
@@ -230,7 +230,7 @@ fn the_list_of_lessons_and_what_was_read_of_it() {
     let view = backend.view(&reader.model.view_request());
     update(&mut reader.model, Msg::View(view));
     let mut buffer = Buffer::empty(reader.model.area);
-    draw(&reader.model, &reader.model.view, &reader.model.theme, reader.model.area, &mut buffer);
+    draw_console(&reader.model, &reader.model.view, &reader.model.theme, reader.model.area, &mut buffer);
     insta::assert_snapshot!("learn_list_120x36", format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
     // A double click opens what is under it.
     let row = screenshot::to_text(&buffer).lines().position(|line| line.contains("The leader dies")).expect("a row");

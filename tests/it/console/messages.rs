@@ -80,7 +80,7 @@ fn messages_at_every_breakpoint_and_theme() {
         ("messages_200x60", dark(), 200, 60),
         ("messages_light", theme(ThemeName::Light), 120, 36),
         ("messages_high_contrast", theme(ThemeName::HighContrast), 120, 36),
-        ("messages_16_colours", dark().with_depth(ColorDepth::Ansi16), 120, 36),
+        ("messages_16_colours", dark().with_color_depth(ColorDepth::Ansi16), 120, 36),
         ("messages_no_colour_ascii", ascii, 80, 24),
     ] {
         world = reopen(world, theme, columns, rows);

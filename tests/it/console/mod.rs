@@ -26,7 +26,7 @@ mod wire;
 
 use fake::{FakeCluster, Scenario};
 use kafkarium_observer::view::{ConsoleBackend, ExplanationSubject, PartitionName};
-use kafkarium_tui::draw::draw;
+use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
@@ -103,7 +103,7 @@ impl FakeConsole {
 
     fn buffer(&self) -> Buffer {
         let mut buffer = Buffer::empty(self.model.area);
-        draw(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
+        draw_console(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
         buffer
     }
 
@@ -202,11 +202,11 @@ fn a_failover_in_every_theme() {
         "failover_high_contrast",
         FakeConsole::new(Scenario::Failover, theme(ThemeName::HighContrast), 160, 45)
     );
-    let sixteen = theme(ThemeName::Dark).with_depth(ColorDepth::Ansi16);
+    let sixteen = theme(ThemeName::Dark).with_color_depth(ColorDepth::Ansi16);
     assert_screen!("failover_16_colours", FakeConsole::new(Scenario::Failover, sixteen, 160, 45));
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
     assert_screen!("failover_no_colour_ascii", FakeConsole::new(Scenario::Failover, ascii, 120, 36));
-    let cube = theme(ThemeName::Dark).with_depth(ColorDepth::Ansi256);
+    let cube = theme(ThemeName::Dark).with_color_depth(ColorDepth::Ansi256);
     assert_screen!("failover_256_colours", FakeConsole::new(Scenario::Failover, cube, 80, 24));
 }
 

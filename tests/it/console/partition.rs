@@ -43,7 +43,7 @@ fn a_partition_at_every_breakpoint_and_theme() {
     );
     assert_screen!(
         "partition_16_colours",
-        partition_console(Scenario::Failover, dark().with_depth(ColorDepth::Ansi16), 120, 36)
+        partition_console(Scenario::Failover, dark().with_color_depth(ColorDepth::Ansi16), 120, 36)
     );
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
     assert_screen!("partition_no_colour_ascii", partition_console(Scenario::Failover, ascii, 80, 24));

@@ -86,7 +86,7 @@ fn tap_reply() -> Reply {
         passages: (880..900).rev().map(passage).collect(),
         notes: Vec::new(),
     };
-    Reply::done_with_data("", serde_json::to_value(tap).expect("JSON"))
+    Reply::success_with_data("", serde_json::to_value(tap).expect("JSON"))
 }
 
 /// The screen with records before and after the selected application.

@@ -8,7 +8,7 @@ use kafkarium_observer::view::{
     BrokerId, ClusterView, ConsoleBackend, ExplanationSubject, QuorumReachability, QuorumState, ViewRequest,
     VoterAnswer,
 };
-use kafkarium_tui::draw::draw;
+use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -115,7 +115,7 @@ fn click(model: &mut Model, column: u16, row: u16) {
 
 fn buffer(model: &Model) -> Buffer {
     let mut buffer = Buffer::empty(model.area);
-    draw(model, &model.view, &model.theme, model.area, &mut buffer);
+    draw_console(model, &model.view, &model.theme, model.area, &mut buffer);
     buffer
 }
 
@@ -195,8 +195,14 @@ fn a_split_vote_at_every_breakpoint_and_theme() {
     assert_screen!("quorum_split_200x60", fixture.snapshot(dark(), 200, 60, ""));
     assert_screen!("quorum_split_light", fixture.snapshot(theme(ThemeName::Light), 120, 36, ""));
     assert_screen!("quorum_split_high_contrast", fixture.snapshot(theme(ThemeName::HighContrast), 120, 36, ""));
-    assert_screen!("quorum_split_16_colours", fixture.snapshot(dark().with_depth(ColorDepth::Ansi16), 120, 36, ""));
-    assert_screen!("quorum_split_256_colours", fixture.snapshot(dark().with_depth(ColorDepth::Ansi256), 120, 36, ""));
+    assert_screen!(
+        "quorum_split_16_colours",
+        fixture.snapshot(dark().with_color_depth(ColorDepth::Ansi16), 120, 36, "")
+    );
+    assert_screen!(
+        "quorum_split_256_colours",
+        fixture.snapshot(dark().with_color_depth(ColorDepth::Ansi256), 120, 36, "")
+    );
     assert_screen!("quorum_split_no_colour_ascii", fixture.snapshot(ascii(), 80, 24, ""));
     assert_screen!("quorum_split_why", fixture.snapshot(dark(), 120, 36, "w"));
 }

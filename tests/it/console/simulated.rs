@@ -7,7 +7,7 @@ use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::{BrokerId, ConsoleBackend, PartitionName, QuorumRoleView, TruncationStage};
-use kafkarium_tui::draw::draw;
+use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, CommandEffectPreview, Msg};
@@ -125,7 +125,7 @@ impl SimConsoles {
         self.refresh();
         let render = |model: &Model| {
             let mut buffer = Buffer::empty(model.area);
-            draw(model, &model.view, &model.theme, model.area, &mut buffer);
+            draw_console(model, &model.view, &model.theme, model.area, &mut buffer);
             // The number of events does not belong to the picture.
             let steps = kafkarium_tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
             let text = screenshot::to_text(&buffer);

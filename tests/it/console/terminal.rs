@@ -5,7 +5,7 @@
 //! sleeps.
 
 use super::fake::{FakeCluster, Scenario};
-use kafkarium_tui::terminal::run::{ConsoleOptions, run};
+use kafkarium_tui::terminal::run::{ConsoleOptions, run_console};
 use pty_process::Size;
 use pty_process::blocking::{self, Pty};
 use std::io::{Read, Write};
@@ -193,7 +193,7 @@ fn run_child_console(what: &str) {
         // The cursor is in the last row, as it is after a shell's prompt.
         kafkarium_tui::terminal::enter_raw_mode(false).expect("a terminal");
         print!("\x1b[36;1H");
-        let probe = kafkarium_tui::terminal::probe();
+        let probe = kafkarium_tui::terminal::probe_features();
         print!("\x1b[3;1HIt said {:?}", probe.latency_ms.is_some());
         std::io::stdout().flush().expect("a terminal");
         let _ = std::io::stdin().read(&mut [0]);
@@ -201,7 +201,7 @@ fn run_child_console(what: &str) {
         println!("LEFT: asked");
         return;
     }
-    let reason = run(FakeCluster::new(Scenario::Failover), ConsoleOptions::default());
+    let reason = run_console(FakeCluster::new(Scenario::Failover), ConsoleOptions::default());
     println!("LEFT: {reason:?}");
 }
 

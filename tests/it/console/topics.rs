@@ -7,7 +7,7 @@ use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{ConsoleCommandOutcome, ProduceFormInput, parse_line};
 use kafkarium_observer::view::{ConsoleBackend, PartitionSeverity, TailId};
-use kafkarium_tui::draw::draw;
+use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
@@ -83,7 +83,7 @@ impl SimulatedConsole {
             let view = self.stage.view(&self.model.view_request());
             self.send(Msg::View(view));
             if let Some(tail) = self.tail {
-                let batch = self.stage.poll_tail(tail, self.model.tail_capacity());
+                let batch = self.stage.poll_tail(tail, self.model.remaining_tail_capacity());
                 self.send(Msg::Tail(batch));
             }
         }
@@ -96,7 +96,7 @@ impl SimulatedConsole {
                 match execute_on_backend(&mut self.stage, cmd) {
                     CmdDispatchOutcome::Handled(response) => queue.extend(response),
                     CmdDispatchOutcome::Unhandled(Cmd::Read(request)) => {
-                        self.tail = Some(self.stage.open_reader(&request))
+                        self.tail = Some(self.stage.open_tail_reader(&request))
                     }
                     CmdDispatchOutcome::Unhandled(Cmd::CloseTail) => self.tail = None,
                     CmdDispatchOutcome::Unhandled(cmd) => self.terminal_cmds.push(cmd),
@@ -119,7 +119,7 @@ impl SimulatedConsole {
 
     pub fn buffer(&self) -> Buffer {
         let mut buffer = Buffer::empty(self.model.area);
-        draw(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
+        draw_console(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
         buffer
     }
 
@@ -177,7 +177,7 @@ fn topics_at_every_breakpoint_and_theme() {
         ("topics_160x45", dark(), 160, 45),
         ("topics_light", theme(ThemeName::Light), 120, 36),
         ("topics_high_contrast", theme(ThemeName::HighContrast), 120, 36),
-        ("topics_16_colours", dark().with_depth(ColorDepth::Ansi16), 120, 36),
+        ("topics_16_colours", dark().with_color_depth(ColorDepth::Ansi16), 120, 36),
         ("topics_no_colour_ascii", ascii, 80, 24),
     ] {
         world = world.reopen(theme, columns, rows);

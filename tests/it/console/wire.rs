@@ -8,7 +8,7 @@ use kafkarium_observer::view::{
     ConsoleBackend, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView, ViewRequest,
     ViewTimeMode,
 };
-use kafkarium_tui::draw::draw;
+use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -61,7 +61,7 @@ impl WireFixture {
         }
         model.toasts.clear();
         let mut buffer = Buffer::empty(model.area);
-        draw(&model, &model.view, &model.theme, model.area, &mut buffer);
+        draw_console(&model, &model.view, &model.theme, model.area, &mut buffer);
         // How many happenings it took is none of the picture's business.
         let steps = kafkarium_tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
         let step = format!("step {} ", "n".repeat(steps.chars().count()));
@@ -96,7 +96,7 @@ fn messages_under_way_at_every_size_and_theme() {
     let themes = [
         ("light", theme(ThemeName::Light)),
         ("high_contrast", theme(ThemeName::HighContrast)),
-        ("16_colours", dark.with_depth(ColorDepth::Ansi16)),
+        ("16_colours", dark.with_color_depth(ColorDepth::Ansi16)),
         ("no_colour_ascii", Theme { ascii: true, ..theme(ThemeName::Mono) }),
     ];
     for (name, theme) in themes {

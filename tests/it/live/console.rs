@@ -7,7 +7,7 @@ fn the_console_shows_a_kill() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Memory);
     let mut backend = LiveBackend::open(&cluster).expect("opens");
-    let id = backend.submit("kill 2");
+    let id = backend.submit_command("kill 2");
     let until = Instant::now() + TIMEOUT;
     let reply = loop {
         assert!(Instant::now() < until, "no reply");

@@ -668,7 +668,7 @@ fn a_cluster_that_was_stopped_comes_back_with_its_leaders_where_they_belong() {
     cluster.shut_down();
     drop(cluster);
     let cluster = start(folder.path(), Durability::Process);
-    cluster.spawn_leader_restore();
+    cluster.spawn_preferred_leader_restore();
     for (partition, leader) in [1, 2, 3].into_iter().enumerate() {
         execute_ok(&cluster, &format!("wait leader orders-{partition} = {leader} --within 60s"));
     }
@@ -682,7 +682,7 @@ fn a_broker_killed_right_after_the_start_does_not_get_its_leaders_back() {
     execute_ok(&cluster, "topic create orders --assignment 1:2:3");
     execute_ok(&cluster, "link cut 1 3");
     execute_ok(&cluster, "wait isr orders-0 = 1,2 --within 60s");
-    cluster.spawn_leader_restore();
+    cluster.spawn_preferred_leader_restore();
     execute_ok(&cluster, "kill 1");
     execute_ok(&cluster, "wait leader orders-0 = 2 --within 60s");
     execute_ok(&cluster, "start 1");

@@ -214,7 +214,7 @@ fn a_session_is_renewed_before_it_ends() {
     let proxy = fixture.tls_proxy(Some(SaslConfig { session, ..SASL }));
     let path = fixture.write("client.properties", java_config(&proxy, "SCRAM-SHA-512", PASSWORD));
     let options = ClientConfigOverrides { client_id: "test", ..ClientConfigOverrides::default() };
-    let access = ClientProperties::read(&path).expect("read").connection_config(options).expect("it works");
+    let access = ClientProperties::from_file(&path).expect("read").connection_config(options).expect("it works");
     let mut remote = TcpTransport::from_config(access).expect("a runtime");
     eventually("three logins on one connection", || {
         remote

@@ -86,7 +86,7 @@ fn collect_crash_points(options: &StoreOptions, steps: &[StoreAction]) -> (Vec<S
 fn check_recovery(folder: &Path, allowed: &[StoreModel]) -> Result<(), String> {
     let store = BrokerStore::open(folder, busy_options(), noop_listener()).map_err(|error| error.to_string())?;
     if !allowed.contains(&StoreModel::read_from(&store)) {
-        return Err(format!("it has {:?} and {:?}", store.logs(), StoreDataLoss::read(&store)));
+        return Err(format!("it has {:?} and {:?}", store.log_summaries(), StoreDataLoss::read(&store)));
     }
     store.close().map(drop).map_err(|error| error.to_string())
 }

@@ -40,7 +40,7 @@ fn fill_segments(rig: &mut StoreHarness) -> LogId {
 fn delete_filled(rig: &mut StoreHarness, log: LogId) {
     rig.write(StorageOp::DeleteLog { log });
     rig.persist(true);
-    repeat_until(rig, |store| store.fault_control().size_bytes() < 3_000_000, |_| ());
+    repeat_until(rig, |store| store.fault_control().store_size_bytes() < 3_000_000, |_| ());
 }
 
 /// Does something again and again until a store is as it should be.
@@ -74,7 +74,7 @@ fn a_flood_is_synced_instead_of_flushed() {
     assert_eq!(rig.store().fault_control().flush_count(), 0);
     let before = rig.model().clone();
     rig.crash(CrashKind::PowerLoss);
-    assert!(rig.store().logs()[0].end_offset >= 600);
+    assert!(rig.store().log_summaries()[0].end_offset >= 600);
     assert!(before.logs[&LogId(0)].2.starts_with(&rig.model().logs[&LogId(0)].2));
 }
 
@@ -90,7 +90,7 @@ fn what_retention_takes_before_its_flush_never_gets_into_the_database() {
     (0..40).for_each(|n| write(&mut rig, n));
     rig.write(StorageOp::Trim { log: LogId(0), start_offset: 390 });
     rig.persist(true);
-    repeat_until(&mut rig, |store| store.fault_control().size_bytes() < 3_000_000, |_| ());
+    repeat_until(&mut rig, |store| store.fault_control().store_size_bytes() < 3_000_000, |_| ());
     rig.close();
     let database = std::fs::metadata(directory.path().join("store.redb")).expect("flushed to").len();
     assert!(database < 3_000_000, "{database} bytes, of 8,000,000 that were written");
@@ -127,8 +127,8 @@ fn a_deletion_counts_without_a_later_write() {
     rig.write(StorageOp::DeleteLog { log });
     rig.persist(false);
     // Clients that have no room make a flush due.
-    assert!(!rig.store().has_client_capacity());
-    repeat_until(&mut rig, |store| store.fault_control().size_bytes() < 3_000_000, |_| ());
+    assert!(!rig.store().has_client_write_capacity());
+    repeat_until(&mut rig, |store| store.fault_control().store_size_bytes() < 3_000_000, |_| ());
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn a_few_writes_are_synced_during_a_flood_of_reads() {
     };
     repeat_until(&mut rig, |store| store.synced_end_offset(LogId(0)) == Some(50), read_on);
     rig.crash(CrashKind::PowerLoss);
-    assert_eq!(rig.store().logs()[0].end_offset, 50);
+    assert_eq!(rig.store().log_summaries()[0].end_offset, 50);
 }
 
 #[test]
@@ -194,14 +194,14 @@ fn clients_wait_while_syncs_fall_behind_and_followers_do_not() {
     // One write fills a segment beyond the limit, and the next one closes it.
     let mut end = 0;
     let deadline = Instant::now() + TIMEOUT;
-    while rig.store().has_client_capacity() {
+    while rig.store().has_client_write_capacity() {
         assert!(Instant::now() < deadline, "clients never wait");
         rig.write(StorageOp::Append { log: LogId(0), batch: batch(end, 1, 1_000_000) });
         rig.persist(false);
         end += 1;
     }
     assert!(rig.store().has_write_capacity());
-    while !rig.store().has_client_capacity() {
+    while !rig.store().has_client_write_capacity() {
         assert_eq!(rig.notes.recv_timeout(TIMEOUT), Ok(StorageThreadEvent::HasCapacity));
     }
     assert_eq!(rig.store().synced_end_offset(LogId(0)), Some(end - 1));
@@ -248,11 +248,11 @@ fn rebooted_with_damage<'a>(directory: &'a Path, stop: impl FnOnce(BrokerStore))
 fn a_start_after_a_reboot_checks_old_batches_only_without_a_clean_stop() {
     let directory = tempfile::tempdir().expect("a directory");
     let (mut rig, _) = rebooted_with_damage(directory.path(), drop);
-    assert_eq!(rig.store().logs()[1].end_offset, 0, "a write may have been torn");
+    assert_eq!(rig.store().log_summaries()[1].end_offset, 0, "a write may have been torn");
 
     let directory = tempfile::tempdir().expect("a directory");
     let (mut rig, log) = rebooted_with_damage(directory.path(), |store| drop(store.close().expect("closes")));
-    assert_eq!(rig.store().logs()[1].end_offset, 400);
+    assert_eq!(rig.store().log_summaries()[1].end_offset, 400);
     assert_eq!(rig.store().read(log, 0, 1).expect_err("the reader checks it").damaged, Some(0..10));
     assert_eq!(rig.store().read(log, 10, usize::MAX).expect("readable").len(), 39);
 }

@@ -9,7 +9,7 @@ use kafkarium_engine::io::{LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium_storage::{
-    BrokerStore, CrashKind, Durability, MemoryStore, StorageThreadEvent, StoreOptions, corrupt_tail,
+    BrokerStore, CrashKind, Durability, MemoryStore, StorageThreadEvent, StoreOptions, corrupt_journal_tail,
 };
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -96,7 +96,7 @@ impl StoreModel {
     /// Reads everything a store has into a model.
     fn read_from(store: &dyn LogReader) -> StoreModel {
         let mut model = StoreModel::default();
-        for StoreLogSummary { log, start_offset, end_offset, .. } in store.logs() {
+        for StoreLogSummary { log, start_offset, end_offset, .. } in store.log_summaries() {
             let mut batches: Vec<Batch> = Vec::new();
             let mut from = start_offset;
             loop {
@@ -117,7 +117,7 @@ impl StoreModel {
             model.logs.insert(log, (start_offset, end_offset, batches));
         }
         for key in store.meta_keys("") {
-            let value = store.meta(&key).expect("a value for a name");
+            let value = store.meta_value(&key).expect("a value for a name");
             model.meta.insert(key, value);
         }
         model
@@ -258,7 +258,7 @@ impl<'a> StoreHarness<'a> {
         let found = found.unwrap_or_else(|| panic!("{how:?}: not one of the states that may come back"));
         if infos.len() == recovered.logs.len() && self.history.len() - 1 == found {
             let ends = |infos: &[StoreLogSummary]| infos.iter().map(|info| info.end_offset).collect::<Vec<_>>();
-            assert_eq!(ends(&infos), ends(&self.store().logs()), "what was said to be left is what came back");
+            assert_eq!(ends(&infos), ends(&self.store().log_summaries()), "what was said to be left is what came back");
         }
         assert!(!self.store().was_closed_cleanly());
         self.history.truncate(found + 1);
@@ -461,14 +461,14 @@ fn a_flipped_byte_costs_the_damaged_record_and_nothing_before_it() {
     create_filled_log(&mut rig, 5);
     rig.persist(true);
     drop(rig.store.take());
-    assert!(corrupt_tail(directory.path()).expect("readable"));
+    assert!(corrupt_journal_tail(directory.path()).expect("readable"));
     rig.open(None);
-    assert_eq!(rig.store().logs()[0].end_offset, 40);
+    assert_eq!(rig.store().log_summaries()[0].end_offset, 40);
     rig.write(StorageOp::Append { log: LogId(0), batch: batch(40, 1, 10) });
     rig.persist(false);
     drop(rig.store.take());
     rig.open(None);
-    assert_eq!(rig.store().logs()[0].end_offset, 41, "what is written behind a damaged end is found again");
+    assert_eq!(rig.store().log_summaries()[0].end_offset, 41, "what is written behind a damaged end is found again");
 }
 
 #[test]
@@ -481,13 +481,13 @@ fn a_damaged_batch_is_refused_by_its_crc_and_the_others_are_read() {
     rig.store.take().expect("open").close().expect("closed");
     rig.open(None);
     let control = rig.store().fault_control();
-    assert_eq!(control.corrupt_batch(LogId(0), Some(25)).expect("a database"), Some(20));
-    assert_eq!(control.corrupt_batch(LogId(0), Some(99)).expect("a database"), None);
+    assert_eq!(control.corrupt_flushed_batch(LogId(0), Some(25)).expect("a database"), Some(20));
+    assert_eq!(control.corrupt_flushed_batch(LogId(0), Some(99)).expect("a database"), None);
     let error = rig.store().read(LogId(0), 20, 1).expect_err("damaged");
     assert_eq!(error.damaged, Some(20..30), "{error}");
     assert_eq!(rig.store().read(LogId(0), 30, 1).expect("whole")[0].header.base_offset, 30);
     assert_eq!(
-        control.corrupt_batch(LogId(0), None).expect("a database"),
+        control.corrupt_flushed_batch(LogId(0), None).expect("a database"),
         Some(40),
         "without an offset it is the last one"
     );
@@ -521,7 +521,7 @@ fn a_stop_with_much_to_flush_leaves_it_in_the_journal_and_counts_as_clean() {
     let mut rig = StoreHarness::new(Some(directory.path()), options);
     create_filled_log(&mut rig, 40);
     rig.persist(false);
-    assert!(rig.store().fault_control().size_bytes() > 40_000, "what only the journal has counts");
+    assert!(rig.store().fault_control().store_size_bytes() > 40_000, "what only the journal has counts");
     let memory = rig.store.take().expect("open").close().expect("closes");
     let files = std::fs::read_dir(directory.path()).expect("a directory").map(|file| file.expect("a file"));
     let journaled: u64 = files
@@ -547,7 +547,7 @@ fn a_log_that_is_made_in_the_place_of_a_deleted_one_keeps_its_records() {
     // One flush has all of it.
     rig.close();
     assert_eq!(StoreModel::read_from(rig.store.as_ref().expect("open")), *rig.model());
-    assert_eq!(rig.store().logs()[0].end_offset, 20);
+    assert_eq!(rig.store().log_summaries()[0].end_offset, 20);
 }
 
 /// What is synced may wait long for its flush. What comes after it and is not may not: a loss of power would take it.
@@ -584,12 +584,12 @@ fn a_full_disk_fails_the_store_until_it_is_opened_again() {
     assert!(!rig.store().persist(2, true));
     let note = rig.notes.recv_timeout(TIMEOUT).expect("a note");
     assert!(matches!(note, StorageThreadEvent::Failed { .. }), "{note:?}");
-    assert!(control.failure().is_some());
+    assert!(control.failure_reason().is_some());
     control.set_disk_full(false);
     assert!(rig.store.take().expect("open").close().is_err(), "a failed store is not cleanly closed");
     rig.open(None);
     assert!(!rig.store().was_closed_cleanly());
-    assert_eq!(rig.store().logs()[0].end_offset, 10);
+    assert_eq!(rig.store().log_summaries()[0].end_offset, 10);
 }
 
 #[test]
@@ -600,10 +600,13 @@ fn a_full_tail_applies_backpressure_and_notifies_of_free_capacity() {
     let mut rig = StoreHarness::new(Some(directory.path()), options);
     create_filled_log(&mut rig, 1);
     rig.persist(false);
-    assert!(rig.store().has_client_capacity());
+    assert!(rig.store().has_client_write_capacity());
     rig.write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 1_000) });
     rig.persist(false);
-    assert!(rig.store().has_write_capacity() && !rig.store().has_client_capacity(), "clients wait before replicas do");
+    assert!(
+        rig.store().has_write_capacity() && !rig.store().has_client_write_capacity(),
+        "clients wait before replicas do"
+    );
     rig.options.flush_bytes = 4_000;
     drop(rig.store.take());
     rig.open(None);

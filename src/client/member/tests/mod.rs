@@ -448,7 +448,7 @@ fn a_commit_that_meets_a_failover_is_repeated_until_it_is_taken() {
     assert_eq!(script.respond_commit(ErrorCode::CoordinatorLoadInProgress).0, BTreeMap::from([(0, 40)]));
     script.wait(RETRY_BACKOFF_MS);
     assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 40)]));
-    assert!(script.member.is_committed());
+    assert!(script.member.has_committed_all());
     script.wait(5_000);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "nothing new was processed");
 }
@@ -487,8 +487,8 @@ fn a_replaced_static_member_fails() {
     let mut script = stable_follower(&[0], |options| options.instance_id = Some("till-1".to_owned()));
     script.respond_heartbeat(ErrorCode::FencedInstanceId);
     assert_eq!(script.events(), [GroupMemberClientEvent::Lost(parts(&[0]))]);
-    assert!(script.member.has_left());
-    assert_eq!(script.member.failure().expect("a failure").message, "billing: FENCED_INSTANCE_ID");
+    assert!(script.member.has_left_or_failed());
+    assert_eq!(script.member.fatal_error().expect("a failure").message, "billing: FENCED_INSTANCE_ID");
     script.wait(10_000);
     assert!(script.calls.is_empty(), "it sends no more requests: {:?}", script.calls);
 }
@@ -502,10 +502,13 @@ fn a_leaving_member_commits_and_then_sends_leave_group() {
     let call = script.take_request("to leave", |request| matches!(request, Request::LeaveGroup(_)));
     let Request::LeaveGroup(leave) = &call.request else { unreachable!() };
     assert_eq!(leave.members[0].member_id.as_str(), ID);
-    assert!(!script.member.has_left());
+    assert!(!script.member.has_left_or_failed());
     script.respond(&call, Response::LeaveGroup(m::LeaveGroupResponse::default()));
-    assert!(script.member.has_left());
-    assert_eq!((script.events(), script.member.failure()), (vec![GroupMemberClientEvent::Revoked(parts(&[0]))], None));
+    assert!(script.member.has_left_or_failed());
+    assert_eq!(
+        (script.events(), script.member.fatal_error()),
+        (vec![GroupMemberClientEvent::Revoked(parts(&[0]))], None)
+    );
 }
 
 #[test]
@@ -513,15 +516,15 @@ fn a_static_member_sends_no_leave_group_and_leaving_times_out_without_a_coordina
     let mut script = stable_follower(&[0], |options| options.instance_id = Some("till-1".to_owned()));
     script.member.leave(script.now_ms, 3_000);
     script.poll();
-    assert!(script.member.has_left());
+    assert!(script.member.has_left_or_failed());
     let mut script = stable_follower(&[0], |_| {});
     script.member.mark_processed(&part(0), position_at(12));
     script.member.leave(script.now_ms, 3_000);
     script.take_request("a commit", |request| matches!(request, Request::OffsetCommit(_)));
     script.wait(2_999);
-    assert!(!script.member.has_left());
+    assert!(!script.member.has_left_or_failed());
     script.wait(1);
-    assert!(script.member.has_left());
+    assert!(script.member.has_left_or_failed());
 }
 
 #[test]

@@ -157,11 +157,11 @@ fn a_member_of_an_unknown_group_rejoins_unless_it_was_joining() {
     );
     script.wait(RETRY_BACKOFF_MS);
     script.respond_assignment(1, Some(&[0]));
-    assert_eq!(script.member.failure(), None);
+    assert_eq!(script.member.fatal_error(), None);
     let mut script = ScriptedMember::reconciling(|_| {});
     script.respond_find_coordinator(2);
     script.respond_error(ErrorCode::GroupIdNotFound);
-    assert!(script.member.failure().is_some(), "it is a group of the other protocol");
+    assert!(script.member.fatal_error().is_some(), "it is a group of the other protocol");
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn a_commit_in_an_epoch_that_has_passed_is_repeated_in_the_next() {
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "not in the same one again");
     script.respond_assignment(2, None);
     assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(0, 25)]), 2));
-    assert!(script.member.is_committed());
+    assert!(script.member.has_committed_all());
 }
 
 #[test]
@@ -217,7 +217,7 @@ fn a_leaving_member_reports_whether_it_leaves_permanently() {
         assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
         let heartbeat = script.respond_assignment(epoch, None);
         assert_eq!((heartbeat.member_epoch, heartbeat.instance_id.is_some()), (epoch, instance.is_some()));
-        assert!(script.member.has_left());
+        assert!(script.member.has_left_or_failed());
     }
 }
 
@@ -227,7 +227,7 @@ fn an_instance_id_in_use_is_rejected_with_a_message() {
     script.respond_find_coordinator(2);
     script.respond_error(ErrorCode::UnreleasedInstanceId);
     assert_eq!(
-        script.member.failure().expect("a failure").message,
+        script.member.fatal_error().expect("a failure").message,
         "billing: another member of this instance id is in the group"
     );
 }

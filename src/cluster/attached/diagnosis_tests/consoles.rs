@@ -68,7 +68,7 @@ impl ObservedSimulation {
 
     pub(super) fn run_for(&mut self, milliseconds: u64) {
         for _ in 0..milliseconds / POLL_MS {
-            self.timeline.run_to(self.timeline.now().plus_millis(POLL_MS));
+            self.timeline.run_to_time(self.timeline.now().plus_millis(POLL_MS));
             self.poll();
         }
     }

@@ -39,7 +39,8 @@ impl DiagnosisCase {
 
     /// A broker without a part in the fault that a text blames.
     fn blamed_healthy_broker(&self, answer: &ConsoleAnswer) -> Option<BrokerId> {
-        let healthy = (1..=3).map(BrokerId).filter(|id| !self.culprits.iter().any(|culprit| culprit.involves(*id)));
+        let healthy =
+            (1..=3).map(BrokerId).filter(|id| !self.culprits.iter().any(|culprit| culprit.involves_broker(*id)));
         healthy.into_iter().find(|id| {
             let blames =
                 [format!("waits for {id}"), format!("waits for broker {id}"), format!("broker {id} is in the ISR")];
@@ -77,7 +78,7 @@ impl DiagnosisCase {
                 named = Some(own.headline);
             }
             if let Some(one) = attached.diagnoses.last() {
-                attached_last = format!("{} {}", one.summary, one.candidates_sentence().unwrap_or_default());
+                attached_last = format!("{} {}", one.summary, one.suspects_sentence().unwrap_or_default());
             }
         }
         println!("{}\n  hosted: {}\n  attached: {attached_last}", self.fault, named.as_deref().unwrap_or("-"));

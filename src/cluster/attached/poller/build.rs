@@ -28,7 +28,10 @@ impl ClusterPoller {
         let shows_groups = self.scope.groups.is_some();
         let alone = |to: RequestTarget, request: Request| Some((to, request, Vec::new()));
         let hosted = |broker, timestamp| {
-            alone(RequestTarget::Broker(broker), some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, timestamp)?)
+            alone(
+                RequestTarget::Broker(broker),
+                some(self.hosted_partitions_in_view(broker), DEBUGGING_REPLICA_ID, timestamp)?,
+            )
         };
         match poll_kind {
             Kind::Metadata => alone(self.any_broker(), ClientMetadataCache::build_request(None, false)),
@@ -36,17 +39,19 @@ impl ClusterPoller {
             Kind::Probe(broker) => {
                 alone(RequestTarget::Broker(broker), ClientMetadataCache::build_request(Some(&[]), false))
             }
-            Kind::HighWatermarks(broker) => {
-                alone(RequestTarget::Broker(broker), some(self.led_partitions(broker), CONSUMER_REPLICA_ID, LATEST)?)
-            }
+            Kind::HighWatermarks(broker) => alone(
+                RequestTarget::Broker(broker),
+                some(self.led_partitions_in_scope(broker), CONSUMER_REPLICA_ID, LATEST)?,
+            ),
             Kind::EndOffsets(broker) => hosted(broker, LATEST),
             Kind::StartOffsets(broker) => hosted(broker, EARLIEST),
-            Kind::Quorum => {
-                alone(self.failover_target(self.remote.quorum_failure_count()), requests::build_describe_quorum())
-            }
+            Kind::Quorum => alone(
+                self.failover_target(self.remote.describe_quorum_failure_count()),
+                requests::build_describe_quorum(),
+            ),
             Kind::Groups(broker) => {
                 let has_some = self.remote.groups.get(&broker).is_some_and(|groups| !groups.is_empty());
-                let is_due = shows_groups && (has_some || self.may_lead(broker, GROUPS_TOPIC));
+                let is_due = shows_groups && (has_some || self.may_lead_topic(broker, GROUPS_TOPIC));
                 is_due.then(|| (RequestTarget::Broker(broker), requests::build_list_groups(), Vec::new()))
             }
             Kind::ClassicGroups(broker) => {
@@ -72,7 +77,7 @@ impl ClusterPoller {
             }
             Kind::LogDirs(broker) => {
                 let all = self.partition_count() <= FULL_POLL_PARTITIONS_MAX;
-                let partitions = (!all).then(|| self.hosted_partitions(broker));
+                let partitions = (!all).then(|| self.hosted_partitions_in_view(broker));
                 alone(RequestTarget::Broker(broker), requests::build_describe_log_dirs(partitions))
             }
             Kind::Reassignments => alone(self.any_broker(), requests::build_list_reassignments()),
@@ -102,7 +107,7 @@ impl ClusterPoller {
         match kind {
             AttachedClusterPollKind::Transactions(broker) => {
                 let has_some = self.remote.transactions.get(&broker).is_some_and(|known| !known.is_empty());
-                let is_due = self.scope.transactions && (has_some || self.may_lead(broker, TRANSACTIONS_TOPIC));
+                let is_due = self.scope.transactions && (has_some || self.may_lead_topic(broker, TRANSACTIONS_TOPIC));
                 is_due.then(|| (RequestTarget::Broker(broker), requests::build_list_transactions(), Vec::new()))
             }
             AttachedClusterPollKind::TransactionDetails(broker) => {

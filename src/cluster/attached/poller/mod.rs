@@ -234,7 +234,7 @@ impl ClusterPoller {
             named.is_none_or(|state| state.replicas.contains(&broker))
         };
         let coordinates = |broker: BrokerId| {
-            let coordinator = predicate.group().and_then(|name| self.remote.coordinator(name));
+            let coordinator = predicate.group().and_then(|name| self.remote.group_coordinator(name));
             coordinator.is_none_or(|coordinator| coordinator == broker)
         };
         kind.affects_predicate(predicate)
@@ -260,23 +260,23 @@ impl ClusterPoller {
     }
 
     /// Whether a caller waits for a predicate that depends on this poll.
-    fn is_watched(&self, kind: AttachedClusterPollKind) -> bool {
+    fn is_awaited_by_predicate(&self, kind: AttachedClusterPollKind) -> bool {
         self.scope.predicates.iter().any(|watched| self.affects_predicate(kind, &watched.predicate))
     }
 
     /// Whether a command may wait for the response to this poll.
-    fn is_awaited(&self, kind: AttachedClusterPollKind) -> bool {
-        kind.is_awaited() || self.is_watched(kind)
+    fn is_awaited_by_command(&self, kind: AttachedClusterPollKind) -> bool {
+        kind.is_awaited_by_all_reads() || self.is_awaited_by_predicate(kind)
     }
 
     /// Requests everything at once, within the budget.
-    pub(super) fn refresh(&mut self) {
+    pub(super) fn mark_all_polls_due(&mut self) {
         self.last_sent_ms.clear();
         self.unsupported.clear();
     }
 
     /// Requests changing data more often for a while, after an event.
-    pub(super) fn poll_faster(&mut self, now_ms: u64) {
+    pub(super) fn poll_faster_temporarily(&mut self, now_ms: u64) {
         self.fast_poll_until_ms = now_ms + FAST_POLL_WINDOW_MS;
     }
 
@@ -285,15 +285,15 @@ impl ClusterPoller {
         let is_pending = |kind: AttachedClusterPollKind| {
             !self.last_sent_ms.contains_key(&kind)
                 && !self.unsupported.contains(kind.name())
-                && self.is_awaited(kind)
+                && self.is_awaited_by_command(kind)
                 && self.build_request(kind).is_some()
         };
         let is_known =
             |broker: &BrokerId| !self.one_group_at_a_time || self.first_group_without_offsets(*broker).is_none();
         self.scope == *scope
             && self.responding.keys().all(is_known)
-            && !self.in_flight.values().any(|pending| pending.is_first && self.is_awaited(pending.kind))
-            && !self.due_times(0).into_iter().any(|(_, kind)| is_pending(kind))
+            && !self.in_flight.values().any(|pending| pending.is_first && self.is_awaited_by_command(pending.kind))
+            && !self.polls_by_due_time(0).into_iter().any(|(_, kind)| is_pending(kind))
     }
 
     /// Whether no broker answers at the configured addresses, and no request is in flight.
@@ -302,11 +302,11 @@ impl ClusterPoller {
     }
 
     /// Whether every broker that may coordinate groups has listed them since they are in view.
-    pub(super) fn knows_groups(&self) -> bool {
+    pub(super) fn has_listed_all_groups(&self) -> bool {
         let is_known = |broker: &BrokerId| {
             let kind = AttachedClusterPollKind::Groups(*broker);
             let is_in_flight = || self.in_flight.values().any(|pending| pending.kind == kind);
-            !self.may_lead(*broker, GROUPS_TOPIC) || self.last_sent_ms.contains_key(&kind) && !is_in_flight()
+            !self.may_lead_topic(*broker, GROUPS_TOPIC) || self.last_sent_ms.contains_key(&kind) && !is_in_flight()
         };
         let is_refused = self.remote.unavailable.contains_key(&AttachedClusterDataKind::Groups);
         self.scope.groups.is_some() && !is_refused && self.remote.nodes.keys().all(is_known)
@@ -348,7 +348,7 @@ impl ClusterPoller {
     fn period_ms(&self, kind: AttachedClusterPollKind, view_ms: u64) -> u64 {
         let period_ms = self.base_period_ms(kind, view_ms);
         let is_infrequent = period_ms > view_ms && kind != AttachedClusterPollKind::Metadata;
-        if is_infrequent && self.is_watched(kind) {
+        if is_infrequent && self.is_awaited_by_predicate(kind) {
             self.per_broker_period_ms(view_ms).min(period_ms)
         } else {
             period_ms
@@ -402,7 +402,7 @@ impl ClusterPoller {
     }
 
     /// Every kind of request with its due time, the longest overdue first.
-    fn due_times(&self, now_ms: u64) -> Vec<(u64, AttachedClusterPollKind)> {
+    fn polls_by_due_time(&self, now_ms: u64) -> Vec<(u64, AttachedClusterPollKind)> {
         let mut kinds = vec![
             AttachedClusterPollKind::Metadata,
             AttachedClusterPollKind::MetadataInView,
@@ -422,7 +422,7 @@ impl ClusterPoller {
             // A broker that gets no other request is probed.
             let is_quiet =
                 self.responding.get(&broker).is_none_or(|last_response_ms| last_response_ms + quiet_ms < now_ms);
-            if is_quiet || self.is_watched(AttachedClusterPollKind::Probe(broker)) {
+            if is_quiet || self.is_awaited_by_predicate(AttachedClusterPollKind::Probe(broker)) {
                 kinds.push(AttachedClusterPollKind::Probe(broker));
             }
             kinds.extend([
@@ -451,12 +451,12 @@ impl ClusterPoller {
     }
 
     /// The partitions in view of which a broker has a replica, by topic.
-    fn hosted_partitions(&self, broker: BrokerId) -> PartitionsByTopic<'_> {
+    fn hosted_partitions_in_view(&self, broker: BrokerId) -> PartitionsByTopic<'_> {
         self.partitions_by_topic(self.scope.partitions.iter(), |state| state.replicas.contains(&broker))
     }
 
     /// The partitions of which a broker is the leader, and whose end is needed.
-    fn led_partitions(&self, broker: BrokerId) -> PartitionsByTopic<'_> {
+    fn led_partitions_in_scope(&self, broker: BrokerId) -> PartitionsByTopic<'_> {
         let (shown, read) = (&self.scope.partitions, &self.scope.ends);
         let only_read = read.iter().filter(|id| shown.binary_search(id).is_err());
         self.partitions_by_topic(shown.iter().chain(only_read), |state| state.leader == Some(broker))
@@ -478,7 +478,7 @@ impl ClusterPoller {
     }
 
     /// Whether a broker leads a partition of a topic, or the topic is unknown.
-    fn may_lead(&self, broker: BrokerId, topic: &str) -> bool {
+    fn may_lead_topic(&self, broker: BrokerId, topic: &str) -> bool {
         let topic = self.remote.image.topic_by_name(topic);
         topic.is_none_or(|topic| topic.partitions.values().any(|state| state.leader == Some(broker)))
     }
@@ -542,15 +542,15 @@ impl ClusterPoller {
         self.unsupported.insert(kind.name());
         self.remote.is_zookeeper |= kind == AttachedClusterPollKind::Quorum;
         if let Some(part) = kind.data_kind() {
-            self.remote.mark_unavailable(part, reason, "");
+            self.remote.mark_data_unavailable(part, reason, "");
         }
     }
 
-    fn timeout_ms(&self) -> u64 {
+    fn request_timeout_ms(&self) -> u64 {
         (self.slowest_ms * TIMEOUT_FACTOR).clamp(TIMEOUT_MS.0, TIMEOUT_MS.1)
     }
 
-    fn on_failure(&mut self, now_ms: u64, pending: &InFlightClusterPoll, error: ClientRequestError) {
+    fn on_request_failure(&mut self, now_ms: u64, pending: &InFlightClusterPoll, error: ClientRequestError) {
         if error.kind == ClientRequestErrorKind::UnsupportedApi {
             // The broker has responded nevertheless.
             return self.mark_unsupported(pending.kind, error.message);
@@ -562,21 +562,21 @@ impl ClusterPoller {
             self.one_group_at_a_time = true;
             return;
         }
-        if now_ms >= pending.at_ms + self.timeout_ms() {
+        if now_ms >= pending.at_ms + self.request_timeout_ms() {
             // Either the broker is gone, or the connection has become slower.
             self.slowest_ms = self.slowest_ms.saturating_mul(2).min(TIMEOUT_MS.1);
             if pending.kind == AttachedClusterPollKind::Quorum {
-                self.remote.on_quorum_failure();
+                self.remote.on_describe_quorum_failure();
             }
         }
-        let error = ClientRequestError::new(error.kind, short_reason(&error.message));
+        let error = ClientRequestError::new(error.kind, short_failure_reason(&error.message));
         match pending.to {
             RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => {
                 if let Some(silence) = self.unresponsive.get_mut(&broker) {
                     silence.error = error;
                     return;
                 }
-                self.poll_faster(now_ms);
+                self.poll_faster_temporarily(now_ms);
                 if self.suspect.insert(broker) {
                     return;
                 }
@@ -601,7 +601,7 @@ impl ClusterPoller {
 }
 
 /// A failure without the address before it and the system's number for it: `connection refused`.
-fn short_reason(reason: &str) -> String {
+fn short_failure_reason(reason: &str) -> String {
     let is_address = |text: &str| text.contains(':') && text.parse::<BrokerAddress>().is_ok();
     let after_address = reason.split_once(": ").filter(|(address, _)| is_address(address)).map(|(_, message)| message);
     let message = after_address.unwrap_or(reason);
@@ -620,7 +620,7 @@ impl Client for ClusterPoller {
             addresses: std::mem::take(&mut self.addresses),
             ..ClientStateMachineOutput::default()
         };
-        for (due_ms, kind) in self.due_times(now_ms) {
+        for (due_ms, kind) in self.polls_by_due_time(now_ms) {
             if due_ms > now_ms {
                 output.wake_at(due_ms);
                 break;
@@ -651,7 +651,7 @@ impl Client for ClusterPoller {
                 Request::DescribeLogDirs(request) => request.topics.is_none(),
                 _ => false,
             };
-            let timeout_ms = self.timeout_ms();
+            let timeout_ms = self.request_timeout_ms();
             output.requests.push(OutgoingClientRequest {
                 id: self.last_request_id,
                 to,
@@ -682,12 +682,12 @@ impl Client for ClusterPoller {
                         self.remote.updated_brokers.insert(broker);
                     }
                     if was_silent {
-                        self.poll_faster(now_ms);
+                        self.poll_faster_temporarily(now_ms);
                     }
                 }
                 self.on_response(now_ms, &pending, &response);
             }
-            ClientRequestResult::Failed(error) => self.on_failure(now_ms, &pending, error),
+            ClientRequestResult::Failed(error) => self.on_request_failure(now_ms, &pending, error),
         }
     }
 }

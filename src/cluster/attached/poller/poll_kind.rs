@@ -98,7 +98,7 @@ impl AttachedClusterPollKind {
     }
 
     /// Whether every command that reads the view waits for the response to this poll.
-    pub(super) fn is_awaited(self) -> bool {
+    pub(super) fn is_awaited_by_all_reads(self) -> bool {
         let is_infrequent = matches!(
             self,
             AttachedClusterPollKind::StartOffsets(_)

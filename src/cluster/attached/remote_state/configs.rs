@@ -38,12 +38,12 @@ fn intern_name(name: &str) -> Option<&'static str> {
 }
 
 /// What a setting means in Kafka: the text after the semicolon is about our own brokers.
-fn strip_local_doc(doc: &'static str) -> &'static str {
+fn strip_kafkarium_note(doc: &'static str) -> &'static str {
     doc.split(';').next().unwrap_or(doc).trim_end_matches('.')
 }
 
 fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicConfigRow> {
-    let def = config_table::find(ConfigScope::Topic, entry.name.as_str());
+    let def = config_table::find_config_def(ConfigScope::Topic, entry.name.as_str());
     // Secrets are not shown, even if the cluster returns them.
     let value = entry.value.as_ref().filter(|_| !entry.is_sensitive).map(ToString::to_string);
     Some(TopicConfigRow {
@@ -56,7 +56,7 @@ fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicConfig
             _ => TopicConfigSourceView::Default,
         },
         default: def.and_then(|def| def.default),
-        doc: def.map_or("A setting of this service, not of Kafka's own", |def| strip_local_doc(def.doc)),
+        doc: def.map_or("A setting of this service, not of Kafka's own", |def| strip_kafkarium_note(def.doc)),
     })
 }
 
@@ -79,11 +79,11 @@ impl PolledClusterState {
                 )
             };
             if is_deleted
-                || !self.record_error_with_acl(AttachedClusterDataKind::Settings, result.error_code, right, remedy)
+                || !self.check_success_with_acl(AttachedClusterDataKind::Settings, result.error_code, right, remedy)
             {
                 continue;
             }
-            if is_topic { self.update_topic_configs(result) } else { self.update_broker_configs(result) }
+            if is_topic { self.update_topic_configs(result) } else { self.update_topic_defaults(result) }
         }
     }
 
@@ -115,7 +115,7 @@ impl PolledClusterState {
     }
 
     /// The defaults of all topics, from the settings of one broker.
-    fn update_broker_configs(&mut self, result: &DescribeConfigsResult) {
+    fn update_topic_defaults(&mut self, result: &DescribeConfigsResult) {
         let is_set = |entry: &&DescribeConfigsResourceResult| {
             matches!(entry.config_source, DYNAMIC_BROKER_CONFIG | DYNAMIC_DEFAULT_BROKER_CONFIG | STATIC_BROKER_CONFIG)
                 && !entry.is_sensitive

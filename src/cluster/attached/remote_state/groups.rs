@@ -88,7 +88,7 @@ fn parse_consumer_state(name: &str) -> ConsumerGroupState {
     }
 }
 
-pub(super) fn committed_offset(offset: i64, leader_epoch: i32) -> CommittedOffset {
+pub(super) fn new_committed_offset(offset: i64, leader_epoch: i32) -> CommittedOffset {
     let (metadata, topic_id) = (Arc::from(""), TopicId::NONE);
     CommittedOffset { offset, leader_epoch, metadata, committed_at_ms: 0, expires_at_ms: None, topic_id }
 }
@@ -199,22 +199,22 @@ fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<Stri
 
 impl PolledClusterState {
     /// Records an error about a group. Returns true if there is none.
-    pub(super) fn record_if_group_error(&mut self, name: &str, code: i16) -> bool {
+    pub(super) fn check_group_success(&mut self, name: &str, code: i16) -> bool {
         if ErrorCode::from_code(code) == ErrorCode::TopicAuthorizationFailed {
             // A group of the newer protocol needs Describe on all topics that it reads (KIP-848). The error does not name the topics.
-            return self.record_if_error(
+            return self.check_success(
                 AttachedClusterDataKind::Groups,
                 code,
                 "Describe on the topics that they read shows them",
             );
         }
         let right = || RequiredAcl::new("Describe", RequiredAclResource::Group(name.to_owned()));
-        self.record_error_with_acl(AttachedClusterDataKind::Groups, code, right, PERMISSION_HINT)
+        self.check_success_with_acl(AttachedClusterDataKind::Groups, code, right, PERMISSION_HINT)
     }
 
     /// Stores which groups a broker coordinates.
     pub(crate) fn on_list_groups(&mut self, broker: BrokerId, response: &ListGroupsResponse) {
-        if !self.record_error_with_acl(
+        if !self.check_success_with_acl(
             AttachedClusterDataKind::Groups,
             response.error_code,
             cluster_describe_acl,
@@ -222,7 +222,7 @@ impl PolledClusterState {
         ) {
             return;
         }
-        self.mark_available(AttachedClusterDataKind::Groups);
+        self.mark_data_available(AttachedClusterDataKind::Groups);
         self.updated_brokers.insert(broker);
         let mut reported = BTreeMap::new();
         for listed in &response.groups {
@@ -273,7 +273,7 @@ impl PolledClusterState {
                 }
                 continue;
             }
-            if !self.record_if_group_error(name, reported.error_code) {
+            if !self.check_group_success(name, reported.error_code) {
                 continue;
             }
             let is_consumers = reported.protocol_type.as_str() == CONSUMER_PROTOCOL_TYPE;
@@ -299,7 +299,7 @@ impl PolledClusterState {
     ) {
         for reported in &response.groups {
             if ErrorCode::from_code(reported.error_code) == ErrorCode::GroupIdNotFound
-                || !self.record_if_group_error(reported.group_id.as_str(), reported.error_code)
+                || !self.check_group_success(reported.group_id.as_str(), reported.error_code)
             {
                 continue;
             }
@@ -371,7 +371,7 @@ impl PolledClusterState {
         for group in &response.groups {
             // The group is gone, or another request returns the offsets of its kind.
             let is_missing = ErrorCode::from_code(group.error_code) == ErrorCode::GroupIdNotFound;
-            if is_missing || !self.record_if_group_error(group.group_id.as_str(), group.error_code) {
+            if is_missing || !self.check_group_success(group.group_id.as_str(), group.error_code) {
                 continue;
             }
             let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopics| {
@@ -379,7 +379,7 @@ impl PolledClusterState {
                 let reported = reported.map(|reported| {
                     (
                         reported.partition_index,
-                        committed_offset(reported.committed_offset, reported.committed_leader_epoch),
+                        new_committed_offset(reported.committed_offset, reported.committed_leader_epoch),
                     )
                 });
                 (Arc::from(topic.name.0.as_str()), reported.collect::<BTreeMap<_, _>>())
@@ -390,14 +390,14 @@ impl PolledClusterState {
             ));
         }
         if let ([name], true) = (requested, response.groups.is_empty())
-            && self.record_if_group_error(name, response.error_code)
+            && self.check_group_success(name, response.error_code)
         {
             let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopic| {
                 let reported = topic.partitions.iter().filter(|reported| reported.committed_offset >= 0);
                 let reported = reported.map(|reported| {
                     (
                         reported.partition_index,
-                        committed_offset(reported.committed_offset, reported.committed_leader_epoch),
+                        new_committed_offset(reported.committed_offset, reported.committed_leader_epoch),
                     )
                 });
                 (Arc::from(topic.name.0.as_str()), reported.collect::<BTreeMap<_, _>>())
@@ -414,7 +414,7 @@ impl PolledClusterState {
     }
 
     /// The coordinator of a group, once it is known.
-    pub(crate) fn coordinator(&self, name: &str) -> Option<BrokerId> {
+    pub(crate) fn group_coordinator(&self, name: &str) -> Option<BrokerId> {
         self.groups.iter().find(|(_, groups)| groups.contains_key(name)).map(|(broker, _)| *broker)
     }
 

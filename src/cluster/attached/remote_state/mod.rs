@@ -160,18 +160,23 @@ impl PolledClusterState {
     }
 
     /// Marks a part as missing.
-    pub(super) fn mark_unavailable(&mut self, kind: AttachedClusterDataKind, reason: impl Into<String>, hint: &str) {
+    pub(super) fn mark_data_unavailable(
+        &mut self,
+        kind: AttachedClusterDataKind,
+        reason: impl Into<String>,
+        hint: &str,
+    ) {
         self.unavailable.insert(kind, UnavailableClusterData { kind, reason: reason.into(), remedy: hint.to_owned() });
     }
 
     /// Marks a part as known.
-    pub(super) fn mark_available(&mut self, part: AttachedClusterDataKind) {
+    pub(super) fn mark_data_available(&mut self, part: AttachedClusterDataKind) {
         self.unavailable.remove(&part);
         self.missing_rights.remove(&part);
     }
 
-    /// Like [`Self::record_if_error`], and records the missing ACL after an authorization error.
-    fn record_error_with_acl(
+    /// Like [`Self::check_success`], and records the missing ACL after an authorization error.
+    fn check_success_with_acl(
         &mut self,
         part: AttachedClusterDataKind,
         code: i16,
@@ -181,11 +186,11 @@ impl PolledClusterState {
         if is_authorization_error(ErrorCode::from_code(code)) && !self.missing_rights.contains_key(&part) {
             self.missing_rights.insert(part, right());
         }
-        self.record_if_error(part, code, hint)
+        self.check_success(part, code, hint)
     }
 
     /// Records an error. Returns true if there is none.
-    fn record_if_error(&mut self, part: AttachedClusterDataKind, code: i16, hint: &str) -> bool {
+    fn check_success(&mut self, part: AttachedClusterDataKind, code: i16, hint: &str) -> bool {
         match ErrorCode::from_code(code) {
             ErrorCode::None => true,
             // These are temporary: the known data stays.
@@ -195,7 +200,7 @@ impl PolledClusterState {
             | ErrorCode::NotController
             | ErrorCode::RequestTimedOut => false,
             error => {
-                self.mark_unavailable(part, error.name(), hint);
+                self.mark_data_unavailable(part, error.name(), hint);
                 false
             }
         }
@@ -221,7 +226,7 @@ impl PolledClusterState {
                 ErrorCode::UnknownTopicOrPartition => _ = removed.insert(name),
                 error => {
                     let right = || RequiredAcl::new("Describe", RequiredAclResource::Topic(name));
-                    self.record_error_with_acl(
+                    self.check_success_with_acl(
                         AttachedClusterDataKind::Topics,
                         error.code(),
                         right,
@@ -325,7 +330,7 @@ impl PolledClusterState {
                     ErrorCode::TopicAuthorizationFailed => {
                         let right =
                             || RequiredAcl::new("Describe", RequiredAclResource::Topic(topic.name.0.to_string()));
-                        self.record_error_with_acl(
+                        self.check_success_with_acl(
                             AttachedClusterDataKind::Offsets,
                             reported.error_code,
                             right,
@@ -338,11 +343,11 @@ impl PolledClusterState {
             }
         }
         match refused {
-            _ if follower_responded => self.mark_available(AttachedClusterDataKind::FollowerOffsets),
+            _ if follower_responded => self.mark_data_available(AttachedClusterDataKind::FollowerOffsets),
             // Its metadata may be a moment older than ours; a service that answers for leaders only always says so.
             Some(ErrorCode::NotLeaderOrFollower | ErrorCode::UnsupportedVersion | ErrorCode::InvalidRequest) => {
                 let reason = refused.map_or("", ErrorCode::name);
-                self.mark_unavailable(
+                self.mark_data_unavailable(
                     AttachedClusterDataKind::FollowerOffsets,
                     reason,
                     "This service reports leaders only",
@@ -377,14 +382,15 @@ impl PolledClusterState {
     /// Stores log sizes; `is_full`: the response lists all logs of the broker.
     pub(super) fn on_log_dirs(&mut self, broker: BrokerId, response: &m::DescribeLogDirsResponse, is_full: bool) {
         let hint = "Describe on the cluster shows them";
-        if !self.record_error_with_acl(AttachedClusterDataKind::Sizes, response.error_code, cluster_describe_acl, hint)
+        if !self.check_success_with_acl(AttachedClusterDataKind::Sizes, response.error_code, cluster_describe_acl, hint)
         {
             return;
         }
         self.updated_brokers.insert(broker);
         let (mut used, mut total, mut logs) = (0_u64, 0_u64, 0_u64);
         for dir in &response.results {
-            if !self.record_error_with_acl(AttachedClusterDataKind::Sizes, dir.error_code, cluster_describe_acl, hint) {
+            if !self.check_success_with_acl(AttachedClusterDataKind::Sizes, dir.error_code, cluster_describe_acl, hint)
+            {
                 return;
             }
             let unsigned = |bytes: i64| u64::try_from(bytes).ok();
@@ -404,10 +410,10 @@ impl PolledClusterState {
         if response.results.is_empty() {
             // Before version 3 this is how a broker reports a denial.
             let code = ErrorCode::ClusterAuthorizationFailed.code();
-            self.record_error_with_acl(AttachedClusterDataKind::Sizes, code, cluster_describe_acl, hint);
+            self.check_success_with_acl(AttachedClusterDataKind::Sizes, code, cluster_describe_acl, hint);
             return;
         }
-        self.mark_available(AttachedClusterDataKind::Sizes);
+        self.mark_data_available(AttachedClusterDataKind::Sizes);
         if total > 0 {
             self.disks.insert(broker, DiskUsage { bytes: used, limit: Some(total) });
         } else if is_full {
@@ -431,7 +437,7 @@ impl PolledClusterState {
 
     /// Stores the reassignments in progress.
     pub(super) fn on_reassignments(&mut self, response: &m::ListPartitionReassignmentsResponse) {
-        if !self.record_error_with_acl(
+        if !self.check_success_with_acl(
             AttachedClusterDataKind::Reassignments,
             response.error_code,
             cluster_describe_acl,
@@ -439,7 +445,7 @@ impl PolledClusterState {
         ) {
             return;
         }
-        self.mark_available(AttachedClusterDataKind::Reassignments);
+        self.mark_data_available(AttachedClusterDataKind::Reassignments);
         let mut moves: BTreeMap<PartitionId, (Vec<BrokerId>, Vec<BrokerId>)> = BTreeMap::new();
         for topic in &response.topics {
             for reported in &topic.partitions {
@@ -486,7 +492,7 @@ impl PolledClusterState {
         for topic in &response.topics {
             for reported in &topic.partitions {
                 let right = || RequiredAcl::topic_read(&topic.name.0);
-                if !self.record_error_with_acl(
+                if !self.check_success_with_acl(
                     AttachedClusterDataKind::Producers,
                     reported.error_code,
                     right,
@@ -494,7 +500,7 @@ impl PolledClusterState {
                 ) {
                     continue;
                 }
-                self.mark_available(AttachedClusterDataKind::Producers);
+                self.mark_data_available(AttachedClusterDataKind::Producers);
                 let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index) else { continue };
                 self.updated_brokers.extend(self.image.partition(id).and_then(|state| state.leader));
                 let producers = reported.active_producers.iter().map(transactions::to_producer_detail).collect();
@@ -551,7 +557,7 @@ impl PolledClusterState {
     }
 
     /// Whether the sizes of all logs of a topic's leaders are known.
-    pub(super) fn knows_sizes(&self, topic: &str) -> bool {
+    pub(super) fn knows_log_sizes(&self, topic: &str) -> bool {
         let Some(topic) = self.image.topic_by_name(topic) else { return false };
         topic.partitions.iter().all(|(number, state)| {
             let id = PartitionId::new(topic.id, *number);
@@ -561,7 +567,7 @@ impl PolledClusterState {
     }
 
     /// Forgets replicas of partitions that were deleted or moved.
-    pub(super) fn prune(&mut self) {
+    pub(super) fn prune_stale_replicas(&mut self) {
         let image = Arc::clone(&self.image);
         let is_hosted = |broker: BrokerId, id: PartitionId| {
             image.partition(id).is_some_and(|state| state.replicas.contains(&broker))

@@ -67,10 +67,14 @@ impl PolledClusterState {
     /// Stores the quorum, received at `now_ms` (`wall_ms` on the wall clock).
     pub(crate) fn on_describe_quorum(&mut self, now_ms: u64, wall_ms: i64, response: &DescribeQuorumResponse) {
         let hint = "Describe on the cluster shows it";
-        if !self.record_error_with_acl(AttachedClusterDataKind::Quorum, response.error_code, cluster_describe_acl, hint)
-        {
+        if !self.check_success_with_acl(
+            AttachedClusterDataKind::Quorum,
+            response.error_code,
+            cluster_describe_acl,
+            hint,
+        ) {
             if !self.unavailable.contains_key(&AttachedClusterDataKind::Quorum) {
-                self.on_quorum_failure();
+                self.on_describe_quorum_failure();
             }
             return;
         }
@@ -79,9 +83,9 @@ impl PolledClusterState {
         let leader = match ErrorCode::from_code(part.error_code) {
             ErrorCode::None => to_broker_id(part.leader_id),
             ErrorCode::NotLeaderOrFollower | ErrorCode::LeaderNotAvailable => None,
-            error => return self.mark_unavailable(AttachedClusterDataKind::Quorum, error.name(), hint),
+            error => return self.mark_data_unavailable(AttachedClusterDataKind::Quorum, error.name(), hint),
         };
-        self.mark_available(AttachedClusterDataKind::Quorum);
+        self.mark_data_available(AttachedClusterDataKind::Quorum);
         let newest_ms = part.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max().unwrap_or(-1);
         let member = |replica: &ReplicaState, is_voter: bool| {
             let fetched = Some(replica.last_fetch_timestamp).filter(|at_ms| *at_ms >= 0);
@@ -111,7 +115,7 @@ impl PolledClusterState {
     }
 
     /// Counts a broker that answers, but cannot describe it.
-    pub(crate) fn on_quorum_failure(&mut self) {
+    pub(crate) fn on_describe_quorum_failure(&mut self) {
         self.quorum_failures += 1;
         if let Some(quorum) = self.quorum.as_mut().filter(|_| self.quorum_failures >= FAILURES_MAX) {
             quorum.leader = None;
@@ -121,7 +125,7 @@ impl PolledClusterState {
     }
 
     /// How many requests for the quorum failed in a row.
-    pub(crate) fn quorum_failure_count(&self) -> usize {
+    pub(crate) fn describe_quorum_failure_count(&self) -> usize {
         self.quorum_failures as usize
     }
 

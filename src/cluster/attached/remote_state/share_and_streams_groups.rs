@@ -5,7 +5,7 @@
 //! Not here: the states of single records and the tasks of members, which the screens show only for a hosted cluster.
 
 use super::PolledClusterState;
-use super::groups::{committed_offset, parse_group_state};
+use super::groups::{new_committed_offset, parse_group_state};
 use kafka_protocol::messages::{DescribeShareGroupOffsetsResponse, ShareGroupDescribeResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
@@ -35,7 +35,7 @@ fn member_snapshot([id, client, host]: [&StrBytes; 3], subscribes: Vec<Arc<str>>
 impl PolledClusterState {
     /// Whether a response has data about a group. A group that is gone is no error.
     fn is_group_described(&mut self, name: &str, code: i16) -> bool {
-        ErrorCode::from_code(code) != ErrorCode::GroupIdNotFound && self.record_if_group_error(name, code)
+        ErrorCode::from_code(code) != ErrorCode::GroupIdNotFound && self.check_group_success(name, code)
     }
 
     pub(crate) fn on_describe_share_groups(
@@ -96,7 +96,7 @@ impl PolledClusterState {
             let topics = reported.topics.iter().map(|topic| {
                 let known = topic.partitions.iter().filter(|one| one.error_code == 0 && one.start_offset >= 0);
                 let offsets =
-                    known.map(|one| (one.partition_index, committed_offset(one.start_offset, one.leader_epoch)));
+                    known.map(|one| (one.partition_index, new_committed_offset(one.start_offset, one.leader_epoch)));
                 (Arc::from(topic.topic_name.as_str()), offsets.collect::<BTreeMap<_, _>>())
             });
             if let Some(group) =

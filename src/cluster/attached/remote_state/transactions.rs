@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Kafka's names of the states (`TransactionState`).
-fn parse_status(name: &str) -> TransactionStatus {
+fn parse_transaction_state(name: &str) -> TransactionStatus {
     match name {
         "Ongoing" => TransactionStatus::Ongoing,
         "PrepareCommit" => TransactionStatus::PrepareCommit,
@@ -42,20 +42,20 @@ pub(super) fn to_producer_detail(reported: &ProducerState) -> ProducerStateDetai
 impl PolledClusterState {
     /// Stores the transactional ids that a broker coordinates.
     pub(crate) fn on_list_transactions(&mut self, broker: BrokerId, response: &ListTransactionsResponse) {
-        if !self.record_if_error(
+        if !self.check_success(
             AttachedClusterDataKind::Transactions,
             response.error_code,
             "Describe on the transactional ids shows them",
         ) {
             return;
         }
-        self.mark_available(AttachedClusterDataKind::Transactions);
+        self.mark_data_available(AttachedClusterDataKind::Transactions);
         self.updated_brokers.insert(broker);
         let mut known = self.transactions.remove(&broker).unwrap_or_default();
         let mut reported = BTreeMap::new();
         for state in &response.transaction_states {
             let id: Arc<str> = Arc::from(state.transactional_id.as_str());
-            let status = parse_status(state.transaction_state.as_str());
+            let status = parse_transaction_state(state.transaction_state.as_str());
             let mut one = known.remove(&id).unwrap_or_else(|| TransactionalIdSnapshot {
                 id: Arc::clone(&id),
                 partition: 0,
@@ -81,7 +81,7 @@ impl PolledClusterState {
 
     pub(crate) fn on_describe_transactions(&mut self, broker: BrokerId, response: &DescribeTransactionsResponse) {
         for reported in &response.transaction_states {
-            if !self.record_if_error(
+            if !self.check_success(
                 AttachedClusterDataKind::Transactions,
                 reported.error_code,
                 "Describe on the transactional ids shows them",
@@ -95,7 +95,7 @@ impl PolledClusterState {
                 topic.partitions.iter().map(move |number| (Arc::clone(&name), *number)).collect::<Vec<_>>()
             };
             let state = &mut known.state;
-            state.status = parse_status(reported.transaction_state.as_str());
+            state.status = parse_transaction_state(reported.transaction_state.as_str());
             (state.producer_id, state.producer_epoch) = (reported.producer_id.0, reported.producer_epoch);
             (state.timeout_ms, state.started_at_ms) =
                 (reported.transaction_timeout_ms, reported.transaction_start_time_ms);

@@ -16,7 +16,7 @@ pub struct NewestAppliedMetadata {
 impl NewestAppliedMetadata {
     /// Adopts the metadata of the broker that took a step, if it is newer. Returns the metadata before.
     pub(super) fn update(&mut self, world: &World, outcome: &SimStepOutcome) -> Option<Arc<MetadataImage>> {
-        let running = || world.nodes[&outcome.stepped?].broker.as_ref().map(|broker| broker.image());
+        let running = || world.nodes[&outcome.stepped?].broker.as_ref().map(|broker| broker.metadata_image());
         let image = outcome.last_metadata.as_ref().or_else(running)?;
         if image.end_offset <= self.image.end_offset {
             return None;

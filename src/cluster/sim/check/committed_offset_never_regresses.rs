@@ -71,7 +71,7 @@ impl OffsetCommitRegressionChecker {
         for (at, record) in (batch.header.base_offset..).zip(records::decode(batch).unwrap_or_default()) {
             let Some(key) = record.key else { continue };
             let Ok(Some(GroupRecord::Offset { group, topic, partition, value })) =
-                GroupRecord::read(&key, record.value.as_deref())
+                GroupRecord::decode(&key, record.value.as_deref())
             else {
                 continue;
             };

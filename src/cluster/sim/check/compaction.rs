@@ -63,7 +63,7 @@ impl CompactionChecker {
     fn record_committed(&mut self, world: &World, partition: PartitionId, leader: BrokerId, high_watermark: i64) {
         // The leader can have failed in this step: any broker's metadata will do, and its disk is still there.
         let mut brokers = world.nodes.values().filter_map(|node| node.broker.as_ref());
-        let is_compacted = brokers.any(|broker| is_compacted(broker.image(), partition));
+        let is_compacted = brokers.any(|broker| is_compacted(broker.metadata_image(), partition));
         let (Some(log), true) = (world.nodes[&leader].disk.partition_log(partition), is_compacted) else { return };
         let contents = self.partitions.entry(partition).or_default();
         for batch in log.batches_from(contents.end) {

@@ -68,7 +68,7 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, InvariantViolatio
         }
     }
     for shard in broker.transaction_coordinators().shards().filter(|shard| shard.is_active()) {
-        let Some(log) = node.disk.partition_log(shard.id()) else { continue };
+        let Some(log) = node.disk.partition_log(shard.partition_id()) else { continue };
         let live: BTreeMap<String, Bytes> = shard
             .latest_states()
             .filter_map(|(id, state)| {
@@ -80,7 +80,7 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, InvariantViolatio
         let replayed = replay_transactions(log);
         let differs = |id: &&String| live.get(*id) != replayed.get(*id);
         if let Some(name) = live.keys().chain(replayed.keys()).find(differs) {
-            return Err(build_violation(id, log, shard.id().partition, &format!("the state of {name}")));
+            return Err(build_violation(id, log, shard.partition_id().partition, &format!("the state of {name}")));
         }
     }
     Ok(u64::try_from(longest).unwrap_or(u64::MAX))
@@ -103,7 +103,7 @@ fn replay_groups(log: &SimDiskPartitionLog) -> GroupShardImage {
             continue;
         }
         let decoded = records::decode(batch).unwrap_or_default().into_iter();
-        let read = decoded.filter_map(|record| GroupRecord::read(&record.key?, record.value.as_deref()).ok()?);
+        let read = decoded.filter_map(|record| GroupRecord::decode(&record.key?, record.value.as_deref()).ok()?);
         let read: Vec<GroupRecord> = read.collect();
         image.apply_change(&if batch.header.is_transactional() {
             GroupImageChange::InTransaction { producer_id, end: batch.header.next_offset(), records: read }

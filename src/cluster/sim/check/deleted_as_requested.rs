@@ -33,7 +33,9 @@ pub(super) fn check(
 /// All replicas of all partitions.
 pub(super) fn check_final(history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
     let operator = find_admin_client(world);
-    let Some(image) = world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.image())) else { return Ok(()) };
+    let Some(image) = world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.metadata_image())) else {
+        return Ok(());
+    };
     for (partition, _) in history.partitions() {
         for id in world.nodes.keys() {
             check_start_offset(history, world, *id, *partition)?;
@@ -42,7 +44,7 @@ pub(super) fn check_final(history: &CommittedBatchHistory, world: &World) -> Res
         if !is_there
             && !history
                 .names_of_topic(partition.topic)
-                .any(|name| operator.is_some_and(|one| one.may_have_deleted(name)))
+                .any(|name| operator.is_some_and(|one| one.may_have_deleted_topic(name)))
         {
             return Err(InvariantViolation {
                 rule: RULE,
@@ -65,7 +67,7 @@ fn check_start_offset(
 ) -> Result<(), InvariantViolation> {
     let Some(log) = world.nodes[&id].disk.partition_log(partition) else { return Ok(()) };
     let requested =
-        find_admin_client(world).map_or(0, |operator| operator.max_start_offset(&log.topic, partition.partition));
+        find_admin_client(world).map_or(0, |operator| operator.max_log_start_offset(&log.topic, partition.partition));
     let allowed = requested.min(history.end_offset(partition));
     if log.start_offset <= allowed {
         return Ok(());

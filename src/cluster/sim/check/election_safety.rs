@@ -42,10 +42,10 @@ impl QuorumElectionChecker {
                 _ => self.leaders.check_event(broker, &event.kind)?,
             }
         }
-        self.check_synced_votes(world, broker)
+        self.check_votes_persisted(world, broker)
     }
 
-    fn check_synced_votes(&mut self, world: &World, broker: BrokerId) -> Result<(), InvariantViolation> {
+    fn check_votes_persisted(&mut self, world: &World, broker: BrokerId) -> Result<(), InvariantViolation> {
         let Some(waiting) = self.unsynced_votes.get_mut(&broker) else { return Ok(()) };
         let node = &world.nodes[&broker];
         let persisted = node.disk.last_persisted_step();

@@ -37,7 +37,8 @@ pub(super) fn check(
 pub(super) fn check_all(history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };
-        let partitions: Vec<PartitionId> = broker.image().partitions().map(|(partition, _, _)| partition).collect();
+        let partitions: Vec<PartitionId> =
+            broker.metadata_image().partitions().map(|(partition, _, _)| partition).collect();
         partitions.into_iter().try_for_each(|partition| check_replica(history, world, *id, partition, None))?;
     }
     Ok(())
@@ -51,7 +52,8 @@ fn check_replica(
     leads_in: Option<i32>,
 ) -> Result<(), InvariantViolation> {
     let node = &world.nodes[&id];
-    let Some(replica) = node.broker.as_ref().and_then(|broker| broker.replica_manager().log(partition)) else {
+    let Some(replica) = node.broker.as_ref().and_then(|broker| broker.replica_manager().partition_log(partition))
+    else {
         return Ok(());
     };
     let Some(log) = node.disk.partition_log(partition) else { return Ok(()) };

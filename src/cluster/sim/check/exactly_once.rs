@@ -18,7 +18,7 @@ pub struct ExactlyOnceChecker {
 impl ExactlyOnceChecker {
     pub(super) fn check(&mut self, client: &SimClient) -> Result<(), InvariantViolation> {
         let SimClientRole::Consumer(consumer) = &client.role else { return Ok(()) };
-        if consumer.committed_read_topic().is_none() {
+        if consumer.read_committed_topic().is_none() {
             return Ok(());
         }
         let checked = self.checked.entry(client.id()).or_default();
@@ -42,7 +42,7 @@ impl ExactlyOnceChecker {
             world.clients.values().filter_map(|client| client.as_group_member().filter(|one| one.is_processor()));
         let input: Option<&String> = processed.flat_map(|membership| membership.config.topics.first()).next();
         let Some(input) = input else { return Ok(()) };
-        let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.image()));
+        let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
         let Some(topic) = images.flat_map(|image| image.topic_ids.get(input.as_str()).copied()).next() else {
             return Ok(());
         };

@@ -142,7 +142,8 @@ impl CommittedBatchHistory {
                 PartitionElectionReason::Unclean => world.may_lose_records,
                 PartitionElectionReason::LastKnownLeader => {
                     world.may_lose_records
-                        || leader.is_some_and(|leader| self.exceeds_unclean_limit(world, stepped, partition, leader))
+                        || leader
+                            .is_some_and(|leader| self.exceeds_power_loss_tolerance(world, stepped, partition, leader))
                 }
                 _ => false,
             };
@@ -157,11 +158,17 @@ impl CommittedBatchHistory {
     /// Whether a new leader has lost committed records with its power, and as many replicas as the minimum ISR, at least
     /// two, have stopped uncleanly beside a complete one that has not. A fault cannot know that this one is about to be
     /// fenced. If all have stopped uncleanly, the controller has to avoid a damaged one.
-    fn exceeds_unclean_limit(&self, world: &World, controller: BrokerId, id: PartitionId, leader: BrokerId) -> bool {
+    fn exceeds_power_loss_tolerance(
+        &self,
+        world: &World,
+        controller: BrokerId,
+        id: PartitionId,
+        leader: BrokerId,
+    ) -> bool {
         let (node, controller) = (&world.nodes[&leader], &world.nodes[&controller]);
         let has_lost = node.power_losses > 0
             && node.disk.partition_log(id).is_some_and(|log| log.end_offset < self.end_offset(id));
-        let Some(image) = controller.broker.as_ref().map(|broker| broker.image()) else { return false };
+        let Some(image) = controller.broker.as_ref().map(|broker| broker.metadata_image()) else { return false };
         let (Some(topic), Some(state)) = (image.topics.get(&id.topic), image.partition(id)) else { return false };
         let needed = state.effective_min_isr(min_insync_replicas(image, &controller.config.cluster, &topic.name));
         let Some(unclean) = self.unclean.get(&id) else { return false };

@@ -32,7 +32,7 @@ impl IdempotenceChecker {
             for batch in history.batches(*partition).iter_from(*from) {
                 let header = &batch.header;
                 // A coordinator writes a transaction's offsets without sequence numbers.
-                if !header.has_producer() || header.is_control() || header.base_sequence < 0 {
+                if !header.has_producer_id() || header.is_control() || header.base_sequence < 0 {
                     continue;
                 }
                 // A producer's sequence numbers rise, so comparing with its previous batch is enough.

@@ -25,7 +25,7 @@ pub const RULE: &str = "Liveness";
 
 /// What the cluster lacks to make progress while a broker is down; `None` if nothing. Partitions that only this broker
 /// can lead wait for it, and so do their clients.
-pub fn find_blocker_while_down(world: &World, down: BrokerId) -> Option<String> {
+pub fn find_blocker_with_broker_down(world: &World, down: BrokerId) -> Option<String> {
     if let Some(missing) = find_metadata_blocker(world, Some(down)) {
         return Some(missing);
     }
@@ -46,7 +46,7 @@ pub fn find_blocker_while_down(world: &World, down: BrokerId) -> Option<String> 
 
 /// Whether a partition waits for the broker that is down: its transactions, clients and groups can wait too.
 fn needs_down_broker(image: &MetadataImage, down: Option<BrokerId>) -> bool {
-    down.is_some_and(|down| image.partitions().any(|(_, _, state)| is_only_candidate(state, down)))
+    down.is_some_and(|down| image.partitions().any(|(_, _, state)| is_only_leader_candidate(state, down)))
 }
 
 /// Whether clients wait for a coordinator's topic that cannot be created: no replica is placed on a broker in
@@ -69,12 +69,12 @@ fn lacks_coordinators(world: &World, image: &MetadataImage, down: BrokerId) -> b
 }
 
 /// Whether no other broker is in a partition's ISR or ELR.
-fn is_only_candidate(state: &PartitionState, down: BrokerId) -> bool {
+fn is_only_leader_candidate(state: &PartitionState, down: BrokerId) -> bool {
     state.isr.iter().chain(&state.elr).all(|id| *id == down)
 }
 
 fn any_metadata_image(world: &World) -> Option<&Arc<MetadataImage>> {
-    world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.image()))
+    world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.metadata_image()))
 }
 
 /// What the cluster lacks until it has recovered; `None` if nothing. Members read as long as they stay: first their
@@ -110,7 +110,7 @@ fn find_metadata_blocker(world: &World, down: Option<BrokerId>) -> Option<String
         if broker.is_fenced() {
             return Some(format!("broker {id} is fenced"));
         }
-        let applied = broker.image().end_offset;
+        let applied = broker.metadata_image().end_offset;
         if *end.get_or_insert(applied) != applied {
             return Some(format!("broker {id} has not applied the same metadata"));
         }
@@ -177,7 +177,7 @@ fn find_share_group_blocker(world: &World) -> Option<String> {
 fn find_partition_blocker(world: &World, image: &MetadataImage, down: Option<BrokerId>) -> Option<String> {
     let may_be_open = needs_down_broker(image, down);
     for (partition, topic, state) in image.partitions() {
-        if down.is_some_and(|down| is_only_candidate(state, down)) {
+        if down.is_some_and(|down| is_only_leader_candidate(state, down)) {
             continue;
         }
         let name = format!("{}-{}", topic.name, partition.partition);
@@ -221,11 +221,12 @@ fn find_leader_blocker(leader: &SimBroker, partition: PartitionId, name: &str, m
 fn find_broker_blocker(world: &World, image: &MetadataImage) -> Option<String> {
     for (id, node) in &world.nodes {
         let expected = image.partitions().filter(|(_, _, state)| state.replicas.contains(id)).count();
-        if node.disk.logs().len() != 1 + expected {
+        if node.disk.log_summaries().len() != 1 + expected {
             return Some(format!("broker {id} has logs it should not have"));
         }
         let broker = node.broker.as_ref()?;
-        let parked = broker.replica_manager().parked_count() + broker.share_partition_manager().parked_count();
+        let parked =
+            broker.replica_manager().parked_request_count() + broker.share_partition_manager().parked_request_count();
         if parked > 0 {
             return Some(format!("{parked} requests wait on broker {id}"));
         }

@@ -50,7 +50,7 @@ impl LogMatchingChecker {
 /// All logs of all replicas.
 pub(super) fn check_all(history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
     let partitions: BTreeSet<PartitionId> =
-        world.nodes.values().flat_map(|node| node.disk.logs()).map(|log| log.partition).collect();
+        world.nodes.values().flat_map(|node| node.disk.log_summaries()).map(|log| log.partition).collect();
     partitions.into_iter().try_for_each(|partition| compare_replicas(history, world, partition, usize::MAX))
 }
 
@@ -64,7 +64,7 @@ fn compare_replicas(
         return Ok(());
     }
     let note = data_loss::loss_key(partition);
-    let intact = world.nodes.iter().filter(|(_, node)| node.disk.meta(&note).is_none());
+    let intact = world.nodes.iter().filter(|(_, node)| node.disk.meta_value(&note).is_none());
     let logs: Vec<(BrokerId, &SimDiskPartitionLog)> =
         intact.filter_map(|(id, node)| Some((*id, node.disk.partition_log(partition)?))).collect();
     for (index, (a, log_a)) in logs.iter().enumerate() {

@@ -160,7 +160,7 @@ impl SimInvariantCheckers {
     }
 
     /// What was committed.
-    pub fn committed_log(&self) -> &CommittedBatchHistory {
+    pub fn committed_history(&self) -> &CommittedBatchHistory {
         &self.history
     }
 }

@@ -48,7 +48,8 @@ impl RecordLossChecker {
 
 /// After healing: every leader has all records.
 pub(super) fn check_final(history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
-    let Some(image) = world.nodes.values().filter_map(|node| node.broker.as_ref()).map(|broker| broker.image()).next()
+    let Some(image) =
+        world.nodes.values().filter_map(|node| node.broker.as_ref()).map(|broker| broker.metadata_image()).next()
     else {
         return Ok(());
     };

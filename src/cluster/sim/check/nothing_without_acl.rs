@@ -29,7 +29,7 @@ pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
         if led.is_empty() {
             continue;
         }
-        let refused = probe_acl_denials(world, node, &led);
+        let refused = count_denied_probes(world, node, &led);
         if refused < 2 * led.len() {
             let what = format!(
                 "broker {id} refuses a stranger {refused} times that reads and writes {} partitions",
@@ -44,16 +44,16 @@ pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
 /// The partitions that a broker leads, with their topics' names and the offsets at which they start.
 fn led_partitions(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
     let replicas = broker.replica_manager().snapshot(&BrokerSnapshotScope::default());
-    let led = replicas.into_iter().filter(|replica| broker.leader_log_status(replica.partition).is_some());
+    let led = replicas.into_iter().filter(|replica| broker.leader_log_cleanup_progress(replica.partition).is_some());
     let named = led.filter_map(|replica| {
-        let topic = broker.image().topics.get(&replica.partition.topic)?;
+        let topic = broker.metadata_image().topics.get(&replica.partition.topic)?;
         Some((replica.partition, topic.name.clone(), replica.log_start))
     });
     named.collect()
 }
 
 /// How many requests of a client without ACLs are refused: one read and one write per partition.
-fn probe_acl_denials(world: &World, node: &SimBroker, led: &[(PartitionId, String, i64)]) -> usize {
+fn count_denied_probes(world: &World, node: &SimBroker, led: &[(PartitionId, String, i64)]) -> usize {
     let name = |name: &str| TopicName(StrBytes::from_string(name.to_owned()));
     let records = BatchBuilder::new().with_keyless_record(1, b"a stranger's").build().expect("a batch").to_bytes();
     let read = led.iter().map(|(id, topic, start)| {
@@ -80,5 +80,5 @@ fn probe_acl_denials(world: &World, node: &SimBroker, led: &[(PartitionId, Strin
         }
         _ => 0,
     };
-    node.respond_without_acls(world.now, requests).into_iter().map(count).sum()
+    node.responses_if_unauthorized(world.now, requests).into_iter().map(count).sum()
 }

@@ -30,7 +30,7 @@ pub(super) fn check(world: &World, client: &SimClient) -> Result<(), InvariantVi
 
 /// Whether the coordinator in the newest metadata has a consumer group's member in the epoch that the member believes.
 fn is_confirmed_owner(world: &World, ownership: &OwnedPartitions) -> bool {
-    let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.image()));
+    let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
     let Some(newest) = images.max_by_key(|image| image.end_offset) else { return false };
     let coordinator = group::coordinator_of(newest, ownership.group).and_then(|id| world.nodes[&id].broker.as_ref());
     let Some(coordinator) = coordinator else { return false };

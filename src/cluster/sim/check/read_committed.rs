@@ -49,7 +49,7 @@ impl ReadCommittedChecker {
         client: &SimClient,
     ) -> Result<(), InvariantViolation> {
         let SimClientRole::Consumer(consumer) = &client.role else { return Ok(()) };
-        let Some(topic) = consumer.committed_read_topic() else { return Ok(()) };
+        let Some(topic) = consumer.read_committed_topic() else { return Ok(()) };
         let checked = self.readers.entry(client.id()).or_default();
         let is_same = |(partition, next): (i32, i64)| checked.next.get(&partition).copied().unwrap_or(0) == next;
         if consumer.checked_records.len() == checked.records && consumer.positions().all(is_same) {
@@ -115,7 +115,7 @@ fn is_commit_marker(world: &World, partition: PartitionId, marker: &BatchHeader)
 /// After healing, when every reader has read to the end.
 pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
     let readers = world.clients.values().filter_map(|client| match &client.role {
-        SimClientRole::Consumer(consumer) if consumer.committed_read_topic().is_some() => Some(consumer),
+        SimClientRole::Consumer(consumer) if consumer.read_committed_topic().is_some() => Some(consumer),
         _ => None,
     });
     for consumer in readers {
@@ -132,7 +132,7 @@ fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), Invarian
     }
     for (id, client) in &world.clients {
         let SimClientRole::TransferProducer(transferring) = &client.role else { continue };
-        if consumer.committed_read_topic() != Some(&transferring.config.topic) {
+        if consumer.read_committed_topic() != Some(&transferring.config.topic) {
             continue;
         }
         for (number, outcome) in transferring.outcomes.iter().enumerate() {
@@ -153,5 +153,5 @@ fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), Invarian
 }
 
 fn topic_id(world: &World, name: &str) -> Option<TopicId> {
-    world.nodes.values().filter_map(|node| node.broker.as_ref()?.image().topic_ids.get(name).copied()).next()
+    world.nodes.values().filter_map(|node| node.broker.as_ref()?.metadata_image().topic_ids.get(name).copied()).next()
 }

@@ -32,10 +32,10 @@ pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), Invar
 pub(super) fn check_all(world: &World) -> Result<(), InvariantViolation> {
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };
-        for (partition, _, _) in broker.image().partitions() {
+        for (partition, _, _) in broker.metadata_image().partitions() {
             check_producers(world, *id, partition)?;
         }
-        check_metadata(*id, node, broker.image())?;
+        check_metadata(*id, node, broker.metadata_image())?;
     }
     Ok(())
 }
@@ -46,10 +46,10 @@ fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Resul
         // Nothing can be read there.
         return Ok(());
     }
-    let Some(live) = node.broker.as_ref().and_then(|broker| broker.replica_manager().log(partition)) else {
+    let Some(live) = node.broker.as_ref().and_then(|broker| broker.replica_manager().partition_log(partition)) else {
         return Ok(());
     };
-    let Some(info) = node.disk.logs().into_iter().find(|info| info.log == live.id()) else { return Ok(()) };
+    let Some(info) = node.disk.log_summaries().into_iter().find(|info| info.log == live.id()) else { return Ok(()) };
     let replayed = match PartitionLog::recover(&info, &node.disk, &TopicConfig::default()) {
         Ok(replayed) => replayed,
         // Damage that no reader has found yet.

@@ -66,11 +66,11 @@ impl ShareGroupChecker {
         let Some(id) = outcome.stepped.filter(|_| !self.terms.is_empty()) else { return };
         let partition_ids: BTreeSet<PartitionId> = self.terms.keys().map(|(_, partition)| *partition).collect();
         for partition in partition_ids {
-            self.record_term(world, id, partition);
+            self.record_leader_term(world, id, partition);
         }
     }
 
-    fn record_term(&mut self, world: &World, id: BrokerId, partition: PartitionId) {
+    fn record_leader_term(&mut self, world: &World, id: BrokerId, partition: PartitionId) {
         let node = &world.nodes[&id];
         let scope = BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
         let replica = node.broker.as_ref().and_then(|broker| broker.replica_manager().snapshot(&scope).pop());
@@ -141,7 +141,7 @@ impl ShareGroupChecker {
     ) -> Result<(), InvariantViolation> {
         let partition_key = partition_id(delivery);
         if !self.terms.contains_key(&(delivery.broker, partition_key)) {
-            self.record_term(world, delivery.broker, partition_key);
+            self.record_leader_term(world, delivery.broker, partition_key);
         }
         if let Some(connection) = client.connections.main_connection(delivery.broker) {
             self.connections.entry((client.id(), delivery.broker, delivery.session)).or_insert(connection.id);

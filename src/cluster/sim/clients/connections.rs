@@ -66,7 +66,7 @@ impl SimConnection {
     }
 
     /// Later messages do not arrive before this moment.
-    pub fn hold_until(&mut self, at: Instant) {
+    pub fn delay_arrivals_until(&mut self, at: Instant) {
         self.last_arrival = self.last_arrival.max(at);
     }
 
@@ -101,7 +101,7 @@ impl SimConnectionPool {
     }
 
     /// Where a call goes; `None` if the broker's address is not known.
-    pub fn route(&mut self, to: RequestTarget, is_second: bool) -> Option<SimConnectionKey> {
+    pub fn connection_key_for_request(&mut self, to: RequestTarget, is_second: bool) -> Option<SimConnectionKey> {
         let plain = if is_second { SimConnectionKind::Second } else { SimConnectionKind::Plain };
         let (broker, kind) = match to {
             RequestTarget::Any => return self.next_broker().map(|broker| SimConnectionKey { broker, kind: plain }),
@@ -149,7 +149,7 @@ impl SimConnectionPool {
     }
 
     /// Adds a call to a connection. Returns whether it can be sent now; else it waits for the versions.
-    pub fn enqueue(&mut self, now: Instant, key: SimConnectionKey, call: &OutgoingClientRequest) -> bool {
+    pub fn enqueue_request(&mut self, now: Instant, key: SimConnectionKey, call: &OutgoingClientRequest) -> bool {
         let connection = self.connections.get_mut(&key).expect("a call goes to an open connection");
         if call.expects_response {
             connection.in_flight.push_back((call.id, None));
@@ -198,7 +198,7 @@ impl SimConnectionPool {
     }
 
     /// Removes a call that cannot be sent.
-    pub fn cancel(&mut self, key: SimConnectionKey, call: u64) {
+    pub fn cancel_request(&mut self, key: SimConnectionKey, call: u64) {
         self.deadlines.remove(&call);
         if let Some(connection) = self.connections.get_mut(&key) {
             connection.in_flight.retain(|(waiting, _)| *waiting != call);

@@ -93,7 +93,7 @@ impl SimConsumer {
     }
 
     /// The topic whose committed records it reads, if it does that.
-    pub fn committed_read_topic(&self) -> Option<&str> {
+    pub fn read_committed_topic(&self) -> Option<&str> {
         self.committed_topic.as_deref()
     }
 

@@ -173,7 +173,7 @@ impl SimGroupMember {
     /// The partitions that it believes it owns, and its generation; `None` while it has none.
     pub fn owned_partitions(&self) -> Option<OwnedPartitions<'_>> {
         let member = self.consumer()?.member();
-        let generation = member.valid_generation()?;
+        let generation = member.owned_partitions_generation()?;
         let SimMemberConfig { group, is_mixed, .. } = &self.config;
         Some(OwnedPartitions {
             group,
@@ -191,7 +191,7 @@ impl SimGroupMember {
         }
     }
 
-    pub(super) fn client_mut(&mut self) -> Option<&mut dyn Client> {
+    pub(super) fn state_machine_mut(&mut self) -> Option<&mut dyn Client> {
         match self.worker.as_mut()? {
             SimGroupMemberClient::Consumer(consumer) => Some(consumer.as_mut()),
             SimGroupMemberClient::Processor(processor) => Some(processor.as_mut()),
@@ -231,12 +231,12 @@ impl SimGroupMember {
         };
         let is_unfinished = || {
             let consumer = self.consumer()?;
-            let is_in = consumer.member().valid_generation().is_some();
+            let is_in = consumer.member().owned_partitions_generation().is_some();
             let settled_ms = since.plus_millis(SETTLING_MS).as_millis();
             let is_at_end = consumer.is_at_end() && consumer.is_transaction_free_since(settled_ms);
             let is_at_end = consumer.member().owned_partitions().is_empty() || is_at_end;
             let is_idle = match self.worker.as_ref()? {
-                SimGroupMemberClient::Consumer(consumer) => consumer.member().is_committed(),
+                SimGroupMemberClient::Consumer(consumer) => consumer.member().has_committed_all(),
                 SimGroupMemberClient::Processor(processor) => processor.is_idle(),
             };
             Some(!(is_in && is_at_end && is_idle && self.works_until.is_none()))
@@ -287,7 +287,7 @@ impl SimGroupMember {
 
     /// It has left, or the coordinator refused it.
     fn on_member_exit(&mut self, now: Instant) {
-        let failure = self.consumer().and_then(|consumer| consumer.member().failure()).cloned();
+        let failure = self.consumer().and_then(|consumer| consumer.member().fatal_error()).cloned();
         if let Some(failure) = failure {
             if !matches!(failure.kind, ConsumerErrorKind::Broker(code) if EXPECTED_ERRORS.contains(&code)) {
                 self.violation.get_or_insert(format!("a member that does everything right got {failure}"));
@@ -382,7 +382,7 @@ impl SimGroupMember {
 
     pub(super) fn collect_results(&mut self, cx: &mut ClientContext, trace: &mut dyn FnMut(std::fmt::Arguments)) {
         let now = cx.now;
-        if self.consumer().is_some_and(|consumer| consumer.member().has_left()) {
+        if self.consumer().is_some_and(|consumer| consumer.member().has_left_or_failed()) {
             return self.on_member_exit(now);
         }
         let can_take = self.works_until.is_none() && !self.is_leaving;
@@ -399,8 +399,8 @@ impl SimGroupMember {
             }
             SimGroupMemberClient::Processor(processor) => {
                 let ((events, has_lost), errors) = (processor.take_events(), processor.consumer.take_errors());
-                let must_restart = processor.collect_outcome(trace) || has_lost;
-                let taken = if can_take && !must_restart { processor.load_batch() } else { 0 };
+                let must_restart = processor.handle_transaction_outcome(trace) || has_lost;
+                let taken = if can_take && !must_restart { processor.take_input_records() } else { 0 };
                 if must_restart {
                     self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
                     self.stop_client();
@@ -453,8 +453,9 @@ impl SimGroupMember {
                             self.known.insert(partition.clone(), offset);
                         }
                         // It can continue at a position that it has not committed, so only the coordinator's response counts.
-                        let fetched =
-                            self.consumer().and_then(|consumer| consumer.member().last_fetched_commit(&partition));
+                        let fetched = self
+                            .consumer()
+                            .and_then(|consumer| consumer.member().last_fetched_committed_offset(&partition));
                         let offset = fetched.filter(|offset| *offset >= 0);
                         self.known_offsets.push(SimMemberCommittedOffset {
                             partition,

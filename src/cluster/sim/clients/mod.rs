@@ -232,7 +232,7 @@ impl SimClient {
     }
 
     /// Ends its time: from now on it only finishes its work.
-    pub fn wind_down(&mut self, now: Instant) {
+    pub fn stop_new_work(&mut self, now: Instant) {
         match &mut self.role {
             SimClientRole::TopicCreator(_) | SimClientRole::Command(_) => {}
             SimClientRole::Producer(producer) => producer.load.until = producer.load.until.min(now),
@@ -285,7 +285,7 @@ impl SimClient {
     }
 
     /// Its state machine; `None` outside its time.
-    pub(super) fn client_mut(&mut self, now: Instant) -> Option<&mut dyn Client> {
+    pub(super) fn state_machine_mut(&mut self, now: Instant) -> Option<&mut dyn Client> {
         match &mut self.role {
             SimClientRole::TopicCreator(topics) => Some(&mut topics.admin),
             SimClientRole::Producer(producer) => Some(&mut producer.client),
@@ -294,8 +294,8 @@ impl SimClient {
                 (now >= consumer.begins_at && !consumer.is_done).then_some(&mut consumer.client as &mut dyn Client)
             }
             SimClientRole::Command(commanded) => commanded.client_mut(now),
-            SimClientRole::GroupMember(member) => member.client_mut(),
-            SimClientRole::ShareMember(consumer) => consumer.client_mut(),
+            SimClientRole::GroupMember(member) => member.state_machine_mut(),
+            SimClientRole::ShareMember(consumer) => consumer.state_machine_mut(),
             SimClientRole::OffsetCommitter(committer) => Some(committer.as_mut()),
             SimClientRole::Operator(operator) => Some(operator.as_mut()),
         }
@@ -303,7 +303,7 @@ impl SimClient {
 
     /// Passes the result of a call to the client, if it runs.
     pub(super) fn on_result(&mut self, now: Instant, call: u64, result: ClientRequestResult) {
-        if let Some(inner) = self.client_mut(now) {
+        if let Some(inner) = self.state_machine_mut(now) {
             inner.on_result(now.as_millis(), call, result);
         }
     }

@@ -91,7 +91,7 @@ impl SimAdminClient {
     }
 
     /// The highest log start offset that its commands can have caused.
-    pub fn max_start_offset(&self, topic: &str, partition: i32) -> i64 {
+    pub fn max_log_start_offset(&self, topic: &str, partition: i32) -> i64 {
         if self.config.expiring.as_ref().is_some_and(|(name, _)| name == topic) {
             return i64::MAX;
         }
@@ -100,7 +100,7 @@ impl SimAdminClient {
     }
 
     /// Whether it may have deleted a topic.
-    pub fn may_have_deleted(&self, topic: &str) -> bool {
+    pub fn may_have_deleted_topic(&self, topic: &str) -> bool {
         self.config.recreated.as_ref().is_some_and(|(name, _)| name == topic)
     }
 
@@ -202,7 +202,7 @@ impl SimAdminClient {
             kinds.push(SimAdminClient::random_retention_change);
         }
         if config.recreated.is_some() {
-            kinds.push(SimAdminClient::random_delete_or_create);
+            kinds.push(SimAdminClient::random_topic_delete_or_create);
         }
         let kind = *self.rng.choose(&kinds)?;
         kind(self)
@@ -274,7 +274,7 @@ impl SimAdminClient {
         Some(Command::Config(ConfigCommand::Alter { entity, set, delete: Vec::new() }))
     }
 
-    fn random_delete_or_create(&mut self) -> Option<Command> {
+    fn random_topic_delete_or_create(&mut self) -> Option<Command> {
         let (name, partitions) = self.config.recreated.clone()?;
         if self.rng.chance(1, 3) {
             return Some(Command::Topic(TopicCommand::Delete { name }));

@@ -109,10 +109,10 @@ impl SimTransactionalProcessor {
             let Some((generation, positions)) = self.attempt.as_ref().filter(|_| self.producer.has_transaction())
             else {
                 self.has_lost_partitions = false;
-                self.batch.retain(|read| !is_revoked(event, &read.partition));
+                self.batch.retain(|read| !revokes_partition(event, &read.partition));
                 continue;
             };
-            self.has_lost_partitions |= positions.keys().any(|partition| is_revoked(event, partition));
+            self.has_lost_partitions |= positions.keys().any(|partition| revokes_partition(event, partition));
             let is_back = match event {
                 GroupMemberClientEvent::Joined { generation: joined, .. } => joined == generation,
                 // Not every member gets a join event: a new coordinator may still know it.
@@ -123,13 +123,13 @@ impl SimTransactionalProcessor {
                 _ => false,
             };
             self.must_restart |= is_back && self.has_lost_partitions;
-            self.batch.retain(|read| !is_revoked(event, &read.partition));
+            self.batch.retain(|read| !revokes_partition(event, &read.partition));
         }
         self.events.extend(events);
     }
 
     /// Takes records. Returns their number.
-    pub(super) fn load_batch(&mut self) -> usize {
+    pub(super) fn take_input_records(&mut self) -> usize {
         if !self.is_idle() {
             return 0;
         }
@@ -145,7 +145,7 @@ impl SimTransactionalProcessor {
         }
         let member = self.consumer.member();
         let Some(generation) =
-            member.valid_generation().filter(|_| !self.batch.is_empty() && !self.producer.has_transaction())
+            member.owned_partitions_generation().filter(|_| !self.batch.is_empty() && !self.producer.has_transaction())
         else {
             return;
         };
@@ -177,7 +177,7 @@ impl SimTransactionalProcessor {
     }
 
     /// Handles a transaction's end. Returns whether the outcome is unknown: then the client restarts.
-    pub(super) fn collect_outcome(&mut self, trace: &mut dyn FnMut(std::fmt::Arguments)) -> bool {
+    pub(super) fn handle_transaction_outcome(&mut self, trace: &mut dyn FnMut(std::fmt::Arguments)) -> bool {
         match self.producer.take_outcome() {
             None => false,
             Some(TransactionOutcome::Committed(_)) => {
@@ -199,7 +199,7 @@ impl SimTransactionalProcessor {
 }
 
 /// Whether an event takes a partition away.
-fn is_revoked(event: &GroupMemberClientEvent, partition: &TopicPartition) -> bool {
+fn revokes_partition(event: &GroupMemberClientEvent, partition: &TopicPartition) -> bool {
     matches!(event, GroupMemberClientEvent::Revoked(revoked) | GroupMemberClientEvent::Lost(revoked) if revoked.contains(partition))
 }
 

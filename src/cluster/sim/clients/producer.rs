@@ -194,7 +194,7 @@ impl SimProducer {
 
     pub(super) fn collect_results(&mut self, ledger: &mut Ledger, trace: &mut dyn FnMut(std::fmt::Arguments)) {
         self.register_in_ledger(ledger);
-        for delivery in self.client.take_deliveries() {
+        for delivery in self.client.take_delivery_reports() {
             let Some(number) = self.in_flight.remove(&delivery.record) else { continue };
             let Some(partition) = &delivery.partition else { continue };
             match &delivery.outcome {

@@ -110,7 +110,7 @@ impl SimShareMember {
         (now < self.config.until).then(|| "time left as a member of a share group".to_owned())
     }
 
-    pub(super) fn client_mut(&mut self) -> Option<&mut dyn Client> {
+    pub(super) fn state_machine_mut(&mut self) -> Option<&mut dyn Client> {
         self.consumer.as_mut().map(|consumer| consumer as &mut dyn Client)
     }
 
@@ -193,7 +193,7 @@ impl SimShareMember {
         let now = cx.now;
         let Some(consumer) = &mut self.consumer else { return };
         let (delivered, settled, errors) =
-            (consumer.take_acquired_ranges(), consumer.take_ack_results(), consumer.take_errors());
+            (consumer.take_acquired_ranges(), consumer.take_ack_results(), consumer.take_unexpected_errors());
         let has_left = consumer.has_left();
         if let Some(error) = errors.into_iter().next() {
             self.violation.get_or_insert(format!("a member of a share group got {error}"));

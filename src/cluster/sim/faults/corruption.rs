@@ -176,7 +176,7 @@ mod tests {
             std::env::var("DAMAGED_SEEDS").ok().map_or(2, |count| count.parse().expect("a number of seeds"));
         let mut counts = std::collections::BTreeMap::new();
         for seed in (1..).filter(|seed| has_damage(*seed)).take(seed_count) {
-            let report = run::run(SimOptions::for_seed(seed));
+            let report = run::run_seed(SimOptions::for_seed(seed));
             assert!(report.failure.is_none(), "seed {seed}: {}", report.failure.expect("one"));
             for (name, count) in report.counts {
                 *counts.entry(name).or_insert(0) += count;

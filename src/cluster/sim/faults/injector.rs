@@ -19,11 +19,11 @@ pub(in crate::sim) struct FaultInjector<'a> {
 impl FaultInjector<'_> {
     /// Schedules `fault` in `at_us` microseconds, and `recovery` in `recover_ms` milliseconds.
     pub fn schedule_with_recovery(&mut self, at_us: u64, fault: SimFault, recover_ms: u64, recovery: SimFault) {
-        let at = microsecond_time_after(self.world.now, at_us);
+        let at = instant_after_micros(self.world.now, at_us);
         if at >= self.until {
             return;
         }
-        let recover_at = microsecond_time_after(self.world.now, recover_ms * 1_000).max(at).min(self.until);
+        let recover_at = instant_after_micros(self.world.now, recover_ms * 1_000).max(at).min(self.until);
         self.schedule(at, fault);
         self.schedule(recover_at, recovery);
     }
@@ -43,7 +43,7 @@ impl FaultInjector<'_> {
 
     /// A partition as a broker knows it.
     pub fn partition_state(&self, broker: BrokerId, partition: PartitionId) -> Option<PartitionState> {
-        self.world.nodes[&broker].broker.as_ref()?.image().partition(partition).cloned()
+        self.world.nodes[&broker].broker.as_ref()?.metadata_image().partition(partition).cloned()
     }
 
     /// A number of milliseconds within a range.
@@ -53,6 +53,6 @@ impl FaultInjector<'_> {
 }
 
 /// The time `after_us` microseconds after `now`, rounded to the whole microseconds that a plan file stores.
-pub(super) fn microsecond_time_after(now: Instant, after_us: u64) -> Instant {
+pub(super) fn instant_after_micros(now: Instant, after_us: u64) -> Instant {
     Instant((now.0 / 1_000 + 1 + after_us) * 1_000)
 }

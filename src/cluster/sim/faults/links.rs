@@ -216,7 +216,7 @@ pub(in crate::sim) fn inject(world: &mut World, link: Link, fault: SimLinkFault)
     for message in released {
         world.schedule_delivery(link.0, link.1, world.now, message);
     }
-    world.release_stalled(link);
+    world.send_stalled_messages(link);
 }
 
 /// Drops the next request of an API to a broker, or the next response.

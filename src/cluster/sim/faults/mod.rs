@@ -204,9 +204,10 @@ impl world::SimFaultInjector for SimFault {
 fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
     let is_allowed = match fault {
         SimFault::PowerLoss(broker) => {
-            is_healthy(world) || !has_unsynced_data(world, *broker) && has_complete_replica_without(world, *broker)
+            is_cluster_healthy(world)
+                || !has_unsynced_data(world, *broker) && has_complete_replica_without(world, *broker)
         }
-        SimFault::Wipe(broker) => is_healthy(world) && can_elect_without(world, *broker),
+        SimFault::Wipe(broker) => is_cluster_healthy(world) && can_elect_without(world, *broker),
         SimFault::Kill(broker) | SimFault::Stop(broker) | SimFault::Suspend(broker) | SimFault::Isolate(broker) => {
             has_complete_replica_without(world, *broker)
         }
@@ -314,7 +315,7 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         SimFault::Skew(broker, skew_ms) => world.nodes.get_mut(&broker).expect("a broker").skew_ms = skew_ms,
         SimFault::KillAll => {
             let has_all_voters = world.nodes.keys().all(|id| can_elect_without(world, *id));
-            let died_healthy_at = (has_all_voters && is_healthy(world)).then_some(world.now);
+            let died_healthy_at = (has_all_voters && is_cluster_healthy(world)).then_some(world.now);
             world.nodes.values_mut().for_each(|node| node.killed_in_sync_at = died_healthy_at);
             let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
             ids.into_iter().for_each(|id| world.kill_broker(id));
@@ -331,22 +332,23 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
 /// Whether a replica with all records remains without a broker for a while, although others in the ISR may have lost
 /// theirs. A broker that serves clients has registered again: its losses no longer matter.
 pub(in crate::sim) fn has_complete_replica_without(world: &mut World, broker: BrokerId) -> bool {
-    let mut without = refresh_record_losses(world);
+    let mut without = refresh_brokers_missing_records(world);
     without.retain(|id| *id != broker);
     // A broker that is cut off can soon leave the ISR, so the one with all records has to be connected.
     without.is_empty()
-        || !links::any_link_broken(world) && is_healthy_except(world, &without) && !has_pending_metadata(world)
+        || !links::any_link_broken(world) && is_healthy_except(world, &without) && !has_unapplied_metadata(world)
 }
 
 /// Whether the metadata log has records that no broker has applied: they may fence a broker that still counts as in sync.
-fn has_pending_metadata(world: &World) -> bool {
+fn has_unapplied_metadata(world: &World) -> bool {
     let brokers = || world.nodes.values().filter_map(|node| node.broker.as_ref());
-    brokers().map(|broker| broker.quorum().log_end()).max() > brokers().map(|broker| broker.image().end_offset).max()
+    brokers().map(|broker| broker.quorum().log_end()).max()
+        > brokers().map(|broker| broker.metadata_image().end_offset).max()
 }
 
 /// Whether the others can continue without a broker after healing: none of them has lost records, or is shutting down.
 pub(in crate::sim) fn can_recover_without(world: &mut World, broker: BrokerId) -> bool {
-    let lost = refresh_record_losses(world);
+    let lost = refresh_brokers_missing_records(world);
     let stays = |node: &SimBroker| node.broker.as_ref().is_none_or(|broker| !broker.is_shutting_down());
     lost.iter().all(|id| *id == broker)
         && can_elect_without(world, broker)
@@ -356,7 +358,7 @@ pub(in crate::sim) fn can_recover_without(world: &mut World, broker: BrokerId) -
 /// Whether a majority of the voters has its disk without a broker: a voter with a replaced disk votes again only after
 /// the others have added it (KIP-853).
 pub(in crate::sim) fn can_elect_without(world: &World, broker: BrokerId) -> bool {
-    let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.image()));
+    let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
     let Some(image) = images.max_by_key(|image| image.end_offset) else { return false };
     let has_its_disk = |(id, directory): &(&BrokerId, &DirectoryId)| {
         **id != broker && world.nodes.get(*id).is_some_and(|node| node.config.directory == **directory)
@@ -368,7 +370,7 @@ fn has_unsynced_data(world: &World, broker: BrokerId) -> bool {
     world.nodes.get(&broker).is_some_and(|node| node.disk.has_unsynced_data())
 }
 
-fn refresh_record_losses(world: &mut World) -> Vec<BrokerId> {
+fn refresh_brokers_missing_records(world: &mut World) -> Vec<BrokerId> {
     for node in world.nodes.values_mut() {
         // A recovering voter is no voter yet.
         let is_back = |broker: &Broker| broker.serves_clients() && !broker.quorum().is_recovering();
@@ -380,16 +382,16 @@ fn refresh_record_losses(world: &mut World) -> Vec<BrokerId> {
 }
 
 fn any_lost_records(world: &mut World) -> bool {
-    !refresh_record_losses(world).is_empty()
+    !refresh_brokers_missing_records(world).is_empty()
 }
 
 /// Whether every broker runs, is connected and serves clients, and sees a complete ISR for every partition. (A broker
 /// that has just lost power stays in ISRs, without all of its records, until it registers.)
-fn is_healthy(world: &World) -> bool {
+fn is_cluster_healthy(world: &World) -> bool {
     !links::any_link_broken(world) && is_healthy_except(world, &[])
 }
 
-/// [`is_healthy`] for all brokers but `without`, which may be down or have lost records.
+/// [`is_cluster_healthy`] for all brokers but `without`, which may be down or have lost records.
 pub(in crate::sim) fn is_healthy_except(world: &World, without: &[BrokerId]) -> bool {
     world.nodes.iter().filter(|(id, _)| !without.contains(id)).all(|(_, node)| {
         node.power == SimProcessState::On
@@ -397,7 +399,8 @@ pub(in crate::sim) fn is_healthy_except(world: &World, without: &[BrokerId]) -> 
             && node.broker.as_ref().is_some_and(|broker| {
                 // A broker in controlled shutdown counts as stopped.
                 let stays = !broker.is_shutting_down();
-                let mut partitions = broker.image().topics.values().flat_map(|topic| topic.partitions.values());
+                let mut partitions =
+                    broker.metadata_image().topics.values().flat_map(|topic| topic.partitions.values());
                 let is_in = |id: &BrokerId, isr: &[BrokerId]| isr.contains(id) || without.contains(id);
                 stays
                     && broker.serves_clients()

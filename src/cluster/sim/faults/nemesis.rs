@@ -7,7 +7,7 @@
 //!
 //! Not here: the choice of brokers (`faults/mod.rs`), and sequences of several faults (`scenarios.rs`).
 
-use crate::sim::faults::injector::{FaultInjector, microsecond_time_after};
+use crate::sim::faults::injector::{FaultInjector, instant_after_micros};
 use crate::sim::faults::scenarios::FaultScenario;
 use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault};
 use crate::sim::world::disk::DiskDamageKind;
@@ -105,7 +105,7 @@ impl Nemesis {
                 EventKind::BecameLeader { partition, leader_epoch, .. }
                     if self.kinds.new_leaders && leader_epoch > 0 && self.scenario.is_none() =>
                 {
-                    kill_new_leader(&mut injector, broker, partition);
+                    maybe_kill_new_leader(&mut injector, broker, partition);
                 }
                 EventKind::LeaderElected { .. } | EventKind::IsrChanged { .. } | EventKind::TopicCreated { .. }
                     if self.kinds.controllers && injector.rng.chance(1, 12) =>
@@ -134,7 +134,7 @@ impl Nemesis {
         let mut injector = FaultInjector { rng: &mut self.rng, world, plan, until: self.until };
         let Some(state) = injector.partition_state(leader, partition) else { return };
         if catching_up && is_cooled_down && state.isr.len() < state.replicas.len() {
-            if kill_leader_in_catch_up(&mut injector, leader, partition, &state) {
+            if kill_leader_during_follower_catch_up(&mut injector, leader, partition, &state) {
                 self.cooldown_until = world.now.plus_millis(1_500);
             }
             return;
@@ -196,7 +196,7 @@ fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId,
 /// reaches only the voter that forgot, which cannot answer. Returns whether this was done.
 fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i64) -> bool {
     let world = &*injector.world;
-    let Some(image) = world.nodes[&leader].broker.as_ref().map(|broker| broker.image()) else { return false };
+    let Some(image) = world.nodes[&leader].broker.as_ref().map(|broker| broker.metadata_image()) else { return false };
     let has_all =
         |id: &BrokerId| world.nodes[id].disk.log(LogId::METADATA).is_some_and(|log| log.end_offset >= committed);
     let (with_record, without_record): (Vec<BrokerId>, Vec<BrokerId>) =
@@ -227,7 +227,7 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
         injector.world.nodes.keys().copied().filter(|id| *id != leader && *id != damaged_voter).collect();
     for id in others {
         let recover_ms = if with_record.contains(&id) { late_ms } else { soon_ms };
-        let back = microsecond_time_after(injector.world.now, recover_ms * 1_000).min(injector.until);
+        let back = instant_after_micros(injector.world.now, recover_ms * 1_000).min(injector.until);
         injector.schedule(back, SimFault::Start(id));
     }
     true
@@ -246,7 +246,7 @@ fn isolate_new_broker(injector: &mut FaultInjector, broker: BrokerId) {
     }
 }
 
-fn kill_new_leader(injector: &mut FaultInjector, broker: BrokerId, partition: PartitionId) {
+fn maybe_kill_new_leader(injector: &mut FaultInjector, broker: BrokerId, partition: PartitionId) {
     if !injector.rng.chance(1, 3) {
         return;
     }
@@ -262,7 +262,7 @@ fn kill_new_leader(injector: &mut FaultInjector, broker: BrokerId, partition: Pa
 }
 
 /// If a replica outside the ISR has almost caught up, cuts the leader off from its successor and kills it. Returns whether it did.
-fn kill_leader_in_catch_up(
+fn kill_leader_during_follower_catch_up(
     injector: &mut FaultInjector,
     leader: BrokerId,
     partition: PartitionId,

@@ -38,14 +38,14 @@ pub(in crate::sim) fn plan_faults(
         if at >= until {
             return;
         }
-        let cuts = random_cuts(&mut rng, brokers);
+        let cuts = random_links_to_cut(&mut rng, brokers);
         plan.faults.extend(cuts.into_iter().map(|(one, other)| (at, SimFault::Cut(one, other))));
         plan.faults.push((heal_at, SimFault::HealLinks));
     }
 }
 
 /// The pairs of brokers to disconnect.
-fn random_cuts(rng: &mut Prng, brokers: &[BrokerId]) -> Vec<(BrokerId, BrokerId)> {
+fn random_links_to_cut(rng: &mut Prng, brokers: &[BrokerId]) -> Vec<(BrokerId, BrokerId)> {
     let mut order = brokers.to_vec();
     rng.shuffle(&mut order);
     let pairs = |sides: &[(usize, usize)]| sides.iter().map(|(one, other)| (order[*one], order[*other])).collect();
@@ -107,7 +107,7 @@ mod tests {
             let mut world = World::new(seed, 3 + i32::try_from(seed % 3).expect("small"), Timing::Lab);
             let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
             assert_eq!(topology_label(&world), None);
-            for (one, other) in random_cuts(&mut rng, &ids) {
+            for (one, other) in random_links_to_cut(&mut rng, &ids) {
                 world.network.set_cut(one, other, true);
             }
             seen.insert(topology_label(&world));

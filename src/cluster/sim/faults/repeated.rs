@@ -63,7 +63,7 @@ pub(in crate::sim) fn plan_faults(
     let kinds = [
         (repeated.reordering, plan_reordering as fn(&mut FaultPlan, &mut Prng, &[BrokerId], Instant, Instant)),
         (repeated.crash_loops, plan_crash_loop),
-        (repeated.retry_storms, plan_outage),
+        (repeated.retry_storms, plan_cluster_outage),
     ];
     for (_, kind) in kinds.into_iter().filter(|(on, _)| *on) {
         let mut at = from;
@@ -111,7 +111,7 @@ fn plan_crash_loop(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], a
 }
 
 /// Clients get no responses for a while: all brokers are down, or all their links to clients are stopped.
-fn plan_outage(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
+fn plan_cluster_outage(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
     let recover_at = at.plus_millis(rng.next_between(OUTAGE_MS_MIN, OUTAGE_MS_MAX)).min(until);
     if rng.chance(1, 2) {
         plan.faults.push((at, SimFault::KillAll));

@@ -23,7 +23,7 @@ pub trait SimLessonDriver: Send {
     /// Whether its reader may change the cluster now.
     fn allows_changes(&self) -> bool;
     /// Keeps the present state for the lesson, before its reader goes to another time or changes something.
-    fn suspend(&mut self, timeline: &SimTimeline);
+    fn save_state_and_suspend(&mut self, timeline: &SimTimeline);
     /// Handles an action of the reader. What the reader tried is discarded when the lesson continues or goes back.
     fn handle_action(&mut self, action: &LessonReaderAction, timeline: &mut SimTimeline);
     /// How fast time should pass now, in thousandths of real time.
@@ -85,14 +85,14 @@ impl InteractiveSim {
         self.target_time = self.target_time.max(self.timeline.now()) + passed;
         lesson.advance_to(self.target_time, &mut self.timeline);
         if lesson.should_pause() {
-            self.pause_here();
+            self.pause_at_current_time();
             self.last_view = None;
         }
         true
     }
 
     /// Checks whether a command is allowed during a lesson, and leaves the lesson if the command requires it.
-    pub(super) fn admit_command(&mut self, command: &Command) -> Result<(), Reply> {
+    pub(super) fn admit_command_during_lesson(&mut self, command: &Command) -> Result<(), Reply> {
         let Some(lesson) = &mut self.lesson else { return Ok(()) };
         let is_clock = matches!(command, Command::Pause | Command::Speed { .. } | Command::Break { .. });
         let resumes = matches!(command, Command::Run { far: RunCommandDuration::Unlimited });
@@ -104,7 +104,7 @@ impl InteractiveSim {
         if !is_time_travel && !lesson.allows_changes() {
             return Err(Reply::failed(LESSON_LOCKED_ERROR));
         }
-        lesson.suspend(&self.timeline);
+        lesson.save_state_and_suspend(&self.timeline);
         if !is_time_travel {
             // Time runs, so that the reader sees the effect.
             self.is_paused = false;

@@ -188,7 +188,7 @@ impl InteractiveSim {
             breakpoints.poll_hit(world) || events >= ROUND_EVENTS_MAX
         });
         if let Some((api, route)) = breakpoints.hit {
-            self.pause_here();
+            self.pause_at_current_time();
             let outcome =
                 ConsoleCommandOutcome::Done { summary: format!("Stopped at {api}: {route}"), output: Vec::new() };
             self.replies.push(ConsoleCommandReply { id: ConsoleCommandId(0), line: format!("break {api}"), outcome });
@@ -198,7 +198,7 @@ impl InteractiveSim {
             // This machine is too slow for the speed: the remaining time is dropped.
             self.target_time = self.timeline.now();
         } else if self.timeline.phase() == SimPhase::Interactive {
-            self.timeline.run_to(due.max(self.timeline.now()));
+            self.timeline.run_to_time(due.max(self.timeline.now()));
         }
         self.pause_if_finished();
         is_behind
@@ -209,7 +209,7 @@ impl InteractiveSim {
         if self.is_paused {
             return None;
         }
-        let left = self.timeline.next_event_at()?.since(self.target_time);
+        let left = self.timeline.next_event_at()?.duration_since(self.target_time);
         let nanoseconds = left.as_nanos() * u128::from(NORMAL_SPEED) / u128::from(self.effective_speed_permille());
         Some(Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX)))
     }
@@ -217,7 +217,7 @@ impl InteractiveSim {
     /// Executes a command.
     pub fn execute(&mut self, command: Command) -> Reply {
         let command = command.redacted();
-        if let Err(error) = self.admit_command(&command) {
+        if let Err(error) = self.admit_command_during_lesson(&command) {
             return error;
         }
         match command {
@@ -232,7 +232,7 @@ impl InteractiveSim {
             Command::Branch => self.start_branch(),
             Command::Speed { speed } if SPEED_RANGE.contains(&speed.permille) => {
                 self.speed_permille = speed.permille;
-                Reply::done(format!("Time runs ×{speed}."))
+                Reply::success(format!("Time runs ×{speed}."))
             }
             Command::Speed { .. } => Reply::failed("a simulated world runs 0.01 to 1000 times as fast as real time"),
             Command::Status { .. } => with_http_url(self.timeline.execute_query(command), self.http_url.as_deref()),
@@ -255,11 +255,11 @@ impl InteractiveSim {
         }
         self.is_paused = is_paused;
         self.target_time = self.timeline.now();
-        Reply::done(if is_paused { "Time is paused." } else { "Time runs." })
+        Reply::success(if is_paused { "Time is paused." } else { "Time runs." })
     }
 
     /// Pauses time at the requested moment. Returns the moment as text.
-    fn pause_here(&mut self) -> String {
+    fn pause_at_current_time(&mut self) -> String {
         self.is_paused = true;
         self.target_time = self.timeline.now();
         let now = self.timeline.now().as_millis();
@@ -271,10 +271,10 @@ impl InteractiveSim {
         let mut breakpoints = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
         self.timeline.run_until(end, |world, _| breakpoints.poll_hit(world));
         if let Some((api, route)) = breakpoints.hit {
-            return Reply::done(format!("Stopped at {api}: {route}. {}.", self.pause_here()));
+            return Reply::success(format!("Stopped at {api}: {route}. {}.", self.pause_at_current_time()));
         }
-        self.timeline.run_to(end);
-        Reply::done(format!("{}.", self.pause_here()))
+        self.timeline.run_to_time(end);
+        Reply::success(format!("{}.", self.pause_at_current_time()))
     }
 
     fn run_until(&mut self, predicate: &ClusterPredicate) -> Reply {
@@ -282,9 +282,9 @@ impl InteractiveSim {
         let is_reached = predicate.evaluate_on(self.timeline.world()).holds
             || self.timeline.run_until(end, |world, _| predicate.evaluate_on(world).holds);
         let seen = predicate.evaluate_on(self.timeline.world()).observed;
-        let now = self.pause_here();
+        let now = self.pause_at_current_time();
         if is_reached {
-            return Reply::done(format!("{seen}. {now}."));
+            return Reply::success(format!("{seen}. {now}."));
         }
         Reply::timed_out(format!("{predicate} is still false: {seen} ({now})"))
     }
@@ -300,11 +300,11 @@ impl InteractiveSim {
                 }
             }
         }
-        let now = self.pause_here();
+        let now = self.pause_at_current_time();
         if self.timeline.step_count() == before {
             return Reply::failed(if back { "this is the beginning" } else { "this is the end of the run" });
         }
-        Reply::done(format!("{now}."))
+        Reply::success(format!("{now}."))
     }
 
     /// Continues until so many messages that match a filter have arrived.
@@ -323,24 +323,26 @@ impl InteractiveSim {
                         .is_some_and(|ring| ring.matches_filter(ring.arrival_count_and_last_id().1, filter))
             });
             if !is_reached {
-                let now = self.pause_here();
+                let now = self.pause_at_current_time();
                 return Reply::failed(format!("no such message has arrived ({now})"));
             }
         }
-        Reply::done(format!("{}.", self.pause_here()))
+        Reply::success(format!("{}.", self.pause_at_current_time()))
     }
 
     fn set_or_clear_breakpoint(&mut self, api: Option<MessageApiName>, off: bool) -> Reply {
         match (api, off) {
             (Some(MessageApiName(api)), false) => {
                 self.breakpoints.insert(api);
-                Reply::done(format!("Time pauses at each {api}."))
+                Reply::success(format!("Time pauses at each {api}."))
             }
-            (Some(MessageApiName(api)), true) if self.breakpoints.remove(api) => Reply::done(format!("{api} passes.")),
+            (Some(MessageApiName(api)), true) if self.breakpoints.remove(api) => {
+                Reply::success(format!("{api} passes."))
+            }
             (Some(MessageApiName(api)), true) => Reply::failed(format!("time does not pause at {api}")),
             (None, _) => {
                 self.breakpoints.clear();
-                Reply::done("Every message passes.")
+                Reply::success("Every message passes.")
             }
         }
     }
@@ -354,7 +356,7 @@ impl InteractiveSim {
                 return Reply::failed("every rule holds to the end of the run");
             }
             let broken = self.timeline.first_violation().expect("it was found").violation.to_string();
-            return Reply::done(format!("{broken}. {}.", self.pause_here()));
+            return Reply::success(format!("{broken}. {}.", self.pause_at_current_time()));
         }
         let now = self.timeline.now();
         let moment = match (by, to) {
@@ -366,18 +368,22 @@ impl InteractiveSim {
             return Reply::failed("this is the latest moment already");
         }
         if end {
-            self.timeline.go_to_end();
+            self.timeline.go_to_latest();
         } else {
-            self.timeline.go_to(moment);
+            self.timeline.go_to_time(moment);
         }
-        Reply::done(format!("{}.", self.pause_here()))
+        Reply::success(format!("{}.", self.pause_at_current_time()))
     }
 
     fn start_branch(&mut self) -> Reply {
         if !self.timeline.start_branch() {
             return Reply::failed("nothing has come after this moment: a branch begins in the past (`rewind 5s`)");
         }
-        Reply::done(format!("Branch {} begins here. {}.", self.timeline.branch_count() + 1, self.pause_here()))
+        Reply::success(format!(
+            "Branch {} begins here. {}.",
+            self.timeline.branch_count() + 1,
+            self.pause_at_current_time()
+        ))
     }
 
     /// Real time catches up with a command's virtual time, within [`AHEAD_MAX_MS`].
@@ -409,7 +415,7 @@ impl InteractiveSim {
         match (self.is_paused, self.timeline.is_in_the_past()) {
             (false, _) => ViewTimeMode::Live { speed_permille: self.effective_speed_permille() },
             (true, true) => {
-                let behind = self.timeline.latest_time().since(self.timeline.now());
+                let behind = self.timeline.latest_time().duration_since(self.timeline.now());
                 ViewTimeMode::Rewound { behind_ms: u64::try_from(behind.as_millis()).unwrap_or(u64::MAX) }
             }
             (true, false) => ViewTimeMode::Paused { stale_ms: None },
@@ -431,7 +437,7 @@ impl InteractiveSim {
         }
     }
 
-    fn next_id(&mut self) -> ConsoleCommandId {
+    fn next_command_id(&mut self) -> ConsoleCommandId {
         self.last_id += 1;
         ConsoleCommandId(self.last_id)
     }
@@ -440,8 +446,8 @@ impl InteractiveSim {
         self.replies.push(ConsoleCommandReply { id, line: line.to_owned(), outcome });
     }
 
-    pub fn reject(&mut self, line: &str, reason: &str) -> ConsoleCommandId {
-        let id = self.next_id();
+    pub fn reject_command(&mut self, line: &str, reason: &str) -> ConsoleCommandId {
+        let id = self.next_command_id();
         self.push_reply(id, line, ConsoleCommandOutcome::Failed { reason: reason.to_owned(), hint: String::new() });
         id
     }
@@ -457,7 +463,7 @@ impl InteractiveSim {
     }
 
     /// The current state of the cluster.
-    pub fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
+    pub fn cluster_report(&self, scope: &ClusterReportScope) -> ClusterReport {
         self.timeline.cluster_report(self.clock_mode(), scope)
     }
 
@@ -473,7 +479,7 @@ impl ConsoleBackend for InteractiveSim {
         self.last_view = Some((self.timeline.step_count(), self.timeline.now(), clock, self.timeline.branch_count()));
         let mut view = self.timeline.refresh_observer(clock, request).view(request);
         if let Some(request) = &request.wire {
-            view.wire = self.timeline.world().wire.as_ref().map(|ring| ring.view(request, self.is_paused));
+            view.wire = self.timeline.world().wire.as_ref().map(|ring| ring.messages_view(request, self.is_paused));
             if let Some(wire) = view.wire.as_mut().filter(|_| self.is_paused) {
                 wire.following = self.predict_messages(request);
             }
@@ -499,7 +505,7 @@ impl ConsoleBackend for InteractiveSim {
     }
 
     fn command_history(&self) -> Result<ClusterCommandHistory, String> {
-        if self.timeline.has_plan() {
+        if self.timeline.has_seeded_plan() {
             let seed = self.seed;
             return Err(format!("this world's faults are its plan's: `kafkarium sim --seed {seed} --emit-demo FILE`"));
         }
@@ -523,10 +529,10 @@ impl ConsoleBackend for InteractiveSim {
         }
     }
 
-    fn submit(&mut self, line: &str) -> ConsoleCommandId {
-        let id = self.next_id();
+    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
+        let id = self.next_command_id();
         let outcome = match parse_line(line) {
-            Ok(command) => self.execute(command).into_outcome(),
+            Ok(command) => self.execute(command).into_console_outcome(),
             Err(error) => ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() },
         };
         self.push_reply(id, line, outcome);
@@ -579,15 +585,15 @@ impl ConsoleBackend for InteractiveSim {
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
-        let id = self.next_id();
+        let id = self.next_command_id();
         let command = Command::Produce(ProduceCommand::Records(ProduceCommandArgs::from_form(draft)));
         let line = command.to_string();
-        let outcome = self.execute(command).into_outcome();
+        let outcome = self.execute(command).into_console_outcome();
         self.push_reply(id, &line, outcome);
         id
     }
 
-    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId {
+    fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {
         self.last_id += 1;
         let id = TailId(self.last_id);
         self.tails.insert(id, SimTailReader::new(request));

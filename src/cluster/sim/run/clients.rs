@@ -139,7 +139,10 @@ pub(in crate::sim) fn add_transfer_clients(world: &mut World, mut rng: Prng, unt
     }
     let topics = vec![ACCOUNTS_TOPIC.to_owned()];
     let begins_at = world.now;
-    add_consumer(world, SimConsumerConfig { read_committed: true, ..reader_config(topics, begins_at, until) });
+    add_consumer(
+        world,
+        SimConsumerConfig { read_committed: true, ..untracked_consumer_config(topics, begins_at, until) },
+    );
 }
 
 /// Adds clients that write values and tombstones of a few keys to a compacted topic with short segments, in a third of all seeds.
@@ -211,7 +214,10 @@ pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until:
     if processes {
         let topics = vec![OUTPUT_TOPIC.to_owned()];
         let begins_at = world.now;
-        add_consumer(world, SimConsumerConfig { read_committed: true, ..reader_config(topics, begins_at, until) });
+        add_consumer(
+            world,
+            SimConsumerConfig { read_committed: true, ..untracked_consumer_config(topics, begins_at, until) },
+        );
     }
 }
 
@@ -287,7 +293,10 @@ pub(in crate::sim) fn add_rack_consumers(world: &mut World, mut rng: Prng, until
         let topics = vec![if read_committed { ACCOUNTS_TOPIC } else { "topic-0" }.to_owned()];
         let begins_at = world.now.plus_millis(rng.next_between(0, 10_000));
         let rack = Some(rack.to_owned());
-        add_consumer(world, SimConsumerConfig { read_committed, rack, ..reader_config(topics, begins_at, until) });
+        add_consumer(
+            world,
+            SimConsumerConfig { read_committed, rack, ..untracked_consumer_config(topics, begins_at, until) },
+        );
     }
 }
 
@@ -350,13 +359,16 @@ pub(in crate::sim) fn add_base_clients(world: &mut World, choices: &mut Prng, un
         let rng = choices.fork("producer");
         add_producer(world, load, rng);
     }
-    add_consumer(world, SimConsumerConfig { is_tracked: true, ..reader_config(names.clone(), world.now, until) });
+    add_consumer(
+        world,
+        SimConsumerConfig { is_tracked: true, ..untracked_consumer_config(names.clone(), world.now, until) },
+    );
     if choices.chance(1, 3) {
         let begins_at = world.now.plus_millis(choices.next_between(1_000, 15_000));
         let start = *choices
             .choose(&[StartOffset::Earliest, StartOffset::Latest, StartOffset::BeforeEnd(50)])
             .expect("a choice");
-        add_consumer(world, SimConsumerConfig { start, ..reader_config(names, begins_at, until) });
+        add_consumer(world, SimConsumerConfig { start, ..untracked_consumer_config(names, begins_at, until) });
     }
 }
 
@@ -369,7 +381,7 @@ fn add_topic_creator(world: &mut World, topics: &[NewTopic]) {
 }
 
 /// A reader of all records from the leaders, which does not report to the ledger.
-fn reader_config(topics: Vec<String>, begins_at: Instant, until: Instant) -> SimConsumerConfig {
+fn untracked_consumer_config(topics: Vec<String>, begins_at: Instant, until: Instant) -> SimConsumerConfig {
     let start = StartOffset::Earliest;
     SimConsumerConfig { topics, start, begins_at, until, is_tracked: false, read_committed: false, rack: None }
 }

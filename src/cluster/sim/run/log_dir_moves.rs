@@ -79,7 +79,7 @@ impl LogDirMovePlanner {
 impl SimFaultInjector for SimLogDirMove {
     fn inject(&self, world: &mut World) -> SimStepOutcome {
         let broker = world.nodes.get(&self.broker).and_then(|node| node.broker.as_ref());
-        let image = broker.map(|broker| Arc::clone(broker.image())).unwrap_or_default();
+        let image = broker.map(|broker| Arc::clone(broker.metadata_image())).unwrap_or_default();
         let own: Vec<_> = image.partitions().filter(|(_, _, state)| state.replicas.contains(&self.broker)).collect();
         if let Some((partition, topic, _)) = own.get(self.index % own.len().max(1)) {
             let name = TopicName(StrBytes::from_string(topic.name.clone()));

@@ -188,12 +188,12 @@ pub struct SimRun {
 }
 
 /// Runs a seed to its end.
-pub fn run(options: SimOptions) -> SimRunReport {
+pub fn run_seed(options: SimOptions) -> SimRunReport {
     SimRun::new(options, None).run_and_report()
 }
 
 /// Draws how much a cluster handles or sends at once.
-fn randomize_sizes(world: &mut World, choices: &mut Prng, seed: u64) {
+fn randomize_size_limits(world: &mut World, choices: &mut Prng, seed: u64) {
     if choices.chance(1, 3) {
         // A follower that lags gets its records in many small responses.
         world.configure_brokers(|cluster| cluster.replica_fetch_max_bytes = SMALL_FETCH_BYTES);
@@ -237,7 +237,7 @@ impl SimRun {
         let drawn = *choices.choose(&[3, 3, 3, 4, 5]).expect("a choice");
         let brokers = options.brokers.unwrap_or(drawn);
         let mut world = new_world(options, brokers);
-        randomize_sizes(&mut world, &mut choices, options.seed);
+        randomize_size_limits(&mut world, &mut choices, options.seed);
         clients::configure_cluster(&mut world, stream("coordinators"));
         add_clock_drift(&mut world, stream("drift"));
         let mut racks = stream(RACKS_RNG_NAME);
@@ -328,7 +328,7 @@ impl SimRun {
         let end_of_faults = Instant::ZERO;
         let (nemesis, fetch_probe, phase, pending_violation) = (None, None, SimPhase::Interactive, None);
         let mut run = SimRun { world, checkers, plan, nemesis, fetch_probe, phase, end_of_faults, pending_violation };
-        run.start_all_but(None);
+        run.start_brokers_except(None);
         run
     }
 
@@ -355,15 +355,15 @@ impl SimRun {
                 let down = self.pick_broker_to_keep_down();
                 let deadline = self.world.now.plus_millis(LIVENESS_MS);
                 if let Some(down) = down {
-                    self.start_all_but(Some(down));
-                    return self.check_progress_without(down, deadline);
+                    self.start_brokers_except(Some(down));
+                    return self.check_progress_while_down(down, deadline);
                 }
-                self.start_all_but(None);
+                self.start_brokers_except(None);
                 self.check_recovery(deadline)
             }
             SimPhase::OneBrokerDown { down, deadline, next_check } if is_over(next_check) => {
                 self.world.advance_to(next_check);
-                self.check_progress_without(down, deadline)
+                self.check_progress_while_down(down, deadline)
             }
             SimPhase::Liveness { deadline, next_check } if is_over(next_check) => {
                 self.world.advance_to(next_check);
@@ -376,9 +376,9 @@ impl SimRun {
                 }
                 self.checkers.check(&self.world, &outcome)?;
                 // After a permitted loss of records it is unknown what a reader has to get.
-                let has_lost = self.checkers.committed_log().was_reset();
+                let has_lost = self.checkers.committed_history().was_reset();
                 if let Some(reader) = self.fetch_probe.as_mut().filter(|_| !has_lost) {
-                    reader.poll(&mut self.world, self.checkers.committed_log())?;
+                    reader.poll(&mut self.world, self.checkers.committed_history())?;
                 }
                 Ok(Some(outcome))
             }
@@ -438,14 +438,14 @@ impl SimRun {
         Some(down)
     }
 
-    fn check_progress_without(
+    fn check_progress_while_down(
         &mut self,
         down: BrokerId,
         deadline: Instant,
     ) -> Result<Option<SimStepOutcome>, InvariantViolation> {
-        match liveness::find_blocker_while_down(&self.world, down) {
+        match liveness::find_blocker_with_broker_down(&self.world, down) {
             None => {
-                self.start_all_but(None);
+                self.start_brokers_except(None);
                 return self.check_recovery(self.world.now.plus_millis(LIVENESS_MS));
             }
             Some(what) if self.world.now >= deadline => {
@@ -454,7 +454,7 @@ impl SimRun {
                 return Err(InvariantViolation { rule: liveness::RULE, what });
             }
             Some(_) => {
-                self.start_all_but(Some(down));
+                self.start_brokers_except(Some(down));
                 let next_check = self.world.now.plus_millis(CHECK_INTERVAL_MS);
                 self.phase = SimPhase::OneBrokerDown { down, deadline, next_check };
             }
@@ -477,7 +477,7 @@ impl SimRun {
             }
             Some(_) => {
                 // A broker that was asked to stop may have stopped only now.
-                self.start_all_but(None);
+                self.start_brokers_except(None);
                 let next_check = self.world.now.plus_millis(CHECK_INTERVAL_MS);
                 self.phase = SimPhase::Liveness { deadline, next_check };
             }
@@ -485,7 +485,7 @@ impl SimRun {
         Ok(Some(SimStepOutcome::default()))
     }
 
-    fn start_all_but(&mut self, down: Option<BrokerId>) {
+    fn start_brokers_except(&mut self, down: Option<BrokerId>) {
         let ids: Vec<BrokerId> = self.world.nodes.keys().copied().collect();
         for id in ids.into_iter().filter(|id| Some(*id) != down) {
             self.world.resume_broker(id);
@@ -503,7 +503,7 @@ fn add_clock_drift(world: &mut World, mut rng: Prng) {
     let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
     for id in ids {
         let faster = rng.next_between(0, 2 * DRIFT_MAX).cast_signed() - DRIFT_MAX.cast_signed();
-        world.set_drift(id, faster);
+        world.set_clock_drift(id, faster);
     }
 }
 

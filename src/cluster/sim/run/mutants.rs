@@ -37,7 +37,7 @@ pub fn find_detecting_seed(template: SimOptions, seeds: impl IntoIterator<Item =
     let mut result = MutantSearchResult { mutant, found: None, seeds: 0, other_violations: BTreeMap::new() };
     for seed in seeds {
         result.seeds += 1;
-        match run::run(SimOptions { seed, ..template }).failure.map(|failure| failure.violation.rule) {
+        match run::run_seed(SimOptions { seed, ..template }).failure.map(|failure| failure.violation.rule) {
             Some(rule) if mutant.info().checkers.contains(&rule) => {
                 result.found = Some((seed, rule));
                 return result;

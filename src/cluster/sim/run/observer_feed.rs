@@ -80,19 +80,19 @@ impl SimObserver {
             active_faults: BTreeMap::new(),
             next_snapshot: Instant::ZERO,
         };
-        feed.update(world);
+        feed.process_new_events(world);
         feed
     }
 
     /// Processes new events.
-    pub fn update(&mut self, world: &mut World) {
+    pub fn process_new_events(&mut self, world: &mut World) {
         let events = world.observed_events.as_mut().map(std::mem::take).unwrap_or_default();
         let is_due = world.now >= self.next_snapshot;
         if events.is_empty() && !is_due && !self.has_process_changed(world) {
             return;
         }
         self.update_time(world);
-        self.report_processes(world, &events);
+        self.report_process_changes(world, &events);
         for event in &events {
             self.observer.apply_event(event);
         }
@@ -103,7 +103,7 @@ impl SimObserver {
     }
 
     /// Updates everything to this moment, for a view.
-    pub fn refresh(&mut self, world: &World, clock: ViewTimeMode) {
+    pub fn refresh_for_view(&mut self, world: &World, clock: ViewTimeMode) {
         let moment = self.cluster_time(world);
         self.observer.set_time(ClusterTime { clock, ..moment });
         self.refresh_snapshots(world);
@@ -111,8 +111,8 @@ impl SimObserver {
 
     /// Reports a violated invariant.
     pub fn on_violation(&mut self, violation: &InvariantViolation) {
-        self.observer.set_notice(Some(format!("{} is broken", violation.rule)));
-        self.observer.record_rule_result(Err(violation.clone()));
+        self.observer.set_machine_notice(Some(format!("{} is broken", violation.rule)));
+        self.observer.record_invariant_result(Err(violation.clone()));
     }
 
     fn cluster_time(&self, world: &World) -> ClusterTime {
@@ -132,7 +132,7 @@ impl SimObserver {
             })
     }
 
-    fn report_processes(&mut self, world: &World, events: &[BrokerEvent]) {
+    fn report_process_changes(&mut self, world: &World, events: &[BrokerEvent]) {
         let removed: Vec<BrokerId> =
             self.processes.keys().filter(|id| !world.nodes.contains_key(id)).copied().collect();
         for id in removed {
@@ -159,12 +159,12 @@ impl SimObserver {
                 observe::EventKind::StorageFailed { reason } if event.id.broker == *id => Some(reason),
                 _ => None,
             });
-            self.report_process(*id, node, disk_error);
+            self.report_process_change(*id, node, disk_error);
         }
     }
 
     /// Reports how a broker's process has changed since the last time.
-    fn report_process(&mut self, id: BrokerId, node: &SimBroker, disk_error: Option<&String>) {
+    fn report_process_change(&mut self, id: BrokerId, node: &SimBroker, disk_error: Option<&String>) {
         let observed = self.processes.get_mut(&id).expect("every broker was seen");
         if (observed.incarnation, observed.power) == (node.incarnation, node.power) {
             return;
@@ -190,7 +190,7 @@ impl SimObserver {
                 None => BrokerState::Killed,
             };
             self.observer.set_broker_state(id, exit, None);
-            self.observer.apply_stored_logs(id, &current_logs(&node.disk));
+            self.observer.apply_stored_log_offsets(id, &current_logs(&node.disk));
         }
         if node.incarnation != before.incarnation && node.power != SimProcessState::Off {
             self.observer.set_broker_state(id, BrokerState::Starting, None);
@@ -226,12 +226,12 @@ impl SimObserver {
 
     /// The active faults, newest first. Reports new ones, and those that have ended.
     fn update_faults(&mut self, world: &World) -> Vec<DisplayedFault> {
-        let found = find_faults(world);
+        let found = find_active_faults(world);
         let ended: Vec<String> =
             self.active_faults.keys().filter(|text| !found.iter().any(|found| found.text == **text)).cloned().collect();
         for text in ended {
             if let Some(event) = self.active_faults.remove(&text).and_then(|active_faults| active_faults.event) {
-                self.observer.end_event(event);
+                self.observer.end_host_event(event);
             }
         }
         for found in &found {
@@ -273,7 +273,7 @@ fn fault_event_kind(fault: &ActiveFaultDescription) -> Option<TimelineEventKind>
 }
 
 /// The active faults.
-pub(super) fn find_faults(world: &World) -> Vec<ActiveFaultDescription> {
+pub(super) fn find_active_faults(world: &World) -> Vec<ActiveFaultDescription> {
     let mut found = broker_faults(world);
     found.extend(link_faults(world));
     found

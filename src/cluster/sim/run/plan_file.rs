@@ -99,13 +99,13 @@ impl FaultPlanFile {
                     commands.push((number, line));
                 })
             } else {
-                parse_option(&mut options, first, rest)
+                parse_and_set_option(&mut options, first, rest)
             };
             read.map_err(|reason| format!("line {number}: {reason}"))?;
         }
         let brokers = options.brokers.ok_or("how many brokers is missing: `brokers 3`")?;
         let known = |id: &BrokerId| *id == CLIENTS || (1..=brokers).contains(&id.0);
-        if let Some(id) = plan.faults.iter().flat_map(|(_, fault)| fault_brokers(*fault)).find(|id| !known(id)) {
+        if let Some(id) = plan.faults.iter().flat_map(|(_, fault)| brokers_in_fault(*fault)).find(|id| !known(id)) {
             return Err(format!("there is no broker {id}"));
         }
         for ((number, line), (_, fault)) in commands.into_iter().zip(&plan.faults) {
@@ -155,7 +155,7 @@ impl FaultPlanFile {
 }
 
 /// Reads an option.
-fn parse_option(options: &mut SimOptions, name: &str, value: &str) -> Result<(), String> {
+fn parse_and_set_option(options: &mut SimOptions, name: &str, value: &str) -> Result<(), String> {
     let number = |range: RangeInclusive<u64>| {
         let number = value.parse().ok().filter(|number| range.contains(number));
         number.ok_or_else(|| format!("`{value}` is no number of {name} from {} to {}", range.start(), range.end()))
@@ -196,7 +196,7 @@ fn parse_time(text: &str) -> Option<Instant> {
     is_digits.then_some(Instant(nanos))
 }
 
-fn fault_brokers(fault: SimFault) -> Vec<BrokerId> {
+fn brokers_in_fault(fault: SimFault) -> Vec<BrokerId> {
     match fault {
         SimFault::Kill(id)
         | SimFault::PowerLoss(id)

@@ -102,5 +102,5 @@ impl ReadConsistencyProbe {
 /// Whether a broker still has the topic of a request.
 fn has_partition(world: &World, fetch: &ReadConsistencyProbeFetch) -> bool {
     let broker = world.nodes.get(&fetch.broker).and_then(|node| node.broker.as_ref());
-    broker.is_some_and(|broker| broker.image().partition(fetch.partition).is_some())
+    broker.is_some_and(|broker| broker.metadata_image().partition(fetch.partition).is_some())
 }

@@ -143,8 +143,8 @@ impl World {
     }
 
     /// Returns whether the event's client runs. If the client is paused, this defers the event.
-    pub(super) fn admit_or_defer_event(&mut self, event: &ScheduledSimEvent) -> bool {
-        let Some(client) = event.client().and_then(|id| self.clients.get_mut(&id)) else { return true };
+    pub(super) fn admit_or_defer_client_event(&mut self, event: &ScheduledSimEvent) -> bool {
+        let Some(client) = event.target_client().and_then(|id| self.clients.get_mut(&id)) else { return true };
         if client.is_paused {
             self.deferred.entry(client.id()).or_default().push(event.clone());
         }
@@ -170,7 +170,7 @@ impl World {
             return SimStepOutcome::default();
         }
         let label = request.api().name();
-        if self.links.consume_drop(broker, false, label) {
+        if self.links.apply_drop_rule(broker, false, label) {
             self.trace.add_line(self.now, format_args!("{broker} never gets {label}"));
             self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
             return SimStepOutcome::default();
@@ -207,12 +207,12 @@ impl World {
     }
 
     /// A broker responds to a request.
-    pub(super) fn respond(&mut self, token: RequestToken, response: Response) {
+    pub(super) fn send_response(&mut self, token: RequestToken, response: Response) {
         let Some(pending) = self.pending_requests.remove(&token) else { return };
         let SimUnansweredRequest { client, connection, attempt, broker, header } = pending;
         self.count_response(broker, (connection, token), Some(&response));
         let key = self.record_response_sent((client, connection, attempt), broker, &header, &response);
-        if self.links.consume_drop(broker, true, header.api.name()) {
+        if self.links.apply_drop_rule(broker, true, header.api.name()) {
             self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
             return self.trace.add_line(self.now, format_args!("{broker} answers {} to nobody", header.api.name()));
         }
@@ -290,12 +290,12 @@ impl World {
     /// When a message arrives over a link with faults that would arrive at `base_arrival` without them.
     fn arrival_time_with_faults(&mut self, link: Link, base_arrival: Instant, bytes: impl FnOnce() -> u64) -> Instant {
         let bytes = if self.links.faults(link).bytes_per_s.is_some() { bytes() } else { 0 };
-        let late = self.links.reserve_arrival(link, bytes, self.now, &mut self.rng).since(self.now);
+        let late = self.links.reserve_arrival(link, bytes, self.now, &mut self.rng).duration_since(self.now);
         base_arrival + late
     }
 
     /// Sends the messages that waited for a link, if it is open again.
-    pub fn release_stalled(&mut self, link: Link) {
+    pub fn send_stalled_messages(&mut self, link: Link) {
         if self.links.faults(link).is_blocked() {
             return;
         }
@@ -370,7 +370,7 @@ impl World {
         let ledger = if client.as_workload().is_some() { &mut self.command_ledger } else { &mut self.ledger };
         let mut cx = ClientContext { now, wall: wall_time(now), is_quiet, is_source_quiet, ledger };
         client.feed_client(&cx);
-        let output = client.client_mut(now).map(|inner| inner.poll(now.as_millis())).unwrap_or_default();
+        let output = client.state_machine_mut(now).map(|inner| inner.poll(now.as_millis())).unwrap_or_default();
         let trace = &mut self.trace;
         client.collect_results(&mut cx, &mut |line| trace.add_line(now, format_args!("client {} {line}", id.0)));
         if let Some(pause) = client.take_stall_duration() {
@@ -380,10 +380,10 @@ impl World {
         client.connections.add_addresses(output.addresses);
         let mut has_failed = false;
         for call in output.requests {
-            has_failed |= !self.dispatch_request(client, call);
+            has_failed |= !self.send_or_queue_request(client, call);
         }
         // Unsent requests keep the connections open, also those without a response.
-        if client.client_mut(now).is_none() && !client.connections.has_calls_awaiting_versions() {
+        if client.state_machine_mut(now).is_none() && !client.connections.has_calls_awaiting_versions() {
             self.close_client_connections(client);
         }
         let requested_wake = output.wake_at_ms.map(|at_ms| Instant::from_millis(at_ms.max(now.as_millis() + 1)));
@@ -400,11 +400,11 @@ impl World {
     }
 
     /// Sends a call, or lets it wait for its connection. Returns false if it has failed at once.
-    fn dispatch_request(&mut self, client: &mut SimClient, call: OutgoingClientRequest) -> bool {
+    fn send_or_queue_request(&mut self, client: &mut SimClient, call: OutgoingClientRequest) -> bool {
         let now = self.now;
         let route = client
             .connections
-            .route(call.to, client.is_producer_request_id(call.id))
+            .connection_key_for_request(call.to, client.is_producer_request_id(call.id))
             .filter(|route| self.nodes.contains_key(&route.broker));
         let Some(route) = route else {
             client.on_result(
@@ -437,7 +437,7 @@ impl World {
                 self.send_request(client, route, API_VERSIONS_CALL_ID, API_VERSIONS_VERSION, request);
             }
         }
-        if client.connections.enqueue(now, route, &call) {
+        if client.connections.enqueue_request(now, route, &call) {
             return self.send_negotiated_request(client, route, call);
         }
         true
@@ -453,7 +453,7 @@ impl World {
         let api: ApiKey = call.request.api();
         let version = client.connections.connection(route).and_then(|connection| connection.usable_version(api));
         let Some(version) = version else {
-            client.connections.cancel(route, call.id);
+            client.connections.cancel_request(route, call.id);
             let now = self.now;
             client.on_result(
                 now,
@@ -526,13 +526,13 @@ impl World {
     /// Records that a client has to retry: many at once are a storm.
     fn record_client_failure(&mut self, client: SimClientId) {
         let now = self.now;
-        self.recent_failures.retain(|(at, other)| now.since(*at) < STORM_WINDOW && *other != client);
+        self.recent_failures.retain(|(at, other)| now.duration_since(*at) < STORM_WINDOW && *other != client);
         self.recent_failures.push((now, client));
         if self.recent_failures.len() < STORM_CLIENTS_MIN {
             return;
         }
         // A storm that continues counts once.
-        if self.storm_at.is_none_or(|at| now.since(at) >= STORM_GAP) {
+        if self.storm_at.is_none_or(|at| now.duration_since(at) >= STORM_GAP) {
             *self.counts.entry("retry storms").or_default() += 1;
         }
         self.storm_at = Some(now);

@@ -190,7 +190,7 @@ pub struct World {
 impl World {
     /// The metadata of the broker that has applied most of it; while none runs, what was known before.
     pub fn newest_image(&self) -> Option<&Arc<MetadataImage>> {
-        let running = self.nodes.values().filter_map(|node| node.broker.as_ref()).map(|broker| broker.image());
+        let running = self.nodes.values().filter_map(|node| node.broker.as_ref()).map(|broker| broker.metadata_image());
         let known = || self.nodes.values().filter_map(|node| node.last_image.as_ref());
         let newest = running.max_by_key(|image| image.end_offset);
         newest.or_else(|| known().max_by_key(|image| image.end_offset))
@@ -269,7 +269,7 @@ impl World {
     /// Gives the brokers racks, before any of them has started; consumers read from the replica in theirs.
     pub fn set_racks(&mut self, racks: &Racks) {
         for (index, node) in self.nodes.values_mut().enumerate() {
-            node.config.rack = racks.rack_at(index).cloned();
+            node.config.rack = racks.rack_for_broker_index(index).cloned();
             node.config.cluster.clients.selects_by_rack = node.config.rack.is_some();
         }
     }
@@ -333,21 +333,21 @@ impl World {
     }
 
     fn process_event(&mut self, event: ScheduledSimEvent) -> SimStepOutcome {
-        if let Some(broker) = event.broker()
+        if let Some(broker) = event.target_broker()
             && self.nodes.get(&broker).is_some_and(|node| node.power == SimProcessState::Suspended)
         {
             let now = self.now;
             self.nodes.get_mut(&broker).expect("a broker").deferred.push((now, event));
             return SimStepOutcome::default();
         }
-        if !self.admit_or_defer_event(&event) {
+        if !self.admit_or_defer_client_event(&event) {
             return SimStepOutcome::default();
         }
         match event {
             ScheduledSimEvent::Wake { broker, incarnation } => self.wake_broker(broker, incarnation),
             ScheduledSimEvent::Deliver { from, to, incarnation, message } => {
                 let label = message_name(&message);
-                self.record_peer_arrived(wire_capture::peer_message_key(from, to, &message), to, incarnation);
+                self.record_peer_message_arrived(wire_capture::peer_message_key(from, to, &message), to, incarnation);
                 self.step_broker(to, incarnation, Input::Peer { from, message: *message }, label)
             }
             ScheduledSimEvent::LinkDown { at, incarnation, peer } => {
@@ -360,7 +360,7 @@ impl World {
                     return SimStepOutcome::default();
                 }
                 let had_capacity = node.disk.has_write_capacity();
-                match node.disk.complete_writes(seq, sync) {
+                match node.disk.complete_step_writes(seq, sync) {
                     Ok(()) => {}
                     Err(fault) => return self.on_storage_failed(broker, fault.to_string()),
                 }
@@ -384,7 +384,7 @@ impl World {
             }
             ScheduledSimEvent::Request(sent) => self.deliver_request(*sent),
             ScheduledSimEvent::Disconnected { broker, incarnation, connection } => {
-                self.on_disconnected(broker, incarnation, connection)
+                self.on_client_disconnected(broker, incarnation, connection)
             }
             ScheduledSimEvent::Response { client, connection, attempt, response } => {
                 self.deliver_response(client, connection, attempt, response);
@@ -464,7 +464,7 @@ impl World {
                     self.schedule(at, ScheduledSimEvent::Persisted { broker: id, incarnation, seq, sync });
                 }
                 Effect::Send { to, message } => self.send_peer_message(id, to, message),
-                Effect::Respond { token, response } => self.respond(token, response),
+                Effect::Respond { token, response } => self.send_response(token, response),
                 Effect::NoResponse { token } => {
                     if let Some(pending) = self.pending_requests.remove(&token) {
                         self.count_response(id, (pending.connection, token), None);
@@ -482,7 +482,7 @@ impl World {
                     outcome.events.push(event);
                 }
                 Effect::ShutdownComplete => {
-                    outcome.last_metadata = self.metadata_of(id);
+                    outcome.last_metadata = self.broker_metadata_image(id);
                     self.crash_broker(id, |node, _| {
                         node.disk.close();
                         DiskCrashOutcome::default()
@@ -492,7 +492,7 @@ impl World {
             }
         }
         if has_failed {
-            outcome.last_metadata = outcome.last_metadata.or_else(|| self.metadata_of(id));
+            outcome.last_metadata = outcome.last_metadata.or_else(|| self.broker_metadata_image(id));
             // Its only log directory is offline: the process ends, as Kafka's does.
             self.kill_broker(id);
         }
@@ -500,8 +500,8 @@ impl World {
         outcome
     }
 
-    fn metadata_of(&self, id: BrokerId) -> Option<Arc<MetadataImage>> {
-        self.nodes[&id].broker.as_ref().map(|broker| Arc::clone(broker.image()))
+    fn broker_metadata_image(&self, id: BrokerId) -> Option<Arc<MetadataImage>> {
+        self.nodes[&id].broker.as_ref().map(|broker| Arc::clone(broker.metadata_image()))
     }
 
     fn schedule_wake(&mut self, id: BrokerId) {
@@ -516,15 +516,15 @@ impl World {
     }
 
     fn send_peer_message(&mut self, from: BrokerId, to: BrokerId, message: PeerMessage) {
-        let key = self.record_peer_sent(from, to, &message);
+        let key = self.record_peer_message_sent(from, to, &message);
         if !self.overtaken.is_empty() {
-            self.record_overtaking((from, to), &message);
+            self.record_overtaking_message((from, to), &message);
         }
         match self.links.decide_delivery((from, to), message, self.now, &mut self.rng) {
             LinkDeliveryDecision::Now(message) => self.schedule_delivery(from, to, self.now, message),
             LinkDeliveryDecision::At(at, message) => self.schedule_delivery(from, to, at, message),
             LinkDeliveryDecision::Overtaken(at, message) => {
-                self.record_overtaken((from, to), at, &message);
+                self.record_overtaken_message((from, to), at, &message);
                 self.schedule_delivery(from, to, at, message);
             }
             LinkDeliveryDecision::Held => self.with_capture_ring(|ring, _| ring.record_held(key)),
@@ -569,7 +569,7 @@ impl World {
         }
         node.incarnation += 1;
         node.power = SimProcessState::On;
-        node.short_runs = if now.since(node.started_at) < SHORT_UPTIME { node.short_runs + 1 } else { 0 };
+        node.short_runs = if now.duration_since(node.started_at) < SHORT_UPTIME { node.short_runs + 1 } else { 0 };
         node.started_at = now;
         if node.short_runs == CRASH_LOOP_STARTS {
             *self.counts.entry("crash loops").or_default() += 1;
@@ -593,7 +593,7 @@ impl World {
             &mut node.seqs,
             &mut out,
         );
-        match Broker::recover(node.config.clone(), cx) {
+        match Broker::recover_from_store(node.config.clone(), cx) {
             Ok(broker) => node.broker = Some(broker),
             Err(error) => {
                 node.power = SimProcessState::Off;
@@ -644,7 +644,7 @@ impl World {
     }
 
     /// A broker's clock runs faster from now on, by so many parts in a million.
-    pub fn set_drift(&mut self, id: BrokerId, per_million: i64) {
+    pub fn set_clock_drift(&mut self, id: BrokerId, per_million: i64) {
         let now = self.now;
         let node = self.nodes.get_mut(&id).expect("a broker");
         node.clock.set_drift(now, per_million);
@@ -733,7 +733,7 @@ impl World {
             return;
         }
         node.power = SimProcessState::Off;
-        node.last_image = node.broker.take().map(|broker| Arc::clone(broker.image()));
+        node.last_image = node.broker.take().map(|broker| Arc::clone(broker.metadata_image()));
         node.deferred.clear();
         node.planned_wake = None;
         let outcome = disk(node, &mut self.rng);
@@ -754,7 +754,7 @@ impl World {
 
 impl ScheduledSimEvent {
     /// The broker whose process has to run for this.
-    fn broker(&self) -> Option<BrokerId> {
+    fn target_broker(&self) -> Option<BrokerId> {
         match self {
             Self::Wake { broker, .. }
             | Self::Deliver { to: broker, .. }
@@ -790,7 +790,7 @@ impl ScheduledSimEvent {
     }
 
     /// The client whose process has to run for this.
-    fn client(&self) -> Option<SimClientId> {
+    fn target_client(&self) -> Option<SimClientId> {
         match self {
             Self::Response { client, .. } | Self::ClientWake { client } | Self::ClientPoll { client } => Some(*client),
             _ => None,

@@ -123,9 +123,9 @@ impl SimBroker {
 
     /// The responses of its broker to a client without ACLs, if it had an authorizer. A copy responds, so neither state
     /// nor random numbers change.
-    pub fn respond_without_acls(&self, now: Instant, requests: Vec<(i16, Request)>) -> Vec<Response> {
+    pub fn responses_if_unauthorized(&self, now: Instant, requests: Vec<(i16, Request)>) -> Vec<Response> {
         let mut copy = self.clone();
-        let Some(mut broker) = copy.broker.take().map(Broker::with_authorizer) else { return Vec::new() };
+        let Some(mut broker) = copy.broker.take().map(Broker::clone_with_authorizer) else { return Vec::new() };
         let mut out = Vec::new();
         for (number, (version, request)) in (0..).zip(requests) {
             let (local, wall) = (copy.clock.local_time(now), copy.wall_time(now));

@@ -41,7 +41,7 @@ impl World {
     }
 
     /// A client has closed its connection: its broker notices it after all earlier requests.
-    pub(super) fn on_disconnected(
+    pub(super) fn on_client_disconnected(
         &mut self,
         broker: BrokerId,
         incarnation: u32,
@@ -51,14 +51,14 @@ impl World {
             self.schedule(until, ScheduledSimEvent::Disconnected { broker, incarnation, connection });
             return SimStepOutcome::default();
         }
-        self.traffic.on_closed(connection);
+        self.traffic.on_connection_closed(connection);
         self.step_broker(broker, incarnation, Input::ConnectionClosed(connection), "a client is gone")
     }
 
     /// Opens a client's connection. Returns after how long it is closed, in milliseconds; `None` if it is served.
     pub(super) fn throttle_new_connection(&mut self, id: BrokerId) -> Option<u64> {
         let broker = self.nodes.get(&id)?.broker.as_ref()?;
-        let (quotas, windows) = (&broker.image().quotas, broker.config().cluster.clients.quota);
+        let (quotas, windows) = (&broker.metadata_image().quotas, broker.config().cluster.clients.quota);
         if quotas.is_empty() {
             return None;
         }

@@ -19,14 +19,14 @@ pub(super) struct ReorderedMessage {
 
 impl World {
     /// Records a message that will be overtaken.
-    pub(super) fn record_overtaken(&mut self, link: Link, arrives_at: Instant, message: &PeerMessage) {
+    pub(super) fn record_overtaken_message(&mut self, link: Link, arrives_at: Instant, message: &PeerMessage) {
         let now = self.now;
         self.overtaken.retain(|earlier| earlier.arrives_at > now);
         self.overtaken.push(ReorderedMessage { link, arrives_at, message: message.clone(), is_overtaken: false });
     }
 
     /// Records a message that overtakes them, and may repeat the request of one.
-    pub(super) fn record_overtaking(&mut self, link: Link, message: &PeerMessage) {
+    pub(super) fn record_overtaking_message(&mut self, link: Link, message: &PeerMessage) {
         let now = self.now;
         let (mut overtaken, mut duplicates) = (0, 0);
         for earlier in self.overtaken.iter_mut().filter(|earlier| earlier.link == link && earlier.arrives_at > now) {

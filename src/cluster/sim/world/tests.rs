@@ -8,7 +8,7 @@ use kafkarium_protocol::ids::BrokerId;
 
 /// Steps until every broker is registered and unfenced. Returns the time.
 fn run_until_all_serve(world: &mut World) -> Instant {
-    let serves = |broker: &Broker| broker.image().brokers.len() == 3 && !broker.is_fenced();
+    let serves = |broker: &Broker| broker.metadata_image().brokers.len() == 3 && !broker.is_fenced();
     while !world.nodes.values().all(|node| node.broker.as_ref().is_some_and(serves)) {
         world.step().expect("something is always to be done");
     }
@@ -35,7 +35,7 @@ fn a_broker_whose_first_registration_is_lost_tries_the_next_controller_at_once()
             world.step().expect("something is always to be done");
         }
         world.network.heal();
-        let took = run_until_all_serve(&mut world).since(before).as_millis();
+        let took = run_until_all_serve(&mut world).duration_since(before).as_millis();
         assert!(took < 300, "seed {seed}: {took} ms, as long as a request may take");
     }
 }

@@ -48,7 +48,7 @@ impl SimTrace {
             self.hash = (self.hash.rotate_left(5) ^ u64::from_le_bytes(word)).wrapping_mul(HASH_MULTIPLIER);
         }
         if self.is_printed && !self.is_pipe_closed {
-            self.is_pipe_closed = writeln!(escape::stdout(), "{line}").is_err();
+            self.is_pipe_closed = writeln!(escape::sanitized_stdout(), "{line}").is_err();
         }
         self.line_count += 1;
         self.last.push_back(line);

@@ -26,14 +26,14 @@ pub(super) struct SimTrafficCounter {
 }
 
 impl SimTrafficCounter {
-    fn aggregate(&mut self, now: Instant) {
+    fn update_traffic_flows(&mut self, now: Instant) {
         let moment = ClusterTime { at_ms: now.as_millis(), wall_ms: wall_time(now).0, clock: ViewTimeMode::default() };
         self.flows.apply_counts(&self.counters.take_reports(now), |_| None, &moment);
         self.next_aggregate_at = now.plus_millis(AGGREGATE_INTERVAL_MS);
     }
 
     /// A connection was closed.
-    pub(super) fn on_closed(&mut self, connection: ConnectionId) {
+    pub(super) fn on_connection_closed(&mut self, connection: ConnectionId) {
         self.counters.on_connection_closed(connection);
     }
 }
@@ -48,9 +48,9 @@ impl World {
         request: &Request,
     ) {
         let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
-        self.traffic.counters.on_request(key, header, request, broker.image(), self.now);
+        self.traffic.counters.on_request(key, header, request, broker.metadata_image(), self.now);
         if self.now >= self.traffic.next_aggregate_at {
-            self.traffic.aggregate(self.now);
+            self.traffic.update_traffic_flows(self.now);
         }
     }
 
@@ -62,13 +62,13 @@ impl World {
         response: Option<&Response>,
     ) {
         let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
-        self.traffic.counters.on_response(key, response, broker.image(), self.now);
+        self.traffic.counters.on_response(key, response, broker.metadata_image(), self.now);
     }
 
     /// What clients write and read.
     pub fn client_traffic(&self) -> ObservedClientTraffic {
         let mut traffic = self.traffic.clone();
-        traffic.aggregate(self.now);
+        traffic.update_traffic_flows(self.now);
         traffic.flows
     }
 }

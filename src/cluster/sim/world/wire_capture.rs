@@ -129,7 +129,7 @@ impl World {
                     client.connections.connection(route)
                 });
                 if let Some(open) = open {
-                    open.hold_until(at);
+                    open.delay_arrivals_until(at);
                 }
             }
         }
@@ -144,7 +144,7 @@ impl World {
     }
 
     /// A broker sends another a message.
-    pub(super) fn record_peer_sent(
+    pub(super) fn record_peer_message_sent(
         &mut self,
         from: BrokerId,
         to: BrokerId,
@@ -165,7 +165,7 @@ impl World {
     }
 
     /// A message arrives at a broker, unless that has restarted since.
-    pub(super) fn record_peer_arrived(&mut self, key: InFlightMessageKey, to: BrokerId, incarnation: u32) {
+    pub(super) fn record_peer_message_arrived(&mut self, key: InFlightMessageKey, to: BrokerId, incarnation: u32) {
         let is_running =
             self.nodes.get(&to).is_some_and(|node| node.incarnation == incarnation && node.broker.is_some());
         self.with_capture_ring(|ring, now| match is_running {

@@ -1,6 +1,6 @@
 //! Rules of requests that change or describe topics and configurations.
 
-use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
 use crate::access::acl::Operation::{self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -23,8 +23,8 @@ impl AuthorizableRequest for m::CreateTopicsRequest {
         if rights.allows_cluster(Create) {
             return AuthzResult::Allowed;
         }
-        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Create, &topic.name));
-        AuthzResult::allow_except(refused, |refused| {
+        let refused = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Create, &topic.name));
+        AuthzResult::allow_partially(refused, |refused| {
             let topics = refused.into_iter().map(|topic| {
                 CreatableTopicResult::default()
                     .with_name(topic.name)
@@ -46,7 +46,7 @@ impl AuthorizableRequest for m::CreateTopicsRequest {
         }
     }
 
-    fn merge_denied(response: &mut m::CreateTopicsResponse, refused: m::CreateTopicsResponse) {
+    fn merge_denial_errors(response: &mut m::CreateTopicsResponse, refused: m::CreateTopicsResponse) {
         response.topics.extend(refused.topics);
     }
 }
@@ -85,10 +85,10 @@ impl AuthorizableRequest for m::DeleteTopicsRequest {
             results.push(entry.with_topic_id(topic.topic_id));
             false
         });
-        AuthzResult::allow_except(results, |results| m::DeleteTopicsResponse::default().with_responses(results))
+        AuthzResult::allow_partially(results, |results| m::DeleteTopicsResponse::default().with_responses(results))
     }
 
-    fn merge_denied(response: &mut m::DeleteTopicsResponse, refused: m::DeleteTopicsResponse) {
+    fn merge_denial_errors(response: &mut m::DeleteTopicsResponse, refused: m::DeleteTopicsResponse) {
         response.responses.extend(refused.responses);
     }
 }
@@ -97,8 +97,8 @@ impl AuthorizableRequest for m::CreatePartitionsRequest {
     type Response = m::CreatePartitionsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Alter, &topic.name));
-        AuthzResult::allow_except(refused, |refused| {
+        let refused = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Alter, &topic.name));
+        AuthzResult::allow_partially(refused, |refused| {
             let topics = refused.into_iter().map(|topic| {
                 CreatePartitionsTopicResult::default().with_name(topic.name).with_error_code(TOPIC_AUTH_FAILED)
             });
@@ -106,13 +106,13 @@ impl AuthorizableRequest for m::CreatePartitionsRequest {
         })
     }
 
-    fn merge_denied(response: &mut m::CreatePartitionsResponse, refused: m::CreatePartitionsResponse) {
+    fn merge_denial_errors(response: &mut m::CreatePartitionsResponse, refused: m::CreatePartitionsResponse) {
         response.results.extend(refused.results);
     }
 }
 
 /// The error if a client lacks a right on a resource with a configuration; `None` if it has it.
-fn authorization_error(rights: &Authorizer, operation: Operation, kind: i8, name: &str) -> Option<ErrorCode> {
+fn config_authorization_error(rights: &Authorizer, operation: Operation, kind: i8, name: &str) -> Option<ErrorCode> {
     let (is_allowed, error) = match kind {
         TOPIC => (rights.allows_topic(operation, name), ErrorCode::TopicAuthorizationFailed),
         GROUP => (rights.allows_group(operation, name), ErrorCode::GroupAuthorizationFailed),
@@ -131,19 +131,19 @@ macro_rules! impl_config_rules {
                 let mut responses = Vec::new();
                 self.resources.retain(|resource| {
                     let (kind, name) = (resource.resource_type, &resource.resource_name);
-                    let Some(error) = authorization_error(authorizer, $operation, kind, name) else { return true };
+                    let Some(error) = config_authorization_error(authorizer, $operation, kind, name) else { return true };
                     let answer = <$result>::default().with_resource_type(kind).with_resource_name(name.clone());
                     responses.push(answer.with_error_code(error.code()).with_error_message(None));
                     false
                 });
-                AuthzResult::allow_except(responses, |responses| {
+                AuthzResult::allow_partially(responses, |responses| {
                     let mut response = m::$response::default();
                     response.$field = responses;
                     response
                 })
             }
 
-            fn merge_denied(answer: &mut m::$response, refused: m::$response) {
+            fn merge_denial_errors(answer: &mut m::$response, refused: m::$response) {
                 answer.$field.extend(refused.$field);
             }
         })*

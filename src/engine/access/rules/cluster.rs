@@ -1,7 +1,7 @@
 //! Rules of requests about the complete cluster, and of those that need no right.
 
 use super::topics::filter_cluster_operations;
-use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
 use crate::access::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
 use crate::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use crate::api::{ToErrorResponse, alter_replica_log_dirs, describe_acls};
@@ -158,7 +158,7 @@ impl AuthorizableRequest for m::FindCoordinatorRequest {
             return AuthzResult::Denied(response.with_port(-1).with_error_message(None).into());
         }
         let mut results = Vec::new();
-        remove_denied(&mut self.coordinator_keys, |key| {
+        take_denied_items(&mut self.coordinator_keys, |key| {
             let error = denied(key);
             results.extend(error.map(|error| {
                 let coordinator = Coordinator::default().with_key(key.clone()).with_error_code(error.code());
@@ -166,10 +166,12 @@ impl AuthorizableRequest for m::FindCoordinatorRequest {
             }));
             error.is_some()
         });
-        AuthzResult::allow_except(results, |results| m::FindCoordinatorResponse::default().with_coordinators(results))
+        AuthzResult::allow_partially(results, |results| {
+            m::FindCoordinatorResponse::default().with_coordinators(results)
+        })
     }
 
-    fn merge_denied(response: &mut m::FindCoordinatorResponse, refused: m::FindCoordinatorResponse) {
+    fn merge_denial_errors(response: &mut m::FindCoordinatorResponse, refused: m::FindCoordinatorResponse) {
         response.coordinators.extend(refused.coordinators);
     }
 }

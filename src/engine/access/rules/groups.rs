@@ -1,6 +1,6 @@
 //! Rules of requests about groups and their offsets.
 
-use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
 use crate::access::acl::Operation::{Delete, Describe, Read};
 use crate::access::acl::ResourceType;
 use crate::api::visible::{GROUP_OPERATIONS, OPERATIONS_OMITTED};
@@ -111,8 +111,8 @@ impl AuthorizableRequest for StreamsGroupDescribeRequest {
     type Response = StreamsGroupDescribeResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = remove_denied(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
-        AuthzResult::allow_except(denied, |denied| {
+        let denied = take_denied_items(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
+        AuthzResult::allow_partially(denied, |denied| {
             let group = |group_id| DescribedStreamsGroup {
                 group_id,
                 error_code: GROUP_AUTH_FAILED,
@@ -148,7 +148,7 @@ impl AuthorizableRequest for StreamsGroupDescribeRequest {
         }
     }
 
-    fn merge_denied(response: &mut StreamsGroupDescribeResponse, denied: StreamsGroupDescribeResponse) {
+    fn merge_denial_errors(response: &mut StreamsGroupDescribeResponse, denied: StreamsGroupDescribeResponse) {
         response.groups.extend(denied.groups);
     }
 }
@@ -157,9 +157,9 @@ impl AuthorizableRequest for DescribeGroupsRequest {
     type Response = DescribeGroupsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = remove_denied(&mut self.groups, |id| !rights.allows_group(Describe, id));
+        let denied = take_denied_items(&mut self.groups, |id| !rights.allows_group(Describe, id));
         let group = |id: GroupId| DescribedGroup::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED);
-        AuthzResult::allow_except(denied, |denied| {
+        AuthzResult::allow_partially(denied, |denied| {
             DescribeGroupsResponse::default().with_groups(denied.into_iter().map(group).collect())
         })
     }
@@ -171,7 +171,7 @@ impl AuthorizableRequest for DescribeGroupsRequest {
         }
     }
 
-    fn merge_denied(response: &mut DescribeGroupsResponse, denied: DescribeGroupsResponse) {
+    fn merge_denial_errors(response: &mut DescribeGroupsResponse, denied: DescribeGroupsResponse) {
         response.groups.extend(denied.groups);
     }
 }
@@ -180,10 +180,10 @@ impl AuthorizableRequest for ConsumerGroupDescribeRequest {
     type Response = ConsumerGroupDescribeResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = remove_denied(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
+        let denied = take_denied_items(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
         let group =
             |id: GroupId| DescribedConsumerGroup::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED);
-        AuthzResult::allow_except(denied, |denied| {
+        AuthzResult::allow_partially(denied, |denied| {
             ConsumerGroupDescribeResponse::default().with_groups(denied.into_iter().map(group).collect())
         })
     }
@@ -210,7 +210,7 @@ impl AuthorizableRequest for ConsumerGroupDescribeRequest {
         }
     }
 
-    fn merge_denied(response: &mut ConsumerGroupDescribeResponse, denied: ConsumerGroupDescribeResponse) {
+    fn merge_denial_errors(response: &mut ConsumerGroupDescribeResponse, denied: ConsumerGroupDescribeResponse) {
         response.groups.extend(denied.groups);
     }
 }
@@ -233,14 +233,14 @@ impl AuthorizableRequest for DeleteGroupsRequest {
     type Response = DeleteGroupsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = remove_denied(&mut self.groups_names, |id| !rights.allows_group(Delete, id));
+        let denied = take_denied_items(&mut self.groups_names, |id| !rights.allows_group(Delete, id));
         let group = |id: GroupId| DeletableGroupResult::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED);
-        AuthzResult::allow_except(denied, |denied| {
+        AuthzResult::allow_partially(denied, |denied| {
             DeleteGroupsResponse::default().with_results(denied.into_iter().map(group).collect())
         })
     }
 
-    fn merge_denied(response: &mut DeleteGroupsResponse, denied: DeleteGroupsResponse) {
+    fn merge_denial_errors(response: &mut DeleteGroupsResponse, denied: DeleteGroupsResponse) {
         response.results.extend(denied.results);
     }
 }
@@ -271,18 +271,18 @@ impl AuthorizableRequest for OffsetCommitRequest {
         if !rights.allows_group(Read, &self.group_id) {
             return AuthzResult::Denied(response(std::mem::take(&mut self.topics), GROUP_AUTH_FAILED).into());
         }
-        let denied = remove_denied(&mut self.topics, |topic| {
+        let denied = take_denied_items(&mut self.topics, |topic| {
             resolve_topic_name(rights, version >= TOPIC_IDS_FROM, &topic.name)
                 .is_some_and(|name| !rights.allows_topic(Read, name))
         });
         match self.topics.is_empty() {
             // Without a request to the coordinator (`handleOffsetCommitRequest`).
             true => AuthzResult::Denied(response(denied, TOPIC_AUTH_FAILED).into()),
-            false => AuthzResult::allow_except(denied, |denied| response(denied, TOPIC_AUTH_FAILED)),
+            false => AuthzResult::allow_partially(denied, |denied| response(denied, TOPIC_AUTH_FAILED)),
         }
     }
 
-    fn merge_denied(response: &mut OffsetCommitResponse, denied: OffsetCommitResponse) {
+    fn merge_denial_errors(response: &mut OffsetCommitResponse, denied: OffsetCommitResponse) {
         response.topics.extend(denied.topics);
     }
 }
@@ -292,7 +292,7 @@ impl AuthorizableRequest for OffsetFetchRequest {
 
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
         if version < 8 {
-            return authorize_single_group(self, rights, version);
+            return authorize_legacy_offset_fetch(self, rights, version);
         }
         let mut results = Vec::new();
         self.groups.retain_mut(|group| {
@@ -307,7 +307,7 @@ impl AuthorizableRequest for OffsetFetchRequest {
             }
             true
         });
-        AuthzResult::allow_except(results, |results| OffsetFetchResponse::default().with_groups(results))
+        AuthzResult::allow_partially(results, |results| OffsetFetchResponse::default().with_groups(results))
     }
 
     /// For a request for all topics: returns only those that the client may describe.
@@ -323,7 +323,7 @@ impl AuthorizableRequest for OffsetFetchRequest {
         }
     }
 
-    fn merge_denied(response: &mut OffsetFetchResponse, denied: OffsetFetchResponse) {
+    fn merge_denial_errors(response: &mut OffsetFetchResponse, denied: OffsetFetchResponse) {
         response.topics.extend(denied.topics);
         for group in denied.groups {
             match response.groups.iter_mut().find(|existing| existing.group_id == group.group_id) {
@@ -342,7 +342,7 @@ fn remove_denied_topics(
     group: &mut OffsetFetchRequestGroup,
 ) -> Vec<OffsetFetchResponseTopics> {
     let Some(topics) = &mut group.topics else { return Vec::new() };
-    let denied = remove_denied(topics, |topic| {
+    let denied = take_denied_items(topics, |topic| {
         resolve_topic_name(rights, has_ids, &topic.name).is_some_and(|name| !rights.allows_topic(Describe, name))
     });
     let partition = |index: &i32| {
@@ -359,7 +359,7 @@ fn remove_denied_topics(
 }
 
 /// Versions before 8 request one group. Before version 2 only partitions have errors.
-fn authorize_single_group(request: &mut OffsetFetchRequest, rights: &Authorizer, version: i16) -> AuthzResult {
+fn authorize_legacy_offset_fetch(request: &mut OffsetFetchRequest, rights: &Authorizer, version: i16) -> AuthzResult {
     let topic = |name: TopicName, numbers: &[i32], error| {
         let partition = |index: &i32| {
             OffsetFetchResponsePartition::default()
@@ -383,8 +383,8 @@ fn authorize_single_group(request: &mut OffsetFetchRequest, rights: &Authorizer,
         return AuthzResult::Denied(response.into());
     }
     let Some(topics) = &mut request.topics else { return AuthzResult::Allowed };
-    let denied = remove_denied(topics, |topic| !rights.allows_topic(Describe, &topic.name));
-    AuthzResult::allow_except(denied, |denied| {
+    let denied = take_denied_items(topics, |topic| !rights.allows_topic(Describe, &topic.name));
+    AuthzResult::allow_partially(denied, |denied| {
         let topics =
             denied.into_iter().map(|requested| topic(requested.name, &requested.partition_indexes, TOPIC_AUTH_FAILED));
         OffsetFetchResponse::default().with_topics(topics.collect())
@@ -398,8 +398,8 @@ impl AuthorizableRequest for OffsetDeleteRequest {
         if !rights.allows_group(Delete, &self.group_id) {
             return AuthzResult::Denied(OffsetDeleteResponse::default().with_error_code(GROUP_AUTH_FAILED).into());
         }
-        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
-        AuthzResult::allow_except(denied, |denied| {
+        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
+        AuthzResult::allow_partially(denied, |denied| {
             let partition = |index| {
                 OffsetDeleteResponsePartition::default().with_partition_index(index).with_error_code(TOPIC_AUTH_FAILED)
             };
@@ -412,7 +412,7 @@ impl AuthorizableRequest for OffsetDeleteRequest {
         })
     }
 
-    fn merge_denied(response: &mut OffsetDeleteResponse, denied: OffsetDeleteResponse) {
+    fn merge_denial_errors(response: &mut OffsetDeleteResponse, denied: OffsetDeleteResponse) {
         if response.error_code == 0 {
             response.topics.extend(denied.topics);
         }

@@ -2,7 +2,7 @@
 //!
 //! A request has up to three checks. [`AuthorizableRequest::authorize`] runs before the handler: it refuses the request, or
 //! removes the parts that the client has
-//! no right to. [`AuthorizableRequest::filter_response`] removes from the response what the client must not see. [`AuthorizableRequest::merge_denied`]
+//! no right to. [`AuthorizableRequest::filter_response`] removes from the response what the client must not see. [`AuthorizableRequest::merge_denial_errors`]
 //! adds the errors of the removed parts. A handler checks rights itself only for topics that the request does not name: those of a session, a regular
 //! expression or a group's topology.
 //!
@@ -107,7 +107,7 @@ impl<'a> Authorizer<'a> {
 
     /// Whether it may read a topic that is given by name or id. True for an unknown id, so the caller has to look the
     /// topic up in the same metadata.
-    pub fn allows_read(&self, name: &str, id: Uuid) -> bool {
+    pub fn allows_topic_read(&self, name: &str, id: Uuid) -> bool {
         self.topic_name(name, id).is_none_or(|name| self.allows_topic(Operation::Read, name))
     }
 
@@ -166,7 +166,7 @@ impl AuthzResult {
     }
 
     /// Allows a request without its refused parts.
-    fn allow_except<T, A: Into<Response>>(denied: Vec<T>, response: impl FnOnce(Vec<T>) -> A) -> AuthzResult {
+    fn allow_partially<T, A: Into<Response>>(denied: Vec<T>, response: impl FnOnce(Vec<T>) -> A) -> AuthzResult {
         if denied.is_empty() { AuthzResult::Allowed } else { AuthzResult::Partial(response(denied).into()) }
     }
 }
@@ -182,7 +182,7 @@ pub(crate) trait AuthorizableRequest {
     fn filter_response(_response: &mut Self::Response, _rights: &Authorizer, _version: i16) {}
 
     /// Adds the errors of the removed parts to the response.
-    fn merge_denied(_response: &mut Self::Response, _refused: Self::Response) {}
+    fn merge_denial_errors(_response: &mut Self::Response, _refused: Self::Response) {}
 }
 
 macro_rules! define_rules {
@@ -198,7 +198,7 @@ macro_rules! define_rules {
                 (Response::$name(response), refused) => {
                     <kafkarium_protocol::messages::$request as AuthorizableRequest>::filter_response(response, authorizer, version);
                     if let Some(Response::$name(refused)) = refused {
-                        <kafkarium_protocol::messages::$request as AuthorizableRequest>::merge_denied(response, refused);
+                        <kafkarium_protocol::messages::$request as AuthorizableRequest>::merge_denial_errors(response, refused);
                     }
                 }
             )* }
@@ -208,6 +208,6 @@ macro_rules! define_rules {
 for_each_api!(define_rules);
 
 /// Removes the refused items of a list and returns them.
-fn remove_denied<T>(list: &mut Vec<T>, is_denied: impl FnMut(&mut T) -> bool) -> Vec<T> {
+fn take_denied_items<T>(list: &mut Vec<T>, is_denied: impl FnMut(&mut T) -> bool) -> Vec<T> {
     list.extract_if(.., is_denied).collect()
 }

@@ -1,6 +1,6 @@
 //! Rules of requests about share groups and their records (KIP-932).
 
-use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
 use crate::access::acl::Operation::{ClusterAction, Delete, Describe, Read};
 use crate::access::acl::ResourceType;
 use crate::api::share_group_state::{ShareStateApiRequest, error_response};
@@ -34,13 +34,13 @@ impl AuthorizableRequest for m::ShareGroupDescribeRequest {
     type Response = m::ShareGroupDescribeResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = remove_denied(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
+        let denied = take_denied_items(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
         let group = |id: GroupId| {
             m::share_group_describe_response::DescribedGroup::default()
                 .with_group_id(id)
                 .with_error_code(GROUP_AUTH_FAILED)
         };
-        AuthzResult::allow_except(denied, |denied| {
+        AuthzResult::allow_partially(denied, |denied| {
             m::ShareGroupDescribeResponse::default().with_groups(denied.into_iter().map(group).collect())
         })
     }
@@ -66,7 +66,7 @@ impl AuthorizableRequest for m::ShareGroupDescribeRequest {
         }
     }
 
-    fn merge_denied(response: &mut m::ShareGroupDescribeResponse, denied: m::ShareGroupDescribeResponse) {
+    fn merge_denial_errors(response: &mut m::ShareGroupDescribeResponse, denied: m::ShareGroupDescribeResponse) {
         response.groups.extend(denied.groups);
     }
 }
@@ -130,7 +130,7 @@ impl AuthorizableRequest for m::DescribeShareGroupOffsetsRequest {
                 return false;
             }
             let Some(topics) = &mut group.topics else { return true };
-            let denied = remove_denied(topics, |topic| !rights.allows_topic(Describe, &topic.topic_name));
+            let denied = take_denied_items(topics, |topic| !rights.allows_topic(Describe, &topic.topic_name));
             if !denied.is_empty() {
                 let topics = denied.into_iter().map(|topic| {
                     response::DescribeShareGroupOffsetsResponseTopic::default()
@@ -141,7 +141,7 @@ impl AuthorizableRequest for m::DescribeShareGroupOffsetsRequest {
             }
             true
         });
-        AuthzResult::allow_except(results, |results| {
+        AuthzResult::allow_partially(results, |results| {
             m::DescribeShareGroupOffsetsResponse::default().with_groups(results)
         })
     }
@@ -153,7 +153,10 @@ impl AuthorizableRequest for m::DescribeShareGroupOffsetsRequest {
         }
     }
 
-    fn merge_denied(response: &mut m::DescribeShareGroupOffsetsResponse, denied: m::DescribeShareGroupOffsetsResponse) {
+    fn merge_denial_errors(
+        response: &mut m::DescribeShareGroupOffsetsResponse,
+        denied: m::DescribeShareGroupOffsetsResponse,
+    ) {
         for group in denied.groups {
             match response.groups.iter_mut().find(|existing| existing.group_id == group.group_id) {
                 // A group with an error has no topics.
@@ -174,8 +177,8 @@ impl AuthorizableRequest for m::AlterShareGroupOffsetsRequest {
             let denied = m::AlterShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
             return AuthzResult::Denied(denied.into());
         }
-        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
-        AuthzResult::allow_except(denied, |denied| {
+        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
+        AuthzResult::allow_partially(denied, |denied| {
             let topic = |topic: m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic| {
                 let partition = |index| {
                     wire_response::AlterShareGroupOffsetsResponsePartition::default()
@@ -192,7 +195,10 @@ impl AuthorizableRequest for m::AlterShareGroupOffsetsRequest {
         })
     }
 
-    fn merge_denied(response: &mut m::AlterShareGroupOffsetsResponse, denied: m::AlterShareGroupOffsetsResponse) {
+    fn merge_denial_errors(
+        response: &mut m::AlterShareGroupOffsetsResponse,
+        denied: m::AlterShareGroupOffsetsResponse,
+    ) {
         response.responses.extend(denied.responses);
     }
 }
@@ -206,15 +212,18 @@ impl AuthorizableRequest for m::DeleteShareGroupOffsetsRequest {
             let denied = m::DeleteShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
             return AuthzResult::Denied(denied.into());
         }
-        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
-        AuthzResult::allow_except(denied, |denied| {
+        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
+        AuthzResult::allow_partially(denied, |denied| {
             let topic = |name: TopicName| Topic::default().with_topic_name(name).with_error_code(TOPIC_AUTH_FAILED);
             let topics = denied.into_iter().map(|requested| topic(requested.topic_name)).collect();
             m::DeleteShareGroupOffsetsResponse::default().with_responses(topics)
         })
     }
 
-    fn merge_denied(response: &mut m::DeleteShareGroupOffsetsResponse, denied: m::DeleteShareGroupOffsetsResponse) {
+    fn merge_denial_errors(
+        response: &mut m::DeleteShareGroupOffsetsResponse,
+        denied: m::DeleteShareGroupOffsetsResponse,
+    ) {
         response.responses.extend(denied.responses);
     }
 }

@@ -1,6 +1,6 @@
 //! Rules of requests about topics and their records.
 
-use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
 use crate::access::acl::Operation::{ClusterAction, Create, Delete, Describe, Read, Write};
 use crate::access::acl::{CLUSTER_NAME, ResourceType};
 use crate::api::visible::{CLUSTER_OPERATIONS, OPERATIONS_OMITTED, TOPIC_OPERATIONS};
@@ -34,7 +34,7 @@ impl AuthorizableRequest for ProduceRequest {
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let mut records =
             self.topic_data.iter().flat_map(|topic| &topic.partition_data).filter_map(|data| data.records.as_ref());
-        if records.any(is_transactional) {
+        if records.any(has_transactional_records) {
             let id = self.transactional_id.as_ref();
             if !id.is_some_and(|id| rights.allows_transactional_id(Write, id)) {
                 let error = ErrorCode::TransactionalIdAuthorizationFailed;
@@ -44,23 +44,23 @@ impl AuthorizableRequest for ProduceRequest {
             }
         }
         // The request may wait behind a transaction's verification, and an unknown id may be known by then.
-        let denied = remove_denied(&mut self.topic_data, |topic| {
+        let denied = take_denied_items(&mut self.topic_data, |topic| {
             rights.topic_name(&topic.name, topic.topic_id).is_none_or(|name| !rights.allows_topic(Write, name))
         });
         let error = |topic: &TopicProduceData| match rights.topic_name(&topic.name, topic.topic_id) {
             Some(_) => ErrorCode::TopicAuthorizationFailed,
             None => ErrorCode::UnknownTopicId,
         };
-        AuthzResult::allow_except(denied, |denied| produce_error_response(denied, error))
+        AuthzResult::allow_partially(denied, |denied| produce_error_response(denied, error))
     }
 
-    fn merge_denied(response: &mut ProduceResponse, denied: ProduceResponse) {
+    fn merge_denial_errors(response: &mut ProduceResponse, denied: ProduceResponse) {
         response.responses.extend(denied.responses);
     }
 }
 
 /// Whether records belong to a transaction. An invalid batch is refused later for every client.
-fn is_transactional(records: &Bytes) -> bool {
+fn has_transactional_records(records: &Bytes) -> bool {
     Batch::parse_single(records).is_ok_and(|batch| batch.header.is_transactional())
 }
 
@@ -100,8 +100,8 @@ impl AuthorizableRequest for ListOffsetsRequest {
     type Response = ListOffsetsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
-        AuthzResult::allow_except(denied, |denied| {
+        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
+        AuthzResult::allow_partially(denied, |denied| {
             let partition = |index| {
                 ListOffsetsPartitionResponse::default().with_partition_index(index).with_error_code(TOPIC_AUTH_FAILED)
             };
@@ -114,7 +114,7 @@ impl AuthorizableRequest for ListOffsetsRequest {
         })
     }
 
-    fn merge_denied(response: &mut ListOffsetsResponse, denied: ListOffsetsResponse) {
+    fn merge_denial_errors(response: &mut ListOffsetsResponse, denied: ListOffsetsResponse) {
         response.topics.extend(denied.topics);
     }
 }
@@ -128,7 +128,7 @@ impl AuthorizableRequest for MetadataRequest {
         };
         let creates = rights.config.auto_create_topics_enable && (version < 4 || self.allow_auto_topic_creation);
         let may_create_any = rights.allows_cluster(Create);
-        let denied = remove_denied(topics, |topic| {
+        let denied = take_denied_items(topics, |topic| {
             let given = topic.name.as_ref().map_or("", |name| name.0.as_str());
             let Some(name) = rights.topic_name(given, topic.topic_id) else { return false };
             let may_create = || {
@@ -141,7 +141,7 @@ impl AuthorizableRequest for MetadataRequest {
             // In version 0 an empty list means all.
             return AuthzResult::Denied(metadata_error_response(denied, version).into());
         }
-        AuthzResult::allow_except(denied, |denied| metadata_error_response(denied, version))
+        AuthzResult::allow_partially(denied, |denied| metadata_error_response(denied, version))
     }
 
     /// A topic that the client may not describe looks as if it did not exist.
@@ -158,7 +158,7 @@ impl AuthorizableRequest for MetadataRequest {
         filter_cluster_operations(&mut response.cluster_authorized_operations, rights);
     }
 
-    fn merge_denied(response: &mut MetadataResponse, denied: MetadataResponse) {
+    fn merge_denial_errors(response: &mut MetadataResponse, denied: MetadataResponse) {
         response.topics.extend(denied.topics);
     }
 }
@@ -201,7 +201,7 @@ impl AuthorizableRequest for DescribeTopicPartitionsRequest {
                 false => AuthzResult::Allowed,
             };
         }
-        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
+        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
         let topic = |topic: TopicRequest| {
             DescribeTopicPartitionsResponseTopic::default()
                 .with_error_code(TOPIC_AUTH_FAILED)
@@ -212,7 +212,7 @@ impl AuthorizableRequest for DescribeTopicPartitionsRequest {
         };
         match self.topics.is_empty() {
             true => AuthzResult::Denied(response(denied).into()),
-            false => AuthzResult::allow_except(denied, response),
+            false => AuthzResult::allow_partially(denied, response),
         }
     }
 
@@ -225,7 +225,7 @@ impl AuthorizableRequest for DescribeTopicPartitionsRequest {
         }
     }
 
-    fn merge_denied(response: &mut DescribeTopicPartitionsResponse, denied: DescribeTopicPartitionsResponse) {
+    fn merge_denial_errors(response: &mut DescribeTopicPartitionsResponse, denied: DescribeTopicPartitionsResponse) {
         response.topics.extend(denied.topics);
     }
 }
@@ -234,8 +234,8 @@ impl AuthorizableRequest for DeleteRecordsRequest {
     type Response = DeleteRecordsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Delete, &topic.name));
-        AuthzResult::allow_except(denied, |denied| {
+        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Delete, &topic.name));
+        AuthzResult::allow_partially(denied, |denied| {
             let partition = |index| {
                 DeleteRecordsPartitionResult::default()
                     .with_partition_index(index)
@@ -251,7 +251,7 @@ impl AuthorizableRequest for DeleteRecordsRequest {
         })
     }
 
-    fn merge_denied(response: &mut DeleteRecordsResponse, denied: DeleteRecordsResponse) {
+    fn merge_denial_errors(response: &mut DeleteRecordsResponse, denied: DeleteRecordsResponse) {
         response.topics.extend(denied.topics);
     }
 }
@@ -263,8 +263,8 @@ impl AuthorizableRequest for OffsetForLeaderEpochRequest {
         if rights.allows_cluster(ClusterAction) {
             return AuthzResult::Allowed;
         }
-        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.topic));
-        AuthzResult::allow_except(denied, |denied| {
+        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.topic));
+        AuthzResult::allow_partially(denied, |denied| {
             let partition = |index| EpochEndOffset::default().with_partition(index).with_error_code(TOPIC_AUTH_FAILED);
             let topics = denied.into_iter().map(|topic| {
                 let partitions = topic.partitions.iter().map(|requested| partition(requested.partition)).collect();
@@ -274,7 +274,7 @@ impl AuthorizableRequest for OffsetForLeaderEpochRequest {
         })
     }
 
-    fn merge_denied(response: &mut OffsetForLeaderEpochResponse, denied: OffsetForLeaderEpochResponse) {
+    fn merge_denial_errors(response: &mut OffsetForLeaderEpochResponse, denied: OffsetForLeaderEpochResponse) {
         response.topics.extend(denied.topics);
     }
 }
@@ -283,8 +283,8 @@ impl AuthorizableRequest for DescribeProducersRequest {
     type Response = DescribeProducersResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
-        AuthzResult::allow_except(denied, |denied| {
+        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
+        AuthzResult::allow_partially(denied, |denied| {
             let partition = |index: &i32| {
                 PartitionResponse::default()
                     .with_partition_index(*index)
@@ -299,7 +299,7 @@ impl AuthorizableRequest for DescribeProducersRequest {
         })
     }
 
-    fn merge_denied(response: &mut DescribeProducersResponse, denied: DescribeProducersResponse) {
+    fn merge_denial_errors(response: &mut DescribeProducersResponse, denied: DescribeProducersResponse) {
         response.topics.extend(denied.topics);
     }
 }

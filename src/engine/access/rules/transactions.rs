@@ -1,6 +1,6 @@
 //! Rules of requests about producers and transactions.
 
-use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
 use crate::access::acl::Operation::{Alter, ClusterAction, Describe, IdempotentWrite, Read, Write};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::add_partitions_to_txn_response::{
@@ -151,14 +151,14 @@ impl AuthorizableRequest for TxnOffsetCommitRequest {
         if let Some(error) = error {
             return AuthzResult::Denied(response(std::mem::take(&mut self.topics), error).into());
         }
-        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
+        let denied = take_denied_items(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
         match self.topics.is_empty() {
             true => AuthzResult::Denied(response(denied, TOPIC_AUTH_FAILED).into()),
-            false => AuthzResult::allow_except(denied, |denied| response(denied, TOPIC_AUTH_FAILED)),
+            false => AuthzResult::allow_partially(denied, |denied| response(denied, TOPIC_AUTH_FAILED)),
         }
     }
 
-    fn merge_denied(response: &mut TxnOffsetCommitResponse, denied: TxnOffsetCommitResponse) {
+    fn merge_denial_errors(response: &mut TxnOffsetCommitResponse, denied: TxnOffsetCommitResponse) {
         response.topics.extend(denied.topics);
     }
 }
@@ -167,11 +167,11 @@ impl AuthorizableRequest for DescribeTransactionsRequest {
     type Response = DescribeTransactionsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = remove_denied(&mut self.transactional_ids, |id| !rights.allows_transactional_id(Describe, id));
+        let denied = take_denied_items(&mut self.transactional_ids, |id| !rights.allows_transactional_id(Describe, id));
         let state = |id: TransactionalId| {
             TransactionState::default().with_transactional_id(id).with_error_code(TXN_ID_AUTH_FAILED)
         };
-        AuthzResult::allow_except(denied, |denied| {
+        AuthzResult::allow_partially(denied, |denied| {
             DescribeTransactionsResponse::default().with_transaction_states(denied.into_iter().map(state).collect())
         })
     }
@@ -182,7 +182,7 @@ impl AuthorizableRequest for DescribeTransactionsRequest {
         }
     }
 
-    fn merge_denied(response: &mut DescribeTransactionsResponse, denied: DescribeTransactionsResponse) {
+    fn merge_denial_errors(response: &mut DescribeTransactionsResponse, denied: DescribeTransactionsResponse) {
         response.transaction_states.extend(denied.transaction_states);
     }
 }

@@ -234,7 +234,7 @@ fn a_removed_right_ends_at_the_next_request() {
         for index in 0..requests::all_requests(Uuid::nil(), version).len() {
             // DeleteTopics succeeds with its right, so the topic's id changes.
             let current = |cluster: &mut Cluster| {
-                if cluster.broker().image().topic_by_name("orders").is_none() {
+                if cluster.broker().metadata_image().topic_by_name("orders").is_none() {
                     cluster.add_topic("orders");
                 }
                 requests::all_requests(cluster.topic_id("orders"), version).swap_remove(index)

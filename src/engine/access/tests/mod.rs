@@ -126,7 +126,7 @@ impl Cluster {
     }
 
     fn topic_id(&self, name: &str) -> Uuid {
-        self.broker().image().topic_ids[name].0
+        self.broker().metadata_image().topic_ids[name].0
     }
 
     /// Removes all ACLs, and allows `User:app` these operations.
@@ -356,7 +356,7 @@ fn a_regex_matches_only_topics_that_the_member_may_describe() {
     assert_eq!(refused.error_code, ErrorCode::TopicAuthorizationFailed.code());
     let all = heartbeat.with_subscribed_topic_regex(Some(to_str_bytes(".*")));
     let joined = call!(cluster, ConsumerGroupHeartbeat, 1, all);
-    let orders = cluster.broker().image().topic_ids["orders"].0;
+    let orders = cluster.broker().metadata_image().topic_ids["orders"].0;
     let assigned = joined.assignment.expect("it has joined").topic_partitions;
     assert_eq!(assigned.iter().map(|topic| topic.topic_id).collect::<Vec<_>>(), [orders]);
 }

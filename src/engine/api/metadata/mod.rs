@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 impl BrokerWideRequestHandler for MetadataRequest {
     /// Responds, and requests the creation of missing topics where that is allowed.
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        let response = build_response(&broker.metadata_view(), &caller.header, &request);
+        let response = build_response(&broker.metadata_context(), &caller.header, &request);
         broker.auto_create_topics(cx, &caller.header, &request);
         cx.respond(caller.token, response);
     }
@@ -137,8 +137,8 @@ impl MetadataResponseTopicBuilder<'_> {
         if self.version == 0 {
             // The oldest clients assume that they can reach all listed replicas.
             let before = replicas.len();
-            replicas.retain(|replica| visible::is_visible(self.image, BrokerId::from(*replica)));
-            isr.retain(|member| visible::is_visible(self.image, BrokerId::from(*member)));
+            replicas.retain(|replica| visible::is_broker_visible(self.image, BrokerId::from(*replica)));
+            isr.retain(|member| visible::is_broker_visible(self.image, BrokerId::from(*member)));
             if replicas.len() < before {
                 error = error.or(Some(ErrorCode::ReplicaNotAvailable));
             }

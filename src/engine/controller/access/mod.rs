@@ -45,7 +45,7 @@ impl ToErrorResponse for CreateAclsRequest {
 }
 
 impl ControllerRequestHandler for CreateAclsRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         if !context.draft.config.has_authorizer {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
             return build_create_acls_response(self.creations.iter().map(|_| disabled()));
@@ -109,7 +109,7 @@ impl ToErrorResponse for DeleteAclsRequest {
 }
 
 impl ControllerRequestHandler for DeleteAclsRequest {
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         let image = context.draft.image;
         if !context.draft.config.has_authorizer {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
@@ -168,13 +168,13 @@ impl ToErrorResponse for AlterUserScramCredentialsRequest {
 
 impl ControllerRequestHandler for AlterUserScramCredentialsRequest {
     /// A request can change a user only once, whatever the mechanism.
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         let mut results: BTreeMap<&str, Result<MetadataRecord, ApiError>> = BTreeMap::new();
         let deletions = self
             .deletions
             .iter()
-            .map(|one| (one.name.as_str(), build_deletion_record(context.draft, &one.name, one.mechanism)));
-        let upsertions = self.upsertions.iter().map(|one| (one.name.as_str(), build_upsertion_record(one)));
+            .map(|one| (one.name.as_str(), build_credential_deletion(context.draft, &one.name, one.mechanism)));
+        let upsertions = self.upsertions.iter().map(|one| (one.name.as_str(), build_credential_upsertion(one)));
         for (user, result) in deletions.chain(upsertions) {
             let is_new = !results.contains_key(user);
             let twice = "A user credential cannot be altered twice in the same request";
@@ -198,19 +198,19 @@ fn build_alter_credentials_response<'a>(results: impl Iterator<Item = (&'a str, 
     AlterUserScramCredentialsResponse::default().with_results(results.map(result).collect()).into()
 }
 
-fn validate_mechanism(user: &str, mechanism: i8) -> Result<SaslMechanism, ApiError> {
+fn validate_user_and_mechanism(user: &str, mechanism: i8) -> Result<SaslMechanism, ApiError> {
     if user.is_empty() {
         return Err((ErrorCode::UnacceptableCredential, "Username must not be empty".to_owned()));
     }
     mechanism_from_code(mechanism).ok_or((ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism".to_owned()))
 }
 
-fn build_deletion_record(
+fn build_credential_deletion(
     draft: &ControllerDecisionBuilder,
     user: &str,
     mechanism: i8,
 ) -> Result<MetadataRecord, ApiError> {
-    let mechanism = validate_mechanism(user, mechanism)?;
+    let mechanism = validate_user_and_mechanism(user, mechanism)?;
     if !draft.image.access.users.get(user).is_some_and(|credentials| credentials.contains_key(&mechanism)) {
         let message = "Attempt to delete a user credential that does not exist";
         return Err((ErrorCode::ResourceNotFound, message.to_owned()));
@@ -218,8 +218,8 @@ fn build_deletion_record(
     Ok(MetadataRecord::RemoveUserScramCredential { user: user.to_owned(), mechanism })
 }
 
-fn build_upsertion_record(upsertion: &ScramCredentialUpsertion) -> Result<MetadataRecord, ApiError> {
-    let mechanism = validate_mechanism(&upsertion.name, upsertion.mechanism)?;
+fn build_credential_upsertion(upsertion: &ScramCredentialUpsertion) -> Result<MetadataRecord, ApiError> {
+    let mechanism = validate_user_and_mechanism(&upsertion.name, upsertion.mechanism)?;
     let hash = mechanism.scram_hash().expect("credentials are kept for SCRAM alone");
     let iterations = u32::try_from(upsertion.iterations).unwrap_or(0);
     let message = match iterations {

@@ -139,12 +139,12 @@ fn credentials_are_set_and_deleted() {
     assert_eq!(alter(&mut cluster, &request), expected.map(|(user, error)| (user.to_owned(), error)));
     assert_eq!(cluster.image().access.users.keys().collect::<Vec<_>>(), ["app"]);
     assert_eq!(cluster.replayed_image(), *cluster.image());
-    let snapshot = cluster.image().to_bytes();
-    assert_eq!(MetadataImage::from_bytes(&snapshot).expect("it was just written"), *cluster.image());
+    let snapshot = cluster.image().to_snapshot_bytes();
+    assert_eq!(MetadataImage::from_snapshot_bytes(&snapshot).expect("it was just written"), *cluster.image());
     let request = AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion("app", 2)]);
     assert_eq!(alter(&mut cluster, &request), [("app".to_owned(), ErrorCode::ResourceNotFound)]);
     let request = AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion("app", 1)]);
     assert_eq!(alter(&mut cluster, &request), [("app".to_owned(), ErrorCode::None)]);
     assert!(cluster.image().access.users.is_empty());
-    assert!(!String::from_utf8_lossy(&cluster.image().to_bytes()).contains("access"), "a snapshot of before");
+    assert!(!String::from_utf8_lossy(&cluster.image().to_snapshot_bytes()).contains("access"), "a snapshot of before");
 }

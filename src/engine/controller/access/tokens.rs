@@ -67,7 +67,7 @@ impl ControllerRequestHandler for CreateDelegationTokenRequest {
         validate_create_token(view, caller, self)
     }
 
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         let config = context.draft.config;
         let Some(key) = &config.clients.tokens.key else {
             return self.error_response(context.version, ErrorCode::DelegationTokenAuthDisabled);
@@ -94,7 +94,7 @@ impl ControllerRequestHandler for CreateDelegationTokenRequest {
             .with_expiry_timestamp_ms(token.expires_ms)
             .with_max_timestamp_ms(token.max_ms)
             .with_token_id(to_str_bytes(&token.id))
-            .with_hmac(Bytes::from(key.hmac(&token.id)));
+            .with_hmac(Bytes::from(key.token_hmac(&token.id)));
         context.draft.push_record(MetadataRecord::DelegationToken { token });
         response.into()
     }
@@ -103,7 +103,8 @@ impl ControllerRequestHandler for CreateDelegationTokenRequest {
 /// The token with this HMAC.
 fn find_token(context: &ControllerRequestContext, hmac: &[u8]) -> Result<DelegationToken, ErrorCode> {
     let key = context.draft.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
-    let found = key.find_token(&context.draft.image.access.tokens, hmac).ok_or(ErrorCode::DelegationTokenNotFound)?;
+    let found =
+        key.find_token_by_hmac(&context.draft.image.access.tokens, hmac).ok_or(ErrorCode::DelegationTokenNotFound)?;
     Ok(found.clone())
 }
 
@@ -128,7 +129,7 @@ impl ControllerRequestHandler for RenewDelegationTokenRequest {
         check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
 
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         let mut renew = || {
             let token = find_token(context, &self.hmac)?;
             if token.is_expired(context.wall_ms) {
@@ -164,7 +165,7 @@ impl ControllerRequestHandler for ExpireDelegationTokenRequest {
         check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
 
-    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
         let mut expire = || {
             let token = find_token(context, &self.hmac)?;
             check_owner_or_renewer(context, &token)?;

@@ -192,7 +192,8 @@ fn apply_operation(
         }
         2 | 3 => {
             let given = given()?;
-            let def = config_table::find(scope_of(resource), name).filter(|def| def.kind == ConfigType::List);
+            let def = config_table::find_config_def(config_scope_of(resource), name)
+                .filter(|def| def.kind == ConfigType::List);
             let Some(def) = def else {
                 let verb = if operation == 2 { "APPEND" } else { "SUBTRACT" };
                 let message = format!("Can't {verb} to key {name} because its type is not LIST.");
@@ -220,7 +221,7 @@ fn apply_operation(
     Ok(())
 }
 
-fn scope_of(resource: &ConfigResource) -> ConfigScope {
+fn config_scope_of(resource: &ConfigResource) -> ConfigScope {
     match resource {
         ConfigResource::Topic(_) => ConfigScope::Topic,
         ConfigResource::Broker(_) | ConfigResource::Cluster => ConfigScope::Broker,
@@ -238,7 +239,7 @@ pub(super) fn validate_topic_configs(
     values: &BTreeMap<String, String>,
 ) -> Result<(), ApiError> {
     for (name, value) in values {
-        let Some(def) = config_table::find(ConfigScope::Topic, name) else {
+        let Some(def) = config_table::find_config_def(ConfigScope::Topic, name) else {
             return Err((ErrorCode::InvalidConfig, format!("Unknown topic config name: {name}")));
         };
         def.validate(value).map_err(|reason| (ErrorCode::InvalidConfig, reason))?;
@@ -266,7 +267,7 @@ fn validate_configs(
     }
     for (name, value) in after {
         // As in Kafka, unknown names are kept: plugins have their own.
-        let Some(def) = config_table::find(ConfigScope::Broker, name) else { continue };
+        let Some(def) = config_table::find_config_def(ConfigScope::Broker, name) else { continue };
         if def.update == ConfigUpdateMode::ReadOnly {
             let message = format!("Cannot update these configs dynamically: Set({name})");
             return Err((ErrorCode::InvalidRequest, message));

@@ -178,8 +178,8 @@ fn legacy_alter_configs_replaces_all_values() {
 fn a_new_min_isr_clears_the_elr_before_it_applies() {
     let mut cluster = cluster();
     let partition = cluster.create_topic("payments", &[&[1, 2, 3]]);
-    cluster.request_isr(partition, &[1, 2]);
-    cluster.request_isr(partition, &[1]);
+    cluster.request_isr_change(partition, &[1, 2]);
+    cluster.request_isr_change(partition, &[1]);
     assert_eq!(cluster.partition_state(partition).elr, broker_ids(&[2]));
     assert_eq!(alter(&mut cluster, TOPIC, "payments", &[("min.insync.replicas", SET, Some("1"))]), ErrorCode::None);
     assert!(cluster.partition_state(partition).elr.is_empty());
@@ -193,7 +193,7 @@ fn a_new_min_isr_clears_the_elr_before_it_applies() {
 fn a_new_min_isr_keeps_the_elr_of_a_partition_without_isr() {
     let mut cluster = cluster();
     let partition = cluster.create_topic("payments", &[&[1, 2]]);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     let eligible = cluster.partition_state(partition).elr.clone();
     assert_eq!(eligible, broker_ids(&[1, 2]));
     alter(&mut cluster, BROKER, "", &[("min.insync.replicas", SET, Some("1"))]);

@@ -63,7 +63,7 @@ impl BrokerHeartbeatSessions {
     pub fn from_image(image: &MetadataImage, now: Instant, timeout_ms: u64) -> BrokerHeartbeatSessions {
         let mut sessions = BrokerHeartbeatSessions { timeout_ms, by_broker: BTreeMap::new(), restart_grace_until: now };
         for (broker, registration) in &image.brokers {
-            sessions.touch(*broker, now, -1).is_fenced = registration.fenced;
+            sessions.renew(*broker, now, -1).is_fenced = registration.fenced;
         }
         sessions
     }
@@ -86,7 +86,7 @@ impl BrokerHeartbeatSessions {
         }
     }
 
-    fn touch(&mut self, broker: BrokerId, now: Instant, metadata_offset: i64) -> &mut BrokerSession {
+    fn renew(&mut self, broker: BrokerId, now: Instant, metadata_offset: i64) -> &mut BrokerSession {
         let expires_at = now.plus_millis(self.timeout_ms);
         let fresh =
             BrokerSession { expires_at, is_fenced: true, metadata_offset, shutdown_offset: None, restart: None };
@@ -138,7 +138,7 @@ pub(super) fn check_broker_epoch(
 }
 
 /// Registers a broker that has started.
-pub(super) fn register(
+pub(super) fn register_broker(
     sessions: &mut BrokerHeartbeatSessions,
     draft: &mut ControllerDecisionBuilder,
     now: Instant,
@@ -150,14 +150,14 @@ pub(super) fn register(
     if let Some(existing) = existing {
         if existing.incarnation == request.incarnation {
             // It missed the response and repeats the request: nothing has changed.
-            sessions.touch(broker, now, -1).is_fenced = existing.fenced;
+            sessions.renew(broker, now, -1).is_fenced = existing.fenced;
             return RegisterBrokerResponse { error: ErrorCode::None, broker_epoch: existing.broker_epoch };
         }
         if sessions.is_alive(broker, now) {
             if existing.directory == request.directory {
                 let is_clean = is_clean_restart(draft, existing, request);
                 sessions.shorten_after_restart(broker, now, PreviousBrokerShutdown { is_clean });
-                fence_expired(sessions, draft, now);
+                fence_expired_brokers(sessions, draft, now);
             }
             return error_response(ErrorCode::DuplicateBrokerRegistration);
         }
@@ -178,7 +178,7 @@ pub(super) fn register(
     let is_unfenced = existing.is_some_and(|existing| !existing.fenced);
     let has_left = LeaderAndIsrSweep::new(kind).run_before_registration(draft, is_unfenced);
     if is_unfenced {
-        draft.emit(EventKind::BrokerFenced { broker });
+        draft.emit_event(EventKind::BrokerFenced { broker });
     }
     if !has_left {
         return error_response(ErrorCode::OperationNotAttempted);
@@ -195,7 +195,7 @@ pub(super) fn register(
         is_controller: request.is_controller,
     });
     sessions.by_broker.remove(&broker);
-    sessions.touch(broker, now, -1);
+    sessions.renew(broker, now, -1);
     RegisterBrokerResponse { error: ErrorCode::None, broker_epoch }
 }
 
@@ -236,7 +236,7 @@ pub(super) fn handle_heartbeat(
         (false, true) => BrokerControlState::ControlledShutdown,
         (false, false) => BrokerControlState::Unfenced,
     };
-    sessions.touch(broker, now, request.current_metadata_offset);
+    sessions.renew(broker, now, request.current_metadata_offset);
     let is_caught_up = request.current_metadata_offset >= registration.broker_epoch;
     let response = |is_fenced, should_shut_down| {
         let error = ErrorCode::None;
@@ -247,10 +247,10 @@ pub(super) fn handle_heartbeat(
         return response(true, false);
     }
     damaged::on_damage_reported(draft, broker, &request.damaged);
-    let next = next_state(sessions, draft, current, request);
+    let next = next_broker_state(sessions, draft, current, request);
     let mut is_done = true;
     if next != current {
-        is_done = apply_transition(draft, broker, registration, next);
+        is_done = apply_state_transition(draft, broker, registration, next);
     } else if next == BrokerControlState::ControlledShutdown
         && !draft.is_leaving_isrs(broker)
         && has_leaderships(draft, broker)
@@ -260,7 +260,7 @@ pub(super) fn handle_heartbeat(
     }
     let has_handed_over = !draft.is_leaving_isrs(broker);
     let last_offset = draft.next_offset() - 1;
-    let session = sessions.touch(broker, now, request.current_metadata_offset);
+    let session = sessions.renew(broker, now, request.current_metadata_offset);
     session.is_fenced = matches!(next, BrokerControlState::Fenced | BrokerControlState::ShutdownNow);
     session.shutdown_offset = match next {
         BrokerControlState::ControlledShutdown if has_handed_over => {
@@ -275,7 +275,7 @@ fn has_leaderships(draft: &ControllerDecisionBuilder, broker: BrokerId) -> bool 
     draft.image.partitions().any(|(_, _, state)| state.leader == Some(broker))
 }
 
-fn next_state(
+fn next_broker_state(
     sessions: &BrokerHeartbeatSessions,
     draft: &ControllerDecisionBuilder,
     current: BrokerControlState,
@@ -303,7 +303,7 @@ fn next_state(
 }
 
 /// Returns whether the change is complete; if not, later steps continue it.
-fn apply_transition(
+fn apply_state_transition(
     draft: &mut ControllerDecisionBuilder,
     broker: BrokerId,
     registration: &BrokerImage,
@@ -318,12 +318,12 @@ fn apply_transition(
     match next {
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow if registration.fenced => true,
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow => {
-            draft.emit(EventKind::BrokerFenced { broker });
+            draft.emit_event(EventKind::BrokerFenced { broker });
             LeaderAndIsrSweep::with_fencing(IsrSweepCause::BrokerLeft(broker)).run_batch(draft)
         }
         BrokerControlState::Unfenced => {
             draft.push_record(change(Some(false), None));
-            draft.emit(EventKind::BrokerUnfenced { broker });
+            draft.emit_event(EventKind::BrokerUnfenced { broker });
             LeaderAndIsrSweep::new(IsrSweepCause::BrokerUnfenced(broker)).run_batch(draft)
         }
         BrokerControlState::ControlledShutdown => {
@@ -334,7 +334,7 @@ fn apply_transition(
 }
 
 /// Fences every broker whose session has expired.
-pub(super) fn fence_expired(
+pub(super) fn fence_expired_brokers(
     sessions: &mut BrokerHeartbeatSessions,
     draft: &mut ControllerDecisionBuilder,
     now: Instant,
@@ -349,7 +349,7 @@ pub(super) fn fence_expired(
         session.shutdown_offset = None;
         brokers.push(*broker);
         unclean.extend(session.restart.is_some_and(|restart| !restart.is_clean).then_some(*broker));
-        draft.emit(EventKind::BrokerFenced { broker: *broker });
+        draft.emit_event(EventKind::BrokerFenced { broker: *broker });
     }
     if !brokers.is_empty() {
         LeaderAndIsrSweep::with_fencing(IsrSweepCause::SessionsExpired { brokers, unclean }).run_batch(draft);
@@ -357,7 +357,7 @@ pub(super) fn fence_expired(
 }
 
 /// Removes a broker. Its replicas stay assigned, but leave ISR and ELR.
-pub(super) fn unregister(
+pub(super) fn unregister_broker(
     sessions: &mut BrokerHeartbeatSessions,
     draft: &mut ControllerDecisionBuilder,
     request: &UnregisterBrokerRequest,
@@ -370,7 +370,7 @@ pub(super) fn unregister(
             .with_error_message(Some(StrBytes::from_string(message)));
     };
     if !registration.fenced {
-        draft.emit(EventKind::BrokerFenced { broker });
+        draft.emit_event(EventKind::BrokerFenced { broker });
     }
     leaders::on_broker_unregistered(draft, broker);
     draft.push_record(MetadataRecord::UnregisterBroker { broker, broker_epoch: registration.broker_epoch });

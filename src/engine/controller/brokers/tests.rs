@@ -17,7 +17,7 @@ use uuid::Uuid;
 #[test]
 fn a_registration_is_fenced_and_its_epoch_is_its_records_offset() {
     let mut cluster = ControllerHarness::new(3);
-    let response = cluster.register(1, -1);
+    let response = cluster.register_broker(1, -1);
     assert_eq!(response.broker_epoch, cluster.end_offset() - 1);
     assert!(matches!(cluster.log.last(), Some(MetadataRecord::RegisterBroker { .. })));
     assert!(cluster.image().brokers[&BrokerId(1)].fenced);
@@ -26,7 +26,7 @@ fn a_registration_is_fenced_and_its_epoch_is_its_records_offset() {
 #[test]
 fn a_broker_is_unfenced_once_it_has_applied_its_own_registration() {
     let mut cluster = ControllerHarness::new(3);
-    let epoch = cluster.register(1, -1).broker_epoch;
+    let epoch = cluster.register_broker(1, -1).broker_epoch;
     let early = cluster.send_heartbeat(1, epoch - 1, false, false);
     assert!(early.is_fenced && !early.is_caught_up);
     assert!(cluster.last_decision.records.is_empty() && cluster.last_decision.responds_at_once);
@@ -39,7 +39,7 @@ fn a_broker_is_unfenced_once_it_has_applied_its_own_registration() {
 #[test]
 fn a_broker_that_wants_to_stay_fenced_stays_so() {
     let mut cluster = ControllerHarness::new(3);
-    cluster.register(1, -1);
+    cluster.register_broker(1, -1);
     let applied = cluster.end_offset();
     assert!(cluster.send_heartbeat(1, applied, true, false).is_fenced);
 }
@@ -67,9 +67,9 @@ fn a_repeated_registration_of_the_same_incarnation_changes_nothing() {
 #[test]
 fn another_incarnation_is_a_duplicate_until_the_session_expires() {
     let mut cluster = ControllerHarness::with_brokers(1);
-    assert_eq!(cluster.register(1, -1).error, ErrorCode::DuplicateBrokerRegistration);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
-    assert_eq!(cluster.register(1, -1).error, ErrorCode::None);
+    assert_eq!(cluster.register_broker(1, -1).error, ErrorCode::DuplicateBrokerRegistration);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
+    assert_eq!(cluster.register_broker(1, -1).error, ErrorCode::None);
 }
 
 #[test]
@@ -77,18 +77,18 @@ fn restarted_brokers_are_fenced_together_before_their_sessions_expire() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     let epochs = [1, 2, 3].map(|id| cluster.broker_epoch_of(id));
-    assert_eq!(cluster.register(1, epochs[0]).error, ErrorCode::DuplicateBrokerRegistration);
-    cluster.advance(10);
-    assert_eq!(cluster.register(2, epochs[1]).error, ErrorCode::DuplicateBrokerRegistration);
+    assert_eq!(cluster.register_broker(1, epochs[0]).error, ErrorCode::DuplicateBrokerRegistration);
+    cluster.advance_time(10);
+    assert_eq!(cluster.register_broker(2, epochs[1]).error, ErrorCode::DuplicateBrokerRegistration);
     let other_disk = DirectoryId(Uuid::from_u128(99));
     assert_eq!(cluster.register_with_directory(3, other_disk, -1).error, ErrorCode::DuplicateBrokerRegistration);
     let before = cluster.partition_state(partition).partition_epoch;
-    cluster.advance(40);
+    cluster.advance_time(40);
     let is_fenced = [1, 2, 3].map(|id| cluster.image().brokers[&BrokerId(id)].fenced);
     assert_eq!(is_fenced, [true, true, false], "another disk proves nothing");
     let state = cluster.partition_state(partition);
     assert_eq!((&state.isr, state.partition_epoch), (&broker_ids(&[3]), before + 1), "one change for both");
-    assert_eq!(cluster.register(1, epochs[0]).error, ErrorCode::None);
+    assert_eq!(cluster.register_broker(1, epochs[0]).error, ErrorCode::None);
 }
 
 #[test]
@@ -99,14 +99,17 @@ fn if_all_brokers_restart_they_are_fenced_at_once_with_one_change_per_partition(
         let epochs = [1, 2, 3].map(|id| if was_clean { cluster.broker_epoch_of(id) } else { -1 });
         for id in [1, 2, 3] {
             assert!(!cluster.image().brokers[&BrokerId(id)].fenced);
-            assert_eq!(cluster.register(id, epochs[id as usize - 1]).error, ErrorCode::DuplicateBrokerRegistration);
+            assert_eq!(
+                cluster.register_broker(id, epochs[id as usize - 1]).error,
+                ErrorCode::DuplicateBrokerRegistration
+            );
         }
         assert!(cluster.image().brokers.values().all(|broker| broker.fenced), "it waits for no other broker");
         let state = cluster.partition_state(partition).clone();
         let eligible = if was_clean { broker_ids(&[1, 2]) } else { Vec::new() };
         assert_eq!((state.leader, &state.isr, &state.elr, state.partition_epoch), (None, &Vec::new(), &eligible, 1));
         for id in [1, 2, 3] {
-            assert_eq!(cluster.register(id, epochs[id as usize - 1]).error, ErrorCode::None);
+            assert_eq!(cluster.register_broker(id, epochs[id as usize - 1]).error, ErrorCode::None);
         }
         assert_eq!(cluster.partition_state(partition), &state);
         assert!(!cluster.send_healthy_heartbeat(2).is_fenced);
@@ -125,12 +128,12 @@ fn changes_of_many_partitions_are_spread_over_steps() {
         image.partitions().filter(|(_, _, state)| state.isr.contains(&BrokerId(1))).count()
     };
     let epoch = cluster.broker_epoch_of(1);
-    cluster.expire_broker(1);
+    cluster.expire_broker_session(1);
     assert_eq!((cluster.last_decision.records.len(), has_1(&cluster)), (3, 7));
     assert!(!cluster.image().brokers[&BrokerId(1)].fenced, "it is in ISRs still");
     assert!(cluster.send_healthy_heartbeat(1).is_fenced, "the response says that it is fenced");
-    assert_eq!(cluster.register(1, epoch).error, ErrorCode::OperationNotAttempted);
-    assert_eq!(cluster.request_isr(partition, &[1, 2, 3]).error, ErrorCode::IneligibleReplica);
+    assert_eq!(cluster.register_broker(1, epoch).error, ErrorCode::OperationNotAttempted);
+    assert_eq!(cluster.request_isr_change(partition, &[1, 2, 3]).error, ErrorCode::IneligibleReplica);
     for _ in 0..3 {
         let wake = cluster.controller.next_wake().expect("there is more to decide");
         cluster.now = wake.at;
@@ -139,7 +142,7 @@ fn changes_of_many_partitions_are_spread_over_steps() {
     }
     assert_eq!(has_1(&cluster), 0);
     assert!(cluster.image().brokers[&BrokerId(1)].fenced);
-    assert_eq!(cluster.register(1, epoch).error, ErrorCode::None);
+    assert_eq!(cluster.register_broker(1, epoch).error, ErrorCode::None);
     assert_eq!(&cluster.replayed_image(), cluster.image());
 }
 
@@ -148,13 +151,13 @@ fn a_new_controller_finishes_the_sweep_of_the_previous_one() {
     let mut cluster = ControllerHarness::with_brokers(1);
     let partition = cluster.create_topic("orders", &[&[1], &[1], &[1]]);
     cluster.config.partitions_per_step = 1;
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     assert_eq!(cluster.partition_state(partition).leader, None);
     assert!(!cluster.image().brokers[&BrokerId(1)].fenced, "there was more to decide");
     cluster.replace_controller();
     assert!(!cluster.send_healthy_heartbeat(1).is_fenced, "it was there all the time");
     for _ in 0..3 {
-        cluster.advance(1);
+        cluster.advance_time(1);
     }
     assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(1)));
 }
@@ -169,7 +172,7 @@ fn a_log_directory_belongs_to_one_broker() {
 fn a_silent_broker_is_fenced_after_its_session_and_its_partitions_move() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
-    cluster.expire_broker(1);
+    cluster.expire_broker_session(1);
     let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.isr), (Some(BrokerId(2)), &broker_ids(&[2, 3])));
     assert_eq!((state.leader_epoch, state.partition_epoch), (1, 1));
@@ -182,7 +185,7 @@ fn a_silent_broker_is_fenced_after_its_session_and_its_partitions_move() {
 fn brokers_that_time_out_together_leave_one_after_the_other() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     let state = cluster.partition_state(partition);
     assert_eq!((state.leader, state.isr.len()), (None, 0));
     assert_eq!(state.elr, broker_ids(&[1, 2]), "3 left an ISR that was still large enough");
@@ -195,7 +198,7 @@ fn a_broker_stays_in_the_elr_after_a_clean_restart() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     let epoch = cluster.broker_epoch_of(2);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     cluster.start_broker(2, epoch);
     let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.isr, &state.elr), (Some(BrokerId(2)), &broker_ids(&[2]), &broker_ids(&[1])));
@@ -209,7 +212,7 @@ fn a_broker_stays_in_the_elr_after_a_clean_restart() {
 fn a_broker_leaves_isr_and_elr_after_an_unclean_restart() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     cluster.start_broker(2, -1);
     assert_eq!(cluster.partition_state(partition).elr, broker_ids(&[1]));
     assert_eq!(cluster.partition_state(partition).leader, None, "it may lack what was acknowledged");
@@ -219,7 +222,7 @@ fn a_broker_leaves_isr_and_elr_after_an_unclean_restart() {
 fn with_every_replica_unclean_the_last_known_leader_is_elected() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     cluster.start_broker(3, -1);
     cluster.start_broker(2, -1);
     assert_eq!(cluster.partition_state(partition).leader, None);
@@ -233,7 +236,7 @@ fn a_last_known_leader_with_a_new_disk_is_not_elected() {
     let mut cluster = ControllerHarness::with_brokers(1);
     let partition = cluster.create_topic("orders", &[&[1]]);
     let epoch = cluster.broker_epoch_of(1);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     assert_eq!(cluster.partition_state(partition).elr, broker_ids(&[1]));
     let other_disk = DirectoryId(Uuid::from_u128(99));
     assert_eq!(cluster.register_with_directory(1, other_disk, epoch).error, ErrorCode::None);
@@ -246,7 +249,7 @@ fn a_last_known_leader_with_a_new_disk_is_not_elected() {
 fn requests_under_an_old_broker_epoch_are_stale() {
     let mut cluster = ControllerHarness::with_brokers(2);
     let old = cluster.broker_epoch_of(1);
-    cluster.expire_broker(1);
+    cluster.expire_broker_session(1);
     cluster.start_broker(1, old);
     let request = BrokerHeartbeatRequest {
         broker: BrokerId(1),

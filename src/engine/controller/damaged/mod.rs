@@ -32,7 +32,7 @@ pub(super) fn on_broker_registered(draft: &mut ControllerDecisionBuilder, broker
         .map(|(id, end_offset, _)| (id, end_offset))
         .collect();
     for (id, end_offset) in found {
-        set_damage(draft, broker, id, end_offset, false);
+        set_replica_damage(draft, broker, id, end_offset, false);
     }
 }
 
@@ -50,13 +50,13 @@ pub(super) fn on_damage_reported(
         let reported = DamagedReplica { broker, end_offset: *end_offset };
         let is_new = |state: &PartitionState| state.replicas.contains(&broker) && !state.damaged.contains(&reported);
         if draft.partition(*id).is_some_and(is_new) {
-            set_damage(draft, broker, *id, Some(*end_offset), true);
+            set_replica_damage(draft, broker, *id, Some(*end_offset), true);
         }
     }
 }
 
 /// Marks a replica as damaged from an offset on, or as undamaged.
-fn set_damage(
+fn set_replica_damage(
     draft: &mut ControllerDecisionBuilder,
     broker: BrokerId,
     id: PartitionId,
@@ -144,7 +144,7 @@ pub(super) fn recreate_orphan_topics(draft: &mut ControllerDecisionBuilder, brok
             };
             draft.push_record(MetadataRecord::Partition { topic: id, partition: log.partition.partition, state });
         }
-        draft.emit(EventKind::TopicCreated { topic: name, id, partitions });
+        draft.emit_event(EventKind::TopicCreated { topic: name, id, partitions });
     }
 }
 

@@ -22,7 +22,7 @@ const CASES: [(&str, bool); 4] = [("1", false), ("1", true), ("2", false), ("2",
 fn killed_cluster((min_insync_replicas, are_fenced): (&str, bool)) -> (ControllerHarness, PartitionId) {
     let (mut cluster, id) = cluster(min_insync_replicas);
     if are_fenced {
-        cluster.advance(cluster.config.broker_session_timeout_ms);
+        cluster.advance_time(cluster.config.broker_session_timeout_ms);
     }
     (cluster, id)
 }
@@ -96,7 +96,7 @@ fn if_all_replicas_are_damaged_the_longest_leads_and_stays_marked() {
         let state = cluster.partition_state(id).clone();
         assert!(state.leader == Some(BrokerId(2)), "{order:?}: {state:?}");
         assert!(state.is_replica_damaged(BrokerId(2)), "it stays marked as damaged");
-        assert_eq!(cluster.request_isr(id, &[2, 1]).isr, broker_ids(&[2, 1]));
+        assert_eq!(cluster.request_isr_change(id, &[2, 1]).isr, broker_ids(&[2, 1]));
         assert_eq!(cluster.partition_state(id).damaged, [DamagedReplica { broker: BrokerId(3), end_offset: -1 }]);
     }
 }
@@ -121,7 +121,7 @@ fn a_damaged_replica_leaves_the_isr_and_restarts_in_a_new_leader_epoch() {
     let end = cluster.end_offset();
     cluster.report_damage(3, BTreeMap::from([(id, 40)]));
     assert_eq!(cluster.end_offset(), end, "a repeated report changes nothing");
-    cluster.request_isr(id, &[1, 2, 3]);
+    cluster.request_isr_change(id, &[1, 2, 3]);
     assert!(cluster.partition_state(id).damaged.is_empty());
     cluster.report_damage(1, BTreeMap::from([(id, 40)]));
     assert_eq!(cluster.partition_state(id).leader, Some(BrokerId(2)), "another leads");
@@ -133,7 +133,7 @@ fn after_a_clean_stop_only_damaged_replicas_leave_the_elr() {
     let damaged = cluster.create_topic("orders", &[&[3, 2, 1]]);
     let intact = cluster.create_topic("payments", &[&[3, 2, 1]]);
     let epoch = cluster.broker_epoch_of(3);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     assert_eq!(cluster.partition_state(intact).elr, broker_ids(&[2, 3]));
     cluster.register_with_damage(3, directory_id(3), epoch, damage(damaged, 4));
     assert!(!cluster.send_healthy_heartbeat(3).is_fenced);
@@ -147,10 +147,10 @@ fn after_a_clean_stop_only_damaged_replicas_leave_the_elr() {
 #[test]
 fn a_replica_that_left_a_working_isr_is_not_complete() {
     let (mut cluster, id) = cluster("1");
-    cluster.expire_broker(1);
+    cluster.expire_broker_session(1);
     cluster.start_broker(1, -1);
-    cluster.expire_broker(1);
-    cluster.expire_broker(3);
+    cluster.expire_broker_session(1);
+    cluster.expire_broker_session(3);
     assert_eq!(
         (cluster.partition_state(id).isr.clone(), cluster.partition_state(id).last_in_sync.clone()),
         (broker_ids(&[2]), vec![])
@@ -187,7 +187,7 @@ fn topics_that_the_metadata_has_lost_are_restored_from_their_logs() {
     assert!(cluster.image().partition(id(71)).is_none(), "its name is taken");
     assert!(cluster.image().partition(id(72)).is_none(), "one topic has a name");
     let epoch = cluster.broker_epoch_of(1);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     cluster.start_broker(1, epoch);
     assert_eq!(cluster.partition_state(id(70)).leader, Some(BrokerId(1)));
 }
@@ -200,7 +200,7 @@ fn run_random_history(cluster: &mut ControllerHarness, id: PartitionId, rng: &mu
         let is_fenced = cluster.image().brokers[&BrokerId(broker)].fenced;
         match (rng.next_between(0, 3), cluster.partition_state(id).leader) {
             (0, _) if !is_fenced => {
-                cluster.expire_broker(broker);
+                cluster.expire_broker_session(broker);
                 history.push(format!("lose {broker}"));
             }
             (1, _) if is_fenced => {
@@ -211,7 +211,7 @@ fn run_random_history(cluster: &mut ControllerHarness, id: PartitionId, rng: &mu
             (2 | 3, Some(leader)) => {
                 let alive = |id: &i32| !cluster.image().brokers[&BrokerId(*id)].fenced;
                 let isr: Vec<i32> = (1..=3).filter(|id| *id == leader.0 || (alive(id) && rng.chance(1, 2))).collect();
-                cluster.request_isr(id, &isr);
+                cluster.request_isr_change(id, &isr);
                 history.push(format!("isr {isr:?}"));
             }
             _ => {}
@@ -229,7 +229,7 @@ fn there_is_a_leader_after_all_restart_with_any_damage_on_one_broker() {
         let (mut cluster, id) = cluster(case.0);
         let mut history = run_random_history(&mut cluster, id, &mut rng);
         if case.1 {
-            cluster.advance(cluster.config.broker_session_timeout_ms);
+            cluster.advance_time(cluster.config.broker_session_timeout_ms);
         }
         let order = ORDERS[usize::try_from(rng.next_between(0, 5)).expect("small")];
         let damaged = (i32::try_from(rng.next_between(1, 3)).expect("small"), if rng.chance(1, 2) { -1 } else { 7 });

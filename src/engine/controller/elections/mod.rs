@@ -17,7 +17,7 @@ use kafkarium_protocol::ids::PartitionId;
 const MAX_ELECTIONS: usize = 1_000;
 
 /// How often leaderless partitions are checked, in milliseconds (`unclean.leader.election.interval.ms`).
-pub(super) fn unclean_interval_ms(config: &ClusterConfig) -> u64 {
+pub(super) fn unclean_election_interval_ms(config: &ClusterConfig) -> u64 {
     let set = config.properties.get("unclean.leader.election.interval.ms");
     set.and_then(|value| value.parse().ok()).unwrap_or(300_000)
 }
@@ -38,7 +38,7 @@ pub(super) fn elect_leaders(
             let mut results = Vec::with_capacity(requested.len());
             for topic in requested {
                 let partitions = topic.partitions.iter().map(|number| {
-                    let outcome = elect_partition(draft, topic.topic.0.as_str(), *number, election);
+                    let outcome = elect_partition_leader(draft, topic.topic.0.as_str(), *number, election);
                     partition_result(*number, outcome)
                 });
                 let partitions = partitions.collect();
@@ -46,7 +46,7 @@ pub(super) fn elect_leaders(
             }
             results
         }
-        None => elect_all(draft, election),
+        None => elect_all_partition_leaders(draft, election),
     };
     ElectLeadersResponse::default().with_replica_election_results(results)
 }
@@ -63,13 +63,16 @@ fn unknown_type_response(version: i16, request: &ElectLeadersRequest) -> ElectLe
 }
 
 /// Omits partitions that need no election.
-fn elect_all(draft: &mut ControllerDecisionBuilder, election: LeaderElectionType) -> Vec<ReplicaElectionResult> {
+fn elect_all_partition_leaders(
+    draft: &mut ControllerDecisionBuilder,
+    election: LeaderElectionType,
+) -> Vec<ReplicaElectionResult> {
     let image = draft.image;
     let mut results = Vec::new();
     for (name, id) in &image.topic_ids {
         let mut partitions = Vec::new();
         for number in image.topics[id].partitions.keys() {
-            let outcome = elect_partition(draft, name, *number, election);
+            let outcome = elect_partition_leader(draft, name, *number, election);
             if !matches!(outcome, Err((ErrorCode::ElectionNotNeeded, _))) {
                 partitions.push(partition_result(*number, outcome));
             }
@@ -79,7 +82,7 @@ fn elect_all(draft: &mut ControllerDecisionBuilder, election: LeaderElectionType
     results
 }
 
-fn elect_partition(
+fn elect_partition_leader(
     draft: &mut ControllerDecisionBuilder,
     topic: &str,
     number: i32,
@@ -127,7 +130,7 @@ fn topic_result(topic: TopicName, partitions: Vec<PartitionResult>) -> ReplicaEl
 }
 
 /// Elects the preferred leaders that are in sync. Returns whether all are done; if not, call it again at once.
-pub(super) fn balance_leaders(draft: &mut ControllerDecisionBuilder) -> bool {
+pub(super) fn elect_preferred_leaders(draft: &mut ControllerDecisionBuilder) -> bool {
     let image = draft.image;
     let mut elections = 0;
     for topic in image.topics.values() {

@@ -32,9 +32,9 @@ fn with_moved_leader() -> (ControllerHarness, PartitionId) {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     let epoch = cluster.broker_epoch_of(1);
-    cluster.expire_broker(1);
+    cluster.expire_broker_session(1);
     cluster.start_broker(1, epoch);
-    assert_eq!(cluster.request_isr(partition, &[1, 2, 3]).error, ErrorCode::None);
+    assert_eq!(cluster.request_isr_change(partition, &[1, 2, 3]).error, ErrorCode::None);
     assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(2)));
     (cluster, partition)
 }
@@ -52,7 +52,7 @@ fn the_preferred_leader_is_put_back_on_demand_and_only_if_needed() {
 fn a_preferred_leader_that_is_not_in_sync_is_not_available() {
     let mut cluster = ControllerHarness::with_brokers(3);
     cluster.create_topic("orders", &[&[1, 2, 3]]);
-    cluster.expire_broker(1);
+    cluster.expire_broker_session(1);
     assert_eq!(elect(&mut cluster, PREFERRED, "orders", 0), ErrorCode::PreferredLeaderNotAvailable);
 }
 
@@ -93,7 +93,7 @@ fn preferred_leaders_come_back_by_themselves_after_the_interval() {
         for id in 1..=3 {
             cluster.send_healthy_heartbeat(id);
         }
-        cluster.advance(500);
+        cluster.advance_time(500);
     }
     assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(1)));
 }
@@ -102,8 +102,8 @@ fn preferred_leaders_come_back_by_themselves_after_the_interval() {
 fn leaderless_cluster() -> (ControllerHarness, PartitionId) {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
-    cluster.request_isr(partition, &[1, 2]);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.request_isr_change(partition, &[1, 2]);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     assert_eq!(cluster.partition_state(partition).elr, broker_ids(&[1, 2]));
     cluster.start_broker(3, -1);
     assert_eq!(cluster.partition_state(partition).leader, None);
@@ -129,7 +129,7 @@ fn a_requested_unclean_election_picks_an_active_replica() {
 fn without_an_active_replica_an_unclean_election_fails() {
     let mut cluster = ControllerHarness::with_brokers(2);
     cluster.create_topic("orders", &[&[1]]);
-    cluster.expire_broker(1);
+    cluster.expire_broker_session(1);
     assert_eq!(elect(&mut cluster, UNCLEAN, "orders", 0), ErrorCode::EligibleLeadersNotAvailable);
 }
 

@@ -77,14 +77,14 @@ fn without_elr_the_last_replica_stays_in_the_isr() {
     let mut cluster = ControllerHarness::with_brokers(2);
     let partition = cluster.create_topic("orders", &[&[1, 2]]);
     let epochs = [1, 2].map(|id| cluster.broker_epoch_of(id));
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     let refused = update(&mut cluster, ELIGIBLE_LEADER_REPLICAS, 0, SAFE_DOWNGRADE);
     assert_eq!(refused, ErrorCode::InvalidUpdateVersion, "the ELR would be lost");
     cluster.start_broker(1, epochs[0]);
     cluster.start_broker(2, epochs[1]);
-    cluster.request_isr(partition, &[1, 2]);
+    cluster.request_isr_change(partition, &[1, 2]);
     assert_eq!(update(&mut cluster, ELIGIBLE_LEADER_REPLICAS, 0, SAFE_DOWNGRADE), ErrorCode::None);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.isr, &state.elr), (None, &broker_ids(&[1]), &vec![]));
     assert_eq!(&cluster.replayed_image(), cluster.image());

@@ -22,14 +22,14 @@ fn an_isr_change_returns_the_new_partition_epoch() {
     let result = cluster.alter_partition(1, item.clone());
     assert_eq!(result.error, ErrorCode::None);
     assert_eq!((result.isr, result.partition_epoch, result.leader_epoch), (broker_ids(&[1, 2]), 1, 0));
-    let back = cluster.request_isr(item.partition, &[1, 2, 3]);
+    let back = cluster.request_isr_change(item.partition, &[1, 2, 3]);
     assert_eq!((back.error, back.partition_epoch), (ErrorCode::None, 2));
 }
 
 #[test]
 fn requesting_the_current_isr_succeeds_without_a_record() {
     let (mut cluster, item) = cluster();
-    let result = cluster.request_isr(item.partition, &[1, 2, 3]);
+    let result = cluster.request_isr_change(item.partition, &[1, 2, 3]);
     assert_eq!((result.error, result.partition_epoch), (ErrorCode::None, 0));
     assert!(cluster.last_decision.records.is_empty());
 }
@@ -49,8 +49,8 @@ fn unknown_topics_and_partitions_have_different_errors() {
 fn every_check_has_its_error_and_the_first_that_fails_counts() {
     let (mut cluster, item) = cluster();
     // Raise both epochs, so that there are older and newer ones.
-    cluster.request_isr(item.partition, &[1, 2]);
-    cluster.request_isr(item.partition, &[1, 2, 3]);
+    cluster.request_isr_change(item.partition, &[1, 2]);
+    cluster.request_isr_change(item.partition, &[1, 2, 3]);
     let good = AlterPartitionItem { partition_epoch: 2, ..item };
     let isr = |members: &[i32], cluster: &ControllerHarness| -> Vec<(BrokerId, i64)> {
         members.iter().map(|id| (BrokerId(*id), cluster.broker_epoch_of(*id))).collect()
@@ -87,7 +87,7 @@ fn every_check_has_its_error_and_the_first_that_fails_counts() {
 #[test]
 fn replicas_that_are_fenced_stopping_or_of_another_incarnation_are_ineligible() {
     let (mut cluster, item) = cluster();
-    cluster.request_isr(item.partition, &[1]);
+    cluster.request_isr_change(item.partition, &[1]);
     let stale = AlterPartitionItem {
         partition_epoch: 1,
         new_isr: vec![(BrokerId(1), cluster.broker_epoch_of(1)), (BrokerId(2), cluster.broker_epoch_of(2) - 1)],
@@ -101,10 +101,10 @@ fn replicas_that_are_fenced_stopping_or_of_another_incarnation_are_ineligible() 
     let applied = cluster.end_offset() - 1;
     cluster.send_heartbeat(3, applied, false, true);
     assert!(cluster.image().brokers[&BrokerId(3)].in_controlled_shutdown);
-    assert_eq!(cluster.request_isr(item.partition, &[1, 2, 3]).error, ErrorCode::IneligibleReplica, "stopping");
+    assert_eq!(cluster.request_isr_change(item.partition, &[1, 2, 3]).error, ErrorCode::IneligibleReplica, "stopping");
     assert_eq!(cluster.partition_state(partition_of_3).leader, Some(BrokerId(1)));
-    cluster.expire_broker(2);
-    assert_eq!(cluster.request_isr(item.partition, &[1, 2]).error, ErrorCode::IneligibleReplica, "fenced");
+    cluster.expire_broker_session(2);
+    assert_eq!(cluster.request_isr_change(item.partition, &[1, 2]).error, ErrorCode::IneligibleReplica, "fenced");
 }
 
 #[test]
@@ -137,11 +137,11 @@ fn one_request_may_change_a_partition_twice_only_if_the_second_knows_of_the_firs
 fn a_recovering_leader_stays_alone_until_it_reports_recovery() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
-    cluster.advance(cluster.config.broker_session_timeout_ms);
+    cluster.advance_time(cluster.config.broker_session_timeout_ms);
     for id in [1, 2, 3] {
         cluster.start_broker(id, -1);
     }
     assert!(cluster.partition_state(partition).is_recovering);
-    assert_eq!(cluster.request_isr(partition, &[1]).error, ErrorCode::None);
+    assert_eq!(cluster.request_isr_change(partition, &[1]).error, ErrorCode::None);
     assert!(!cluster.partition_state(partition).is_recovering);
 }

@@ -7,7 +7,7 @@ use crate::controller::alter_configs::ApiError;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::controller::record::PartitionState;
-use crate::controller::topics::validate_assignment;
+use crate::controller::topics::validate_replica_assignment;
 use kafka_protocol::messages::alter_partition_reassignments_request::ReassignablePartition;
 use kafka_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
@@ -68,7 +68,7 @@ fn reassign_partition(
         None => return cancel_reassignment(draft, topic, id, &before),
         Some(target) => target.iter().map(|replica| BrokerId::from(*replica)).collect::<Vec<_>>(),
     };
-    validate_assignment(draft, &target, None)?;
+    validate_replica_assignment(draft, &target, None)?;
     let original: Vec<BrokerId> = original_replicas(&before);
     if !may_change_factor && target.len() != original.len() {
         let message = format!("The replication factor is changed from {} to {}", original.len(), target.len());

@@ -57,7 +57,7 @@ fn replicas_are_added_first_and_removed_when_all_targets_are_in_sync() {
     assert_eq!((&state.replicas, &state.isr), (&broker_ids(&[4, 2, 3, 1]), &broker_ids(&[1, 2, 3])));
     assert_eq!((&state.adding, &state.removing), (&broker_ids(&[4]), &broker_ids(&[1])));
     assert_eq!(ongoing(&mut cluster), 1);
-    let result = cluster.request_isr(partition, &[1, 2, 3, 4]);
+    let result = cluster.request_isr_change(partition, &[1, 2, 3, 4]);
     assert_eq!(result.error, ErrorCode::NewLeaderElected, "the leader that asked was taken away");
     let done = EventKind::ReassignmentDone { partition, replicas: broker_ids(&[4, 2, 3]) };
     assert!(cluster.last_decision.events.contains(&done));
@@ -103,12 +103,12 @@ fn a_reassignment_cannot_be_cancelled_while_no_original_replica_is_in_sync() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1]]);
     reassign(&mut cluster, "orders", 0, Some(&[2, 3]), true);
-    cluster.request_isr(partition, &[1, 2]);
-    cluster.expire_broker(1);
+    cluster.request_isr_change(partition, &[1, 2]);
+    cluster.expire_broker_session(1);
     assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(2)));
     assert_eq!(reassign(&mut cluster, "orders", 0, None, true), ErrorCode::InvalidReplicaAssignment);
     // Broker 1 returns uncleanly, so the partition needs its last leader.
-    cluster.expire_broker(2);
+    cluster.expire_broker_session(2);
     cluster.start_broker(1, -1);
     assert_eq!(cluster.partition_state(partition).last_known_elr, broker_ids(&[2]));
     assert_eq!(reassign(&mut cluster, "orders", 0, None, true), ErrorCode::InvalidReplicaAssignment);

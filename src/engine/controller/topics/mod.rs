@@ -69,7 +69,7 @@ pub(super) fn create_topics(
         };
         results.push(match outcome {
             Ok(plan) => {
-                let result = plan.to_result(draft, *version, result);
+                let result = plan.to_creatable_topic_result(draft, *version, result);
                 if !request.validate_only {
                     plan.write_records(draft);
                 }
@@ -95,7 +95,7 @@ struct TopicNameCollisionIndex<'a> {
 impl<'a> TopicNameCollisionIndex<'a> {
     fn new(draft: &ControllerDecisionBuilder<'a>) -> TopicNameCollisionIndex<'a> {
         let names: BTreeSet<&str> = draft.image.topic_ids.keys().map(String::as_str).collect();
-        let normalized = names.iter().map(|name| (normalize_name(name), (*name).to_owned())).collect();
+        let normalized = names.iter().map(|name| (name_collision_key(name), (*name).to_owned())).collect();
         TopicNameCollisionIndex { names, normalized }
     }
 
@@ -108,7 +108,7 @@ impl<'a> TopicNameCollisionIndex<'a> {
         if self.names.contains(name) {
             return Err((ErrorCode::TopicAlreadyExists, format!("Topic '{name}' already exists.")));
         }
-        if let Some(other) = self.normalized.get(&normalize_name(name)) {
+        if let Some(other) = self.normalized.get(&name_collision_key(name)) {
             let message = format!("Topic '{name}' collides with existing topic: {other}");
             return Err((ErrorCode::InvalidTopicException, message));
         }
@@ -116,7 +116,7 @@ impl<'a> TopicNameCollisionIndex<'a> {
     }
 }
 
-fn normalize_name(name: &str) -> String {
+fn name_collision_key(name: &str) -> String {
     name.replace('.', "_")
 }
 
@@ -129,7 +129,7 @@ struct NewTopicPlan {
 }
 
 impl NewTopicPlan {
-    fn to_result(
+    fn to_creatable_topic_result(
         &self,
         draft: &ControllerDecisionBuilder,
         version: i16,
@@ -155,7 +155,7 @@ impl NewTopicPlan {
             draft.push_record(MetadataRecord::Config { resource, key, value: Some(value) });
         }
         let partitions = i32::try_from(self.partitions.len()).expect("bounded");
-        draft.emit(EventKind::TopicCreated { topic: self.name, id, partitions });
+        draft.emit_event(EventKind::TopicCreated { topic: self.name, id, partitions });
         push_partition_records(draft, id, 0, self.partitions);
     }
 }
@@ -175,7 +175,7 @@ fn push_partition_records(
     partitions: Vec<PartitionState>,
 ) {
     for (partition, state) in (first..).zip(partitions) {
-        draft.emit(EventKind::LeaderElected {
+        draft.emit_event(EventKind::LeaderElected {
             partition: PartitionId::new(topic, partition),
             leader: state.leader,
             leader_epoch: state.leader_epoch,
@@ -210,7 +210,7 @@ fn plan_topic<'a>(
     };
     *partitions_left -= partitions.len();
     used.names.insert(name);
-    used.normalized.insert(normalize_name(name), name.to_owned());
+    used.normalized.insert(name_collision_key(name), name.to_owned());
     Ok(NewTopicPlan { id: TopicId(rng.uuid()), name: name.to_owned(), configs, partitions })
 }
 
@@ -290,7 +290,7 @@ fn plan_manual_partitions(
     for assignment in &requested.assignments {
         let number = assignment.partition_index;
         let replicas: Vec<BrokerId> = assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
-        validate_assignment(draft, &replicas, factor)?;
+        validate_replica_assignment(draft, &replicas, factor)?;
         factor = Some(replicas.len());
         if by_number.insert(number, plan_manual_partition(draft, number, replicas)?).is_some() {
             let message = format!("Found multiple manual partition assignments for partition {number}");
@@ -321,7 +321,7 @@ fn plan_manual_partition(
 }
 
 /// Whether requested replicas are valid: registered brokers, each once, as many as in other partitions.
-pub(super) fn validate_assignment(
+pub(super) fn validate_replica_assignment(
     draft: &ControllerDecisionBuilder,
     replicas: &[BrokerId],
     factor: Option<usize>,
@@ -436,7 +436,7 @@ fn plan_added_partitions(
             let mut partitions = Vec::with_capacity(more);
             for (number, assignment) in (before..).zip(assignments) {
                 let replicas: Vec<BrokerId> = assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
-                validate_assignment(draft, &replicas, Some(factor))?;
+                validate_replica_assignment(draft, &replicas, Some(factor))?;
                 partitions.push(plan_manual_partition(draft, number, replicas)?);
             }
             partitions
@@ -495,7 +495,7 @@ pub(super) fn delete_topics(
         responses.push(match permits.acquire(topic.partitions.len(), version >= STRICT_DELETE_TOPICS_FROM) {
             Ok(()) => {
                 draft.push_record(MetadataRecord::RemoveTopic { id: topic.id });
-                draft.emit(EventKind::TopicDeleted { topic: topic.name.clone() });
+                draft.emit_event(EventKind::TopicDeleted { topic: topic.name.clone() });
                 DeletableTopicResult::default().with_name(own_name).with_topic_id(topic.id.0)
             }
             Err(api_error) => refused(name, id, api_error),

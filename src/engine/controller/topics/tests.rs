@@ -89,7 +89,7 @@ fn minus_one_stands_for_the_clusters_defaults() {
 #[test]
 fn fenced_brokers_hold_replicas_that_are_not_in_sync() {
     let mut cluster = ControllerHarness::with_brokers(3);
-    cluster.expire_broker(2);
+    cluster.expire_broker_session(2);
     assert_eq!(create(&mut cluster, topic("orders", 6, 3)).0, ErrorCode::None);
     for state in cluster.image().topic_by_name("orders").expect("it was made").partitions.values() {
         assert!(state.replicas.contains(&BrokerId(2)) && !state.isr.contains(&BrokerId(2)));

@@ -84,14 +84,14 @@ pub fn join(
     }
     update.update_target_assignment();
     let owned = to_topic_ids(&subscription.owned, update.env().metadata);
-    Ok(update.reconcile(id, Some(&owned)))
+    Ok(update.reconcile_member(id, Some(&owned)))
 }
 
 /// The member that sends a request of the classic protocol.
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, also for a member of the consumer protocol, `FENCED_INSTANCE_ID` or `ILLEGAL_GENERATION`.
-pub fn check_member<'a>(
+pub fn find_classic_member<'a>(
     image: &'a ConsumerGroupImage,
     id: &str,
     instance: Option<&str>,
@@ -124,7 +124,7 @@ pub fn find_member<'a>(
 ///
 /// # Errors
 /// `INCONSISTENT_GROUP_PROTOCOL`.
-pub fn check_sync(classic: &ClassicMemberMetadata, sync: &SyncGroupParams) -> Result<(), ErrorCode> {
+pub fn check_sync_protocol(classic: &ClassicMemberMetadata, sync: &SyncGroupParams) -> Result<(), ErrorCode> {
     let chosen = classic.protocols.first().map(|(name, _)| name);
     let has_other_type = sync.protocol_type.as_deref().is_some_and(|kind| *kind != *CONSUMER_PROTOCOL_TYPE);
     let has_other_name = sync.protocol.is_some() && sync.protocol.as_ref() != chosen;

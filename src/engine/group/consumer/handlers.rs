@@ -44,11 +44,11 @@ impl GroupShard {
     }
 
     /// The part of a consumer group's state that is not in its records.
-    pub fn consumer_runtime(&self, id: &str) -> Option<&InMemoryGroupState> {
+    pub fn consumer_in_memory_state(&self, id: &str) -> Option<&InMemoryGroupState> {
         self.consumers.get(id)
     }
 
-    fn begin_consumer_update<'a>(
+    fn consumer_group_updater<'a>(
         &'a self,
         cx: &Ctx,
         context: &CoordinatorContext<'a>,
@@ -98,7 +98,7 @@ impl GroupShard {
         token: RequestToken,
     ) -> Result<(), GroupCoordinatorError> {
         let has_new_topics = self.has_metadata_changed(context, id);
-        let mut update = self.begin_consumer_update(cx, context, id);
+        let mut update = self.consumer_group_updater(cx, context, id);
         let is_new = update.image().member(&heartbeat.member).is_none();
         if self.shares.contains_key(id) {
             let message = format!("Group {id} is not a consumer group.");
@@ -108,7 +108,8 @@ impl GroupShard {
             self.upgrade_or_delete_classic(&mut update, id, heartbeat)?;
         }
         let before = group_stability_status(update.image());
-        let has_waited = self.consumers.get(id).is_some_and(|group| group.is_assignment_pending(&heartbeat.member));
+        let has_waited =
+            self.consumers.get(id).is_some_and(|group| group.is_assignment_unacknowledged(&heartbeat.member));
         let result = heartbeat::handle_heartbeat(&mut update, heartbeat, has_new_topics, has_waited)?;
         let cause = match (is_new, has_new_topics) {
             (true, _) => format!("{} joined", heartbeat.member),
@@ -118,12 +119,12 @@ impl GroupShard {
         let after = group_stability_status(update.image());
         let response = heartbeat_response(context, id, heartbeat, &result);
         let mut outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
-        outcome.events = after.events_since(before, id, &cause);
+        outcome.events = after.change_events_from(before, id, &cause);
         if let Some(waiting) = self.classic_groups.get_mut(id).filter(|_| !outcome.records.is_empty()) {
             // The group becomes a consumer group: classic members with waiting requests have to rejoin.
             waiting.fail_waiting_requests(ErrorCode::RebalanceInProgress, &mut outcome);
         }
-        self.apply_outcome(cx, context, outcome);
+        self.apply_operation_result(cx, context, outcome);
         self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause, Some(heartbeat));
         self.reset_member_timers(cx, context, id, heartbeat, &result);
         Ok(())
@@ -170,11 +171,11 @@ impl GroupShard {
         group.set_timer(
             &heartbeat.member,
             MemberTimer::Session,
-            cx.now.plus_millis(context.group_timeouts(id).session_timeout_ms),
+            cx.now.plus_millis(context.consumer_group_timeouts(id).session_timeout_ms),
         );
         group.cancel_timer(&heartbeat.member, MemberTimer::Join);
         group.cancel_timer(&heartbeat.member, MemberTimer::Sync);
-        group.set_assignment_pending(&heartbeat.member, result.is_acquiring);
+        group.set_assignment_unacknowledged(&heartbeat.member, result.is_acquiring);
         if result.current.state == MemberReconciliationState::UnrevokedPartitions {
             let timeout_ms = u64::try_from(member.rebalance_timeout_ms).unwrap_or(0);
             if result.has_state_changed {
@@ -185,7 +186,7 @@ impl GroupShard {
         } else {
             group.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
         }
-        self.reschedule(id);
+        self.reschedule_group_timer(id);
     }
 
     fn on_consumer_leave(
@@ -199,19 +200,19 @@ impl GroupShard {
         let Some(image) = self.consumer_group(id) else {
             return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, format!("Group {id} not found.")));
         };
-        let member = heartbeat::leaving_member(image, heartbeat)?;
+        let member = heartbeat::find_leaving_member_id(image, heartbeat)?;
         let response = ConsumerGroupHeartbeatResponse::default()
             .with_member_id(Some(to_str_bytes(&heartbeat.member)))
             .with_member_epoch(heartbeat.epoch);
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         if heartbeat.epoch == STATIC_LEAVE_EPOCH {
-            let mut update = self.begin_consumer_update(cx, context, id);
+            let mut update = self.consumer_group_updater(cx, context, id);
             heartbeat::leave_temporarily(&mut update, &member);
             let records = update.into_records();
             if let Some(group) = self.consumers.get_mut(id) {
                 group.cancel_timer(&member, MemberTimer::Revocation);
             }
-            self.apply_outcome(
+            self.apply_operation_result(
                 cx,
                 context,
                 GroupOperationResult { records, follow_ups, ..GroupOperationResult::default() },
@@ -233,11 +234,11 @@ impl GroupShard {
         cause: &str,
         follow_ups: Vec<GroupWriteFollowUp>,
     ) {
-        let mut update = self.begin_consumer_update(cx, context, id);
+        let mut update = self.consumer_group_updater(cx, context, id);
         let before = group_stability_status(update.image());
-        if migration::may_downgrade(update.image(), members, context.env.config) {
+        if migration::should_downgrade(update.image(), members, context.env.config) {
             let records = migration::downgrade_records(id, update, members);
-            self.apply_outcome(
+            self.apply_operation_result(
                 cx,
                 context,
                 GroupOperationResult { records, follow_ups, ..GroupOperationResult::default() },
@@ -248,14 +249,14 @@ impl GroupShard {
         }
         heartbeat::fence_members(&mut update, members);
         let after = group_stability_status(update.image());
-        let (records, events) = (update.into_records(), after.events_since(before, id, cause));
-        self.apply_outcome(
+        let (records, events) = (update.into_records(), after.change_events_from(before, id, cause));
+        self.apply_operation_result(
             cx,
             context,
             GroupOperationResult { records, follow_ups, events, ..GroupOperationResult::default() },
         );
         self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause.to_owned(), None);
-        self.clear_member_timers(ModernGroupKind::Consumer, id, members);
+        self.cancel_removed_member_timers(ModernGroupKind::Consumer, id, members);
     }
 
     /// Records that the topics were checked and the group epoch changed. If the records could not be written, the next
@@ -289,7 +290,7 @@ impl GroupShard {
         join: &JoinGroupParams,
     ) {
         let has_new_topics = self.has_metadata_changed(context, id);
-        let mut update = self.begin_consumer_update(cx, context, id);
+        let mut update = self.consumer_group_updater(cx, context, id);
         let before = group_stability_status(update.image());
         let member = if join.member.is_empty() { &join.new_member } else { &join.member };
         let is_new = update.image().member(member).is_none();
@@ -312,11 +313,12 @@ impl GroupShard {
                 ..JoinGroupResult::default()
             },
         );
-        if migration::may_downgrade(update.image(), &[], context.env.config) && self.has_consumer_protocol_member(id) {
+        if migration::should_downgrade(update.image(), &[], context.env.config) && self.has_consumer_protocol_member(id)
+        {
             // A static member rejoined with the classic protocol, and was the last one with the consumer protocol.
             let records = migration::downgrade_records(id, update, &[]);
             let follow_ups = vec![GroupWriteFollowUp::Respond { token: join.request.token, response: response.into() }];
-            self.apply_outcome(
+            self.apply_operation_result(
                 cx,
                 context,
                 GroupOperationResult { records, follow_ups, ..GroupOperationResult::default() },
@@ -328,10 +330,10 @@ impl GroupShard {
         let after = group_stability_status(update.image());
         let cause = format!("{member} {}", if is_new { "joined" } else { "joined again" });
         let outcome = GroupOperationResult::respond_after_commit(update.into_records(), join.request.token, response);
-        self.apply_outcome(
+        self.apply_operation_result(
             cx,
             context,
-            GroupOperationResult { events: after.events_since(before, id, &cause), ..outcome },
+            GroupOperationResult { events: after.change_events_from(before, id, &cause), ..outcome },
         );
         self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause, None);
         if let Some(group) = self.consumers.get_mut(id) {
@@ -340,7 +342,7 @@ impl GroupShard {
             group.set_timer(member, MemberTimer::Session, cx.now.plus_millis(join.session_timeout_ms));
             group.set_timer(member, MemberTimer::Sync, cx.now.plus_millis(join.rebalance_timeout_ms));
         }
-        self.reschedule(id);
+        self.reschedule_group_timer(id);
     }
 
     /// Handles a SyncGroup to a consumer group.
@@ -356,12 +358,12 @@ impl GroupShard {
     ) -> Result<(), ErrorCode> {
         let image = self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId)?;
         let (member, classic_member) =
-            classic::check_member(image, &sync.member, sync.instance.as_deref(), sync.generation)?;
-        classic::check_sync(classic_member, sync)?;
+            classic::find_classic_member(image, &sync.member, sync.instance.as_deref(), sync.generation)?;
+        classic::check_sync_protocol(classic_member, sync)?;
         let session = cx.now.plus_millis(non_negative_ms(classic_member.session_timeout_ms));
         if classic::must_rejoin_before_sync(image, &sync.member) {
             let until = cx.now.plus_millis(non_negative_ms(member.rebalance_timeout_ms));
-            self.set_timer_if_absent(id, &sync.member, MemberTimer::Join, until);
+            self.set_member_timer_if_absent(id, &sync.member, MemberTimer::Join, until);
             return Err(ErrorCode::RebalanceInProgress);
         }
         let assigned = image.current_assignment(&sync.member).assigned;
@@ -377,8 +379,8 @@ impl GroupShard {
             group.cancel_timer(&sync.member, MemberTimer::Sync);
             group.set_timer(&sync.member, MemberTimer::Session, session);
         }
-        self.reschedule(id);
-        self.apply_outcome(
+        self.reschedule_group_timer(id);
+        self.apply_operation_result(
             cx,
             context,
             GroupOperationResult::respond_after_commit(Vec::new(), sync.request.token, response),
@@ -399,7 +401,7 @@ impl GroupShard {
         generation: i32,
     ) -> Result<(), ErrorCode> {
         let image = self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId)?;
-        let (consumer_member, classic_member) = classic::check_member(image, member, instance, generation)?;
+        let (consumer_member, classic_member) = classic::find_classic_member(image, member, instance, generation)?;
         let session = cx.now.plus_millis(non_negative_ms(classic_member.session_timeout_ms));
         let until = cx.now.plus_millis(non_negative_ms(consumer_member.rebalance_timeout_ms));
         let must_rejoin = classic::must_rejoin(image, member);
@@ -407,21 +409,21 @@ impl GroupShard {
             group.set_timer(member, MemberTimer::Session, session);
         }
         if must_rejoin {
-            self.set_timer_if_absent(id, member, MemberTimer::Join, until);
+            self.set_member_timer_if_absent(id, member, MemberTimer::Join, until);
         }
-        self.reschedule(id);
+        self.reschedule_group_timer(id);
         if must_rejoin { Err(ErrorCode::RebalanceInProgress) } else { Ok(()) }
     }
 
-    fn set_timer_if_absent(&mut self, id: &Arc<str>, member: &Arc<str>, timer: MemberTimer, until: Instant) {
+    fn set_member_timer_if_absent(&mut self, id: &Arc<str>, member: &Arc<str>, timer: MemberTimer, until: Instant) {
         if let Some(group) = self.consumers.get_mut(id) {
             group.set_timer_if_absent(member, timer, until);
         }
-        self.reschedule(id);
+        self.reschedule_group_timer(id);
     }
 
     /// Handles a LeaveGroup to a consumer group: each member's error, in order. The response waits for the commit.
-    pub(crate) fn on_leave_group(
+    pub(crate) fn on_classic_leave(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -443,7 +445,7 @@ impl GroupShard {
         let (token, response) = build_response(&errors);
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         if removed.is_empty() {
-            return self.apply_outcome(
+            return self.apply_operation_result(
                 cx,
                 context,
                 GroupOperationResult { follow_ups, ..GroupOperationResult::default() },
@@ -471,7 +473,7 @@ fn heartbeat_response(
     heartbeat: &ConsumerHeartbeat,
     result: &ConsumerHeartbeatResult,
 ) -> ConsumerGroupHeartbeatResponse {
-    let heartbeat_interval_ms = context.group_timeouts(group).heartbeat_interval_ms;
+    let heartbeat_interval_ms = context.consumer_group_timeouts(group).heartbeat_interval_ms;
     ConsumerGroupHeartbeatResponse::default()
         .with_member_id(Some(to_str_bytes(&heartbeat.member)))
         .with_member_epoch(result.epoch)

@@ -58,10 +58,14 @@ pub fn handle_heartbeat(
         update.refresh_subscriptions(has_changed, Some(heartbeat))?;
     }
     update.update_target_assignment();
-    let lacks = |owned| is_assignment_pending(&before, &update.image().target_assignment(&heartbeat.member), owned);
+    let lacks =
+        |owned| is_assignment_unacknowledged(&before, &update.image().target_assignment(&heartbeat.member), owned);
     let is_acquiring = !has_waited && heartbeat.acknowledged_partitions().is_some_and(lacks);
-    let current =
-        if is_acquiring { before.clone() } else { update.reconcile(&heartbeat.member, heartbeat.owned.as_ref()) };
+    let current = if is_acquiring {
+        before.clone()
+    } else {
+        update.reconcile_member(&heartbeat.member, heartbeat.owned.as_ref())
+    };
     let sends_assignment = heartbeat.epoch == 0 || heartbeat.has_all_fields() || current.assigned != before.assigned;
     let assignment = sends_assignment.then(|| current.assigned.clone());
     let has_state_changed = current != before;
@@ -71,7 +75,11 @@ pub fn handle_heartbeat(
 /// Whether partitions to revoke are missing only because the member has not taken them over yet. The Java client first
 /// acknowledges the partitions whose topic names it knows, maybe none. It takes over the others when it has the names.
 /// Kafka's coordinator considers them revoked by then, so that for a moment two members read them.
-fn is_assignment_pending(current: &ConsumerMemberAssignment, target: &PartitionSet, owned: &PartitionSet) -> bool {
+fn is_assignment_unacknowledged(
+    current: &ConsumerMemberAssignment,
+    target: &PartitionSet,
+    owned: &PartitionSet,
+) -> bool {
     let to_revoke = difference(&current.assigned, target);
     current.state != MemberReconciliationState::UnrevokedPartitions
         && difference(&to_revoke, owned) == to_revoke
@@ -204,7 +212,7 @@ fn updated_member(image: &ConsumerGroupImage, heartbeat: &ConsumerHeartbeat) -> 
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
-pub fn leaving_member(
+pub fn find_leaving_member_id(
     image: &ConsumerGroupImage,
     heartbeat: &ConsumerHeartbeat,
 ) -> Result<Arc<str>, GroupCoordinatorError> {
@@ -230,7 +238,7 @@ pub fn leave_temporarily(update: &mut ConsumerGroupUpdater, id: &Arc<str>) {
         assignment_epochs,
         ..current
     };
-    update.push(ConsumerGroupRecord::Current(Arc::clone(id), Some(current)));
+    update.push_record(ConsumerGroupRecord::Current(Arc::clone(id), Some(current)));
 }
 
 /// Removes members and their assignments, and raises the group epoch.

@@ -105,7 +105,7 @@ impl ConsumerGroupImage {
     }
 
     /// The target assignments of all members.
-    pub fn targets(&self) -> impl Iterator<Item = (&Arc<str>, &PartitionSet)> {
+    pub fn target_assignments(&self) -> impl Iterator<Item = (&Arc<str>, &PartitionSet)> {
         self.targets.iter().map(|(member, target)| (member, &**target))
     }
 

@@ -61,7 +61,7 @@ pub fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -> Resul
     }
     update.delete_classic_group();
     let epoch = group.generation();
-    update.push(ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash: 0 })));
+    update.push_record(ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash: 0 })));
     let assignments = group.members().map(|member| read_assignment(&member.assignment, update.env().metadata));
     let mut taken: BTreeSet<(TopicId, i32)> =
         assignments.flat_map(|assignments| iter_partitions(&assignments).collect::<Vec<_>>()).collect();
@@ -104,11 +104,11 @@ pub fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -> Resul
             assignor: None,
             classic: Some(classic_member_metadata(member)),
         };
-        update.push(ConsumerGroupRecord::Member(Arc::clone(&member.id), Some(converted)));
-        update.push(ConsumerGroupRecord::Target(Arc::clone(&member.id), Some(assigned)));
-        update.push(ConsumerGroupRecord::Current(Arc::clone(&member.id), Some(current)));
+        update.push_record(ConsumerGroupRecord::Member(Arc::clone(&member.id), Some(converted)));
+        update.push_record(ConsumerGroupRecord::Target(Arc::clone(&member.id), Some(assigned)));
+        update.push_record(ConsumerGroupRecord::Current(Arc::clone(&member.id), Some(current)));
     }
-    update.push(ConsumerGroupRecord::TargetEpoch(Some(epoch)));
+    update.push_record(ConsumerGroupRecord::TargetEpoch(Some(epoch)));
     Ok(())
 }
 
@@ -125,7 +125,7 @@ fn classic_member_metadata(member: &ClassicGroupMember) -> ClassicMemberMetadata
 
 /// Whether a consumer group becomes a classic one without some of its members: others are left, and all of them use the
 /// classic protocol.
-pub fn may_downgrade(image: &ConsumerGroupImage, without: &[Arc<str>], config: &ClusterConfig) -> bool {
+pub fn should_downgrade(image: &ConsumerGroupImage, without: &[Arc<str>], config: &ClusterConfig) -> bool {
     let policy = config.group_consumer_migration_policy;
     let mut left = image.members().filter(|(id, _)| !without.contains(id)).peekable();
     let is_allowed = matches!(policy, GroupMigrationPolicy::Bidirectional | GroupMigrationPolicy::Downgrade);

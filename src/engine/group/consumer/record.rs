@@ -5,7 +5,8 @@
 //! another hash function, so a log that Kafka has written causes one additional rebalance.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_key, put_length, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length, put_compact_string,
+    put_varint,
 };
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::TopicId;
@@ -166,7 +167,7 @@ impl ConsumerGroupRecord {
             ConsumerGroupRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
             ConsumerGroupRecord::Regex(regex, _) => (REGEX_KEY, Some(regex)),
         };
-        encode_key(kind, group, name)
+        encode_group_key(kind, group, name)
     }
 
     /// The record's value; `None` for a tombstone.
@@ -214,11 +215,13 @@ impl ConsumerGroupRecord {
             PARTITIONS_KEY => ConsumerGroupRecord::TopicPartitions,
             MEMBER_KEY => ConsumerGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?),
             TARGET_EPOCH_KEY => ConsumerGroupRecord::TargetEpoch(from.map(read_target_epoch).transpose()?),
-            TARGET_KEY => ConsumerGroupRecord::Target(key.read_string()?, from.map(read_target).transpose()?),
+            TARGET_KEY => {
+                ConsumerGroupRecord::Target(key.read_string()?, from.map(read_target_assignment).transpose()?)
+            }
             CURRENT_KEY => {
                 ConsumerGroupRecord::Current(key.read_string()?, from.map(read_current_assignment).transpose()?)
             }
-            REGEX_KEY => ConsumerGroupRecord::Regex(key.read_string()?, from.map(read_regex).transpose()?),
+            REGEX_KEY => ConsumerGroupRecord::Regex(key.read_string()?, from.map(read_resolved_regex).transpose()?),
             _ => return Err(CoordinatorDecodeError),
         })
     }
@@ -226,15 +229,15 @@ impl ConsumerGroupRecord {
 
 pub(in crate::group) fn put_nullable(to: &mut BytesMut, text: Option<&Arc<str>>) {
     match text {
-        Some(text) => put_string(to, text),
+        Some(text) => put_compact_string(to, text),
         None => put_varint(to, 0),
     }
 }
 
 pub(in crate::group) fn write_names(to: &mut BytesMut, names: &BTreeSet<Arc<str>>) {
-    put_length(to, names.len());
+    put_compact_length(to, names.len());
     for name in names {
-        put_string(to, name);
+        put_compact_string(to, name);
     }
 }
 
@@ -250,8 +253,8 @@ fn write_epoch(to: &mut BytesMut, value: &GroupEpoch) {
 fn write_member(to: &mut BytesMut, member: &ConsumerGroupMember) {
     put_nullable(to, member.instance.as_ref());
     put_nullable(to, member.rack.as_ref());
-    put_string(to, &member.client_id);
-    put_string(to, &member.client_host);
+    put_compact_string(to, &member.client_id);
+    put_compact_string(to, &member.client_host);
     write_names(to, &member.topics);
     put_nullable(to, member.regex.as_ref());
     to.put_i32(member.rebalance_timeout_ms);
@@ -261,10 +264,10 @@ fn write_member(to: &mut BytesMut, member: &ConsumerGroupMember) {
     // A nullable struct begins with a byte: 1 if it is not null.
     tagged.put_u8(1);
     tagged.put_i32(classic.session_timeout_ms);
-    put_length(&mut tagged, classic.protocols.len());
+    put_compact_length(&mut tagged, classic.protocols.len());
     for (name, metadata) in &classic.protocols {
-        put_string(&mut tagged, name);
-        put_length(&mut tagged, metadata.len());
+        put_compact_string(&mut tagged, name);
+        put_compact_length(&mut tagged, metadata.len());
         tagged.put_slice(metadata);
         put_varint(&mut tagged, 0);
     }
@@ -280,10 +283,10 @@ pub(in crate::group) fn write_partitions(
     partitions: &PartitionSet,
     assignment_epochs: Option<&AssignmentEpochs>,
 ) {
-    put_length(to, partitions.len());
+    put_compact_length(to, partitions.len());
     for (topic, numbers) in partitions {
         to.put_slice(topic.0.as_bytes());
-        put_length(to, numbers.len());
+        put_compact_length(to, numbers.len());
         for number in numbers {
             to.put_i32(*number);
         }
@@ -292,7 +295,7 @@ pub(in crate::group) fn write_partitions(
             continue;
         };
         let mut epochs = BytesMut::new();
-        put_length(&mut epochs, numbers.len());
+        put_compact_length(&mut epochs, numbers.len());
         for number in numbers {
             epochs.put_i32(assignment_epochs.get(&(*topic, *number)).copied().unwrap_or(0));
         }
@@ -400,7 +403,7 @@ fn read_target_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<i32, Coo
     Ok(epoch)
 }
 
-fn read_target(from: &mut CoordinatorRecordFieldReader) -> Result<PartitionSet, CoordinatorDecodeError> {
+fn read_target_assignment(from: &mut CoordinatorRecordFieldReader) -> Result<PartitionSet, CoordinatorDecodeError> {
     let partitions = read_partitions(from, &mut AssignmentEpochs::new())?;
     from.skip_tagged_fields()?;
     Ok(partitions)
@@ -426,7 +429,7 @@ fn read_current_assignment(
     Ok(current)
 }
 
-fn read_regex(from: &mut CoordinatorRecordFieldReader) -> Result<ResolvedRegex, CoordinatorDecodeError> {
+fn read_resolved_regex(from: &mut CoordinatorRecordFieldReader) -> Result<ResolvedRegex, CoordinatorDecodeError> {
     let regex = ResolvedRegex { topics: read_names(from)?, version: from.read_i64()?, at_ms: from.read_i64()? };
     from.skip_tagged_fields()?;
     Ok(regex)
@@ -497,17 +500,17 @@ mod tests {
         for record in sample_records() {
             let record = GroupRecord::Consumer { group: Arc::from("g"), record };
             let (key, value) = (record.encode_key(), record.encode_value());
-            assert_eq!(GroupRecord::read(&key, value.as_deref()), Ok(Some(record.clone())));
+            assert_eq!(GroupRecord::decode(&key, value.as_deref()), Ok(Some(record.clone())));
             for cut in 0..key.len() {
                 assert_eq!(
-                    GroupRecord::read(&key[..cut], value.as_deref()),
+                    GroupRecord::decode(&key[..cut], value.as_deref()),
                     Err(CoordinatorDecodeError),
                     "{record:?} at {cut}"
                 );
             }
             for cut in 0..value.as_ref().map_or(0, Bytes::len) {
                 let cut_value = value.as_ref().map(|value| &value[..cut]);
-                assert_eq!(GroupRecord::read(&key, cut_value), Err(CoordinatorDecodeError), "{record:?} at {cut}");
+                assert_eq!(GroupRecord::decode(&key, cut_value), Err(CoordinatorDecodeError), "{record:?} at {cut}");
             }
         }
     }
@@ -543,7 +546,7 @@ mod tests {
         let with_epochs = ConsumerGroupRecord::Current(Arc::from("m"), Some(with_epochs));
         assert_eq!(with_epochs.encode_value().expect("a value")[..], value);
         // Releases before 4.3 have no assignment epochs: the member's epoch counts.
-        let read = GroupRecord::read(&with_epochs.encode_key("g"), Some(&without_epochs));
+        let read = GroupRecord::decode(&with_epochs.encode_key("g"), Some(&without_epochs));
         let Ok(Some(GroupRecord::Consumer { record: ConsumerGroupRecord::Current(_, Some(read)), .. })) = read else {
             panic!("{read:?}")
         };

@@ -12,8 +12,8 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// The error message.
-pub fn resolve(expression: &str, metadata: &MetadataImage) -> Result<BTreeSet<Arc<str>>, String> {
-    let compiled = pattern::compile(expression)?;
+pub fn matching_topics(expression: &str, metadata: &MetadataImage) -> Result<BTreeSet<Arc<str>>, String> {
+    let compiled = pattern::compile_full_match(expression)?;
     let is_match = |name: &&String| !is_internal(name) && compiled.is_match(name);
     Ok(metadata.topic_ids.keys().filter(is_match).map(|name| Arc::from(name.as_str())).collect())
 }
@@ -30,7 +30,7 @@ mod tests {
         for (name, number) in ["orders", "orders-eu", "bills", OFFSETS_TOPIC].iter().zip(1..) {
             metadata.topic_ids.insert((*name).to_owned(), TopicId(Uuid::from_u128(number)));
         }
-        resolve(expression, &metadata).map(|names| names.iter().map(|name| name.to_string()).collect())
+        matching_topics(expression, &metadata).map(|names| names.iter().map(|name| name.to_string()).collect())
     }
 
     #[test]

@@ -71,7 +71,7 @@ impl InMemoryGroupState {
     }
 
     /// Removes and returns the next expired timer.
-    pub fn take_due(&mut self, now: Instant) -> Option<(Arc<str>, MemberTimer)> {
+    pub fn take_expired_timer(&mut self, now: Instant) -> Option<(Arc<str>, MemberTimer)> {
         let (at, _, _) = self.due.first()?;
         if *at > now {
             return None;
@@ -103,7 +103,7 @@ impl InMemoryGroupState {
     }
 
     /// When a member's timer expires.
-    pub fn deadline(&self, id: &Arc<str>, timer: MemberTimer) -> Option<Instant> {
+    pub fn timer_deadline(&self, id: &Arc<str>, timer: MemberTimer) -> Option<Instant> {
         self.timers.get(&(Arc::clone(id), timer)).copied()
     }
 
@@ -117,12 +117,12 @@ impl InMemoryGroupState {
 
     /// Whether a member had not taken over its assignment at its last heartbeat. The coordinator waits for that only
     /// once, because some members never do it.
-    pub fn is_assignment_pending(&self, id: &str) -> bool {
+    pub fn is_assignment_unacknowledged(&self, id: &str) -> bool {
         self.acquiring.contains(id)
     }
 
     /// Records at a heartbeat whether the member still has to take over its assignment.
-    pub fn set_assignment_pending(&mut self, id: &Arc<str>, is_acquiring: bool) {
+    pub fn set_assignment_unacknowledged(&mut self, id: &Arc<str>, is_acquiring: bool) {
         if is_acquiring {
             self.acquiring.insert(Arc::clone(id));
         } else {

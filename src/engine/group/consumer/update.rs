@@ -123,7 +123,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
     }
 
     /// Adds a record and applies it.
-    pub fn push(&mut self, record: ConsumerGroupRecord) {
+    pub fn push_record(&mut self, record: ConsumerGroupRecord) {
         self.image.to_mut().apply(&record);
         self.records.push(GroupRecord::Consumer { group: Arc::clone(&self.group), record });
     }
@@ -140,15 +140,15 @@ impl<'a> ConsumerGroupUpdater<'a> {
             return false;
         }
         let has_changed = before.is_none_or(|before| before.topics != member.topics || before.regex != member.regex);
-        self.push(ConsumerGroupRecord::Member(Arc::clone(id), Some(member)));
+        self.push_record(ConsumerGroupRecord::Member(Arc::clone(id), Some(member)));
         has_changed
     }
 
     /// Removes a member and its assignments.
     pub fn remove_member(&mut self, id: &Arc<str>) {
-        self.push(ConsumerGroupRecord::Current(Arc::clone(id), None));
-        self.push(ConsumerGroupRecord::Target(Arc::clone(id), None));
-        self.push(ConsumerGroupRecord::Member(Arc::clone(id), None));
+        self.push_record(ConsumerGroupRecord::Current(Arc::clone(id), None));
+        self.push_record(ConsumerGroupRecord::Target(Arc::clone(id), None));
+        self.push_record(ConsumerGroupRecord::Member(Arc::clone(id), None));
     }
 
     /// Gives a static member another id. It keeps its partitions and restarts at epoch 0 (KIP-345).
@@ -156,10 +156,10 @@ impl<'a> ConsumerGroupUpdater<'a> {
         let Some(member) = self.image.member(old).map(|member| (**member).clone()) else { return };
         let (target, current) = (self.image.target_assignment(old), self.image.current_assignment(old));
         self.remove_member(old);
-        self.push(ConsumerGroupRecord::Member(Arc::clone(new), Some(member)));
-        self.push(ConsumerGroupRecord::Target(Arc::clone(new), Some(target)));
+        self.push_record(ConsumerGroupRecord::Member(Arc::clone(new), Some(member)));
+        self.push_record(ConsumerGroupRecord::Target(Arc::clone(new), Some(target)));
         let current = ConsumerMemberAssignment { epoch: 0, previous_epoch: 0, ..current };
-        self.push(ConsumerGroupRecord::Current(Arc::clone(new), Some(current)));
+        self.push_record(ConsumerGroupRecord::Current(Arc::clone(new), Some(current)));
     }
 
     /// Resolves regular expressions and checks the topics' partitions. Raises the group epoch if they or, with
@@ -178,7 +178,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
         let rises = has_changed || metadata_hash != self.image.metadata_hash();
         if rises {
             let epoch = self.image.epoch() + 1;
-            self.push(ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash })));
+            self.push_record(ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash })));
         }
         Ok(rises)
     }
@@ -195,7 +195,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
             .cloned()
             .collect();
         for regex in unused {
-            self.push(ConsumerGroupRecord::Regex(regex, None));
+            self.push_record(ConsumerGroupRecord::Regex(regex, None));
         }
         let version = self.env.metadata.end_offset - 1;
         for expression in used {
@@ -204,7 +204,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
             if before.is_some_and(|before| before.version == version || keeps_previous) {
                 continue;
             }
-            let mut topics = regex::resolve(&expression, self.env.metadata).map_err(|message| {
+            let mut topics = regex::matching_topics(&expression, self.env.metadata).map_err(|message| {
                 let message =
                     format!("SubscribedTopicRegex `{expression}` is not a valid regular expression: {message}");
                 GroupCoordinatorError::new(ErrorCode::InvalidRegularExpression, message)
@@ -218,7 +218,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
             }
             if before.is_none_or(|before| before.topics != topics) {
                 let resolved = ResolvedRegex { topics, version, at_ms: self.env.wall_ms };
-                self.push(ConsumerGroupRecord::Regex(expression, Some(resolved)));
+                self.push_record(ConsumerGroupRecord::Regex(expression, Some(resolved)));
             }
         }
         Ok(())
@@ -261,17 +261,17 @@ impl<'a> ConsumerGroupUpdater<'a> {
         let candidates: Vec<ConsumerGroupAssignorMember> = self.image.members().map(candidate).collect();
         let targets = select_assignor(&self.image, self.env.config).assign(&candidates, &self.partition_counts());
         let before: BTreeMap<Arc<str>, PartitionSet> =
-            self.image.targets().map(|(id, target)| (Arc::clone(id), target.clone())).collect();
+            self.image.target_assignments().map(|(id, target)| (Arc::clone(id), target.clone())).collect();
         for (id, target) in targets {
             if before.get(&id) != Some(&target) {
-                self.push(ConsumerGroupRecord::Target(id, Some(target)));
+                self.push_record(ConsumerGroupRecord::Target(id, Some(target)));
             }
         }
-        self.push(ConsumerGroupRecord::TargetEpoch(Some(epoch)));
+        self.push_record(ConsumerGroupRecord::TargetEpoch(Some(epoch)));
     }
 
     /// Moves a member one step towards its target.
-    pub fn reconcile(&mut self, id: &Arc<str>, owned: Option<&PartitionSet>) -> ConsumerMemberAssignment {
+    pub fn reconcile_member(&mut self, id: &Arc<str>, owned: Option<&PartitionSet>) -> ConsumerMemberAssignment {
         let before = self.image.current_assignment(id);
         let target = self.image.target_assignment(id);
         let gives_at_once = self.env.config.has_mutant(Mutant::AssignedBeforeRevoked);
@@ -280,7 +280,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
             AssignmentReconciler { target_epoch: self.image.target_epoch(), target: &target, owned, is_held: &is_held };
         let after = step.reconcile(&before);
         if after != before {
-            self.push(ConsumerGroupRecord::Current(Arc::clone(id), Some(after.clone())));
+            self.push_record(ConsumerGroupRecord::Current(Arc::clone(id), Some(after.clone())));
         }
         after
     }

@@ -34,11 +34,11 @@ impl GroupShard {
     }
 
     /// The timers and rebalances of a share group.
-    pub fn share_runtime(&self, id: &str) -> Option<&InMemoryGroupState> {
+    pub fn share_in_memory_state(&self, id: &str) -> Option<&InMemoryGroupState> {
         self.shares.get(id).map(|group| &group.timers)
     }
 
-    pub(super) fn begin_share_update<'a>(
+    pub(super) fn share_group_updater<'a>(
         &self,
         context: &CoordinatorContext<'a>,
         id: &Arc<str>,
@@ -74,7 +74,7 @@ impl GroupShard {
         token: RequestToken,
     ) -> Result<(), GroupCoordinatorError> {
         let settings = share_group_config(context.env.image, context.env.config, id);
-        let mut update = self.begin_share_update(context, id);
+        let mut update = self.share_group_updater(context, id);
         if !self.shares.contains_key(id) {
             let is_taken = self.has_non_share_group(id);
             if is_taken || heartbeat.epoch != 0 {
@@ -88,7 +88,8 @@ impl GroupShard {
         let (before, is_new) =
             (group_stability_status(update.image()), update.image().member(&heartbeat.member).is_none());
         let (current, sends_assignment) = update.handle_heartbeat(heartbeat, context.env.config.share.max_size)?;
-        let missing = if self.is_initializing_states(id) { Vec::new() } else { update.mark_initializing() };
+        let missing =
+            if self.is_initializing_share_states(id) { Vec::new() } else { update.mark_partitions_initializing() };
         let after = group_stability_status(update.image());
         let cause = match is_new {
             true => format!("{} joined", heartbeat.member),
@@ -101,10 +102,10 @@ impl GroupShard {
             .with_heartbeat_interval_ms(heartbeat_ms)
             .with_assignment(sends_assignment.then(|| assignment_to_wire(&current.assigned)));
         let outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
-        self.apply_outcome(
+        self.apply_operation_result(
             cx,
             context,
-            GroupOperationResult { events: after.events_since(before, id, &cause), ..outcome },
+            GroupOperationResult { events: after.change_events_from(before, id, &cause), ..outcome },
         );
         self.record_share_rebalance(cx, id, (before.epoch, after.epoch), cause);
         self.initialize_share_states(cx, context, id, missing);
@@ -116,7 +117,7 @@ impl GroupShard {
                 cx.now.plus_millis(settings.session_timeout_ms),
             );
         }
-        self.reschedule(id);
+        self.reschedule_group_timer(id);
         Ok(())
     }
 
@@ -168,18 +169,18 @@ impl GroupShard {
         cause: &str,
         follow_ups: Vec<GroupWriteFollowUp>,
     ) {
-        let mut update = self.begin_share_update(context, id);
+        let mut update = self.share_group_updater(context, id);
         let before = group_stability_status(update.image());
         update.remove_members(members);
         let after = group_stability_status(update.image());
-        let (records, events) = (update.into_records(), after.events_since(before, id, cause));
-        self.apply_outcome(
+        let (records, events) = (update.into_records(), after.change_events_from(before, id, cause));
+        self.apply_operation_result(
             cx,
             context,
             GroupOperationResult { records, follow_ups, events, ..GroupOperationResult::default() },
         );
         self.record_share_rebalance(cx, id, (before.epoch, after.epoch), cause.to_owned());
-        self.clear_member_timers(ModernGroupKind::Share, id, members);
+        self.cancel_removed_member_timers(ModernGroupKind::Share, id, members);
     }
 
     fn record_share_rebalance(&mut self, cx: &Ctx, id: &str, (before, after): (i32, i32), cause: String) {

@@ -65,7 +65,7 @@ impl ShareGroupImage {
     }
 
     /// The partitions of which there is a state.
-    pub fn state_metadata(&self) -> ShareGroupStatePartitions {
+    pub fn state_partition_metadata(&self) -> ShareGroupStatePartitions {
         self.state_metadata.as_deref().cloned().unwrap_or_default()
     }
 

@@ -2,7 +2,8 @@
 //! keys have the old encoding, their values are flexible from version 0 on.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_key, put_length, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length, put_compact_string,
+    put_varint,
 };
 use crate::group::consumer::record::{
     AssignmentEpochs, GroupEpoch, PartitionSet, put_nullable, read_names, read_numbers, read_partitions, write_names,
@@ -94,7 +95,7 @@ impl ShareGroupRecord {
             ShareGroupRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
             ShareGroupRecord::States(_) => (STATES_KEY, None),
         };
-        encode_key(kind, group, member)
+        encode_group_key(kind, group, member)
     }
 
     /// The record's value; `None` for a tombstone.
@@ -105,8 +106,8 @@ impl ShareGroupRecord {
             ShareGroupRecord::Member(_, value) => {
                 let value = value.as_ref()?;
                 put_nullable(&mut to, value.rack.as_ref());
-                put_string(&mut to, &value.client_id);
-                put_string(&mut to, &value.client_host);
+                put_compact_string(&mut to, &value.client_id);
+                put_compact_string(&mut to, &value.client_host);
                 write_names(&mut to, &value.topics);
             }
             ShareGroupRecord::Epoch(value) => {
@@ -127,10 +128,10 @@ impl ShareGroupRecord {
                 let value = value.as_ref()?;
                 write_topics(&mut to, &value.initializing);
                 write_topics(&mut to, &value.initialized);
-                put_length(&mut to, value.deleting.len());
+                put_compact_length(&mut to, value.deleting.len());
                 for (id, name) in &value.deleting {
                     to.put_slice(id.0.as_bytes());
-                    put_string(&mut to, name);
+                    put_compact_string(&mut to, name);
                     put_varint(&mut to, 0);
                 }
             }
@@ -163,7 +164,7 @@ impl ShareGroupRecord {
             CURRENT_KEY => {
                 ShareGroupRecord::Current(key.read_string()?, from.map(read_current_assignment).transpose()?)
             }
-            STATES_KEY => ShareGroupRecord::States(from.map(read_state_metadata).transpose()?),
+            STATES_KEY => ShareGroupRecord::States(from.map(read_state_partition_metadata).transpose()?),
             _ => return Err(CoordinatorDecodeError),
         };
         if let Some(from) = &mut value {
@@ -174,11 +175,11 @@ impl ShareGroupRecord {
 }
 
 fn write_topics(to: &mut BytesMut, topics: &ShareStateTopics) {
-    put_length(to, topics.len());
+    put_compact_length(to, topics.len());
     for (id, topic) in topics {
         to.put_slice(id.0.as_bytes());
-        put_string(to, &topic.name);
-        put_length(to, topic.partitions.len());
+        put_compact_string(to, &topic.name);
+        put_compact_length(to, topic.partitions.len());
         for number in &topic.partitions {
             to.put_i32(*number);
         }
@@ -226,7 +227,7 @@ fn read_topics(from: &mut CoordinatorRecordFieldReader) -> Result<ShareStateTopi
     Ok(topics)
 }
 
-fn read_state_metadata(
+fn read_state_partition_metadata(
     from: &mut CoordinatorRecordFieldReader,
 ) -> Result<ShareGroupStatePartitions, CoordinatorDecodeError> {
     let (initializing, initialized) = (read_topics(from)?, read_topics(from)?);
@@ -288,10 +289,10 @@ mod tests {
         for record in sample_records() {
             let record = GroupRecord::Share { group: Arc::from("g"), record };
             let (key, value) = (record.encode_key(), record.encode_value().expect("a value"));
-            assert_eq!(GroupRecord::read(&key, Some(&value)), Ok(Some(record)));
+            assert_eq!(GroupRecord::decode(&key, Some(&value)), Ok(Some(record)));
             for cut in 0..value.len() {
                 assert_eq!(
-                    GroupRecord::read(&key, Some(&value[..cut])),
+                    GroupRecord::decode(&key, Some(&value[..cut])),
                     Err(CoordinatorDecodeError),
                     "value cut at {cut}"
                 );

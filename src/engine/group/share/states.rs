@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl GroupShard {
-    pub(super) fn is_initializing_states(&self, id: &str) -> bool {
+    pub(super) fn is_initializing_share_states(&self, id: &str) -> bool {
         self.shares.get(id).is_some_and(|group| group.is_initializing)
     }
 
@@ -31,7 +31,7 @@ impl GroupShard {
         operation: MultiShareStateOp,
     ) {
         let follow_ups = vec![GroupWriteFollowUp::ShareWork(Box::new(operation))];
-        self.apply_outcome(
+        self.apply_operation_result(
             cx,
             context,
             GroupOperationResult { records, follow_ups, waits_for_earlier: true, ..GroupOperationResult::default() },
@@ -56,7 +56,7 @@ impl GroupShard {
     }
 
     /// States were initialized, or their coordinators refused: the next heartbeat requests missing ones again.
-    pub(crate) fn on_states_initialized(
+    pub(crate) fn on_share_states_initialized(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -69,8 +69,8 @@ impl GroupShard {
         if self.share_group(id).is_none() {
             return;
         }
-        let mut update = self.begin_share_update(context, id);
-        let mut states = update.image().state_metadata();
+        let mut update = self.share_group_updater(context, id);
+        let mut states = update.image().state_partition_metadata();
         for id in initialized {
             let Some(topic) = context.env.image.topics.get(&id.topic) else { continue };
             if let Some(of) = states.initializing.get_mut(&id.topic) {
@@ -80,8 +80,8 @@ impl GroupShard {
                 || ShareGroupTopicPartitions { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
             states.initialized.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
         }
-        update.set_state_metadata(states);
-        self.apply_outcome(
+        update.set_state_partition_metadata(states);
+        self.apply_operation_result(
             cx,
             context,
             GroupOperationResult { records: update.into_records(), ..GroupOperationResult::default() },
@@ -89,7 +89,7 @@ impl GroupShard {
     }
 
     /// The states of some topics were deleted, or their deletion failed.
-    pub(crate) fn on_states_deleted(
+    pub(crate) fn on_share_states_deleted(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -99,13 +99,13 @@ impl GroupShard {
         if self.share_group(id).is_none() {
             return;
         }
-        let mut update = self.begin_share_update(context, id);
-        let mut states = update.image().state_metadata();
+        let mut update = self.share_group_updater(context, id);
+        let mut states = update.image().state_partition_metadata();
         let is_left = |topic: &TopicId, _: &mut ShareGroupTopicPartitions| !deleted.contains(topic);
         states.initialized.retain(is_left);
         states.initializing.retain(is_left);
-        update.set_state_metadata(states);
-        self.apply_outcome(
+        update.set_state_partition_metadata(states);
+        self.apply_operation_result(
             cx,
             context,
             GroupOperationResult { records: update.into_records(), ..GroupOperationResult::default() },
@@ -149,18 +149,18 @@ impl GroupShard {
                 MultiShareStateOp { kind, requests: Vec::new() },
             );
         }
-        let mut update = self.begin_share_update(context, id);
+        let mut update = self.share_group_updater(context, id);
         if self.classic_groups.contains_key(id) {
             update.delete_classic_group();
         }
-        let mut states = update.image().state_metadata();
+        let mut states = update.image().state_partition_metadata();
         for (id, _) in offsets {
             let Some(topic) = context.env.image.topics.get(&id.topic) else { continue };
             let name =
                 || ShareGroupTopicPartitions { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
             states.initializing.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
         }
-        update.set_state_metadata(states);
+        update.set_state_partition_metadata(states);
         update.remove_members(&[]);
         let state_epoch = update.image().epoch();
         let op = |(partition, start_offset): &(PartitionId, i64)| {
@@ -188,13 +188,13 @@ impl GroupShard {
         let states = image.partitions_with_state().into_iter().filter(|state| is_selected(state.topic));
         let requests: Vec<ShareStateRequest> =
             states.map(|state| share_state_request(id, state, ShareStateOperation::Delete)).collect();
-        let record = ShareGroupRecord::States(Some(image.state_metadata()));
+        let record = ShareGroupRecord::States(Some(image.state_partition_metadata()));
         let record = (!requests.is_empty()).then(|| GroupRecord::Share { group: Arc::clone(id), record });
         self.queue_share_operation(cx, context, record.into_iter().collect(), MultiShareStateOp { kind, requests });
     }
 
     /// The states of a share group are deleted: deletes the group too.
-    pub(crate) fn finish_share_deletion(
+    pub(crate) fn finish_share_group_deletion(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -214,7 +214,7 @@ impl GroupShard {
             events: vec![GroupCoordinatorEvent::Deleted { group: id.to_string() }],
             ..GroupOperationResult::default()
         };
-        self.apply_outcome(cx, context, outcome);
+        self.apply_operation_result(cx, context, outcome);
     }
 
     /// Removes the states of deleted topics.
@@ -222,13 +222,13 @@ impl GroupShard {
         let ids: Vec<Arc<str>> = self.shares.keys().cloned().collect();
         for id in ids {
             let Some(image) = self.share_group(&id) else { continue };
-            let states = image.state_metadata();
+            let states = image.state_partition_metadata();
             let all = |topics: &ShareStateTopics| topics.keys().copied().collect::<Vec<TopicId>>();
             let known = all(&states.initialized).into_iter().chain(all(&states.initializing));
             let deleted: BTreeSet<TopicId> =
                 known.filter(|topic| !context.env.image.topics.contains_key(topic)).collect();
             if !deleted.is_empty() {
-                self.on_states_deleted(cx, context, &id, &deleted);
+                self.on_share_states_deleted(cx, context, &id, &deleted);
             }
         }
     }

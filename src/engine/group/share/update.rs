@@ -55,7 +55,7 @@ impl<'a> ShareGroupUpdater<'a> {
     }
 
     /// Adds a record and applies it.
-    pub fn push(&mut self, record: ShareGroupRecord) {
+    pub fn push_record(&mut self, record: ShareGroupRecord) {
         self.image.apply(&record);
         self.records.push(GroupRecord::Share { group: Arc::clone(&self.group), record });
     }
@@ -76,7 +76,7 @@ impl<'a> ShareGroupUpdater<'a> {
     ) -> Result<(ShareAssignment, bool), GroupCoordinatorError> {
         let existing = self.image.member(&heartbeat.member).cloned();
         if heartbeat.epoch > 0 {
-            self.check_epoch(heartbeat)?;
+            self.check_member_epoch(heartbeat)?;
         } else if existing.is_none() && self.image.members().len() >= max_size {
             let message = format!("The share group has reached its maximum capacity of {max_size} members.");
             return Err(GroupCoordinatorError::new(ErrorCode::GroupMaxSizeReached, message));
@@ -92,7 +92,7 @@ impl<'a> ShareGroupUpdater<'a> {
         }
         let has_changed = existing.as_deref().is_none_or(|existing| existing.topics != member.topics);
         if existing.as_deref() != Some(&member) {
-            self.push(ShareGroupRecord::Member(Arc::clone(&heartbeat.member), Some(member)));
+            self.push_record(ShareGroupRecord::Member(Arc::clone(&heartbeat.member), Some(member)));
         }
         self.update_target_assignment(has_changed);
         let before = self.image.current_assignment(&heartbeat.member);
@@ -102,13 +102,13 @@ impl<'a> ShareGroupUpdater<'a> {
         let sends_assignment = is_behind || heartbeat.topics.is_some() || before.assigned != assigned;
         if before.epoch != epoch || before.assigned != assigned {
             let current = ShareAssignment { epoch, previous_epoch: before.epoch, assigned };
-            self.push(ShareGroupRecord::Current(Arc::clone(&heartbeat.member), Some(current)));
+            self.push_record(ShareGroupRecord::Current(Arc::clone(&heartbeat.member), Some(current)));
         }
         Ok((self.image.current_assignment(&heartbeat.member), sends_assignment))
     }
 
     /// Checks a member's epoch. The previous one is valid too, because the response with the new one may be lost.
-    fn check_epoch(&self, heartbeat: &ShareHeartbeat) -> Result<(), GroupCoordinatorError> {
+    fn check_member_epoch(&self, heartbeat: &ShareHeartbeat) -> Result<(), GroupCoordinatorError> {
         if self.image.member(&heartbeat.member).is_none() {
             let message = format!("Member {} is not a member of the group.", heartbeat.member);
             return Err(GroupCoordinatorError::new(ErrorCode::UnknownMemberId, message));
@@ -128,16 +128,16 @@ impl<'a> ShareGroupUpdater<'a> {
     /// Removes members.
     pub fn remove_members(&mut self, ids: &[Arc<str>]) {
         for id in ids {
-            self.push(ShareGroupRecord::Current(Arc::clone(id), None));
-            self.push(ShareGroupRecord::Target(Arc::clone(id), None));
-            self.push(ShareGroupRecord::Member(Arc::clone(id), None));
+            self.push_record(ShareGroupRecord::Current(Arc::clone(id), None));
+            self.push_record(ShareGroupRecord::Target(Arc::clone(id), None));
+            self.push_record(ShareGroupRecord::Member(Arc::clone(id), None));
         }
         self.update_target_assignment(true);
     }
 
     /// The subscribed partitions that have a state.
     fn assignable_partitions(&self) -> PartitionSet {
-        let states = self.image.state_metadata();
+        let states = self.image.state_partition_metadata();
         let exists = |id: &TopicId, number: &i32| self.metadata.partition(PartitionId::new(*id, *number)).is_some();
         let subscribed = self.subscribed_topics();
         let topics = states.initialized.iter().filter(|(id, _)| subscribed.contains(*id));
@@ -162,7 +162,7 @@ impl<'a> ShareGroupUpdater<'a> {
             return;
         }
         let epoch = self.image.epoch() + 1;
-        self.push(ShareGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash })));
+        self.push_record(ShareGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash })));
         let candidate = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
             let topics = member.topics.iter().filter_map(|name| self.metadata.topic_by_name(name));
             ShareAssignorMember {
@@ -175,15 +175,15 @@ impl<'a> ShareGroupUpdater<'a> {
         let targets = assignor::assign(&candidates, &partitions);
         for (candidate, (id, target)) in candidates.iter().zip(targets) {
             if candidate.target != target {
-                self.push(ShareGroupRecord::Target(id, Some(target)));
+                self.push_record(ShareGroupRecord::Target(id, Some(target)));
             }
         }
-        self.push(ShareGroupRecord::TargetEpoch(Some(epoch)));
+        self.push_record(ShareGroupRecord::TargetEpoch(Some(epoch)));
     }
 
     /// Marks subscribed partitions without a state as initializing, and returns all that are to be initialized now.
-    pub fn mark_initializing(&mut self) -> Vec<PartitionId> {
-        let mut states = self.image.state_metadata();
+    pub fn mark_partitions_initializing(&mut self) -> Vec<PartitionId> {
+        let mut states = self.image.state_partition_metadata();
         let mut missing = Vec::new();
         for id in self.subscribed_topics() {
             let topic = &self.metadata.topics[&id];
@@ -199,16 +199,16 @@ impl<'a> ShareGroupUpdater<'a> {
                 }
             }
         }
-        self.set_state_metadata(states);
+        self.set_state_partition_metadata(states);
         missing
     }
 
     /// Records which partitions have a state, if that has changed.
-    pub fn set_state_metadata(&mut self, mut states: ShareGroupStatePartitions) {
+    pub fn set_state_partition_metadata(&mut self, mut states: ShareGroupStatePartitions) {
         states.initializing.retain(|_, of| !of.partitions.is_empty());
         states.initialized.retain(|_, of| !of.partitions.is_empty());
-        if states != self.image.state_metadata() {
-            self.push(ShareGroupRecord::States(Some(states)));
+        if states != self.image.state_partition_metadata() {
+            self.push_record(ShareGroupRecord::States(Some(states)));
         }
     }
 }

@@ -75,7 +75,7 @@ impl<'a> StreamsAssignorState<'a> {
     }
 
     /// The member with the fewest tasks of the process that has the fewest for its size, among those that do not have the task.
-    fn least_loaded(&self, task: &TaskId) -> Option<usize> {
+    fn least_loaded_member(&self, task: &TaskId) -> Option<usize> {
         let free = |index: &usize| !self.processes[&*self.candidates[*index].process].2.contains(task);
         let load = |index: &usize| {
             let (members, tasks, _) = &self.processes[&*self.candidates[*index].process];
@@ -85,7 +85,7 @@ impl<'a> StreamsAssignorState<'a> {
         (0..self.candidates.len()).filter(free).min_by_key(load)
     }
 
-    fn is_in_same_process(&self, index: usize, task: &TaskId) -> bool {
+    fn member_process_has_task(&self, index: usize, task: &TaskId) -> bool {
         self.processes[&*self.candidates[index].process].2.contains(task)
     }
 }
@@ -138,7 +138,7 @@ fn assign_active(state: &mut StreamsAssignorState, tasks: &[TaskId], total: usiz
         });
     }
     for task in left {
-        if let Some(index) = state.least_loaded(task) {
+        if let Some(index) = state.least_loaded_member(task) {
             state.assign_task(index, task, true);
         }
     }
@@ -157,8 +157,9 @@ fn assign_standby(state: &mut StreamsAssignorState, tasks: &[TaskId], standbys: 
         for _ in 0..standbys {
             let known = (0..state.candidates.len()).filter(|index| has_state(&state.candidates[*index], task));
             let known =
-                known.filter(|index| !state.is_in_same_process(*index, task) && state.counts[*index] < max_tasks);
-            let Some(index) = known.min_by_key(|index| state.counts[*index]).or_else(|| state.least_loaded(task))
+                known.filter(|index| !state.member_process_has_task(*index, task) && state.counts[*index] < max_tasks);
+            let Some(index) =
+                known.min_by_key(|index| state.counts[*index]).or_else(|| state.least_loaded_member(task))
             else {
                 // There are fewer processes than copies.
                 break;

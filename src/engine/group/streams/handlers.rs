@@ -51,11 +51,11 @@ impl GroupShard {
     }
 
     /// The timers and rebalances of a Streams group.
-    pub fn streams_runtime(&self, id: &str) -> Option<&InMemoryGroupState> {
+    pub fn streams_in_memory_state(&self, id: &str) -> Option<&InMemoryGroupState> {
         self.streams.get(id).map(|group| &group.timers)
     }
 
-    fn begin_streams_update<'a>(
+    fn streams_group_updater<'a>(
         &'a self,
         cx: &Ctx,
         context: &CoordinatorContext<'a>,
@@ -89,7 +89,7 @@ impl GroupShard {
     }
 
     /// Until when a new group assigns no tasks, so that more members can join (`group.streams.initial.rebalance.delay.ms`).
-    fn initial_delay_end(&self, cx: &Ctx, context: &CoordinatorContext, id: &Arc<str>) -> Option<Instant> {
+    fn streams_initial_delay_end(&self, cx: &Ctx, context: &CoordinatorContext, id: &Arc<str>) -> Option<Instant> {
         let known = self.streams.get(id).and_then(|group| group.initial_delay_until).filter(|until| *until > cx.now);
         let is_empty = self.streams_group(id).is_none_or(|image| image.members().len() == 0);
         let delay_ms = group_settings(context, id).initial_delay_ms;
@@ -141,8 +141,8 @@ impl GroupShard {
         let metadata_end = context.env.image.end_offset;
         let known = self.streams.get(id).filter(|group| !group.timers.has_metadata_changed(metadata_end));
         let known = known.and_then(|group| group.topology.clone());
-        let initial_delay_until = self.initial_delay_end(cx, context, id);
-        let mut update = self.begin_streams_update(cx, context, id);
+        let initial_delay_until = self.streams_initial_delay_end(cx, context, id);
+        let mut update = self.streams_group_updater(cx, context, id);
         if self.classic_groups.contains_key(id) {
             update.delete_classic_group();
         }
@@ -153,10 +153,10 @@ impl GroupShard {
         let result = update.handle_heartbeat(heartbeat, known)?;
         let after = group_stability_status(update.image());
         let settings = group_settings(context, id);
-        let response = self.streams_response(&settings, id, heartbeat, &result, update.image());
+        let response = self.streams_heartbeat_response(&settings, id, heartbeat, &result, update.image());
         let outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
-        let events = after.events_since(before, id, &format!("{} showed itself", heartbeat.member));
-        self.apply_outcome(cx, context, GroupOperationResult { events, ..outcome });
+        let events = after.change_events_from(before, id, &format!("{} showed itself", heartbeat.member));
+        self.apply_operation_result(cx, context, GroupOperationResult { events, ..outcome });
         let is_written = self.streams_group(id).is_some_and(|image| image.epoch() == after.epoch);
         let session = cx.now.plus_millis(settings.timeouts.session_timeout_ms);
         let revocation = self
@@ -178,11 +178,11 @@ impl GroupShard {
                 group.timers.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
             }
         }
-        self.reschedule(id);
+        self.reschedule_group_timer(id);
         Ok(if result.unauthorized_topics.is_empty() { result.topology.missing.clone() } else { Vec::new() })
     }
 
-    fn streams_response(
+    fn streams_heartbeat_response(
         &self,
         settings: &ResolvedStreamsConfig,
         id: &Arc<str>,
@@ -269,12 +269,12 @@ impl GroupShard {
         cause: &str,
         follow_ups: Vec<GroupWriteFollowUp>,
     ) {
-        let mut update = self.begin_streams_update(cx, context, id);
+        let mut update = self.streams_group_updater(cx, context, id);
         let before = group_stability_status(update.image());
         update.remove_members(members);
         let after = group_stability_status(update.image());
-        let (records, events) = (update.into_records(), after.events_since(before, id, cause));
-        self.apply_outcome(
+        let (records, events) = (update.into_records(), after.change_events_from(before, id, cause));
+        self.apply_operation_result(
             cx,
             context,
             GroupOperationResult { records, follow_ups, events, ..GroupOperationResult::default() },
@@ -284,7 +284,7 @@ impl GroupShard {
             // A shutdown request ends with its group.
             group.shut_down_by = None;
         }
-        self.clear_member_timers(ModernGroupKind::Streams, id, members);
+        self.cancel_removed_member_timers(ModernGroupKind::Streams, id, members);
     }
 
     /// The tombstones of an empty Streams group that another group replaces.

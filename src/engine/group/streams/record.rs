@@ -4,7 +4,8 @@
 //! Kafka uses another hash function for the topics, so a log that Kafka has written causes one additional rebalance.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_key, put_length, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_group_key, put_compact_length, put_compact_string,
+    put_varint,
 };
 use crate::group::consumer::record::{MemberReconciliationState, put_nullable, read_numbers};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -150,7 +151,7 @@ impl StreamsGroupRecord {
             StreamsGroupRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
             StreamsGroupRecord::Topology(_) => (TOPOLOGY_KEY, None),
         };
-        encode_key(kind, group, member)
+        encode_group_key(kind, group, member)
     }
 
     /// The record's value; `None` for a tombstone.
@@ -211,16 +212,18 @@ impl StreamsGroupRecord {
     }
 }
 
-fn write_pairs(to: &mut BytesMut, pairs: &BTreeMap<Arc<str>, Arc<str>>) {
-    put_length(to, pairs.len());
+fn write_string_map(to: &mut BytesMut, pairs: &BTreeMap<Arc<str>, Arc<str>>) {
+    put_compact_length(to, pairs.len());
     for (key, value) in pairs {
-        put_string(to, key);
-        put_string(to, value);
+        put_compact_string(to, key);
+        put_compact_string(to, value);
         put_varint(to, 0);
     }
 }
 
-fn read_pairs(from: &mut CoordinatorRecordFieldReader) -> Result<BTreeMap<Arc<str>, Arc<str>>, CoordinatorDecodeError> {
+fn read_string_map(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<BTreeMap<Arc<str>, Arc<str>>, CoordinatorDecodeError> {
     let mut pairs = BTreeMap::new();
     for _ in 0..from.read_array_length()?.unwrap_or(0) {
         pairs.insert(from.read_string()?, from.read_string()?);
@@ -233,7 +236,7 @@ fn write_epoch(to: &mut BytesMut, value: &StreamsEpochRecord) {
     to.put_i32(value.epoch);
     to.put_i64(value.metadata_hash);
     let mut configs = BytesMut::new();
-    write_pairs(&mut configs, &value.configs);
+    write_string_map(&mut configs, &value.configs);
     let is_validated = value.validated_topology_epoch != NOT_VALIDATED;
     put_varint(to, 1 + u32::from(is_validated));
     if is_validated {
@@ -251,7 +254,7 @@ fn read_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<StreamsEpochRec
     for (tag, bytes) in from.read_tagged_fields()? {
         match tag {
             0 => validated_topology_epoch = CoordinatorRecordFieldReader::for_tagged_field(bytes).read_i32()?,
-            1 => configs = read_pairs(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?,
+            1 => configs = read_string_map(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?,
             _ => {}
         }
     }
@@ -261,21 +264,21 @@ fn read_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<StreamsEpochRec
 fn write_member(to: &mut BytesMut, member: &StreamsMember) {
     put_nullable(to, member.instance.as_ref());
     put_nullable(to, member.rack.as_ref());
-    put_string(to, &member.client_id);
-    put_string(to, &member.client_host);
+    put_compact_string(to, &member.client_id);
+    put_compact_string(to, &member.client_host);
     to.put_i32(member.rebalance_timeout_ms);
     to.put_i32(member.topology_epoch);
-    put_string(to, &member.process);
+    put_compact_string(to, &member.process);
     match &member.endpoint {
         None => to.put_i8(-1),
         Some((host, port)) => {
             to.put_i8(1);
-            put_string(to, host);
+            put_compact_string(to, host);
             to.put_u16(*port);
             put_varint(to, 0);
         }
     }
-    write_pairs(to, &member.tags);
+    write_string_map(to, &member.tags);
     put_varint(to, 0);
 }
 
@@ -294,7 +297,7 @@ fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<StreamsMember,
         member.endpoint = Some((from.read_string()?, from.read_i16()?.cast_unsigned()));
         from.skip_tagged_fields()?;
     }
-    member.tags = read_pairs(from)?;
+    member.tags = read_string_map(from)?;
     from.skip_tagged_fields()?;
     Ok(member)
 }
@@ -302,17 +305,17 @@ fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<StreamsMember,
 /// Writes the tasks of each role. Active ones have their assignment epochs if the record has them.
 fn write_tasks(to: &mut BytesMut, tasks: &TasksByRole, assignment_epochs: Option<&BTreeMap<(Arc<str>, i32), i32>>) {
     for role in TaskRole::ALL {
-        put_length(to, tasks.tasks_for(role).len());
+        put_compact_length(to, tasks.tasks_for(role).len());
         for (subtopology, numbers) in tasks.tasks_for(role) {
-            put_string(to, subtopology);
-            put_length(to, numbers.len());
+            put_compact_string(to, subtopology);
+            put_compact_length(to, numbers.len());
             numbers.iter().for_each(|number| to.put_i32(*number));
             let Some(assignment_epochs) = assignment_epochs.filter(|_| role == TaskRole::Active) else {
                 put_varint(to, 0);
                 continue;
             };
             let mut epochs = BytesMut::new();
-            put_length(&mut epochs, numbers.len());
+            put_compact_length(&mut epochs, numbers.len());
             for number in numbers {
                 epochs.put_i32(assignment_epochs.get(&(Arc::clone(subtopology), *number)).copied().unwrap_or(0));
             }
@@ -438,7 +441,7 @@ pub(in crate::group) mod tests {
         ];
         for record in records.into_iter().flat_map(|(record, end)| [record, end]) {
             let record = GroupRecord::Streams { group: Arc::clone(&group), record };
-            let read = GroupRecord::read(&record.encode_key(), record.encode_value().as_deref());
+            let read = GroupRecord::decode(&record.encode_key(), record.encode_value().as_deref());
             assert_eq!(read, Ok(Some(record)));
         }
     }

@@ -97,7 +97,7 @@ pub fn check_topic_names(topology: &Topology) -> Result<(), GroupCoordinatorErro
 ///
 /// # Errors
 /// The message of a `STREAMS_INVALID_TOPOLOGY`.
-pub fn configure_topics(topology: &Topology, metadata: &MetadataImage) -> Result<ConfiguredTopology, String> {
+pub fn resolve_topology(topology: &Topology, metadata: &MetadataImage) -> Result<ConfiguredTopology, String> {
     let existing = |topic: &str| {
         let found = metadata.topic_by_name(topic)?;
         i32::try_from(found.partitions.len()).ok()

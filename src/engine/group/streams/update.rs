@@ -13,7 +13,7 @@ use crate::group::streams::reconcile::{OtherMembersTasks, iter_tasks, reconcile_
 use crate::group::streams::record::{
     NOT_VALIDATED, StreamsAssignment, StreamsEpochRecord, StreamsGroupRecord, StreamsMember, TaskRole, TasksByRole,
 };
-use crate::group::streams::topics::{ConfiguredTopology, configure_topics, topic_names};
+use crate::group::streams::topics::{ConfiguredTopology, resolve_topology, topic_names};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::Topology;
 use std::borrow::Cow;
@@ -105,7 +105,7 @@ impl<'a> StreamsGroupUpdater<'a> {
         self.records.push(GroupRecord::Group { group: Arc::clone(&self.group), value: None });
     }
 
-    fn push(&mut self, record: StreamsGroupRecord) {
+    fn push_record(&mut self, record: StreamsGroupRecord) {
         self.image.to_mut().apply(&record);
         self.records.push(GroupRecord::Streams { group: Arc::clone(&self.group), record });
     }
@@ -132,22 +132,22 @@ impl<'a> StreamsGroupUpdater<'a> {
         let updated = self.updated_member(heartbeat);
         let mut rises = self.image.member(&heartbeat.member).is_none_or(|member| **member != updated);
         if rises {
-            self.push(StreamsGroupRecord::Member(Arc::clone(&heartbeat.member), Some(updated)));
+            self.push_record(StreamsGroupRecord::Member(Arc::clone(&heartbeat.member), Some(updated)));
         }
         let is_new_topology = self.accept_topology(heartbeat)?;
         let topology = match checked_topology.filter(|_| !is_new_topology) {
             Some(checked_topology) => checked_topology,
             None => {
                 let topology = self.image.topology().expect("it was just settled");
-                let found = configure_topics(topology, self.env.metadata);
+                let found = resolve_topology(topology, self.env.metadata);
                 Arc::new(found.map_err(|reason| GroupCoordinatorError::new(ErrorCode::StreamsInvalidTopology, reason))?)
             }
         };
-        self.check_tasks(heartbeat, &topology)?;
+        self.check_tasks_exist(heartbeat, &topology)?;
         rises |= is_new_topology;
         self.raise_epoch_if_changed(rises, &topology);
         self.update_target_assignment(&topology);
-        let current = self.reconcile(&heartbeat.member, heartbeat.owned.as_ref());
+        let current = self.reconcile_member(&heartbeat.member, heartbeat.owned.as_ref());
         let newest = self.image.topology().map_or(0, |topology| topology.epoch);
         let is_stale = self.image.member(&heartbeat.member).is_some_and(|member| member.topology_epoch < newest);
         let has_new_tasks = is_new || heartbeat.epoch == 0 || current.assigned != before.assigned;
@@ -227,7 +227,7 @@ impl<'a> StreamsGroupUpdater<'a> {
         let Some(requested) = &heartbeat.topology else { return Ok(false) };
         match self.image.topology() {
             None => {
-                self.push(StreamsGroupRecord::Topology(Some(requested.clone())));
+                self.push_record(StreamsGroupRecord::Topology(Some(requested.clone())));
                 Ok(true)
             }
             // An older version of the application: its response has the status for that.
@@ -240,7 +240,7 @@ impl<'a> StreamsGroupUpdater<'a> {
     }
 
     /// Checks that the tasks that a member reports exist.
-    fn check_tasks(
+    fn check_tasks_exist(
         &self,
         heartbeat: &StreamsHeartbeat,
         topology: &ConfiguredTopology,
@@ -269,7 +269,7 @@ impl<'a> StreamsGroupUpdater<'a> {
             configs: BTreeMap::from([(Arc::from(NUM_STANDBY_REPLICAS), Arc::from(self.standbys.to_string()))]),
         };
         if has_changed || self.image.epoch_metadata() != Some(&epoch_metadata) {
-            self.push(StreamsGroupRecord::Epoch(Some(StreamsEpochRecord {
+            self.push_record(StreamsGroupRecord::Epoch(Some(StreamsEpochRecord {
                 epoch: epoch_metadata.epoch + 1,
                 ..epoch_metadata
             })));
@@ -295,14 +295,14 @@ impl<'a> StreamsGroupUpdater<'a> {
         for TaskAssignorMember { member, target, .. } in candidates {
             let new_target = targets.remove(&member).unwrap_or_default();
             if new_target != target {
-                self.push(StreamsGroupRecord::Target(member, Some(new_target)));
+                self.push_record(StreamsGroupRecord::Target(member, Some(new_target)));
             }
         }
-        self.push(StreamsGroupRecord::TargetEpoch(Some(epoch)));
+        self.push_record(StreamsGroupRecord::TargetEpoch(Some(epoch)));
     }
 
     /// Moves a member one step towards its target, if possible.
-    fn reconcile(&mut self, id: &Arc<str>, owned: Option<&TasksByRole>) -> StreamsAssignment {
+    fn reconcile_member(&mut self, id: &Arc<str>, owned: Option<&TasksByRole>) -> StreamsAssignment {
         let current = self.image.current_assignment(id);
         let process = self.image.member(id).map(|member| Arc::clone(&member.process)).unwrap_or_default();
         let target_epoch = self.image.target_epoch();
@@ -313,7 +313,7 @@ impl<'a> StreamsGroupUpdater<'a> {
         let others = OtherMembersTasks::collect(&self.image, id, &process);
         let next = reconcile_step(&current, target_epoch, &self.image.target_assignment(id), owned, &others);
         if next != current {
-            self.push(StreamsGroupRecord::Current(Arc::clone(id), Some(next.clone())));
+            self.push_record(StreamsGroupRecord::Current(Arc::clone(id), Some(next.clone())));
         }
         next
     }
@@ -321,12 +321,12 @@ impl<'a> StreamsGroupUpdater<'a> {
     /// Removes members and their assignments, and raises the group epoch.
     pub fn remove_members(&mut self, ids: &[Arc<str>]) {
         for id in ids {
-            self.push(StreamsGroupRecord::Current(Arc::clone(id), None));
-            self.push(StreamsGroupRecord::Target(Arc::clone(id), None));
-            self.push(StreamsGroupRecord::Member(Arc::clone(id), None));
+            self.push_record(StreamsGroupRecord::Current(Arc::clone(id), None));
+            self.push_record(StreamsGroupRecord::Target(Arc::clone(id), None));
+            self.push_record(StreamsGroupRecord::Member(Arc::clone(id), None));
         }
         if let Some(epoch_metadata) = self.image.epoch_metadata().cloned() {
-            self.push(StreamsGroupRecord::Epoch(Some(StreamsEpochRecord {
+            self.push_record(StreamsGroupRecord::Epoch(Some(StreamsEpochRecord {
                 epoch: epoch_metadata.epoch + 1,
                 ..epoch_metadata
             })));

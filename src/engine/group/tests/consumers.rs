@@ -149,7 +149,8 @@ fn the_second_member_waits_for_partitions_that_the_first_revokes() {
     assert_eq!(reply.members[0].assignment, reply.members[0].target_assignment);
     assert_eq!(reply.members[0].assignment.topic_partitions[0].topic_name.as_str(), TOPIC);
     assert_eq!(reply.members[0].member_type, 1);
-    let snapshot = cluster.broker().group_coordinators().snapshot(cluster.broker().image(), &cluster.config).remove(0);
+    let snapshot =
+        cluster.broker().group_coordinators().snapshot(cluster.broker().metadata_image(), &cluster.config).remove(0);
     assert_eq!(
         (consumer_state(&snapshot), snapshot.generation, snapshot.members.len()),
         (Some(ConsumerGroupState::Stable), 2, 2)
@@ -504,8 +505,11 @@ fn a_rebalance_is_shown_with_the_state_that_it_leads_to() {
     let mut a = TestConsumer::new("a");
     settle(&mut cluster, &mut [&mut a]);
     let snapshot = |cluster: &Cluster| {
-        let snapshot =
-            cluster.broker().group_coordinators().snapshot(cluster.broker().image(), &cluster.config).remove(0);
+        let snapshot = cluster
+            .broker()
+            .group_coordinators()
+            .snapshot(cluster.broker().metadata_image(), &cluster.config)
+            .remove(0);
         (consumer_state(&snapshot), snapshot.rebalances.len())
     };
     assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Stable), 1));

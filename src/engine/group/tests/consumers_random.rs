@@ -33,7 +33,7 @@ fn check_invariants(cluster: &Cluster, consumers: &[TestConsumer], eager: &Eager
     }
     let mut used: BTreeMap<(TopicId, i32), &str> = BTreeMap::new();
     if !eager.id.is_empty() && image.member_epoch(&eager.id) == eager.generation {
-        let topic = cluster.broker().image().topic_ids[TOPIC];
+        let topic = cluster.broker().metadata_image().topic_ids[TOPIC];
         used.extend(eager.owned.iter().map(|number| ((topic, *number), &*eager.id)));
     }
     // A member's epoch is valid if its next heartbeat would be accepted.

@@ -265,7 +265,8 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
 fn the_next_coordinator_continues_the_last_generation() {
     let mut cluster = Cluster::new();
     let (a, b) = cluster.join_two_members();
-    let snapshot = &cluster.broker().group_coordinators().snapshot(cluster.broker().image(), &cluster.config)[0];
+    let snapshot =
+        &cluster.broker().group_coordinators().snapshot(cluster.broker().metadata_image(), &cluster.config)[0];
     assert_eq!((snapshot.members.len(), snapshot.generation, snapshot.leader.as_deref()), (2, 1, Some(&*a)));
     assert!(snapshot.rebalances[0].cause.ends_with("joined"), "{:?}", snapshot.rebalances);
     let mut cluster = cluster.assert_replay_equals_live();

@@ -232,7 +232,7 @@ fn a_groups_partition_matches_javas_hash_code() {
 #[test]
 fn clients_can_only_delete_the_internal_topic() {
     let mut cluster = Cluster::new();
-    let image = cluster.broker().image();
+    let image = cluster.broker().metadata_image();
     let topic = image.topic_by_name(OFFSETS_TOPIC).expect("the topic");
     assert_eq!(topic.partitions.len(), 2);
     let policy = crate::controller::record::ConfigResource::Topic(OFFSETS_TOPIC.to_owned());
@@ -256,7 +256,10 @@ fn clients_can_only_delete_the_internal_topic() {
     let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(to_str_bytes(OFFSETS_TOPIC))]);
     let deleted = call!(cluster, DeleteTopics, 5, delete);
     assert_eq!(deleted.responses[0].error_code, 0);
-    assert!(cluster.broker().image().topic_by_name(OFFSETS_TOPIC).is_none());
+    assert!(cluster.broker().metadata_image().topic_by_name(OFFSETS_TOPIC).is_none());
     cluster.find_coordinator();
-    assert!(cluster.broker().image().topic_by_name(OFFSETS_TOPIC).is_some(), "created again when a group needs it");
+    assert!(
+        cluster.broker().metadata_image().topic_by_name(OFFSETS_TOPIC).is_some(),
+        "created again when a group needs it"
+    );
 }

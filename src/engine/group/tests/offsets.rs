@@ -276,7 +276,7 @@ fn a_group_with_an_empty_id_has_offsets_and_no_members() {
 #[test]
 fn from_version_10_on_a_topic_is_identified_by_its_id() {
     let mut cluster = Cluster::new();
-    let ours = cluster.broker().image().topic_ids[TOPIC];
+    let ours = cluster.broker().metadata_image().topic_ids[TOPIC];
     let other = TopicId(uuid::Uuid::from_u128(99));
     let mut commit_error = |id: TopicId, number: i32| {
         let mut commit = commit(TOPIC, 7, "", -1);

@@ -121,7 +121,7 @@ fn internal_topics_are_created_before_tasks_are_assigned() {
     let mut cluster = cluster();
     start_member(&mut cluster);
     assert_eq!(state(&mut cluster), "Stable");
-    let image = cluster.broker().image();
+    let image = cluster.broker().metadata_image();
     for (name, policy) in [(COUNTS, "compact"), (BY_CITY, "delete")] {
         assert_eq!(image.topic_by_name(name).map(|topic| topic.partitions.len()), Some(2));
         let resource = crate::controller::record::ConfigResource::Topic(name.to_owned());

@@ -96,7 +96,7 @@ impl PartitionLog {
             require_valid_crc(batch.check_and_cache_crc())?;
             validation::check_layout(&batch.header)?;
             if from_client {
-                validation::validate_batch(batch, cx.wall, config)?;
+                validation::validate_and_correct_batch(batch, cx.wall, config)?;
                 // Renumbered records were compressed again, so their size has changed.
                 self.check_batch_size(batch, config)?;
             }
@@ -119,7 +119,7 @@ impl PartitionLog {
         if !trusts_epoch {
             self.check_producers(&batches, from_client && !trusts_client)?;
         }
-        self.configure(config);
+        self.configure_segments(config);
         let first_offset = self.end_offset;
         for batch in batches {
             let batch = if uses_append_time { batch.with_log_append_time(cx.wall.0) } else { batch };
@@ -211,7 +211,7 @@ impl PartitionLog {
     }
 
     fn check_producers(&self, batches: &[Batch], from_client: bool) -> Result<(), AppendError> {
-        for batch in batches.iter().filter(|batch| batch.header.has_producer()) {
+        for batch in batches.iter().filter(|batch| batch.header.has_producer_id()) {
             if EndTxnMarker::is_marker_batch(&batch.header) {
                 let marker = EndTxnMarker::from_batch(batch)
                     .ok_or_else(|| AppendError::new(ErrorCode::InvalidRecord, "the control record is no marker"))?;
@@ -241,9 +241,9 @@ impl PartitionLog {
         let is_new = self.epochs.assign(header.leader_epoch, self.end_offset);
         self.write_epochs(cx, is_new);
         let marker = EndTxnMarker::from_batch(&batch);
-        self.write(cx, StorageOp::Append { log: self.id, batch });
+        self.write_storage_op(cx, StorageOp::Append { log: self.id, batch });
         if let (Some(unresolved), Some(marker)) = (self.apply_batch_header(&header, cx.wall.0), marker) {
-            self.producers.resolve_marker(unresolved, marker);
+            self.producers.apply_marker_content(unresolved, marker);
         }
         self.checkpoint_if_due(cx);
     }

@@ -174,7 +174,7 @@ fn a_replica_that_starts_within_a_batch_appends_all_of_it() {
     follower
         .harness
         .step(|cx| {
-            log.reset(cx, 4, crate::observe::TruncationReason::OutOfRange);
+            log.reset_to_offset(cx, 4, crate::observe::TruncationReason::OutOfRange);
             log.append_as_follower(cx, batches)
         })
         .expect("appended");

@@ -113,7 +113,7 @@ impl PartitionLog {
     /// The limit for a pass (`LogCleanerManager.cleanableOffsets`): the last stable offset, the active segment, or the
     /// first segment that is younger than `min.compaction.lag.ms`.
     fn cleanable_end(&self, wall: WallTime, stable_end: i64, config: &TopicConfig) -> i64 {
-        let segments = self.segments.list();
+        let segments = self.segments.as_slice();
         let (active, closed) = segments.split_last().expect("a log has a segment");
         let lag_ms = i64::try_from(config.min_compaction_lag_ms).unwrap_or(i64::MAX);
         let is_young = |timestamp: i64| timestamp > wall.0.saturating_sub(lag_ms);
@@ -139,7 +139,7 @@ impl PartitionLog {
             return None;
         }
         let (mut clean_slice, mut dirty, mut oldest) = (0, 0, None);
-        for segment in self.segments.list().iter().filter(|segment| segment.base_offset < end) {
+        for segment in self.segments.as_slice().iter().filter(|segment| segment.base_offset < end) {
             if self.segments.end_offset_of(segment) <= first_dirty {
                 clean_slice += segment.size_bytes;
             } else {
@@ -160,7 +160,7 @@ impl PartitionLog {
 
     /// When the result of [`PartitionLog::cleaning_priority`] may change without a write, in milliseconds of wall time.
     pub fn next_cleaning_check_ms(&self, wall: WallTime, config: &TopicConfig) -> Option<i64> {
-        let (_, closed) = self.segments.list().split_last().expect("a log has a segment");
+        let (_, closed) = self.segments.as_slice().split_last().expect("a log has a segment");
         let (min_lag_ms, max_lag_ms) = (config.min_compaction_lag_ms, config.max_compaction_lag_ms);
         let after = |at: i64, lag_ms: u64| at.saturating_add(i64::try_from(lag_ms).unwrap_or(i64::MAX));
         let dirty = closed.iter().filter(|segment| self.segments.end_offset_of(segment) > self.first_dirty_offset());
@@ -266,7 +266,7 @@ impl PartitionLog {
                 let from = changed.map_or((index, before), |(from, _)| from);
                 changed = Some((from, (index + 1, left.len())));
             }
-            let segment = self.segments.base_offset_of(batch.header.base_offset);
+            let segment = self.segments.base_offset_containing(batch.header.base_offset);
             let bytes = left.get(before).map_or(0, |left| to_u64(left.size()));
             *cleaning.segments.entry(segment).or_default() += bytes;
             let stats = &mut cleaning.stats;
@@ -283,7 +283,7 @@ impl PartitionLog {
             end_offset: batches[to - 1].header.next_offset(),
             batches: left[left_from..left_to].to_vec(),
         };
-        self.write(cx, op);
+        self.write_storage_op(cx, op);
     }
 
     /// Decides what happens to a batch. One that cannot be read stays unchanged.
@@ -376,7 +376,7 @@ impl PartitionLog {
 
     pub(super) fn write_cleaner_checkpoint(&self, cx: &mut Ctx<'_>) {
         let value = Bytes::copy_from_slice(&self.clean_end.to_be_bytes());
-        self.write(cx, StorageOp::PutMeta { key: self.cleaner_checkpoint_key(), value });
+        self.write_storage_op(cx, StorageOp::PutMeta { key: self.cleaner_checkpoint_key(), value });
     }
 
     /// Restores the end offset of the last pass after a restart.
@@ -391,7 +391,7 @@ impl PartitionLog {
     }
 
     /// The log was truncated: ends a current pass, and lowers the end offset of the last one.
-    pub(super) fn on_truncated(&mut self, cx: &mut Ctx<'_>) {
+    pub(super) fn truncate_cleaner_state(&mut self, cx: &mut Ctx<'_>) {
         self.truncations += 1;
         self.first_changed_offset =
             Some(self.first_changed_offset.map_or(self.end_offset, |cut| cut.min(self.end_offset)));

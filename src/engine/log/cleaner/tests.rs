@@ -348,9 +348,9 @@ fn a_replica_that_copies_a_compacted_log_dates_an_epoch_from_where_the_one_befor
     follower.harness.step(|cx| log.append_as_follower(cx, &copied)).expect("appended");
     assert_eq!(follower.log.end_offset(), 4);
     // The uncommitted record of epoch 1 at offset 1 has to go.
-    assert_eq!(follower.log.epoch_end(1).end_offset, 1);
+    assert_eq!(follower.log.end_offset_for_epoch(1).end_offset, 1);
     follower.restart();
-    assert_eq!(follower.log.epoch_end(1).end_offset, 1, "nor does a restart forget it");
+    assert_eq!(follower.log.end_offset_for_epoch(1).end_offset, 1, "nor does a restart forget it");
 }
 
 #[derive(Debug, Clone)]

@@ -16,7 +16,7 @@ use std::ops::{ControlFlow, Range};
 pub(crate) fn remove_damaged_range(cx: &mut Ctx<'_>, info: &StoreLogSummary, range: &Range<i64>) {
     let epochs = cx
         .log_reader()
-        .meta(&format!("log/{}/epochs", info.log.0))
+        .meta_value(&format!("log/{}/epochs", info.log.0))
         .and_then(LeaderEpochCache::decode)
         .unwrap_or_default();
     let epoch = epochs.epoch_at(info.end_offset - 1).unwrap_or(0);
@@ -34,7 +34,7 @@ impl PartitionLog {
             if let StorageOp::Append { batch, .. } = &op {
                 self.last_batch = Some(BatchFingerprint::from_header(&batch.header));
             }
-            self.write(cx, op);
+            self.write_storage_op(cx, op);
         }
         self.track_pending_write(cx);
     }

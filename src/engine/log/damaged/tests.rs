@@ -31,7 +31,7 @@ fn removing_any_range_keeps_the_log_end_offset() {
         let mut log = create_log(&mut harness, 3);
         harness.step(|cx| log.remove_damaged_range(cx, &range));
         assert_eq!((offsets(&harness), log.end_offset()), (left, 6), "{range:?}");
-        let info = harness.store.logs().remove(0);
+        let info = harness.store.log_summaries().remove(0);
         let recovered = PartitionLog::recover(&info, &harness.store, &TopicConfig::default()).expect("readable");
         assert_eq!((recovered.end_offset(), recovered.last_epoch()), (6, Some(3)));
     }
@@ -41,7 +41,7 @@ fn removing_any_range_keeps_the_log_end_offset() {
 fn a_log_that_is_not_recovered_yet_keeps_its_last_epoch() {
     let mut harness = StepHarness::new(1);
     create_log(&mut harness, 2);
-    let info = harness.store.logs().remove(0);
+    let info = harness.store.log_summaries().remove(0);
     harness.step(|cx| remove_damaged_range(cx, &info, &(2..4)));
     assert_eq!(offsets(&harness), [(1, 2), (3, 0)]);
     let last = harness.store.read(LogId(4), 3, 1).expect("readable").remove(0);

@@ -89,15 +89,15 @@ impl PartitionLog {
         }
     }
 
-    /// Creates an empty log in the store, with Kafka's defaults for segments until [`PartitionLog::configure`].
+    /// Creates an empty log in the store, with Kafka's defaults for segments until [`PartitionLog::configure_segments`].
     pub fn create(cx: &mut Ctx<'_>, id: LogId, partition: PartitionId, topic: &str) -> PartitionLog {
         let log = PartitionLog::empty(id, partition, 0);
-        log.write(cx, StorageOp::CreateLog { log: id, partition, topic: topic.to_owned() });
+        log.write_storage_op(cx, StorageOp::CreateLog { log: id, partition, topic: topic.to_owned() });
         log
     }
 
     /// Applies the topic's limits for segments (`segment.bytes`, `segment.ms`). A leader's append also does it.
-    pub fn configure(&mut self, config: &TopicConfig) {
+    pub fn configure_segments(&mut self, config: &TopicConfig) {
         self.segments.configure(config);
     }
 
@@ -144,7 +144,7 @@ impl PartitionLog {
 
     /// The largest epoch that is not above the requested one, with its end offset (KIP-279,
     /// `LeaderEpochFileCache.endOffsetFor`); −1 for both if the requested epoch is newer than all known ones.
-    pub fn epoch_end(&self, epoch: i32) -> EpochEnd {
+    pub fn end_offset_for_epoch(&self, epoch: i32) -> EpochEnd {
         self.epochs.end_offset_for(epoch, self.end_offset)
     }
 
@@ -155,7 +155,7 @@ impl PartitionLog {
         if last_fetched_epoch < 0 {
             return None;
         }
-        let end = self.epoch_end(last_fetched_epoch);
+        let end = self.end_offset_for_epoch(last_fetched_epoch);
         (end.epoch < last_fetched_epoch || end.end_offset < fetch_offset).then_some(end)
     }
 
@@ -188,7 +188,7 @@ impl PartitionLog {
             return Ok(false);
         }
         if end_offset < self.start_offset {
-            self.reset(cx, end_offset.max(0), reason);
+            self.reset_to_offset(cx, end_offset.max(0), reason);
             return Ok(true);
         }
         let removed = self.plan_truncation(cx, end_offset)?;
@@ -197,7 +197,7 @@ impl PartitionLog {
         for offset in self.checkpoints.split_off(retained) {
             self.delete_checkpoint(cx, offset);
         }
-        self.write(cx, StorageOp::Truncate { log: self.id, end_offset });
+        self.write_storage_op(cx, StorageOp::Truncate { log: self.id, end_offset });
         self.end_offset = end_offset;
         self.persisted_end = self.persisted_end.min(end_offset);
         for (_, pending_end) in &mut self.pending_writes {
@@ -205,7 +205,7 @@ impl PartitionLog {
         }
         let epochs_changed = self.epochs.truncate_from_end(end_offset);
         self.write_epochs(cx, epochs_changed);
-        self.on_truncated(cx);
+        self.truncate_cleaner_state(cx);
         self.segments.truncate(end_offset, removed.bytes);
         self.bytes_since_checkpoint = self.bytes_since_checkpoint.saturating_sub(removed.bytes);
         self.rebuild_time_index(cx)?;
@@ -221,7 +221,7 @@ impl PartitionLog {
         cx.log_reader().scan_headers(self.id, end_offset, &mut |header| {
             removed.end_offset = removed.end_offset.min(header.base_offset);
             removed.bytes += u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");
-            removed.had_producers |= header.has_producer();
+            removed.had_producers |= header.has_producer_id();
             ControlFlow::Continue(())
         })?;
         removed.end_offset = removed.end_offset.max(self.start_offset);
@@ -245,7 +245,7 @@ impl PartitionLog {
     }
 
     /// Deletes all records and restarts at an offset: for a replica that is too far behind, or after a snapshot.
-    pub fn reset(&mut self, cx: &mut Ctx<'_>, offset: i64, reason: TruncationReason) {
+    pub fn reset_to_offset(&mut self, cx: &mut Ctx<'_>, offset: i64, reason: TruncationReason) {
         let (from, held_records) = (self.end_offset, self.start_offset < self.end_offset);
         self.clear(cx, offset);
         if held_records {
@@ -257,12 +257,12 @@ impl PartitionLog {
         for old in std::mem::take(&mut self.checkpoints) {
             self.delete_checkpoint(cx, old);
         }
-        self.write(cx, StorageOp::Reset { log: self.id, offset });
+        self.write_storage_op(cx, StorageOp::Reset { log: self.id, offset });
         let epochs_changed = self.epochs.clear();
         self.write_epochs(cx, epochs_changed);
         self.start_offset = offset;
         self.end_offset = offset;
-        self.on_truncated(cx);
+        self.truncate_cleaner_state(cx);
         self.first_changed_offset = Some(i64::MIN);
         // There are no records below the new start, so the offset counts as persisted.
         self.persisted_end = offset;
@@ -284,13 +284,13 @@ impl PartitionLog {
     pub fn move_to_log_id(&self, cx: &mut Ctx<'_>, id: LogId, stored_start: i64) -> PartitionLog {
         let mut log = PartitionLog { id, checkpoints: Vec::new(), ..self.clone() };
         if stored_start < self.start_offset {
-            log.write(cx, StorageOp::Trim { log: id, start_offset: self.start_offset });
+            log.write_storage_op(cx, StorageOp::Trim { log: id, start_offset: self.start_offset });
         }
         log.write_epochs(cx, true);
         log.write_cleaner_checkpoint(cx);
         for &offset in &self.checkpoints {
-            if let Some(value) = cx.log_reader().meta(&self.checkpoint_key(offset)) {
-                log.write(cx, StorageOp::PutMeta { key: log.checkpoint_key(offset), value });
+            if let Some(value) = cx.log_reader().meta_value(&self.checkpoint_key(offset)) {
+                log.write_storage_op(cx, StorageOp::PutMeta { key: log.checkpoint_key(offset), value });
                 log.checkpoints.push(offset);
             }
         }
@@ -300,7 +300,7 @@ impl PartitionLog {
 
     /// Deletes the log and its metadata from the store.
     pub fn delete(self, cx: &mut Ctx<'_>) {
-        self.write(cx, StorageOp::DeleteLog { log: self.id });
+        self.write_storage_op(cx, StorageOp::DeleteLog { log: self.id });
     }
 
     /// Handles `Persisted { seq }`: earlier writes are persisted. Returns whether [`PartitionLog::persisted_end`]
@@ -347,18 +347,18 @@ impl PartitionLog {
     }
 
     /// Whether the log already has a client's batch.
-    pub fn is_duplicate(&self, header: &BatchHeader) -> bool {
+    pub fn is_duplicate_batch(&self, header: &BatchHeader) -> bool {
         self.producers.find_duplicate(header).is_some()
     }
 
     /// The remembered producers, by id (DescribeProducers).
     pub fn producers(&self) -> impl Iterator<Item = DescribedProducerState> + '_ {
-        self.producers.summaries()
+        self.producers.describe_producers()
     }
 
     /// The remembered producers with their last offsets, by id.
     pub fn producer_details(&self) -> impl Iterator<Item = ProducerStateDetail> + '_ {
-        self.producers.details()
+        self.producers.producer_details()
     }
 
     /// Removes all producers, for the mutant that does not rebuild them.
@@ -387,7 +387,7 @@ impl PartitionLog {
         self.producers.expire(wall.0.saturating_sub(expiration_ms));
     }
 
-    pub(super) fn write(&self, cx: &mut Ctx<'_>, op: StorageOp) {
+    pub(super) fn write_storage_op(&self, cx: &mut Ctx<'_>, op: StorageOp) {
         match self.syncs_writes {
             true => cx.write_synced(op),
             false => cx.write(op),
@@ -412,7 +412,7 @@ impl PartitionLog {
             return;
         }
         let (key, value) = (self.epochs_key(), self.epochs.encode());
-        self.write(cx, StorageOp::PutMeta { key, value });
+        self.write_storage_op(cx, StorageOp::PutMeta { key, value });
     }
 
     pub(super) fn epochs_key(&self) -> String {

@@ -23,8 +23,8 @@ fn an_empty_epoch_is_removed_by_a_truncation_to_its_start() {
     let log = &mut fixture.log;
     fixture.harness.step(|cx| log.begin_epoch(cx, 3));
     assert_eq!(fixture.log.last_epoch(), Some(3), "KAFKA-7415");
-    assert_eq!(fixture.log.epoch_end(1), EpochEnd { epoch: 1, end_offset: 4 });
-    assert_eq!(fixture.log.epoch_end(3), EpochEnd { epoch: 3, end_offset: 4 });
+    assert_eq!(fixture.log.end_offset_for_epoch(1), EpochEnd { epoch: 1, end_offset: 4 });
+    assert_eq!(fixture.log.end_offset_for_epoch(3), EpochEnd { epoch: 3, end_offset: 4 });
     assert!(!fixture.truncate(4), "the log itself does not change");
     assert_eq!(fixture.log.last_epoch(), Some(1), "KAFKA-10706");
     assert_eq!(fixture.recovered().epochs, fixture.log.epochs);
@@ -139,7 +139,7 @@ fn a_reset_or_a_truncation_below_the_start_empties_the_log() {
     assert_eq!((fixture.log.last_epoch(), fixture.log.producers().count(), fixture.log.size_bytes()), (None, 0, 0));
     let log = &mut fixture.log;
     fixture.harness.take_effects();
-    fixture.harness.step(|cx| log.reset(cx, 50, TruncationReason::Snapshot));
+    fixture.harness.step(|cx| log.reset_to_offset(cx, 50, TruncationReason::Snapshot));
     assert_eq!(take_state_changes(&mut fixture), [], "nothing was lost");
     fixture.append_plain(4, 1);
     assert_eq!((fixture.recovered().start_offset(), fixture.recovered().end_offset()), (50, 51));
@@ -177,7 +177,7 @@ fn a_deleted_log_leaves_nothing() {
         fixture.log.checkpoint_if_changed(cx);
         fixture.log.clone().delete(cx);
     });
-    assert_eq!((fixture.harness.store.logs().len(), fixture.harness.store.meta_keys("log/").len()), (0, 0));
+    assert_eq!((fixture.harness.store.log_summaries().len(), fixture.harness.store.meta_keys("log/").len()), (0, 0));
 }
 
 #[test]

@@ -61,10 +61,10 @@ impl PartitionLog {
         config: &TopicConfig,
     ) -> Result<PartitionLog, LogReadError> {
         let mut log = PartitionLog::empty(info.log, info.partition, info.start_offset);
-        log.configure(config);
+        log.configure_segments(config);
         log.end_offset = info.end_offset;
-        log.checkpoints = log.list_checkpoints(read);
-        let epochs = read.meta(&log.epochs_key()).and_then(LeaderEpochCache::decode);
+        log.checkpoints = log.list_checkpoint_offsets(read);
+        let epochs = read.meta_value(&log.epochs_key()).and_then(LeaderEpochCache::decode);
         // Without stored epochs a checkpoint does not help: only the headers have them.
         let checkpoint = if epochs.is_some() { log.read_last_checkpoint(read, config)? } else { None };
         log.epochs = epochs.clone().unwrap_or_default();
@@ -81,15 +81,15 @@ impl PartitionLog {
             log.last_batch = checkpoint.last_batch;
         }
         let unresolved = log.replay_headers_from(read, from)?;
-        log.resolve_markers(read, unresolved)?;
+        log.read_and_apply_markers(read, unresolved)?;
         log.end_offset = info.end_offset;
         log.persisted_end = info.end_offset;
-        log.recover_cleaner_checkpoint(read.meta(&log.cleaner_checkpoint_meta_key()));
+        log.recover_cleaner_checkpoint(read.meta_value(&log.cleaner_checkpoint_meta_key()));
         log.has_dirty_epochs = epochs.unwrap_or_default() != log.epochs;
         log.epochs.truncate_from_start(info.start_offset);
-        log.segments.trim(info.start_offset);
-        log.time_index.trim(info.start_offset);
-        log.producers.transactions.trim(info.start_offset);
+        log.segments.truncate_from_start(info.start_offset);
+        log.time_index.truncate_from_start(info.start_offset);
+        log.producers.transactions.truncate_from_start(info.start_offset);
         Ok(log)
     }
 
@@ -134,8 +134,8 @@ impl PartitionLog {
             }
             ControlFlow::Continue(())
         })?;
-        self.resolve_markers(read, unresolved)?;
-        self.producers.transactions.trim(self.start_offset);
+        self.read_and_apply_markers(read, unresolved)?;
+        self.producers.transactions.truncate_from_start(self.start_offset);
         self.drop_aborted_without_marker(read, from)
     }
 
@@ -157,7 +157,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    fn resolve_markers(
+    fn read_and_apply_markers(
         &mut self,
         read: &dyn LogReader,
         unresolved: Vec<HeaderOnlyTxnMarker>,
@@ -165,7 +165,7 @@ impl PartitionLog {
         for unresolved in unresolved {
             let batch = read.read(self.id, unresolved.offset, 1)?.into_iter().next();
             if let Some(marker) = batch.as_ref().and_then(EndTxnMarker::from_batch) {
-                self.producers.resolve_marker(unresolved, marker);
+                self.producers.apply_marker_content(unresolved, marker);
             }
         }
         Ok(())
@@ -194,7 +194,7 @@ impl PartitionLog {
             self.delete_checkpoint(cx, offset);
         }
         let key = self.checkpoint_key(self.end_offset);
-        self.write(cx, StorageOp::PutMeta { key, value: self.encode_checkpoint() });
+        self.write_storage_op(cx, StorageOp::PutMeta { key, value: self.encode_checkpoint() });
         self.checkpoints.push(self.end_offset);
         if self.checkpoints.len() > CHECKPOINTS_TO_RETAIN {
             let oldest = self.checkpoints.remove(0);
@@ -209,7 +209,7 @@ impl PartitionLog {
     }
 
     pub(super) fn delete_checkpoint(&self, cx: &mut Ctx<'_>, offset: i64) {
-        self.write(cx, StorageOp::DeleteMeta { key: self.checkpoint_key(offset) });
+        self.write_storage_op(cx, StorageOp::DeleteMeta { key: self.checkpoint_key(offset) });
     }
 
     fn encode_checkpoint(&self) -> Bytes {
@@ -225,17 +225,17 @@ impl PartitionLog {
         to.freeze()
     }
 
-    fn checkpoint_prefix(&self) -> String {
+    fn checkpoint_key_prefix(&self) -> String {
         format!("log/{}/checkpoint/", self.id.0)
     }
 
     pub(super) fn checkpoint_key(&self, offset: i64) -> String {
         // Twenty digits, so that names sort by offset.
-        format!("{}{offset:020}", self.checkpoint_prefix())
+        format!("{}{offset:020}", self.checkpoint_key_prefix())
     }
 
-    fn list_checkpoints(&self, read: &dyn LogReader) -> Vec<i64> {
-        let prefix = self.checkpoint_prefix();
+    fn list_checkpoint_offsets(&self, read: &dyn LogReader) -> Vec<i64> {
+        let prefix = self.checkpoint_key_prefix();
         let offset_of = |key: &String| key.strip_prefix(&prefix)?.parse().ok();
         read.meta_keys(&prefix).iter().filter_map(offset_of).collect()
     }
@@ -247,7 +247,7 @@ impl PartitionLog {
         config: &TopicConfig,
     ) -> Result<Option<LogCheckpoint>, LogReadError> {
         for &offset in self.checkpoints.iter().rev().filter(|&&offset| offset <= self.end_offset) {
-            let value = read.meta(&self.checkpoint_key(offset));
+            let value = read.meta_value(&self.checkpoint_key(offset));
             let Some(checkpoint) = value.and_then(|value| LogCheckpoint::decode(offset, value, config)) else {
                 continue;
             };

@@ -13,8 +13,8 @@ struct ReadCountingStore<'a> {
 }
 
 impl LogReader for ReadCountingStore<'_> {
-    fn logs(&self) -> Vec<StoreLogSummary> {
-        self.store.logs()
+    fn log_summaries(&self) -> Vec<StoreLogSummary> {
+        self.store.log_summaries()
     }
     fn read(
         &self,
@@ -35,8 +35,8 @@ impl LogReader for ReadCountingStore<'_> {
             visit(header)
         })
     }
-    fn meta(&self, key: &str) -> Option<Bytes> {
-        self.store.meta(key)
+    fn meta_value(&self, key: &str) -> Option<Bytes> {
+        self.store.meta_value(key)
     }
     fn meta_keys(&self, prefix: &str) -> Vec<String> {
         self.store.meta_keys(prefix)
@@ -57,7 +57,7 @@ fn assert_same(recovered: &PartitionLog, live: &PartitionLog) {
     assert_eq!(recovered.size_bytes(), live.size_bytes());
     assert_eq!(recovered.last_batch, live.last_batch);
     let bases =
-        |log: &PartitionLog| log.segments.list().iter().map(|s| (s.base_offset, s.size_bytes)).collect::<Vec<_>>();
+        |log: &PartitionLog| log.segments.as_slice().iter().map(|s| (s.base_offset, s.size_bytes)).collect::<Vec<_>>();
     assert_eq!(bases(recovered), bases(live));
 }
 
@@ -77,7 +77,7 @@ fn busy_log() -> TestLog {
 #[test]
 fn recovery_gives_the_same_state_with_and_without_checkpoints() {
     let mut fixture = busy_log();
-    assert!(fixture.log.segments.list().len() > 4);
+    assert!(fixture.log.segments.as_slice().len() > 4);
     assert_eq!(fixture.log.checkpoints.len(), CHECKPOINTS_TO_RETAIN);
     let recovered = fixture.recovered();
     assert_same(&recovered, &fixture.log);
@@ -95,7 +95,7 @@ fn recovery_gives_the_same_state_with_and_without_checkpoints() {
 fn recovery_reads_what_came_after_the_last_checkpoint() {
     let fixture = busy_log();
     let counting = ReadCountingStore { store: &fixture.harness.store, headers: Cell::new(0) };
-    let info = counting.logs().remove(0);
+    let info = counting.log_summaries().remove(0);
     PartitionLog::recover(&info, &counting, &fixture.config).expect("readable");
     assert!(counting.headers.get() < 8, "{} of {} headers", counting.headers.get(), fixture.batches().len());
 }
@@ -131,7 +131,7 @@ fn a_checkpoint_beyond_the_end_or_of_another_history_is_ignored() {
     fixture.append(1, idempotent_batch(4, 0, 0, 5)).expect("appended");
     fixture.harness.step(|cx| fixture.log.checkpoint_if_changed(cx));
     let key = fixture.harness.store.meta_keys("log/7/checkpoint/").remove(0);
-    let value = fixture.harness.store.meta(&key).expect("written");
+    let value = fixture.harness.store.meta_value(&key).expect("written");
     fixture.truncate(0);
     assert_eq!(fixture.harness.store.meta_keys("log/7/checkpoint/"), [""; 0], "it goes before the log is cut");
     fixture.harness.store.write(StorageOp::PutMeta { key: key.clone(), value: value.clone() });
@@ -196,6 +196,6 @@ fn a_truncation_below_all_checkpoints_rebuilds_from_the_headers() {
     }
     assert_eq!(fresh.recovered().producers, fixture.log.producers);
     assert_eq!(fresh.recovered().epochs, fixture.log.epochs);
-    assert_eq!(fixture.harness.store.logs()[0].log, LOG);
+    assert_eq!(fixture.harness.store.log_summaries()[0].log, LOG);
     fixture.append(9, plain_batch(1)).expect("appended");
 }

@@ -27,14 +27,14 @@ impl PartitionLog {
             // Producers are remembered longer than their batches: their state must not depend on deleted ones.
             self.checkpoint_if_changed(cx);
         }
-        self.write(cx, StorageOp::Trim { log: self.id, start_offset });
+        self.write_storage_op(cx, StorageOp::Trim { log: self.id, start_offset });
         self.start_offset = start_offset;
         self.persisted_end = self.persisted_end.max(start_offset);
         let epochs_changed = self.epochs.truncate_from_start(start_offset);
         self.write_epochs(cx, epochs_changed);
-        self.segments.trim(start_offset);
-        self.time_index.trim(start_offset);
-        self.producers.transactions.trim(start_offset);
+        self.segments.truncate_from_start(start_offset);
+        self.time_index.truncate_from_start(start_offset);
+        self.producers.transactions.truncate_from_start(start_offset);
     }
 
     /// Applies `retention.ms` and `retention.bytes` (if `cleanup.policy` contains `delete`). Deletes complete segments
@@ -42,7 +42,7 @@ impl PartitionLog {
     /// starts. Returns the new log start offset if it changed.
     pub fn apply_retention(&mut self, cx: &mut Ctx<'_>, high_watermark: i64, config: &TopicConfig) -> Option<i64> {
         self.producers.transactions.remove_replicated(high_watermark);
-        self.configure(config);
+        self.configure_segments(config);
         if !config.cleanup_delete {
             return None;
         }
@@ -50,11 +50,11 @@ impl PartitionLog {
         if due == 0 {
             return None;
         }
-        if due == self.segments.list().len() {
+        if due == self.segments.as_slice().len() {
             self.segments.roll(self.end_offset);
             self.write_checkpoint(cx);
         }
-        let start_offset = self.segments.list()[due].base_offset;
+        let start_offset = self.segments.as_slice()[due].base_offset;
         self.advance_start_offset(cx, start_offset).then_some(start_offset)
     }
 
@@ -65,7 +65,7 @@ impl PartitionLog {
             return None;
         }
         // Segments are deleted in order, so the first one decides.
-        let first = self.segments.list().first().expect("a log has a segment");
+        let first = self.segments.as_slice().first().expect("a log has a segment");
         let excess = config.retention_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit));
         if excess > 0 && excess >= first.size_bytes {
             return Some(i64::MIN);
@@ -76,7 +76,7 @@ impl PartitionLog {
 
     /// The number of segments to delete, from the first on.
     fn deletable_segment_count(&self, wall_ms: i64, high_watermark: i64, config: &TopicConfig) -> usize {
-        let segments = self.segments.list();
+        let segments = self.segments.as_slice();
         let retention_ms = config.retention_ms.map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
         // The bytes to delete by size. Segments that are deleted by time count too, because Kafka deletes by time
         // first.

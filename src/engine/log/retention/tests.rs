@@ -42,7 +42,7 @@ fn the_active_segment_is_deleted_only_if_due_and_a_new_one_rolls() {
     fixture.append(1, idempotent_batch(4, 0, 0, 1)).expect("appended");
     fixture.harness.advance(60_000);
     assert_eq!(apply_retention(&mut fixture, 3), Some(3));
-    assert_eq!((fixture.log.size_bytes(), fixture.log.segments.list().len()), (0, 1));
+    assert_eq!((fixture.log.size_bytes(), fixture.log.segments.as_slice().len()), (0, 1));
     assert_eq!(apply_retention(&mut fixture, 3), None);
     assert_eq!(fixture.recovered().producers, fixture.log.producers, "producers outlive their batches");
     let again = fixture.append(1, idempotent_batch(4, 0, 0, 1)).expect("a duplicate");
@@ -55,7 +55,7 @@ fn the_active_segment_is_deleted_only_if_due_and_a_new_one_rolls() {
 fn a_segment_that_compaction_has_emptied_does_not_keep_what_follows_it() {
     let mut fixture = one_batch_per_segment(TopicConfig { retention_ms: Some(10_000), ..TopicConfig::default() }, 3);
     fixture.log.segments.apply_compaction(&std::collections::BTreeMap::new(), 1);
-    assert_eq!(fixture.log.segments.list()[0].size_bytes, 0);
+    assert_eq!(fixture.log.segments.as_slice()[0].size_bytes, 0);
     fixture.harness.advance(11_500);
     assert_eq!(apply_retention(&mut fixture, 3), Some(2));
 }

@@ -235,7 +235,7 @@ impl World {
 
     /// If two logs hold a batch of the same offset and epoch, they are the same up to there.
     pub(super) fn check_log_matching(&self) {
-        let logs: Vec<_> = self.nodes.values().filter(|node| !node.harness.store.logs().is_empty()).collect();
+        let logs: Vec<_> = self.nodes.values().filter(|node| !node.harness.store.log_summaries().is_empty()).collect();
         for (n, a) in logs.iter().enumerate() {
             for b in &logs[n + 1..] {
                 let (a, b) = (a.harness.store.batches(LogId::METADATA), b.harness.store.batches(LogId::METADATA));

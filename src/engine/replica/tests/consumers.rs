@@ -135,7 +135,7 @@ fn a_fetch_waits_for_its_bytes_or_its_time_and_a_new_record_ends_the_wait() {
     assert_eq!(world.fetch_response(token), None, "one record is not enough");
     world.advance(2);
     assert_eq!(world.fetch_response(token).expect("its time is over").topics[0].partitions[0].records.len(), 1);
-    assert_eq!(world.process(1).replicas.parked_count(), 0);
+    assert_eq!(world.process(1).replicas.parked_request_count(), 0);
 }
 
 #[test]

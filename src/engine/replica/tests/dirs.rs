@@ -68,12 +68,16 @@ fn a_new_log_goes_to_the_directory_with_the_fewest() {
         world.create_partition(PartitionId::new(TOPIC, partition), &[1]);
     }
     world.run_until_idle();
-    let logs = world.store(1).logs();
+    let logs = world.store(1).log_summaries();
     let in_dir = |dir| logs.iter().filter(|info| info.log.dir() == LogDirNumber(dir)).count();
     assert_eq!([in_dir(1), in_dir(2), in_dir(3)], [3, 2, 2]);
     let again =
         world.nodes[&BrokerId(1)].harness.clone().step(|cx| ReplicaManager::recover(cx, StoreDataLoss::default()));
-    assert_eq!(again.expect("a readable store").dirs.emptiest(3), LogDirNumber(2), "a restart counts them again");
+    assert_eq!(
+        again.expect("a readable store").dirs.dir_with_fewest_logs(3),
+        LogDirNumber(2),
+        "a restart counts them again"
+    );
 }
 
 #[test]
@@ -99,7 +103,7 @@ fn a_replica_moves_during_writes_and_its_old_log_is_deleted() {
     assert_eq!((world.dir(1), world.log(1).len(), &world.log(1)[..10]), (2, 11, &before[..]));
     assert_eq!(world.log(1), world.log(2), "the follower has the same");
     assert_eq!(world.describe_log_dirs(1).len(), 1);
-    assert!(world.store(1).logs().iter().all(|info| info.log != old));
+    assert!(world.store(1).log_summaries().iter().all(|info| info.log != old));
     assert!(world.events(1).any(|event| *event == EventKind::LogDirChanged { partition: P0, from: 1, to: 2 }));
     world.power_loss(1);
     world.start(1);
@@ -170,7 +174,7 @@ fn another_directory_replaces_the_move_and_the_present_one_ends_it() {
     assert_eq!(world.describe_log_dirs(1)[1].0, 3);
     assert_eq!((world.move_to(1, 1), world.describe_log_dirs(1).len()), (ErrorCode::None, 1));
     world.advance(1_000);
-    assert_eq!((world.dir(1), world.store(1).logs().len()), (1, 1));
+    assert_eq!((world.dir(1), world.store(1).log_summaries().len()), (1, 1));
     assert_eq!(world.move_to(1, 4), ErrorCode::LogDirNotFound);
     assert_eq!(world.move_to(3, 3), ErrorCode::ReplicaNotAvailable);
     world.change_partition(P0, |state| state.replicas = ids(&[1, 2, 3]));
@@ -216,7 +220,7 @@ fn deleting_a_topic_deletes_its_future_logs() {
     world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
     world.advance(1_000);
     let store = world.store(1);
-    assert_eq!((store.logs().len(), store.meta_keys("log-dir/1").len()), (0, 0));
+    assert_eq!((store.log_summaries().len(), store.meta_keys("log-dir/1").len()), (0, 0));
     assert!(
         store.meta_keys("log-dir/").iter().all(|key| key.contains("last-log")),
         "{:?}",
@@ -252,7 +256,7 @@ fn a_power_loss_during_a_move_loses_no_persisted_record() {
         assert_eq!(world.log(1).len(), 5, "seed {seed}");
         dirs[usize::from(world.dir(1)) - 1] += 1;
         world.advance(1_000);
-        assert_eq!((world.log(1).len(), world.store(1).logs().len()), (5, 1), "seed {seed}");
+        assert_eq!((world.log(1).len(), world.store(1).log_summaries().len()), (5, 1), "seed {seed}");
     }
     assert!(dirs.iter().all(|count| *count > 20), "before and after the move: {dirs:?}");
 }

@@ -51,14 +51,14 @@ fn a_step_applies_only_a_portion_of_the_metadata_changes() {
     let before = world.process(1).replicas.applied_metadata_end(&world.fixture.image);
     world.publish(MetadataDelta { partitions, ..MetadataDelta::default() });
     let node = world.process(1);
-    assert_eq!(node.replicas.iter().count(), 3);
+    assert_eq!(node.replicas.replicas().count(), 3);
     assert_eq!(node.replicas.applied_metadata_end(&node.image), before, "it has not applied all of it");
     world.advance(5_000);
     let node = world.process(1);
-    assert_eq!(node.replicas.iter().count(), 100);
+    assert_eq!(node.replicas.replicas().count(), 100);
     assert_eq!(node.replicas.applied_metadata_end(&node.image), node.image.end_offset);
     let follows =
-        |id: &BrokerId| world.process(*id).replicas.iter().filter(|(_, replica)| !replica.is_leader()).count();
+        |id: &BrokerId| world.process(*id).replicas.replicas().filter(|(_, replica)| !replica.is_leader()).count();
     assert_eq!(world.nodes.keys().map(follows).sum::<usize>(), 200);
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();

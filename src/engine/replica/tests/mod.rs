@@ -158,7 +158,7 @@ fn handle_request(
 ) {
     match request {
         // No coordinator is asked.
-        Request::Produce(request) => replicas.run_step(cx, rpc, env, |replicas, cx| {
+        Request::Produce(request) => replicas.with_step(cx, rpc, env, |replicas, cx| {
             produce::append_records(replicas, cx, env, caller, request, &TxnVerificationResults::default());
         }),
         Request::Fetch(request) => replicas.handle_request(cx, rpc, env, caller, &request),

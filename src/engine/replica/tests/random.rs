@@ -280,7 +280,11 @@ fn run_steps(mut run: RandomReplicaRun, seed: u64, steps: u32) -> RandomReplicaR
     for broker in 1..=BROKERS {
         assert_eq!(run.world.log(broker), run.world.log(leader), "seed {seed}: broker {broker} has another log");
         assert_eq!(run.world.replica(broker).high_watermark, end, "seed {seed}: broker {broker} lags");
-        assert_eq!(run.world.process(broker).replicas.parked_count(), 0, "seed {seed}: a request was forgotten");
+        assert_eq!(
+            run.world.process(broker).replicas.parked_request_count(),
+            0,
+            "seed {seed}: a request was forgotten"
+        );
     }
     let token = run.world.produce(leader, -1, &["the end"]);
     run.world.run_until_idle();
@@ -305,7 +309,7 @@ fn replicas_that_move_between_directories_keep_the_same_rules() {
         let is_move = |event: &&EventKind| matches!(event, EventKind::LogDirChanged { .. });
         moved += (1..=BROKERS).map(|broker| run.world.events(broker).filter(is_move).count()).sum::<usize>();
         for node in run.world.nodes.values() {
-            assert_eq!(node.harness.store.logs().len(), 1, "seed {seed}: a log was left behind");
+            assert_eq!(node.harness.store.log_summaries().len(), 1, "seed {seed}: a log was left behind");
         }
     }
     assert!(moved > 300, "too few moves to show anything: {moved}");

@@ -199,7 +199,7 @@ fn leadership_without_a_single_write_still_leaves_its_epoch_in_the_log() {
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
     world.elect(2, &[1, 2]);
-    let end = world.process(2).replicas.partitions.get(&P0).expect("a replica").log.epoch_end(1);
+    let end = world.process(2).replicas.partitions.get(&P0).expect("a replica").log.end_offset_for_epoch(1);
     assert_eq!((end.epoch, end.end_offset), (1, 1));
     world.elect(1, &[1, 2]);
     world.produce(1, -1, &["b"]);
@@ -268,9 +268,9 @@ fn a_produce_that_waits_too_long_times_out_and_a_closed_connection_forgets_it() 
     assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::RequestTimedOut));
     let token = world.produce(1, -1, &["b"]);
     let node = world.process_mut(1);
-    assert_eq!(node.replicas.parked_count(), 1);
+    assert_eq!(node.replicas.parked_request_count(), 1);
     node.replicas.on_connection_closed(ConnectionId(1));
-    assert_eq!(node.replicas.parked_count(), 0);
+    assert_eq!(node.replicas.parked_request_count(), 0);
     world.cut_links.clear();
     world.advance(3_000);
     assert_eq!(world.produce_response(token), None);
@@ -460,7 +460,7 @@ fn a_replica_far_behind_begins_where_the_leader_begins() {
     world.advance(3_000);
     assert_eq!(world.isr(), [1, 2].into());
     // Within a batch: all of the batch is fetched, and its first record is hidden.
-    world.step(BrokerId(1), |replicas, cx, _, _| replicas.move_log_start(cx, P0, 3));
+    world.step(BrokerId(1), |replicas, cx, _, _| replicas.advance_log_start(cx, P0, 3));
     world.cut_links.clear();
     world.advance(3_000);
     assert_eq!((world.replica(3).log_start, world.replica(3).log_end), (3, 4));
@@ -473,7 +473,7 @@ fn a_replica_whose_next_records_were_deleted_resets_its_log() {
     world.produce(1, -1, &["a"]);
     world.advance(1_000);
     world.step(BrokerId(1), |replicas, cx, rpc, env| {
-        replicas.move_log_start(cx, P0, 1);
+        replicas.advance_log_start(cx, P0, 1);
         replicas.on_wake(cx, rpc, env);
     });
     // The response to broker 3, which only has the log start, is delayed.
@@ -484,7 +484,7 @@ fn a_replica_whose_next_records_were_deleted_resets_its_log() {
     world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
     world.produce(1, -1, &["b"]);
     world.run_until_idle();
-    world.step(BrokerId(1), |replicas, cx, _, _| replicas.move_log_start(cx, P0, 2));
+    world.step(BrokerId(1), |replicas, cx, _, _| replicas.advance_log_start(cx, P0, 2));
     world.run_until_idle();
     assert_eq!((world.replica(1).log_start, world.replica(3).log_end), (2, 1));
     world.messages.extend(late);
@@ -605,7 +605,7 @@ fn many_partitions_are_led_with_one_request_for_their_isr() {
         .collect();
     assert_eq!(request_sizes, [20]);
     world.run_until_idle();
-    assert_eq!(world.process(1).replicas.iter().filter(|(_, replica)| replica.is_leader()).count(), 20);
+    assert_eq!(world.process(1).replicas.replicas().filter(|(_, replica)| replica.is_leader()).count(), 20);
 }
 
 #[test]

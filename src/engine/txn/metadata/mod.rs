@@ -44,12 +44,12 @@ impl TransactionStatus {
     ];
 
     /// Kafka's number in records.
-    pub fn number(self) -> i8 {
+    pub fn code(self) -> i8 {
         self as i8
     }
 
-    pub fn from_number(number: i8) -> Option<TransactionStatus> {
-        TransactionStatus::ALL.into_iter().find(|status| status.number() == number)
+    pub fn from_code(number: i8) -> Option<TransactionStatus> {
+        TransactionStatus::ALL.into_iter().find(|status| status.code() == number)
     }
 
     /// Kafka's name in ListTransactions.
@@ -326,13 +326,13 @@ impl TransactionMetadata {
         next_id: ProducerIdSource,
     ) -> Result<EndTxnOutcome, ErrorCode> {
         if end.client_version >= EPOCH_BUMP_VERSION {
-            self.end_v2(end, now_ms, next_id)
+            self.end_txn_v2(end, now_ms, next_id)
         } else {
-            self.end_v1(end, now_ms)
+            self.end_txn_v1(end, now_ms)
         }
     }
 
-    fn end_v1(&self, end: EndTxnParams, now_ms: i64) -> Result<EndTxnOutcome, ErrorCode> {
+    fn end_txn_v1(&self, end: EndTxnParams, now_ms: i64) -> Result<EndTxnOutcome, ErrorCode> {
         if self.producer_id != end.producer_id {
             return Err(ErrorCode::InvalidProducerIdMapping);
         }
@@ -353,7 +353,12 @@ impl TransactionMetadata {
         }
     }
 
-    fn end_v2(&self, end: EndTxnParams, now_ms: i64, next_id: ProducerIdSource) -> Result<EndTxnOutcome, ErrorCode> {
+    fn end_txn_v2(
+        &self,
+        end: EndTxnParams,
+        now_ms: i64,
+        next_id: ProducerIdSource,
+    ) -> Result<EndTxnOutcome, ErrorCode> {
         use TransactionStatus::{CompleteAbort, CompleteCommit, Empty, Ongoing};
         self.check_not_prepared()?;
         let is_overflow_retry = self.previous_producer_id == end.producer_id

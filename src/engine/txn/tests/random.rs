@@ -162,7 +162,7 @@ impl TransferWorkload {
             assert!(open.iter().all(|found| !found.is_open()), "seed {seed}: {open:?}");
             for partition in [0, 1] {
                 let partition = self.world.partition(TOPIC, partition);
-                let log = self.world.process(id).replica_manager().log(partition).expect("a replica");
+                let log = self.world.process(id).replica_manager().partition_log(partition).expect("a replica");
                 let end = log.end_offset();
                 assert_eq!(log.last_stable_offset(end), end, "seed {seed}: {partition} on broker {id}");
             }

@@ -65,8 +65,9 @@ impl World {
 
     pub(crate) fn image(&self) -> &crate::controller::image::MetadataImage {
         let alive = self.alive();
-        let newest = alive.iter().max_by_key(|id| self.process(**id).image().end_offset).expect("one that lives");
-        self.process(*newest).image()
+        let newest =
+            alive.iter().max_by_key(|id| self.process(**id).metadata_image().end_offset).expect("one that lives");
+        self.process(*newest).metadata_image()
     }
 
     pub(crate) fn partition(&self, topic: &str, number: i32) -> PartitionId {

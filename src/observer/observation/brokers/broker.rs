@@ -131,7 +131,7 @@ impl ObservedBroker {
     }
 
     /// The host changed the state of its process, or the process ended by itself.
-    pub(crate) fn set_host_state(&mut self, at_ms: u64, state: BrokerState, start_event: Option<CausalEventId>) {
+    pub(crate) fn set_process_state(&mut self, at_ms: u64, state: BrokerState, start_event: Option<CausalEventId>) {
         let is_outage = state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Stopping);
         let was_down = self.host_state.is_dead() || self.host_state == BrokerState::Suspended;
         match &mut self.outage {
@@ -229,7 +229,7 @@ impl ObservedBroker {
         }
     }
 
-    pub(crate) fn liveness(&self) -> BrokerAvailability {
+    pub(crate) fn availability(&self) -> BrokerAvailability {
         match &self.state {
             BrokerState::Running | BrokerState::Fenced | BrokerState::Stopping => {
                 BrokerAvailability::Up { is_back: self.is_back }
@@ -273,7 +273,7 @@ impl ObservedBroker {
     }
 
     /// When the controller will fence it if nothing changes.
-    pub(crate) fn fence_at_ms(&self, session_timeout_ms: u64, has_controller: bool) -> Option<u64> {
+    pub(crate) fn predicted_fencing_ms(&self, session_timeout_ms: u64, has_controller: bool) -> Option<u64> {
         let outage = self.outage.as_ref().filter(|outage| outage.back_at_ms.is_none())?;
         let is_silent = !matches!(outage.state, BrokerState::Stopped | BrokerState::Stopping);
         let ends_ms = self.session_ends_ms.filter(|ends_ms| *ends_ms >= outage.at_ms);
@@ -289,7 +289,7 @@ impl ObservedBroker {
             state: outage.state.clone(),
             elected: outage.elected,
             took_ms: outage.last_election_ms - outage.at_ms,
-            fence_at_ms: self.fence_at_ms(session_timeout_ms, has_controller),
+            fence_at_ms: self.predicted_fencing_ms(session_timeout_ms, has_controller),
             back_at_ms: outage.back_at_ms,
             is_clean: !outage.was_unclean,
         })
@@ -345,7 +345,7 @@ impl ObservedBroker {
         }
     }
     /// Its card without the data that is unknown in an attached cluster.
-    pub(crate) fn mask_attached_card(&self, card: BrokerCard) -> BrokerCard {
+    pub(crate) fn clear_unknown_card_fields(&self, card: BrokerCard) -> BrokerCard {
         BrokerCard {
             bytes_in_per_s: None,
             bytes_out_per_s: None,

@@ -48,12 +48,12 @@ impl Observer {
     pub fn on_controller_decision(&mut self) {
         self.no_controller_since_ms = None;
         if let Some(lost) = self.controller_lost.take() {
-            self.events.end(lost, self.time.at_ms);
+            self.events.end_for_event(lost, self.time.at_ms);
         }
     }
 
     /// The active controller that can be reached.
-    pub fn controller(&self) -> Option<BrokerId> {
+    pub fn active_controller(&self) -> Option<BrokerId> {
         self.controller
     }
 

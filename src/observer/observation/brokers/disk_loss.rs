@@ -62,7 +62,7 @@ impl Observer {
         recent.max_by_key(|(_, known)| (known.is_permanent, known.is_certain, known.at_ms))
     }
 
-    pub(crate) fn disk_loss(&self) -> Option<DiskRecordLossView> {
+    pub(crate) fn disk_loss_view(&self) -> Option<DiskRecordLossView> {
         let ((broker, partition), known) = self.worst_disk_loss()?;
         let name = self.partitions.get(*partition)?.name.clone();
         let ObservedDiskRecordLoss { from, until, is_certain, is_permanent, .. } = *known;

@@ -346,7 +346,7 @@ impl Observer {
     }
 
     /// The present candidates, by epoch and votes.
-    fn candidates(&self, voters: &[BrokerId]) -> Vec<(&ObservedBroker, &QuorumNodeStatus)> {
+    fn election_candidates(&self, voters: &[BrokerId]) -> Vec<(&ObservedBroker, &QuorumNodeStatus)> {
         let known = voters.iter().filter_map(|voter| self.brokers.get(voter)).filter(|broker| is_participating(broker));
         let mut candidates: Vec<(&ObservedBroker, &QuorumNodeStatus)> = known
             .filter_map(|broker| Some((broker, broker.quorum.as_deref()?)))
@@ -358,7 +358,7 @@ impl Observer {
     }
 
     pub(crate) fn votes_by_candidate(&self, voters: &[BrokerId]) -> Vec<CandidateVotes> {
-        let candidates = self.candidates(voters);
+        let candidates = self.election_candidates(voters);
         if !candidates.is_empty() {
             return candidates
                 .into_iter()
@@ -372,7 +372,7 @@ impl Observer {
             epoch,
             is_pre_vote: false,
             is_won: self.quorum.terms.iter().any(|term| (term.epoch, term.leader) == (epoch, candidate)),
-            votes: voters.iter().map(|voter| (*voter, self.past_vote_state(*voter, candidate, epoch))).collect(),
+            votes: voters.iter().map(|voter| (*voter, self.past_voter_answer(*voter, candidate, epoch))).collect(),
         };
         votes.into_iter().map(|(candidate, _)| ballot(candidate)).collect()
     }
@@ -391,7 +391,7 @@ impl Observer {
             if known.votes_granted.contains(&voter) {
                 VoterAnswer::Granted
             } else if known.votes_refused.contains(&voter) {
-                VoterAnswer::Refused(self.rejection_reason(candidate, voter, known.epoch, is_pre_vote))
+                VoterAnswer::Refused(self.vote_rejection_reason(candidate, voter, known.epoch, is_pre_vote))
             } else if let Some(reason) = self.unreachable_reason(candidate, voter) {
                 VoterAnswer::Silent(reason)
             } else if is_requested {
@@ -421,7 +421,7 @@ impl Observer {
     }
 
     /// Why a voter refused, as it reports itself.
-    fn rejection_reason(&self, candidate: BrokerId, voter: BrokerId, epoch: i32, is_pre_vote: bool) -> String {
+    fn vote_rejection_reason(&self, candidate: BrokerId, voter: BrokerId, epoch: i32, is_pre_vote: bool) -> String {
         let is_match = |response: &&VoteDecision| {
             (response.candidate, response.epoch, response.is_pre_vote) == (candidate, epoch, is_pre_vote)
         };
@@ -446,7 +446,7 @@ impl Observer {
         votes
     }
 
-    fn past_vote_state(&self, voter: BrokerId, candidate: BrokerId, epoch: i32) -> VoterAnswer {
+    fn past_voter_answer(&self, voter: BrokerId, candidate: BrokerId, epoch: i32) -> VoterAnswer {
         let known = self.quorum_node_status(voter).filter(|known| known.epoch == epoch);
         match known.map(|known| known.voted_for) {
             Some(Some(other)) if other == candidate => VoterAnswer::Granted,
@@ -506,7 +506,7 @@ impl Observer {
     }
 
     /// Why the quorum cannot decide now; `None` while it can.
-    pub(crate) fn election_status(&self) -> Option<QuorumOutage> {
+    pub(crate) fn quorum_outage(&self) -> Option<QuorumOutage> {
         if self.is_attached {
             // An attached cluster does not report votes, nor which brokers reach each other.
             return None;
@@ -526,7 +526,7 @@ impl Observer {
             .filter(|broker| is_participating(broker))
             .collect();
         let reachable = up.iter().map(|broker| reachable_from(broker.id)).max().unwrap_or(0);
-        let candidates = self.candidates(&voters);
+        let candidates = self.election_candidates(&voters);
         let epoch = self.quorum_epoch(&voters);
         let timer = |broker: &ObservedBroker| broker.quorum.as_ref()?.timer.map(|timer| timer.at.as_millis());
         let others = up.iter().filter(|broker| cut_off.is_none_or(|leader| leader.id != broker.id));
@@ -544,13 +544,13 @@ impl Observer {
                 .iter()
                 .map(|(broker, known)| (broker.id, known.votes_granted.len(), known.role == QuorumRole::Prospective))
                 .collect(),
-            split: self.votes_if_split(&voters, epoch, needed, &up),
+            split: self.split_vote_counts(&voters, epoch, needed, &up),
             next: next.map(|(at_ms, broker)| (broker, at_ms)),
         })
     }
 
     /// The votes of an epoch, if no candidate can win any more.
-    fn votes_if_split(
+    fn split_vote_counts(
         &self,
         voters: &[BrokerId],
         epoch: i32,

@@ -46,7 +46,7 @@ pub(crate) struct ObservedTransactionalId {
 }
 
 impl ObservedTransactionalId {
-    fn row(&self, coordinator: BrokerId, wall_ms: i64) -> TransactionRow {
+    fn to_transaction_row(&self, coordinator: BrokerId, wall_ms: i64) -> TransactionRow {
         let open = self.is_open.then(|| OpenTransaction {
             for_ms: u64::try_from(wall_ms.saturating_sub(self.started_at_ms)).unwrap_or(0),
             timeout_ms: self.timeout_ms,
@@ -129,12 +129,12 @@ impl CoordinatorSnapshots {
 
     /// The groups whose coordinator is up.
     fn groups<'a>(&'a self, liveness: &'a LivenessByBroker) -> impl Iterator<Item = &'a GroupOverview> {
-        self.groups.iter().filter(|(id, _)| is_up(liveness, **id)).flat_map(|(_, groups)| groups.iter())
+        self.groups.iter().filter(|(id, _)| is_broker_up(liveness, **id)).flat_map(|(_, groups)| groups.iter())
     }
 
     /// The transactional ids whose coordinator is up.
     fn transactions<'a>(&'a self, liveness: &'a LivenessByBroker) -> impl Iterator<Item = &'a ObservedTransactionalId> {
-        self.transactions.iter().filter(|(id, _)| is_up(liveness, **id)).flat_map(|(_, known)| known.iter())
+        self.transactions.iter().filter(|(id, _)| is_broker_up(liveness, **id)).flat_map(|(_, known)| known.iter())
     }
 
     pub(crate) fn group<'a>(&'a self, liveness: &'a LivenessByBroker, name: &str) -> Option<&'a GroupOverview> {
@@ -179,10 +179,10 @@ impl CoordinatorSnapshots {
 impl Observer {
     /// A transactional id and its transaction.
     pub(crate) fn transaction_row(&self, id: &str) -> Option<TransactionRow> {
-        let known = self.coordinated.transactions.iter().filter(|(broker, _)| is_up(&self.liveness, **broker));
+        let known = self.coordinated.transactions.iter().filter(|(broker, _)| is_broker_up(&self.liveness, **broker));
         let mut all = known.flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)));
         let (broker, known) = all.find(|(_, known)| *known.id == *id)?;
-        Some(known.row(broker, self.time.wall_ms))
+        Some(known.to_transaction_row(broker, self.time.wall_ms))
     }
 
     /// The transaction that has been open in a partition for longest, and for how long, in milliseconds.
@@ -196,22 +196,22 @@ impl Observer {
     /// The groups and transactional ids.
     pub(crate) fn groups_view(&self, request: &GroupsViewParameters) -> GroupsView {
         let known = &self.coordinated.transactions;
-        let up = known.iter().filter(|(id, _)| is_up(&self.liveness, **id));
+        let up = known.iter().filter(|(id, _)| is_broker_up(&self.liveness, **id));
         let mut all: Vec<(BrokerId, &ObservedTransactionalId)> =
             up.flat_map(|(id, known)| known.iter().map(move |one| (*id, one))).collect();
         let transactional_ids = all.len();
-        keep_top_transactions(&mut all, request.row_count, self.time.wall_ms);
+        sort_and_truncate_transactions(&mut all, request.row_count, self.time.wall_ms);
         let mut view = self.groups.view(request, &self.group_data_source());
         for member in view.detail.iter_mut().flat_map(|detail| &mut detail.members) {
             member.measured = self.flows.client_metrics(&member.client, &member.host);
-            member.throttle_ms = self.flows.throttle_ms(&member.client, &member.host);
+            member.throttle_ms = self.flows.max_throttle_ms(&member.client, &member.host);
         }
         if let Some(detail) = &mut view.detail {
             self.fill_read_replicas(detail);
         }
         self.fill_share_partitions(&mut view);
         GroupsView {
-            transactions: all.iter().map(|(id, one)| one.row(*id, self.time.wall_ms)).collect(),
+            transactions: all.iter().map(|(id, one)| one.to_transaction_row(*id, self.time.wall_ms)).collect(),
             transactional_ids,
             ..view
         }
@@ -220,7 +220,7 @@ impl Observer {
 
 /// Keeps the first `count`. Transactions that are open for long come first, the oldest at the top. The others are ordered by name, so that rows do
 /// not jump.
-fn keep_top_transactions(all: &mut Vec<(BrokerId, &ObservedTransactionalId)>, count: usize, wall_ms: i64) {
+fn sort_and_truncate_transactions(all: &mut Vec<(BrokerId, &ObservedTransactionalId)>, count: usize, wall_ms: i64) {
     let since = |one: &ObservedTransactionalId| {
         let is_long_open = one.is_open && wall_ms.saturating_sub(one.started_at_ms) >= LONG_OPEN_MS;
         if is_long_open { one.started_at_ms } else { i64::MAX }
@@ -243,7 +243,7 @@ fn replace_if_changed<T: PartialEq>(known: &mut BTreeMap<BrokerId, Arc<Vec<T>>>,
     }
 }
 
-fn is_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
+fn is_broker_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
     matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. })
 }
 
@@ -278,11 +278,11 @@ mod tests {
         let reported = [known("a", None), known("b", Some(9_900)), known("c", Some(5_000)), known("d", Some(2_000))];
         let mut all: Vec<(BrokerId, &ObservedTransactionalId)> =
             reported.iter().map(|one| (BrokerId(1), one)).collect();
-        keep_top_transactions(&mut all, 9, 10_000);
+        sort_and_truncate_transactions(&mut all, 9, 10_000);
         assert_eq!(all.iter().map(|(_, one)| &*one.id).collect::<Vec<_>>(), ["d", "c", "a", "b"]);
-        keep_top_transactions(&mut all, 3, 10_000);
+        sort_and_truncate_transactions(&mut all, 3, 10_000);
         assert_eq!(all.iter().map(|(_, one)| &*one.id).collect::<Vec<_>>(), ["d", "c", "a"]);
-        let row = all[0].1.row(BrokerId(1), 10_000);
+        let row = all[0].1.to_transaction_row(BrokerId(1), 10_000);
         assert_eq!(row.open.map(|open| (open.for_ms, open.partitions)), Some((8_000, 2)));
     }
 }

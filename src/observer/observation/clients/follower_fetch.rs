@@ -19,7 +19,7 @@ fn follower_serving_client(client: &ObservedClient, partition: &ObservedPartitio
 
 impl Observer {
     /// The consumers that read a partition from a follower, by client.
-    pub(crate) fn follower_readers(&self, partition: &ObservedPartition) -> Vec<FollowerFetchConsumer> {
+    pub(crate) fn follower_fetch_consumers(&self, partition: &ObservedPartition) -> Vec<FollowerFetchConsumer> {
         let readers = self.flows.clients().filter_map(|(key, client)| {
             let broker = follower_serving_client(client, partition)?;
             let rack = self.image.brokers.get(&broker).and_then(|broker| broker.rack.as_deref()).map(str::to_owned);
@@ -43,7 +43,7 @@ impl Observer {
     /// The same as sentences, one for each follower.
     pub(crate) fn explain_follower_reads(&self, partition: &ObservedPartition) -> Vec<CausalExplanationStep> {
         let mut by_broker: BTreeMap<BrokerId, (Vec<String>, Option<String>)> = BTreeMap::new();
-        for reader in self.follower_readers(partition) {
+        for reader in self.follower_fetch_consumers(partition) {
             let (names, rack) = by_broker.entry(reader.broker).or_default();
             names.push(reader.client.to_string());
             *rack = reader.rack;

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 impl Observer {
     /// Adds the records of share groups to the groups in view.
     pub(super) fn fill_share_partitions(&self, view: &mut GroupsView) {
-        let Some(detail) = view.detail.as_mut().filter(|detail| detail.is_share()) else { return };
+        let Some(detail) = view.detail.as_mut().filter(|detail| detail.is_share_group()) else { return };
         detail.shared = share_partitions(&self.coordinated, &self.partitions, &self.liveness, &detail.name);
         for one in share_partition_lags(&self.coordinated, &self.partitions, &self.liveness, &detail.name) {
             // It may have no reader at the moment.

@@ -18,9 +18,9 @@ impl Observer {
     /// The causes of the cluster's problems, the most severe first.
     pub(in crate::observation) fn cluster_diagnoses(&self) -> Vec<ClusterProblemDiagnosis> {
         let mut found: Vec<ClusterProblemDiagnosis> =
-            self.brokers.values().filter_map(|one| self.diagnose_process(one)).collect();
-        found.extend(self.diagnose_measured_devices());
-        found.extend(self.disk_loss().map(|loss| {
+            self.brokers.values().filter_map(|one| self.diagnose_broker_process(one)).collect();
+        found.extend(self.diagnose_io_anomalies());
+        found.extend(self.disk_loss_view().map(|loss| {
             let (broker, name) = (loss.broker, loss.name);
             let symptom = format!("{name} lacks records on broker {broker}.");
             let summary = format!("Broker {broker}'s disk has lost records.");
@@ -28,17 +28,18 @@ impl Observer {
             certain_diagnosis(DiagnosisCause::DiskDamaged, suspects, symptom, summary, self.time.at_ms)
         }));
         found.extend(self.brokers.values().filter_map(|one| self.diagnose_catch_up(one)));
-        found.extend(self.diagnose_from_replicas(&found));
+        found.extend(self.diagnose_unexplained_partition(&found));
         found.sort_by_key(|diagnosis| diagnosis.cause);
         found
     }
 
-    fn diagnose_process(&self, known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {
+    fn diagnose_broker_process(&self, known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {
         if !known.state.is_dead() && known.state != BrokerState::Suspended {
             return None;
         }
         let (broker, since_ms) = (known.id, known.since_ms);
-        let symptom = self.symptom_of(&[broker]).unwrap_or_else(|| format!("Broker {broker} serves no client."));
+        let symptom =
+            self.worst_symptom_of_brokers(&[broker]).unwrap_or_else(|| format!("Broker {broker} serves no client."));
         if let Some(error) = &known.disk_error {
             let summary = format!("Broker {broker} has ended: its disk failed.");
             let suspects = vec![FaultSuspect::Disk { broker }];
@@ -68,14 +69,14 @@ impl Observer {
     fn diagnose_catch_up(&self, known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {
         let broker = known.id;
         let is_returning = known.is_back || known.state == BrokerState::Starting && known.outage.is_some();
-        let symptom = is_returning.then(|| self.symptom_of(&[broker]))??;
+        let symptom = is_returning.then(|| self.worst_symptom_of_brokers(&[broker]))??;
         let summary = format!("Broker {broker} is back, and fetches what it missed.");
         let suspects = vec![FaultSuspect::Broker { broker }];
         Some(certain_diagnosis(DiagnosisCause::CatchingUp, suspects, symptom, summary, known.since_ms))
     }
 
     /// The anomalies with a recent symptom. All links with the same kind of anomaly are one diagnosis.
-    pub(super) fn diagnose_measured_devices(&self) -> Vec<ClusterProblemDiagnosis> {
+    pub(super) fn diagnose_io_anomalies(&self) -> Vec<ClusterProblemDiagnosis> {
         let mut found = Vec::new();
         let mut links: BTreeMap<DiagnosisCause, Vec<(BrokerId, BrokerId, &DiskOrNetworkAnomaly)>> = BTreeMap::new();
         for (device, anomaly) in &self.io.anomalies {
@@ -109,12 +110,12 @@ impl Observer {
     }
 
     /// The worst partition that no diagnosis explains, with everything that its offsets and its ISR leave possible.
-    fn diagnose_from_replicas(&self, found: &[ClusterProblemDiagnosis]) -> Option<ClusterProblemDiagnosis> {
+    fn diagnose_unexplained_partition(&self, found: &[ClusterProblemDiagnosis]) -> Option<ClusterProblemDiagnosis> {
         let is_explained = |partition: &ObservedPartition| {
             let blocking = partition.blocking_broker(partition.counted.severity, &self.liveness);
             let is_down = |id: &BrokerId| !matches!(liveness_of(&self.liveness, *id), BrokerAvailability::Up { .. });
             partition.state.leader.iter().chain(&blocking).any(is_down)
-                || found.iter().any(|one| blocking.is_none_or(|broker| one.involves(broker)))
+                || found.iter().any(|one| blocking.is_none_or(|broker| one.involves_broker(broker)))
         };
         let partition = self.unhealthy_partitions().find(|partition| !is_explained(partition))?;
         let (state, symptom) = (&partition.state, self.partition_symptom(partition));
@@ -132,7 +133,8 @@ impl Observer {
             brokers.iter().map(|broker| FaultSuspect::Broker { broker: *broker }).collect();
         for broker in brokers {
             // A replica needs its leader, and the controller to stay unfenced.
-            let peers = self.leaders_without(*broker).into_iter().chain(state.leader).chain(self.controller);
+            let peers =
+                self.leaders_of_lagging_replicas(*broker).into_iter().chain(state.leader).chain(self.controller);
             suspects.extend(peers.filter(|peer| peer != broker).map(|peer| FaultSuspect::link(*broker, peer)));
         }
         let summary = match self.is_attached {
@@ -145,7 +147,7 @@ impl Observer {
     }
 
     /// The leaders of the partitions in which a broker's replica is out of sync.
-    fn leaders_without(&self, broker: BrokerId) -> BTreeSet<BrokerId> {
+    fn leaders_of_lagging_replicas(&self, broker: BrokerId) -> BTreeSet<BrokerId> {
         let states = self.unhealthy_partitions().map(|partition| &partition.state);
         let missing = states.filter(|state| state.replicas.contains(&broker) && !state.isr.contains(&broker));
         missing.filter_map(|state| state.leader).collect()

@@ -108,7 +108,7 @@ impl IoAnomalyDetector {
         let (id, now_ms, metrics) = (snapshot.broker, snapshot.at.as_millis(), &snapshot.io);
         let before = self.reports.remove(&id);
         let running_since_ms = before.as_ref().map_or(now_ms, |before| before.running_since_ms);
-        self.set_anomaly(MonitoredDiskOrLink::Disk(id), judge_disk(metrics, running_since_ms, now_ms));
+        self.set_anomaly(MonitoredDiskOrLink::Disk(id), detect_disk_anomaly(metrics, running_since_ms, now_ms));
         let mut judged = Vec::with_capacity(self.reports.len());
         for (from, sender) in &self.reports {
             let valid_since_ms = running_since_ms.max(sender.running_since_ms);
@@ -117,7 +117,7 @@ impl IoAnomalyDetector {
             let is_used = sent_ms >= valid_since_ms && now_ms < sent_ms + request_timeout_ms + CURRENT_MS;
             let progress = self.links.entry((*from, id)).or_default();
             let anomaly =
-                progress.update(is_used.then_some(sent_ms), metrics.received.get(from), valid_since_ms, now_ms);
+                progress.detect_anomaly(is_used.then_some(sent_ms), metrics.received.get(from), valid_since_ms, now_ms);
             judged.push((MonitoredDiskOrLink::Link(*from, id), anomaly));
         }
         judged.into_iter().for_each(|(device, anomaly)| self.set_anomaly(device, anomaly));
@@ -154,7 +154,7 @@ impl IoAnomalyDetector {
     }
 
     /// The brokers that producers have written to, each with the time of its last data request and of its last write.
-    pub(super) fn client_activity(&self) -> impl Iterator<Item = (BrokerId, u64, u64)> {
+    pub(super) fn producer_activity_by_broker(&self) -> impl Iterator<Item = (BrokerId, u64, u64)> {
         let activity = |(id, report): (&BrokerId, &BrokerIoReport)| {
             Some((*id, report.metrics.last_data_request_ms?, report.records_in.1?))
         };
@@ -162,7 +162,11 @@ impl IoAnomalyDetector {
     }
 }
 
-fn judge_disk(metrics: &BrokerIoMetrics, valid_since_ms: u64, now_ms: u64) -> Option<(DiskOrNetworkAnomalyKind, u64)> {
+fn detect_disk_anomaly(
+    metrics: &BrokerIoMetrics,
+    valid_since_ms: u64,
+    now_ms: u64,
+) -> Option<(DiskOrNetworkAnomalyKind, u64)> {
     let pending = metrics.oldest_pending_write_ms.map(|started_ms| (started_ms, now_ms));
     let last = metrics.last_write_ms.filter(|(_, ended_ms)| now_ms < ended_ms + CURRENT_MS);
     let writes = pending.into_iter().chain(last).filter(|(started_ms, _)| *started_ms >= valid_since_ms);
@@ -173,7 +177,7 @@ fn judge_disk(metrics: &BrokerIoMetrics, valid_since_ms: u64, now_ms: u64) -> Op
 
 impl ObservedLinkDeliveryState {
     /// Compares the sender's last message with what the receiver has. Returns the anomaly and its start.
-    fn update(
+    fn detect_anomaly(
         &mut self,
         sent_ms: Option<u64>,
         received: Option<&ReceivedMessageMetrics>,

@@ -40,13 +40,13 @@ struct LaggingGroup {
 }
 
 impl LaggingGroup {
-    fn behind(&self) -> &[PartitionLagTrend] {
+    fn partitions_falling_behind(&self) -> &[PartitionLagTrend] {
         &self.partitions[..self.behind_count]
     }
 
     /// The clients that read the partitions that fall behind, or the group if they are not known.
-    fn readers(&self) -> Vec<FaultSuspect> {
-        let reads = |owns: &[_]| self.behind().iter().any(|trend| owns.contains(&trend.name));
+    fn suspect_consumers(&self) -> Vec<FaultSuspect> {
+        let reads = |owns: &[_]| self.partitions_falling_behind().iter().any(|trend| owns.contains(&trend.name));
         let members = self.detail.members.iter().filter(|member| !member.client.is_empty() && reads(&member.owns));
         let clients: BTreeSet<_> =
             members.map(|one| FaultSuspect::Client { client: Arc::clone(&one.client) }).collect();
@@ -67,14 +67,14 @@ impl Observer {
     pub(in crate::observation) fn lagging_group_for(&self, view: &GroupsView) -> Option<GroupLagDiagnosis> {
         let selected = view.detail.as_ref().and_then(|detail| self.diagnose_lag(&detail.name));
         selected.or_else(|| {
-            self.groups.lagging_names(CANDIDATES_MAX, false).iter().find_map(|name| self.diagnose_lag(name))
+            self.groups.lagging_group_names(CANDIDATES_MAX, false).iter().find_map(|name| self.diagnose_lag(name))
         })
     }
 
     /// Why a group falls behind; `None` if it does not, as far as is known.
     pub(in crate::observation) fn diagnose_lag(&self, name: &str) -> Option<GroupLagDiagnosis> {
         let is_growing = self.groups.is_lag_growing(name);
-        if !is_growing && self.partitions.totals().no_leader == 0 {
+        if !is_growing && self.partitions.health_counts().no_leader == 0 {
             return None;
         }
         let mut partitions = self.groups.lag_trends(name);
@@ -108,11 +108,11 @@ impl Observer {
             .or_else(|| self.open_transaction_cause(group));
         let is_inferred = known.is_none();
         let (cause, suspects, summary) =
-            known.or_else(|| hot_partition_cause(group)).unwrap_or_else(|| consumer_cause(group));
+            known.or_else(|| hot_partition_cause(group)).unwrap_or_else(|| slow_consumer_cause(group));
         let mut diagnosis = certain_diagnosis(cause, suspects, String::new(), summary, 0);
         let alternatives = match cause {
-            DiagnosisCause::OpenTransaction if self.is_attached => group.readers(),
-            _ if is_inferred => self.unobserved_alternatives(group, cause),
+            DiagnosisCause::OpenTransaction if self.is_attached => group.suspect_consumers(),
+            _ if is_inferred => self.unexcluded_lag_suspects(group, cause),
             _ => Vec::new(),
         };
         diagnosis.is_certain = alternatives.is_empty();
@@ -139,11 +139,12 @@ impl Observer {
 
     /// A coordinator or leader that clients do not reach.
     fn client_link_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
-        let leaders = group.behind().iter().filter_map(|trend| self.leader_of(trend));
+        let leaders = group.partitions_falling_behind().iter().filter_map(|trend| self.leader_of(trend));
         let needed: Vec<BrokerId> = leaders.chain([group.detail.coordinator]).collect();
-        let mut found = self.diagnose_measured_devices().into_iter();
-        let link = found
-            .find(|one| one.cause == DiagnosisCause::ClientLinkDown && needed.iter().any(|id| one.involves(*id)))?;
+        let mut found = self.diagnose_io_anomalies().into_iter();
+        let link = found.find(|one| {
+            one.cause == DiagnosisCause::ClientLinkDown && needed.iter().any(|id| one.involves_broker(*id))
+        })?;
         Some((link.cause, link.suspects, link.summary))
     }
 
@@ -171,7 +172,7 @@ impl Observer {
     fn quota_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
         let members = group.detail.members.iter();
         let (wait_ms, client) =
-            members.map(|one| (self.flows.throttle_ms(&one.client, &one.host), &one.client)).max()?;
+            members.map(|one| (self.flows.max_throttle_ms(&one.client, &one.host), &one.client)).max()?;
         let summary = format!("A quota makes {client} wait up to {} after a request.", format_duration(wait_ms));
         let suspect = FaultSuspect::Quota { group: Arc::clone(&group.detail.name) };
         (wait_ms > 0).then_some((DiagnosisCause::Quota, vec![suspect], summary))
@@ -180,7 +181,7 @@ impl Observer {
     /// A transaction at whose first record the group's commits stop. An attached cluster does not report that offset: there
     /// the commits have to stop when the transaction begins.
     fn open_transaction_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
-        group.behind().iter().find_map(|trend| {
+        group.partitions_falling_behind().iter().find_map(|trend| {
             let (id, open_ms) = self.oldest_transaction_in(&trend.name).filter(|(_, ms)| *ms >= COMMIT_DELAY_MS)?;
             let waits = if self.is_attached {
                 trend.behind_ms.is_none_or(|behind_ms| behind_ms + COMMIT_DELAY_MS >= open_ms) && !trend.is_advancing
@@ -196,13 +197,14 @@ impl Observer {
     }
 
     /// The causes that look like a slow consumer, and that nothing observed excludes.
-    fn unobserved_alternatives(&self, group: &LaggingGroup, cause: DiagnosisCause) -> Vec<FaultSuspect> {
+    fn unexcluded_lag_suspects(&self, group: &LaggingGroup, cause: DiagnosisCause) -> Vec<FaultSuspect> {
         let mut alternatives = Vec::new();
         if self.is_attached {
             alternatives.push(FaultSuspect::Quota { group: Arc::clone(&group.detail.name) });
         }
         // The group keeps up with every other leader.
-        let leaders: BTreeSet<_> = group.behind().iter().map(|trend| self.leader_of(trend)).collect();
+        let leaders: BTreeSet<_> =
+            group.partitions_falling_behind().iter().map(|trend| self.leader_of(trend)).collect();
         let mut others = group.partitions[group.behind_count..].iter().filter(|trend| trend.is_advancing).peekable();
         if let (1, Some(Some(broker))) = (leaders.len(), leaders.first().copied())
             && cause != DiagnosisCause::HotPartition
@@ -235,13 +237,13 @@ fn hot_partition_cause(group: &LaggingGroup) -> Option<LagCause> {
         .then(|| (DiagnosisCause::HotPartition, vec![FaultSuspect::Partition { partition: hot.name.clone() }], summary))
 }
 
-fn consumer_cause(group: &LaggingGroup) -> LagCause {
-    let readers = group.readers();
+fn slow_consumer_cause(group: &LaggingGroup) -> LagCause {
+    let readers = group.suspect_consumers();
     let subject = match &readers[..] {
         [FaultSuspect::Client { client }] => format!("Its member {client}"),
         _ => "It".to_owned(),
     };
-    let is_reader = |owns: &[_]| group.behind().iter().any(|trend| owns.contains(&trend.name));
+    let is_reader = |owns: &[_]| group.partitions_falling_behind().iter().any(|trend| owns.contains(&trend.name));
     let members: Vec<_> = group.detail.members.iter().filter(|member| is_reader(&member.owns)).collect();
     let is_read =
         |trend: &&PartitionLagTrend| members.is_empty() || members.iter().any(|one| one.owns.contains(&trend.name));
@@ -267,7 +269,7 @@ fn advice(group: &LaggingGroup, cause: DiagnosisCause) -> Option<String> {
         }
         DiagnosisCause::Quota => "`quota list` shows the limits.".to_owned(),
         DiagnosisCause::HotPartition => "More members do not help: one reads a partition. Other keys do.".to_owned(),
-        DiagnosisCause::SlowConsumer if group.detail.is_share() => "More members can share the work.".to_owned(),
+        DiagnosisCause::SlowConsumer if group.detail.is_share_group() => "More members can share the work.".to_owned(),
         DiagnosisCause::SlowConsumer if (1..partitions).contains(&members) => {
             format!("It has {} for {partitions} partitions: more can share the work.", format_member_count(members))
         }

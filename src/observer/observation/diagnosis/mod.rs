@@ -49,7 +49,7 @@ impl ClusterDiagnosisReport {
 impl Observer {
     /// The causes of all present problems.
     pub fn diagnosis_report(&self) -> ClusterDiagnosisReport {
-        let lagging = self.groups.lagging_names(GROUPS_MAX, self.partitions.totals().no_leader > 0);
+        let lagging = self.groups.lagging_group_names(GROUPS_MAX, self.partitions.health_counts().no_leader > 0);
         let groups = lagging.iter().filter_map(|name| self.diagnose_lag(name)).collect();
         ClusterDiagnosisReport { cluster: self.cluster_diagnoses(), groups }
     }

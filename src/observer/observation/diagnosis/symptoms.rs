@@ -23,13 +23,13 @@ const CLIENT_SILENCE_MAX_MS: u64 = 300_000;
 impl Observer {
     /// Notes the present symptom of each anomaly.
     pub(in crate::observation) fn update_io_symptoms(&mut self) {
-        self.update_client_links();
+        self.detect_client_link_anomalies();
         let now_ms = self.time.at_ms;
         let devices: Vec<MonitoredDiskOrLink> = self.io.anomalies.keys().copied().collect();
         for device in devices {
             let symptom = match device {
-                MonitoredDiskOrLink::Disk(broker) => self.symptom_of(&[broker]),
-                MonitoredDiskOrLink::Link(from, to) => self.symptom_of(&[from, to]),
+                MonitoredDiskOrLink::Disk(broker) => self.worst_symptom_of_brokers(&[broker]),
+                MonitoredDiskOrLink::Link(from, to) => self.worst_symptom_of_brokers(&[from, to]),
                 MonitoredDiskOrLink::ClientLink(broker) => {
                     let led = self.partitions.broker_partition_counts(broker).leaders as usize;
                     Some(format!("Clients cannot use the {} that it leads.", format_counted_noun(led, "partition")))
@@ -42,7 +42,7 @@ impl Observer {
     }
 
     /// The worst problem that one of these brokers has a part in, in a sentence.
-    pub(super) fn symptom_of(&self, brokers: &[BrokerId]) -> Option<String> {
+    pub(super) fn worst_symptom_of_brokers(&self, brokers: &[BrokerId]) -> Option<String> {
         let is_hosted = |partition: &&ObservedPartition| partition.state.replicas.iter().any(|id| brokers.contains(id));
         if let Some(partition) = self.unhealthy_partitions().find(is_hosted) {
             return Some(self.partition_symptom(partition));
@@ -61,7 +61,7 @@ impl Observer {
 
     /// The problem of a partition, with the number of others that have it.
     pub(super) fn partition_symptom(&self, partition: &ObservedPartition) -> String {
-        let totals = self.partitions.totals();
+        let totals = self.partitions.health_counts();
         let (count, one, many) = match partition.counted.severity {
             PartitionSeverity::NoLeader => (totals.no_leader, "has no leader", "have no leader"),
             PartitionSeverity::Stalled => (totals.stalled, "stalls: acks=all waits", "stall: acks=all waits"),
@@ -75,9 +75,9 @@ impl Observer {
 
     /// Finds brokers that clients cannot reach. Silence alone does not show that: the producers have to stop at the same moment
     /// as a consumer that still reads from other brokers. The finding lasts until a request arrives.
-    fn update_client_links(&mut self) {
+    fn detect_client_link_anomalies(&mut self) {
         let now_ms = self.time.at_ms;
-        let activity: Vec<(BrokerId, u64, u64)> = self.io.client_activity().collect();
+        let activity: Vec<(BrokerId, u64, u64)> = self.io.producer_activity_by_broker().collect();
         for (broker, request_ms, written_ms) in activity {
             let (device, silent_ms) = (MonitoredDiskOrLink::ClientLink(broker), now_ms.saturating_sub(request_ms));
             if !(CLIENT_SILENCE_MS.start..CLIENT_SILENCE_MAX_MS).contains(&silent_ms) {

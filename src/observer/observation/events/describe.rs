@@ -46,7 +46,7 @@ fn format_count(count: i64, what: &str) -> String {
 }
 
 /// A range of offsets, as far as its end is known.
-fn format_offsets(from: i64, until: Option<i64>) -> String {
+fn format_offset_range(from: i64, until: Option<i64>) -> String {
     match until {
         Some(until) if until - from == 1 => format!("offset {from}"),
         Some(until) => format!("offsets {from} to {}", until - 1),
@@ -86,7 +86,7 @@ impl Observer {
         let at_ms = event.at.as_millis();
         if !self.is_attached {
             let checked = self.rules.check_event(event);
-            self.record_rule_result(checked);
+            self.record_invariant_result(checked);
         }
         let cause = event.cause.or_else(|| self.infer_cause(&event.kind));
         let event_ref = EventIdAndTime { at_ms, event: event.id };
@@ -146,8 +146,17 @@ impl Observer {
             self.events.link_cause(event.id, cause);
             return;
         };
-        self.events.add(NewClusterEvent { event: event.id, cause, at_ms, kind, text, broker, partition, is_ongoing });
-        self.events.log.set_last_subject(&event.kind);
+        self.events.add_or_merge(NewClusterEvent {
+            event: event.id,
+            cause,
+            at_ms,
+            kind,
+            text,
+            broker,
+            partition,
+            is_ongoing,
+        });
+        self.events.log.set_last_topic_or_group(&event.kind);
     }
 
     /// Clients retry many times a second, which would push other events out of the timeline: a text is shown once a minute.
@@ -163,12 +172,12 @@ impl Observer {
             EventKind::LogDamaged { partition, from, until, is_certain, reason } => {
                 self.record_disk_loss(event.id, *partition, *from, *until, *is_certain, false);
                 let lacks = if *is_certain { "lacks" } else { "may lack" };
-                let text = format!("{lacks} {}: {reason}", format_offsets(*from, *until));
-                Some(self.describe_damage(event.id.broker, *partition, TimelineKind::DiskFault, &text))
+                let text = format!("{lacks} {}: {reason}", format_offset_range(*from, *until));
+                Some(self.describe_log_damage(event.id.broker, *partition, TimelineKind::DiskFault, &text))
             }
             EventKind::LogRepaired { partition } => {
                 self.clear_disk_loss(event.id.broker, *partition);
-                Some(self.describe_damage(
+                Some(self.describe_log_damage(
                     event.id.broker,
                     *partition,
                     TimelineKind::TopicChanged,
@@ -180,16 +189,22 @@ impl Observer {
                 let are = if *is_certain { "are" } else { "may be" };
                 let text = format!(
                     "leads with what is left, no other replica is complete: {} {are} lost",
-                    format_offsets(*from, *until)
+                    format_offset_range(*from, *until)
                 );
-                Some(self.describe_damage(event.id.broker, *partition, TimelineKind::RecordsLost, &text))
+                Some(self.describe_log_damage(event.id.broker, *partition, TimelineKind::RecordsLost, &text))
             }
             _ => None,
         }
     }
 
     /// A line about a replica that has lost records.
-    fn describe_damage(&self, broker: BrokerId, id: PartitionId, kind: TimelineKind, what: &str) -> EventDescription {
+    fn describe_log_damage(
+        &self,
+        broker: BrokerId,
+        id: PartitionId,
+        kind: TimelineKind,
+        what: &str,
+    ) -> EventDescription {
         let partition = self.partitions.get(id).map(|partition| (partition.id, partition.name.clone()));
         let name = match &partition {
             Some((_, name)) => name.to_string(),
@@ -420,7 +435,7 @@ impl Observer {
         );
         let (event, at_ms) = (self.events.allocate_host_event_id(), self.time.at_ms);
         let kind = TimelineKind::RecordsLost;
-        self.events.add(NewClusterEvent {
+        self.events.add_or_merge(NewClusterEvent {
             event,
             cause,
             at_ms,

@@ -43,7 +43,7 @@ impl ObservedEventLog {
     }
 
     /// Adds the topic or group of this event to the last entry, which was made from it.
-    pub(crate) fn set_last_subject(&mut self, event: &EventKind) {
+    pub(crate) fn set_last_topic_or_group(&mut self, event: &EventKind) {
         let Some(last) = self.0.newest_mut() else { return };
         match event {
             EventKind::TopicCreated { topic, .. } | EventKind::TopicDeleted { topic } => {

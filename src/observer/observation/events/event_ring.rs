@@ -194,11 +194,11 @@ impl EventRing {
     }
 
     /// Adds an entry, and returns the id of the entry that it is or is combined with.
-    pub(crate) fn add(&mut self, mut new: NewClusterEvent) -> u64 {
+    pub(crate) fn add_or_merge(&mut self, mut new: NewClusterEvent) -> u64 {
         self.revision += 1;
         let name = new.partition.as_ref().map(|(_, name)| name.clone());
         self.log.add(new.at_ms, new.kind, new.text.clone(), new.broker, name);
-        new.cause = self.decision_cause(&new);
+        new.cause = self.controller_decision_cause(&new);
         let partition = new.partition.as_ref().map(|(id, _)| *id);
         let id = match self.find_merge_target(&new).and_then(|id| self.ring.by_number_mut(id)) {
             Some(entry) => {
@@ -244,7 +244,7 @@ impl EventRing {
 
     /// A broker names its previous event as the cause of the next one in a step. For decisions about several partitions that is not the
     /// cause: it is what made the controller decide.
-    fn decision_cause(&self, new: &NewClusterEvent) -> Option<CausalEventId> {
+    fn controller_decision_cause(&self, new: &NewClusterEvent) -> Option<CausalEventId> {
         let event = new.cause.filter(|cause| is_controller_decision(new.kind) && cause.broker == new.event.broker);
         let before = event.and_then(|event| self.entry_or_nearest_cause(event).ok().flatten());
         match before.filter(|entry| is_controller_decision(entry.kind) && entry.at_ms == new.at_ms) {
@@ -278,7 +278,7 @@ impl EventRing {
     }
 
     /// Ends the ongoing entry of an event.
-    pub(crate) fn end(&mut self, event: CausalEventId, at_ms: u64) {
+    pub(crate) fn end_for_event(&mut self, event: CausalEventId, at_ms: u64) {
         if let Some(EventCauseLink::Entry(id)) = self.links.get(&event).copied() {
             self.end_by_id(id, at_ms);
         }
@@ -314,7 +314,7 @@ impl EventRing {
     pub(crate) fn consequences_of(&self, from: CausalEventId, until_ms: u64) -> Vec<&ClusterEvent> {
         let Ok(Some(first)) = self.entry_or_nearest_cause(from) else { return Vec::new() };
         let (mut known, mut found) = (BTreeSet::from([first.id]), Vec::new());
-        for entry in self.ring.after(first.id).filter(|entry| entry.at_ms <= until_ms) {
+        for entry in self.ring.events_after(first.id).filter(|entry| entry.at_ms <= until_ms) {
             let cause = entry.cause.and_then(|cause| self.entry_or_nearest_cause(cause).ok().flatten());
             if cause.is_some_and(|cause| known.contains(&cause.id)) {
                 known.insert(entry.id);
@@ -362,7 +362,7 @@ impl EventRing {
     /// than `after`: then no entry is returned, and some are reported as missing.
     pub(crate) fn events_after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
         let has_gap = after > self.last_id || self.ring.missed_count_after(after) > 0;
-        (self.ring.after(after).map(|entry| entry.to_timeline_event(now_ms)).collect(), self.last_id, has_gap)
+        (self.ring.events_after(after).map(|entry| entry.to_timeline_event(now_ms)).collect(), self.last_id, has_gap)
     }
 
     /// The ongoing entries without the ring, for a recording, whose states share one ring.
@@ -451,10 +451,10 @@ mod tests {
         let mut events = EventRing::default();
         let death = new(&mut events, 1_000, TimelineEventKind::BrokerDied, None, None);
         let cause = Some(death.event);
-        events.add(death);
+        events.add_or_merge(death);
         for number in 0..50 {
             let lost = new(&mut events, 1_600, TimelineEventKind::LeaderLost, cause, Some(number));
-            events.add(lost);
+            events.add_or_merge(lost);
         }
         let timeline = events.timeline(2_000, 60_000);
         assert_eq!(timeline.events.len(), 2);
@@ -471,11 +471,11 @@ mod tests {
         let mut events = EventRing::default();
         for (at_ms, number) in [(1_000, 0), (1_400, 1)] {
             let lost = new(&mut events, at_ms, TimelineEventKind::LeaderLost, None, Some(number));
-            events.add(lost);
+            events.add_or_merge(lost);
         }
         let other = events.allocate_host_event_id();
         let lost = new(&mut events, 1_400, TimelineEventKind::LeaderLost, Some(other), Some(2));
-        events.add(lost);
+        events.add_or_merge(lost);
         assert_eq!(events.timeline(2_000, 60_000).events.len(), 3);
     }
 
@@ -484,10 +484,10 @@ mod tests {
         let mut events = EventRing::default();
         let first = new(&mut events, 0, TimelineEventKind::BrokerDied, None, None);
         let first_event = first.event;
-        events.add(first);
+        events.add_or_merge(first);
         for at_ms in 0..(EVENTS_MAX as u64) {
             let mark = new(&mut events, at_ms, TimelineEventKind::Mark, Some(first_event), None);
-            events.add(mark);
+            events.add_or_merge(mark);
         }
         assert_eq!(events.ring.len(), EVENTS_MAX);
         assert!(events.entry_or_nearest_cause(first_event).is_err(), "the first entry is reported as evicted");
@@ -501,7 +501,7 @@ mod tests {
         let mut events = EventRing::default();
         let death = new(&mut events, 1_000, TimelineEventKind::BrokerDied, None, None);
         let cause = death.event;
-        events.add(death);
+        events.add_or_merge(death);
         let (middle, last) = (events.allocate_host_event_id(), events.allocate_host_event_id());
         events.link_cause(middle, Some(cause));
         events.link_cause(last, Some(middle));

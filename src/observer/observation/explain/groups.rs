@@ -31,7 +31,7 @@ impl Observer {
             explanation.steps.extend(self.slow_poll_step(&detail));
             return Some(explanation);
         }
-        let status = self.groups.state_info(name, &self.group_data_source())?;
+        let status = self.groups.group_status(name, &self.group_data_source())?;
         let (question, from) = match status.state {
             GroupState::NoCoordinator => {
                 let broker = self.brokers.get(&status.coordinator);
@@ -62,7 +62,7 @@ impl Observer {
 
     /// The member that brokers throttle most, because its client has used up a quota.
     fn throttled_member_step(&self, group: &GroupDetail) -> Option<CausalExplanationStep> {
-        let wait_ms = |member: &&GroupMember| self.flows.throttle_ms(&member.client, &member.host);
+        let wait_ms = |member: &&GroupMember| self.flows.max_throttle_ms(&member.client, &member.host);
         let worst = group.members.iter().max_by_key(wait_ms)?;
         let wait_ms = Some(wait_ms(&worst)).filter(|wait_ms| *wait_ms > 0)?;
         let (client, wait) = (&worst.client, format_duration(wait_ms));
@@ -118,7 +118,7 @@ impl Observer {
         let leader = self.partitions.by_name(&partition.topic, partition.partition);
         let leader = leader.and_then(|known| known.reachable_leader(&self.liveness));
         // A leader that clients or followers cannot reach returns no records, and no error.
-        let is_of_leader = |one: &ClusterProblemDiagnosis| leader.is_some_and(|leader| one.involves(leader));
+        let is_of_leader = |one: &ClusterProblemDiagnosis| leader.is_some_and(|leader| one.involves_broker(leader));
         let has_cause = self.cluster_diagnoses().iter().any(is_of_leader);
         if let Some(known) = known {
             let offset = known.committed.map_or_else(|| "–".to_owned(), format_thousands);

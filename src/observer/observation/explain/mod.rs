@@ -124,7 +124,7 @@ impl Observer {
         let mut explanation = self.explain_partition_events(partition);
         if partition.counted.severity != PartitionSeverity::Healthy {
             let replicas = &partition.state.replicas;
-            self.prepend_diagnoses(&mut explanation, |one| replicas.iter().any(|broker| one.involves(*broker)));
+            self.prepend_diagnoses(&mut explanation, |one| replicas.iter().any(|broker| one.involves_broker(*broker)));
         }
         explanation
     }
@@ -147,7 +147,7 @@ impl Observer {
                     }
                     None => {
                         let election = partition.election.map(|(mark, _)| mark.event);
-                        let next = self.no_majority_step().or_else(|| self.expected_return_step(partition));
+                        let next = self.no_majority_step().or_else(|| self.expected_broker_return_step(partition));
                         self.build_explanation(question, election, next)
                     }
                 }
@@ -159,7 +159,7 @@ impl Observer {
                     .events
                     .ongoing_for_partition(TimelineEventKind::HighWatermarkStalled, partition.id)
                     .map(|entry| entry.event);
-                self.build_explanation(question, stall, self.expected_shrink_step(partition))
+                self.build_explanation(question, stall, self.expected_isr_shrink_step(partition))
             }
             PartitionSeverity::MissingCopy => {
                 let missing = partition.blocking_broker(severity, &self.liveness);
@@ -168,10 +168,10 @@ impl Observer {
                     None => format!("Why is {name} under-replicated?"),
                 };
                 let entry = missing.and_then(|broker| self.brokers.get(&broker)).and_then(|broker| broker.state_event);
-                let expected = missing.and_then(|broker| self.expected_rejoin_step(partition, broker));
+                let expected = missing.and_then(|broker| self.expected_isr_rejoin_step(partition, broker));
                 let mut explanation =
                     self.build_explanation(question, partition.isr_change.map(|mark| mark.event).or(entry), expected);
-                self.add_root_cause_step(&mut explanation, missing);
+                self.prepend_silence_cause_step(&mut explanation, missing);
                 explanation
             }
             PartitionSeverity::Healthy => {
@@ -194,8 +194,10 @@ impl Observer {
 
     fn explain_broker(&self, id: BrokerId) -> Option<CausalExplanation> {
         let broker = self.brokers.get(&id)?;
-        let is_suspect =
-            self.cluster_diagnoses().iter().any(|one| one.cause != DiagnosisCause::CatchingUp && one.involves(id));
+        let is_suspect = self
+            .cluster_diagnoses()
+            .iter()
+            .any(|one| one.cause != DiagnosisCause::CatchingUp && one.involves_broker(id));
         let (question, from) = match &broker.state {
             BrokerState::Fenced => (format!("Why is broker {id} fenced?"), broker.fencing),
             BrokerState::Starting => (format!("Why is broker {id} not up yet?"), broker.state_event),
@@ -215,7 +217,7 @@ impl Observer {
         }
         explanation.steps.extend(self.expected_fence_step(id));
         explanation.steps.extend(self.no_majority_step().filter(|_| broker.state.is_dead()));
-        if !self.prepend_diagnoses(&mut explanation, |one| one.involves(id)) && explanation.steps.is_empty() {
+        if !self.prepend_diagnoses(&mut explanation, |one| one.involves_broker(id)) && explanation.steps.is_empty() {
             explanation.steps.extend(self.tolerated_fault_steps(id));
         }
         if explanation.steps.is_empty() && !explanation.truncated {
@@ -331,7 +333,7 @@ impl Observer {
 
     /// Why no acknowledged record was lost with a broker, if none was.
     fn no_loss_step(&self, loss: &BrokerOutage) -> Option<CausalExplanationStep> {
-        let is_lossless = loss.elected > 0 && !loss.was_unclean && self.partitions.totals().no_leader == 0;
+        let is_lossless = loss.elected > 0 && !loss.was_unclean && self.partitions.health_counts().no_leader == 0;
         let text = "Each new leader was in sync: it has every record that acks=all acknowledged, so none is lost.";
         let (at_ms, kind) = (loss.last_election_ms, TimelineEventKind::LeaderElected);
         is_lossless.then(|| CausalExplanationStep { at_ms, kind, text: text.to_owned(), expected: false })
@@ -369,7 +371,7 @@ impl Observer {
     }
 
     /// Adds the cause of a broker's silence as the first step: the leader that shrinks the ISR does not know it.
-    fn add_root_cause_step(&self, explanation: &mut CausalExplanation, missing: Option<BrokerId>) {
+    fn prepend_silence_cause_step(&self, explanation: &mut CausalExplanation, missing: Option<BrokerId>) {
         let Some(entry) = missing.and_then(|broker| self.events.ongoing_outage_of(broker)) else { return };
         let step = self.event_step(entry);
         let is_before = explanation.steps.first().is_none_or(|first| step.at_ms <= first.at_ms);
@@ -379,16 +381,20 @@ impl Observer {
     }
 
     /// What a replica that is out of sync waits for.
-    fn expected_rejoin_step(&self, partition: &ObservedPartition, missing: BrokerId) -> Option<CausalExplanationStep> {
+    fn expected_isr_rejoin_step(
+        &self,
+        partition: &ObservedPartition,
+        missing: BrokerId,
+    ) -> Option<CausalExplanationStep> {
         let text = match liveness_of(&self.liveness, missing) {
-            BrokerAvailability::Up { .. } if self.is_cut_from(partition.counted.leader, missing) => format!(
+            BrokerAvailability::Up { .. } if self.is_link_silent(partition.counted.leader, missing) => format!(
                 "{missing} joins the ISR when the link to its leader is healed and it has fetched what it missed."
             ),
-            BrokerAvailability::Up { .. } if self.is_cut_from(self.controller, missing) => {
+            BrokerAvailability::Up { .. } if self.is_link_silent(self.controller, missing) => {
                 format!("{missing} is fenced until its link to the controller is healed: then it joins the ISR.")
             }
             BrokerAvailability::Up { .. } => {
-                let (behind, _) = partition.replica_lag(missing);
+                let (behind, _) = partition.replica_lag_and_divergence(missing);
                 let records = if behind == 1 { "1 record".to_owned() } else { format!("{behind} records") };
                 format!("{missing} fetches what it misses, {records} now, and joins the ISR when it has caught up.")
             }
@@ -410,13 +416,13 @@ impl Observer {
         })
     }
 
-    fn is_cut_from(&self, from: Option<BrokerId>, broker: BrokerId) -> bool {
+    fn is_link_silent(&self, from: Option<BrokerId>, broker: BrokerId) -> bool {
         from.is_some_and(|from| self.io.is_link_silent(from, broker))
     }
 
     fn expected_fence_step(&self, broker: BrokerId) -> Option<CausalExplanationStep> {
         let timeout_ms = self.setup.cluster.broker_session_timeout_ms;
-        let at_ms = self.brokers.get(&broker)?.fence_at_ms(timeout_ms, self.can_predict_fencing())?;
+        let at_ms = self.brokers.get(&broker)?.predicted_fencing_ms(timeout_ms, self.can_predict_fencing())?;
         let time = format_with_kafka_default(timeout_ms, kafka_default_config().broker_session_timeout_ms);
         let text = format!(
             "If nothing changes, the controller fences {broker} (broker.session.timeout.ms: {time}) and elects new leaders."
@@ -426,7 +432,7 @@ impl Observer {
 
     /// Why no new leaders can be elected, if that is so.
     fn no_majority_step(&self) -> Option<CausalExplanationStep> {
-        let election = self.election_status().filter(|election| election.reachable < election.needed)?;
+        let election = self.quorum_outage().filter(|election| election.reachable < election.needed)?;
         let (down, voters) = (election.voters - election.up, election.voters);
         let text = match (election.up < election.needed, down) {
             (true, 1) => format!("1 of {voters} voters is down: no controller can elect another."),
@@ -443,7 +449,7 @@ impl Observer {
         })
     }
 
-    fn expected_shrink_step(&self, partition: &ObservedPartition) -> Option<CausalExplanationStep> {
+    fn expected_isr_shrink_step(&self, partition: &ObservedPartition) -> Option<CausalExplanationStep> {
         let slowest = partition.blocking_broker(PartitionSeverity::Stalled, &self.liveness)?;
         if partition.state.leader == Some(slowest) {
             // A leader stays in the ISR, however slow it is.
@@ -489,7 +495,7 @@ impl Observer {
         Some(CausalExplanationStep { at_ms, kind: TimelineEventKind::IsrShrunk, text, expected: true })
     }
 
-    fn expected_return_step(&self, partition: &ObservedPartition) -> Option<CausalExplanationStep> {
+    fn expected_broker_return_step(&self, partition: &ObservedPartition) -> Option<CausalExplanationStep> {
         let last = partition.last_complete_replica()?;
         let is_down = !matches!(liveness_of(&self.liveness, last), BrokerAvailability::Up { .. });
         let text = format!("Only {last} can have every acknowledged record. It leads when it is back.");

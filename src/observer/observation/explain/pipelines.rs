@@ -86,7 +86,7 @@ impl Observer {
     ) -> bool {
         let mut is_explained = false;
         for group in &one.groups {
-            let Some(status) = self.groups.state_info(group, &self.group_data_source()) else { continue };
+            let Some(status) = self.groups.group_status(group, &self.group_data_source()) else { continue };
             let since = format_duration(self.time.at_ms.saturating_sub(status.since_ms));
             let text = match status.state {
                 GroupState::Stable | GroupState::Empty => continue,

@@ -11,7 +11,7 @@ use kafkarium_protocol::ids::BrokerId;
 impl Observer {
     /// Why this controller was elected, or why there is none.
     pub(crate) fn explain_quorum(&self) -> CausalExplanation {
-        let Some(election) = self.election_status() else { return self.explain_controller() };
+        let Some(election) = self.quorum_outage() else { return self.explain_controller() };
         let lost = self.controller_lost;
         let (question, from) = match (&election.cut_off, &election.split) {
             (Some((leader, _)), _) => (format!("Why can controller {leader} decide nothing?"), None),

@@ -58,7 +58,7 @@ fn format_partition_count(count: usize) -> String {
     format!("{count} partition{}", if count == 1 { "" } else { "s" })
 }
 
-fn format_moves_with_verb(count: usize) -> String {
+fn format_move_count_phrase(count: usize) -> String {
     if count == 1 { "1 move is".to_owned() } else { format!("{count} moves are") }
 }
 
@@ -103,7 +103,7 @@ impl Observer {
             Command::Wipe { who: selector } => self.predict_wipe(selector),
             Command::Start { who: selector } => self.predict_start(selector),
             Command::Resume { who: selector } => self.predict_resume(selector),
-            Command::Broker(BrokerCommand::Remove { who: selector }) => self.predict_removal(selector),
+            Command::Broker(BrokerCommand::Remove { who: selector }) => self.predict_broker_removal(selector),
             Command::Link(LinkFaultCommand::Cut { link } | LinkFaultCommand::Hold { link }) => {
                 self.predict_link_cut(link)
             }
@@ -127,27 +127,29 @@ impl Observer {
                     format!("Ends {faults} faults, and starts brokers that are down."),
                 ),
             },
-            Command::Topic(TopicCommand::Replicate { .. }) => self.predict_moves(command),
+            Command::Topic(TopicCommand::Replicate { .. }) => self.predict_replica_moves(command),
             Command::Topic(topic) => self.predict_topic_command(topic),
             Command::Elect(ElectCommand::Unclean { partitions }) => self.predict_unclean_election(partitions),
             Command::Elect(ElectCommand::Preferred { partitions }) => self.predict_preferred_election(partitions),
             Command::Reassign(ReassignCommand::Start { partitions, to, .. }) => {
                 self.predict_reassignment(partitions, to)
             }
-            Command::Reassign(ReassignCommand::Cancel { .. }) => match self.partitions.totals().moving {
+            Command::Reassign(ReassignCommand::Cancel { .. }) => match self.partitions.health_counts().moving {
                 0 => predicted_effect(CommandEffectSeverity::Harmless, "No reassignment is in progress."),
                 moving => predicted_effect(
                     CommandEffectSeverity::Harmless,
-                    format!("{} under way.", format_moves_with_verb(moving as usize)),
+                    format!("{} under way.", format_move_count_phrase(moving as usize)),
                 ),
             },
-            moving if moving.reassign_options().is_some() => self.predict_moves(moving),
+            moving if moving.reassign_options().is_some() => self.predict_replica_moves(moving),
             expiring if expiring.may_expire_records() => predicted_effect(
                 CommandEffectSeverity::Severe,
                 "Records beyond the new limit are then deleted for good.",
             ),
             Command::Group(group) => self.predict_group_command(group),
-            Command::Transaction(TransactionCommand::Abort { name: Some(id), .. }) => self.predict_abort(id),
+            Command::Transaction(TransactionCommand::Abort { name: Some(id), .. }) => {
+                self.predict_transaction_abort(id)
+            }
             Command::Acl(AclCommand::Add(change)) if change.deny => {
                 predicted_effect(CommandEffectSeverity::Notice, "Clients that do this are refused from then on.")
             }
@@ -233,7 +235,7 @@ impl Observer {
         }
     }
 
-    fn predict_abort(&self, id: &str) -> Option<PredictedCommandEffect> {
+    fn predict_transaction_abort(&self, id: &str) -> Option<PredictedCommandEffect> {
         match self.coordinated.transaction(&self.liveness, id) {
             // An attached cluster is asked for transactions only while they are in view.
             None if self.is_attached => None,
@@ -483,7 +485,7 @@ impl Observer {
         }
     }
 
-    fn predict_removal(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
+    fn predict_broker_removal(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
         let down = match self.resolve_brokers(selector) {
             Ok(down) => down,
             Err(reason) => return rejection_effect(&reason),

@@ -180,7 +180,7 @@ impl Observer {
     }
 
     /// What moves, how long it takes, and which partitions have fewer replicas meanwhile.
-    pub(super) fn predict_moves(&self, command: &Command) -> Option<PredictedCommandEffect> {
+    pub(super) fn predict_replica_moves(&self, command: &Command) -> Option<PredictedCommandEffect> {
         if self.partitions.len() > PLANNED_MAX {
             return predicted_effect(CommandEffectSeverity::Notice, "With --plan it shows what would move.");
         }
@@ -191,7 +191,7 @@ impl Observer {
         let (request, moving) = ReassignmentGoal::from_command(&command)?;
         let placement = self.cluster_placement();
         let plan = match placement.plan_moves(&request) {
-            Ok(moves) => ReassignmentPlan::new(moves, moving).detect_obstacles(&placement),
+            Ok(moves) => ReassignmentPlan::new(moves, moving).with_detected_obstacles(&placement),
             Err(reason) => return rejection_effect(&reason),
         };
         let severity =

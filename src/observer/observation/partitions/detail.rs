@@ -151,7 +151,7 @@ fn common_prefix_end(own: &[(i32, i64)], own_end: i64, leader: &[(i32, i64)], le
 
 impl Observer {
     /// Applies the offsets of a dead broker's logs, as read from its store.
-    pub fn apply_stored_logs(&mut self, broker: BrokerId, logs: &[StoreLogSummary]) {
+    pub fn apply_stored_log_offsets(&mut self, broker: BrokerId, logs: &[StoreLogSummary]) {
         for log in logs {
             // This is called repeatedly while it is down. Known values change nothing, so that recorded states continue to share the partition.
             let Some(partition) = self.partitions.get(log.partition) else { continue };
@@ -273,7 +273,7 @@ impl Observer {
                 .collect(),
             producer_count: of_leader.map(|detail| detail.producer_count),
             truncation: self.truncation_view(partition, &replicas),
-            follower_readers: self.follower_readers(partition),
+            follower_readers: self.follower_fetch_consumers(partition),
             name: row.name,
             replicas,
         }))

@@ -282,7 +282,7 @@ impl ObservedPartitions {
         self.map.len()
     }
 
-    pub(super) fn totals(&self) -> PartitionHealthCounts {
+    pub(super) fn health_counts(&self) -> PartitionHealthCounts {
         self.tally.totals
     }
 
@@ -326,7 +326,7 @@ impl ObservedPartitions {
 
     /// Adds a new partition. The caller refreshes it.
     pub(super) fn add(&mut self, partition: ObservedPartition) {
-        self.remove_one(partition.id);
+        self.remove_partition(partition.id);
         Arc::make_mut(&mut self.names).insert(partition.name.clone(), partition.id);
         let mut partition = partition;
         partition.counted.severity = PartitionSeverity::Healthy;
@@ -339,10 +339,10 @@ impl ObservedPartitions {
         let first = PartitionId::new(topic, i32::MIN);
         let from = self.map.iter_from(&first).map(|(id, _)| *id);
         let removed: Vec<PartitionId> = from.take_while(|id| id.topic == topic).collect();
-        removed.into_iter().for_each(|id| self.remove_one(id));
+        removed.into_iter().for_each(|id| self.remove_partition(id));
     }
 
-    pub(super) fn remove_one(&mut self, id: PartitionId) {
+    pub(super) fn remove_partition(&mut self, id: PartitionId) {
         self.rates.remove(&id);
         if let Some(partition) = self.map.remove(&id) {
             self.tally.add_or_remove(&partition, false);

@@ -207,7 +207,7 @@ impl ObservedPartition {
     }
 
     /// Returns to the committed metadata, because the decision in a newer event was never committed.
-    pub(crate) fn revert_to(&mut self, state: PartitionState) {
+    pub(crate) fn revert_to_committed(&mut self, state: PartitionState) {
         self.last_leader = state.leader.or(self.last_leader);
         self.last_event_isr.clone_from(&state.isr);
         self.state = Arc::new(state);
@@ -268,7 +268,7 @@ impl ObservedPartition {
     }
 
     /// Stores a report.
-    pub(crate) fn apply_update(&mut self, update: ObservedReplicaUpdate) {
+    pub(crate) fn apply_replica_update(&mut self, update: ObservedReplicaUpdate) {
         let report = update.report;
         match self.replica_reports.iter_mut().find(|known| known.broker == report.broker) {
             Some(known) => *known = report,
@@ -368,7 +368,8 @@ impl ObservedPartition {
             Some(_) if is_under_replicated => PartitionSeverity::MissingCopy,
             Some(_) => PartitionSeverity::Healthy,
         };
-        let replica = |broker: &BrokerId| (*broker, !self.state.isr.contains(broker), self.replica_lag(*broker).0);
+        let replica =
+            |broker: &BrokerId| (*broker, !self.state.isr.contains(broker), self.replica_lag_and_divergence(*broker).0);
         let replicas: Vec<_> = self.state.replicas.iter().map(replica).collect();
         PartitionTotalsContribution {
             severity,
@@ -403,7 +404,7 @@ impl ObservedPartition {
     }
 
     /// The lag of a replica in records, and how many of its own records it will truncate.
-    pub(crate) fn replica_lag(&self, broker: BrokerId) -> (u64, u64) {
+    pub(crate) fn replica_lag_and_divergence(&self, broker: BrokerId) -> (u64, u64) {
         let (Some(end), Some(report)) = (self.reference_log_end(), self.replica_report(broker)) else { return (0, 0) };
         if self.state.leader == Some(broker) {
             return (0, 0);
@@ -453,7 +454,7 @@ impl ObservedPartition {
         let leader = self.reachable_leader(liveness);
         let severity = self.counted.severity;
         let replica = |broker: &BrokerId| {
-            let (behind, to_truncate) = self.replica_lag(*broker);
+            let (behind, to_truncate) = self.replica_lag_and_divergence(*broker);
             let report = self.replica_report(*broker);
             ReplicaView {
                 broker: *broker,

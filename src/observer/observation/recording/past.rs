@@ -77,7 +77,7 @@ impl Observer {
         (self.notice, self.http_url) = (None, None);
     }
 
-    pub fn host_info(&self) -> ClusterHostView {
+    pub fn cluster_info(&self) -> ClusterHostView {
         ClusterHostView {
             name: self.setup.name.clone(),
             bootstrap_servers: self.setup.bootstrap_servers.clone(),

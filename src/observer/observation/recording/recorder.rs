@@ -147,7 +147,7 @@ impl ClusterStateRecorder {
         self.memory_bytes += bytes;
         self.frames.push_back(ObserverRecordingFrame { at_ms, last_event_id, is_first_after_event, bytes, observer });
         while self.frames.front().is_some_and(|oldest| oldest.at_ms + self.limits.span_ms < at_ms) {
-            self.remove(0);
+            self.remove_frame(0);
             self.thinned = self.thinned.saturating_sub(1);
         }
         self.downsample_old_frames(at_ms);
@@ -167,7 +167,7 @@ impl ClusterStateRecorder {
             let before = index.checked_sub(1).and_then(|index| self.frames.get(index));
             let is_spare = before.is_some_and(|before| frame.at_ms < before.at_ms + OLD_FRAME_INTERVAL_MS);
             if is_spare && !frame.is_first_after_event {
-                self.remove(index);
+                self.remove_frame(index);
             }
         }
     }
@@ -177,7 +177,7 @@ impl ClusterStateRecorder {
     }
 
     /// Removes a state. What it shared with the next one now counts as the next one's.
-    fn remove(&mut self, index: usize) {
+    fn remove_frame(&mut self, index: usize) {
         let Some(removed) = self.frames.remove(index) else { return };
         self.memory_bytes -= removed.bytes;
         let before = index.checked_sub(1).and_then(|index| self.frames.get(index));
@@ -204,7 +204,7 @@ impl ClusterStateRecorder {
         let spare = |from: usize| (from..old).find(|index| !self.frames[*index].is_first_after_event);
         // The states before this index are thinned already. After the end of the older half it restarts.
         let index = spare(self.thinned.max(1)).or_else(|| spare(1));
-        self.remove(index.unwrap_or(0));
+        self.remove_frame(index.unwrap_or(0));
         // Keeps the next state.
         self.thinned = index.map_or(0, |index| index + 1);
     }

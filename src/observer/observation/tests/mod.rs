@@ -503,7 +503,7 @@ fn a_power_loss_shows_what_is_left_in_the_store() {
         start_offset: 3,
         end_offset: 60,
     };
-    host.observer.apply_stored_logs(broker_id(2), &[left]);
+    host.observer.apply_stored_log_offsets(broker_id(2), &[left]);
     let view = host.view();
     let row = view.rows.rows.iter().find(|row| row.name.partition == 0).expect("it is in view");
     let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
@@ -523,7 +523,7 @@ fn an_unreported_replica_of_a_dead_broker_is_read_from_its_store() {
     host.observer.set_broker_state(broker_id(2), BrokerState::Killed, None);
     let left =
         StoreLogSummary { log: LogId(1), partition: orders(0), topic: "orders".into(), start_offset: 0, end_offset: 1 };
-    host.observer.apply_stored_logs(broker_id(2), &[left]);
+    host.observer.apply_stored_log_offsets(broker_id(2), &[left]);
     let view = host.view();
     let row = view.rows.rows.iter().find(|row| row.name.partition == 0).expect("it is in view");
     let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");

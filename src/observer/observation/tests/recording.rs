@@ -118,7 +118,7 @@ fn a_past_view_shows_events_as_they_were_then() {
     recorded.advance(1_000, 6);
     let during_ms = recorded.host.now_ms;
     recorded.advance(1_000, 6);
-    recorded.host.observer.end_event(first);
+    recorded.host.observer.end_host_event(first);
     recorded.host.observer.record_host_event(note("link 2 ⇄ 3 cut"));
     recorded.advance(1_000, 6);
 

@@ -79,16 +79,16 @@ impl EditionFeatures {
 ///
 /// # Errors
 /// If a feature has an invalid value.
-pub(super) fn lower_edition(file: FileDescriptorProto) -> Result<FileDescriptorProto, String> {
+pub(super) fn convert_edition_file(file: FileDescriptorProto) -> Result<FileDescriptorProto, String> {
     let lower = |mut file: FileDescriptorProto, is_proto3| {
         let options = file.options.as_mut().map(|options| &mut options.uninterpreted_option);
         let features = DEFAULT_FEATURES.apply_options(options)?;
         let mut converter = ProtoEditionConverter { is_proto3, has_implicit: false, enums: Vec::new() };
         file.enum_type.iter().for_each(|one| converter.enums.push(one.name().to_owned()));
         file.message_type.iter().for_each(|one| converter.collect_enums(one));
-        file.enum_type.iter_mut().try_for_each(|one| lower_enum(one, features))?;
-        file.message_type.iter_mut().try_for_each(|one| converter.lower_message(one, features))?;
-        file.extension.iter_mut().try_for_each(|one| converter.lower_field(one, features))?;
+        file.enum_type.iter_mut().try_for_each(|one| convert_enum(one, features))?;
+        file.message_type.iter_mut().try_for_each(|one| converter.convert_message(one, features))?;
+        file.extension.iter_mut().try_for_each(|one| converter.convert_field(one, features))?;
         file.syntax = is_proto3.then(|| "proto3".to_owned());
         Ok::<_, String>((file, converter.has_implicit))
     };
@@ -106,7 +106,7 @@ fn enums_start_at_zero(enums: &[EnumDescriptorProto], messages: &[DescriptorProt
         && messages.iter().all(|one| enums_start_at_zero(&one.enum_type, &one.nested_type))
 }
 
-fn lower_enum(one: &mut EnumDescriptorProto, features: EditionFeatures) -> Result<(), String> {
+fn convert_enum(one: &mut EnumDescriptorProto, features: EditionFeatures) -> Result<(), String> {
     let features = features.apply_options(one.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
     let mut values = one.value.iter_mut().filter_map(|value| value.options.as_mut());
     values.try_for_each(|options| features.apply_options(Some(&mut options.uninterpreted_option)).map(drop))
@@ -125,25 +125,25 @@ impl ProtoEditionConverter {
         message.nested_type.iter().for_each(|one| self.collect_enums(one));
     }
 
-    fn lower_message(&mut self, message: &mut DescriptorProto, features: EditionFeatures) -> Result<(), String> {
+    fn convert_message(&mut self, message: &mut DescriptorProto, features: EditionFeatures) -> Result<(), String> {
         let features =
             features.apply_options(message.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
-        message.enum_type.iter_mut().try_for_each(|one| lower_enum(one, features))?;
+        message.enum_type.iter_mut().try_for_each(|one| convert_enum(one, features))?;
         for nested in &mut message.nested_type {
             if !nested.options.as_ref().is_some_and(|options| options.map_entry()) {
-                self.lower_message(nested, features)?;
+                self.convert_message(nested, features)?;
             }
         }
-        message.extension.iter_mut().try_for_each(|one| self.lower_field(one, features))?;
+        message.extension.iter_mut().try_for_each(|one| self.convert_field(one, features))?;
         for oneof in &mut message.oneof_decl {
             features.apply_options(oneof.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
         }
-        message.field.iter_mut().try_for_each(|one| self.lower_field(one, features))?;
+        message.field.iter_mut().try_for_each(|one| self.convert_field(one, features))?;
         add_synthetic_oneofs(message);
         Ok(())
     }
 
-    fn lower_field(&mut self, field: &mut FieldDescriptorProto, features: EditionFeatures) -> Result<(), String> {
+    fn convert_field(&mut self, field: &mut FieldDescriptorProto, features: EditionFeatures) -> Result<(), String> {
         let features =
             features.apply_options(field.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
         let short = field.type_name().rsplit('.').next().unwrap_or_default();

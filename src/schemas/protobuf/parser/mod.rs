@@ -63,7 +63,7 @@ pub(super) fn parse(name: &str, source: &str) -> Result<FileDescriptorProto, Str
     let mut parser = ProtoParser { source, tokens: tokenize(source)?, next: 0, syntax: ProtoSyntax::Proto2, depth: 0 };
     let mut file = parser.parse_file()?;
     file.name = Some(name.to_owned());
-    if parser.syntax == ProtoSyntax::Edition { editions::lower_edition(file) } else { Ok(file) }
+    if parser.syntax == ProtoSyntax::Edition { editions::convert_edition_file(file) } else { Ok(file) }
 }
 
 /// The tokens of a file, without comments and white space: equal for files that differ only in these.
@@ -120,45 +120,45 @@ impl<'a> ProtoParser<'a> {
         Err(syntax_error(self.source, self.tokens[self.next].1, reason))
     }
 
-    fn expected_error<T>(&self, what: &str) -> ParseResult<T> {
+    fn unexpected_token_error<T>(&self, what: &str) -> ParseResult<T> {
         self.error(format!("{what} is expected, not {}", self.peek()))
     }
 
-    fn at_symbol(&self, symbol: char) -> bool {
+    fn next_is_symbol(&self, symbol: char) -> bool {
         *self.peek() == ProtoToken::Symbol(symbol)
     }
 
-    fn at_keyword(&self, name: &str) -> bool {
+    fn next_is_keyword(&self, name: &str) -> bool {
         *self.peek() == ProtoToken::Ident(name)
     }
 
-    fn eat(&mut self, symbol: char) -> bool {
-        let is_there = self.at_symbol(symbol);
+    fn consume_symbol(&mut self, symbol: char) -> bool {
+        let is_there = self.next_is_symbol(symbol);
         self.next += usize::from(is_there);
         is_there
     }
 
-    fn eat_keyword(&mut self, name: &str) -> bool {
-        let is_there = self.at_keyword(name);
+    fn consume_keyword(&mut self, name: &str) -> bool {
+        let is_there = self.next_is_keyword(name);
         self.next += usize::from(is_there);
         is_there
     }
 
-    fn expect(&mut self, symbol: char) -> ParseResult<()> {
-        if self.eat(symbol) { Ok(()) } else { self.expected_error(&format!("`{symbol}`")) }
+    fn expect_symbol(&mut self, symbol: char) -> ParseResult<()> {
+        if self.consume_symbol(symbol) { Ok(()) } else { self.unexpected_token_error(&format!("`{symbol}`")) }
     }
 
     fn parse_ident(&mut self) -> ParseResult<String> {
-        let ProtoToken::Ident(name) = *self.peek() else { return self.expected_error("a name") };
+        let ProtoToken::Ident(name) = *self.peek() else { return self.unexpected_token_error("a name") };
         self.next += 1;
         Ok(name.to_owned())
     }
 
     /// A name with dots, also at the beginning.
     fn parse_dotted_name(&mut self) -> ParseResult<String> {
-        let mut path = if self.eat('.') { ".".to_owned() } else { String::new() };
+        let mut path = if self.consume_symbol('.') { ".".to_owned() } else { String::new() };
         path += &self.parse_ident()?;
-        while self.eat('.') {
+        while self.consume_symbol('.') {
             path = format!("{path}.{}", self.parse_ident()?);
         }
         Ok(path)
@@ -166,7 +166,7 @@ impl<'a> ProtoParser<'a> {
 
     /// A string; consecutive strings are joined.
     fn parse_bytes(&mut self) -> ParseResult<Vec<u8>> {
-        let ProtoToken::Text(_) = self.peek() else { return self.expected_error("a string") };
+        let ProtoToken::Text(_) = self.peek() else { return self.unexpected_token_error("a string") };
         let mut joined = Vec::new();
         while let ProtoToken::Text(text) = self.peek() {
             joined.extend_from_slice(text);
@@ -186,8 +186,8 @@ impl<'a> ProtoParser<'a> {
     /// An integer with its sign.
     fn parse_int(&mut self, min: i32, max: i32) -> ParseResult<i32> {
         let at = self.next;
-        let is_negative = self.eat('-');
-        let ProtoToken::Integer(number) = *self.peek() else { return self.expected_error("a whole number") };
+        let is_negative = self.consume_symbol('-');
+        let ProtoToken::Integer(number) = *self.peek() else { return self.unexpected_token_error("a whole number") };
         let number = i128::from(number) * if is_negative { -1 } else { 1 };
         match i32::try_from(number).ok().filter(|number| (min..=max).contains(number)) {
             Some(number) => {
@@ -206,7 +206,7 @@ impl<'a> ProtoParser<'a> {
         self.parse_syntax(&mut file)?;
         while *self.peek() != ProtoToken::End {
             let ProtoToken::Ident(keyword) = *self.peek() else {
-                self.expect(';')?;
+                self.expect_symbol(';')?;
                 continue;
             };
             match keyword {
@@ -217,7 +217,7 @@ impl<'a> ProtoParser<'a> {
                     }
                     self.next += 1;
                     file.package = Some(self.parse_dotted_name()?);
-                    self.expect(';')?;
+                    self.expect_symbol(';')?;
                 }
                 "option" => {
                     let option = self.parse_option_statement()?;
@@ -229,19 +229,19 @@ impl<'a> ProtoParser<'a> {
                 "export" | "local" if self.syntax == ProtoSyntax::Edition => self.next += 1,
                 "message" => file.message_type.push(self.parse_message()?),
                 "enum" => file.enum_type.push(self.parse_enum()?),
-                _ => return self.expected_error("a declaration"),
+                _ => return self.unexpected_token_error("a declaration"),
             }
         }
         Ok(file)
     }
 
     fn parse_syntax(&mut self, file: &mut FileDescriptorProto) -> ParseResult<()> {
-        let is_edition = self.at_keyword("edition");
-        if !is_edition && !self.at_keyword("syntax") {
+        let is_edition = self.next_is_keyword("edition");
+        if !is_edition && !self.next_is_keyword("syntax") {
             return Ok(());
         }
         self.next += 1;
-        self.expect('=')?;
+        self.expect_symbol('=')?;
         let at = self.next;
         let version = self.parse_string()?;
         self.syntax = match (is_edition, version.as_str()) {
@@ -255,19 +255,19 @@ impl<'a> ProtoParser<'a> {
             }
         };
         file.syntax = Some(version).filter(|_| self.syntax == ProtoSyntax::Proto3);
-        self.expect(';')
+        self.expect_symbol(';')
     }
 
     fn parse_import(&mut self, file: &mut FileDescriptorProto) -> ParseResult<()> {
         self.next += 1;
         let index = i32::try_from(file.dependency.len()).unwrap_or(i32::MAX);
-        if self.eat_keyword("public") {
+        if self.consume_keyword("public") {
             file.public_dependency.push(index);
-        } else if self.eat_keyword("weak") {
+        } else if self.consume_keyword("weak") {
             file.weak_dependency.push(index);
         } else if self.syntax == ProtoSyntax::Edition {
             // An import only for options, since edition 2024.
-            self.eat_keyword("option");
+            self.consume_keyword("option");
         }
         let name = self.parse_string()?;
         if file.dependency.contains(&name) {
@@ -275,7 +275,7 @@ impl<'a> ProtoParser<'a> {
             return self.error(format!("{name} is imported twice"));
         }
         file.dependency.push(name);
-        self.expect(';')
+        self.expect_symbol(';')
     }
 
     fn parse_message(&mut self) -> ParseResult<DescriptorProto> {
@@ -291,8 +291,8 @@ impl<'a> ProtoParser<'a> {
         if self.depth > DEPTH_MAX {
             return self.error(format!("messages stand in each other deeper than {DEPTH_MAX} times"));
         }
-        self.expect('{')?;
-        while !self.eat('}') {
+        self.expect_symbol('{')?;
+        while !self.consume_symbol('}') {
             self.parse_member(&mut message)?;
         }
         self.depth -= 1;
@@ -303,8 +303,8 @@ impl<'a> ProtoParser<'a> {
     fn parse_member(&mut self, message: &mut DescriptorProto) -> ParseResult<()> {
         let keyword = match *self.peek() {
             ProtoToken::Ident(keyword) => keyword,
-            ProtoToken::Symbol(';') => return self.expect(';'),
-            ProtoToken::End => return self.expected_error("`}`"),
+            ProtoToken::Symbol(';') => return self.expect_symbol(';'),
+            ProtoToken::End => return self.unexpected_token_error("`}`"),
             _ => "",
         };
         match keyword {
@@ -328,7 +328,7 @@ impl<'a> ProtoParser<'a> {
                             .map(|(start, end)| ReservedRange { start: Some(start), end: Some(end + 1) }),
                     ),
                 }
-                self.expect(';')?;
+                self.expect_symbol(';')?;
             }
             "option" => {
                 let option = self.parse_option_statement()?;
@@ -347,13 +347,13 @@ impl<'a> ProtoParser<'a> {
         self.next += 1;
         let index = i32::try_from(message.oneof_decl.len()).ok();
         let mut oneof = OneofDescriptorProto { name: Some(self.parse_ident()?), options: None };
-        self.expect('{')?;
+        self.expect_symbol('{')?;
         let before = message.field.len();
-        while !self.eat('}') {
-            if self.at_keyword("option") {
+        while !self.consume_symbol('}') {
+            if self.next_is_keyword("option") {
                 let option = self.parse_option_statement()?;
                 oneof.options.get_or_insert_default().uninterpreted_option.push(option);
-            } else if !self.eat(';') {
+            } else if !self.consume_symbol(';') {
                 let field = self.parse_field(&mut message.nested_type, false)?;
                 message.field.push(FieldDescriptorProto { oneof_index: index, ..field });
             }
@@ -373,9 +373,9 @@ impl<'a> ProtoParser<'a> {
     ) -> ParseResult<()> {
         self.next += 1;
         let extendee = self.parse_dotted_name()?;
-        self.expect('{')?;
-        while !self.eat('}') {
-            if !self.eat(';') {
+        self.expect_symbol('{')?;
+        while !self.consume_symbol('}') {
+            if !self.consume_symbol(';') {
                 let field = self.parse_field(types, true)?;
                 extensions.push(FieldDescriptorProto { extendee: Some(extendee.clone()), ..field });
             }
@@ -398,7 +398,7 @@ impl<'a> ProtoParser<'a> {
             end: Some(end + 1),
             options: options.clone(),
         }));
-        self.expect(';')
+        self.expect_symbol(';')
     }
 
     /// Ranges as their first and last numbers.
@@ -406,13 +406,13 @@ impl<'a> ProtoParser<'a> {
         let mut ranges = Vec::new();
         loop {
             let first = self.parse_int(min, max)?;
-            let last = match self.eat_keyword("to") {
+            let last = match self.consume_keyword("to") {
                 false => first,
-                true if self.eat_keyword("max") => max,
+                true if self.consume_keyword("max") => max,
                 true => self.parse_int(first, max)?,
             };
             ranges.push((first, last));
-            if !self.eat(',') {
+            if !self.consume_symbol(',') {
                 return Ok(ranges);
             }
         }
@@ -426,7 +426,7 @@ impl<'a> ProtoParser<'a> {
         let mut names = Vec::new();
         loop {
             names.push(if self.syntax == ProtoSyntax::Edition { self.parse_ident()? } else { self.parse_string()? });
-            if !self.eat(',') {
+            if !self.consume_symbol(',') {
                 return Ok(Some(names));
             }
         }
@@ -436,13 +436,13 @@ impl<'a> ProtoParser<'a> {
     fn parse_label(&mut self, outside_oneof: bool) -> ParseResult<(Label, bool)> {
         const LABELS: [(&str, Label); 3] =
             [("optional", Label::Optional), ("required", Label::Required), ("repeated", Label::Repeated)];
-        let found = LABELS.into_iter().find(|(name, _)| self.at_keyword(name));
+        let found = LABELS.into_iter().find(|(name, _)| self.next_is_keyword(name));
         // A type can have this name.
         let found = found.filter(|_| matches!(self.peek_second(), ProtoToken::Ident(_) | ProtoToken::Symbol('.')));
         let Some((name, label)) = found else {
-            let is_map = self.at_keyword("map") && *self.peek_second() == ProtoToken::Symbol('<');
+            let is_map = self.next_is_keyword("map") && *self.peek_second() == ProtoToken::Symbol('<');
             if self.syntax == ProtoSyntax::Proto2 && outside_oneof && !is_map {
-                return self.expected_error("`optional`, `required` or `repeated`");
+                return self.unexpected_token_error("`optional`, `required` or `repeated`");
             }
             return Ok((Label::Optional, false));
         };
@@ -465,10 +465,10 @@ impl<'a> ProtoParser<'a> {
         outside_oneof: bool,
     ) -> ParseResult<FieldDescriptorProto> {
         let (label, is_optional) = self.parse_label(outside_oneof)?;
-        if self.at_keyword("map") && *self.peek_second() == ProtoToken::Symbol('<') {
+        if self.next_is_keyword("map") && *self.peek_second() == ProtoToken::Symbol('<') {
             return self.parse_map(types);
         }
-        let is_group = self.at_keyword("group") && matches!(self.peek_second(), ProtoToken::Ident(_));
+        let is_group = self.next_is_keyword("group") && matches!(self.peek_second(), ProtoToken::Ident(_));
         let (kind, type_name) = if is_group {
             if self.syntax != ProtoSyntax::Proto2 {
                 return self.error("only proto2 has groups");
@@ -479,7 +479,7 @@ impl<'a> ProtoParser<'a> {
             self.parse_type()?
         };
         let name = self.parse_ident()?;
-        self.expect('=')?;
+        self.expect_symbol('=')?;
         let number = self.parse_int(1, FIELD_NUMBER_MAX)?;
         let mut field = FieldDescriptorProto {
             name: Some(if is_group { name.to_lowercase() } else { name.clone() }),
@@ -495,14 +495,14 @@ impl<'a> ProtoParser<'a> {
             types.push(self.parse_message_body(name.clone())?);
             field.type_name = Some(name);
         } else {
-            self.expect(';')?;
+            self.expect_symbol(';')?;
         }
         Ok(field)
     }
 
     /// A type: a scalar one, or the name of another.
     fn parse_type(&mut self) -> ParseResult<(Option<Type>, Option<String>)> {
-        let scalar = SCALARS.into_iter().find(|(name, _)| self.at_keyword(name));
+        let scalar = SCALARS.into_iter().find(|(name, _)| self.next_is_keyword(name));
         if let Some((_, kind)) = scalar.filter(|_| *self.peek_second() != ProtoToken::Symbol('.')) {
             self.next += 1;
             return Ok((Some(kind), None));
@@ -517,11 +517,11 @@ impl<'a> ProtoParser<'a> {
             self.next -= 1;
             return self.error("a map's keys are whole numbers, truth values or strings");
         }
-        self.expect(',')?;
+        self.expect_symbol(',')?;
         let value = self.parse_type()?;
-        self.expect('>')?;
+        self.expect_symbol('>')?;
         let name = self.parse_ident()?;
-        self.expect('=')?;
+        self.expect_symbol('=')?;
         let number = self.parse_int(1, FIELD_NUMBER_MAX)?;
         let entry = name.split('_').map(|word| {
             let (first, rest) = word.split_at(word.len().min(1));
@@ -545,23 +545,23 @@ impl<'a> ProtoParser<'a> {
         let mut field = part(&name, number, (Some(Type::Message), Some(entry)));
         field.label = Some(Label::Repeated.into());
         self.parse_field_options(&mut field, None)?;
-        self.expect(';')?;
+        self.expect_symbol(';')?;
         Ok(field)
     }
 
     fn parse_enum(&mut self) -> ParseResult<EnumDescriptorProto> {
         self.next += 1;
         let mut found = EnumDescriptorProto { name: Some(self.parse_ident()?), ..EnumDescriptorProto::default() };
-        self.expect('{')?;
-        while !self.eat('}') {
-            if self.eat(';') {
+        self.expect_symbol('{')?;
+        while !self.consume_symbol('}') {
+            if self.consume_symbol(';') {
                 continue;
             }
             let is_value = *self.peek_second() == ProtoToken::Symbol('=');
-            if self.at_keyword("option") && !is_value {
+            if self.next_is_keyword("option") && !is_value {
                 let option = self.parse_option_statement()?;
                 found.options.get_or_insert_default().uninterpreted_option.push(option);
-            } else if self.at_keyword("reserved") && !is_value {
+            } else if self.next_is_keyword("reserved") && !is_value {
                 self.next += 1;
                 match self.parse_reserved_names()? {
                     Some(names) => found.reserved_name.extend(names),
@@ -571,10 +571,10 @@ impl<'a> ProtoParser<'a> {
                             .map(|(start, end)| EnumReservedRange { start: Some(start), end: Some(end) }),
                     ),
                 }
-                self.expect(';')?;
+                self.expect_symbol(';')?;
             } else {
                 let name = self.parse_ident()?;
-                self.expect('=')?;
+                self.expect_symbol('=')?;
                 let number = self.parse_int(i32::MIN, i32::MAX)?;
                 let (options, _) = self.parse_bracket_options(Type::Bool)?;
                 let options = (!options.is_empty()).then(|| prost_reflect::prost_types::EnumValueOptions {
@@ -582,7 +582,7 @@ impl<'a> ProtoParser<'a> {
                     ..Default::default()
                 });
                 found.value.push(EnumValueDescriptorProto { name: Some(name), number: Some(number), options });
-                self.expect(';')?;
+                self.expect_symbol(';')?;
             }
         }
         Ok(found)
@@ -592,15 +592,15 @@ impl<'a> ProtoParser<'a> {
         self.next += 1;
         let mut service =
             ServiceDescriptorProto { name: Some(self.parse_ident()?), ..ServiceDescriptorProto::default() };
-        self.expect('{')?;
-        while !self.eat('}') {
-            if self.at_keyword("option") {
+        self.expect_symbol('{')?;
+        while !self.consume_symbol('}') {
+            if self.next_is_keyword("option") {
                 let option = self.parse_option_statement()?;
                 service.options.get_or_insert_default().uninterpreted_option.push(option);
-            } else if self.eat_keyword("rpc") {
+            } else if self.consume_keyword("rpc") {
                 service.method.push(self.parse_method()?);
             } else {
-                self.expect(';')?;
+                self.expect_symbol(';')?;
             }
         }
         Ok(service)
@@ -609,29 +609,30 @@ impl<'a> ProtoParser<'a> {
     fn parse_method(&mut self) -> ParseResult<MethodDescriptorProto> {
         let mut method = MethodDescriptorProto { name: Some(self.parse_ident()?), ..MethodDescriptorProto::default() };
         let message = |parser: &mut ProtoParser<'a>| {
-            parser.expect('(')?;
+            parser.expect_symbol('(')?;
             // A message can have this name, too.
-            let is_stream = parser.at_keyword("stream") && !matches!(parser.peek_second(), ProtoToken::Symbol(')'));
-            let is_stream = is_stream && parser.eat_keyword("stream");
+            let is_stream =
+                parser.next_is_keyword("stream") && !matches!(parser.peek_second(), ProtoToken::Symbol(')'));
+            let is_stream = is_stream && parser.consume_keyword("stream");
             let name = parser.parse_dotted_name()?;
-            parser.expect(')')?;
+            parser.expect_symbol(')')?;
             Ok::<_, String>((Some(name), is_stream.then_some(true)))
         };
         (method.input_type, method.client_streaming) = message(self)?;
-        if !self.eat_keyword("returns") {
-            return self.expected_error("`returns`");
+        if !self.consume_keyword("returns") {
+            return self.unexpected_token_error("`returns`");
         }
         (method.output_type, method.server_streaming) = message(self)?;
-        if self.eat(';') {
+        if self.consume_symbol(';') {
             return Ok(method);
         }
-        self.expect('{')?;
-        while !self.eat('}') {
-            if self.at_keyword("option") {
+        self.expect_symbol('{')?;
+        while !self.consume_symbol('}') {
+            if self.next_is_keyword("option") {
                 let option = self.parse_option_statement()?;
                 method.options.get_or_insert_default().uninterpreted_option.push(option);
             } else {
-                self.expect(';')?;
+                self.expect_symbol(';')?;
             }
         }
         Ok(method)

@@ -14,29 +14,29 @@ impl ProtoParser<'_> {
     pub(super) fn parse_option_statement(&mut self) -> ParseResult<UninterpretedOption> {
         self.next += 1;
         let option = self.parse_option()?;
-        self.expect(';')?;
+        self.expect_symbol(';')?;
         Ok(option)
     }
 
     fn parse_option(&mut self) -> ParseResult<UninterpretedOption> {
         let mut name = Vec::new();
         loop {
-            let is_extension = self.eat('(');
+            let is_extension = self.consume_symbol('(');
             let name_part = if is_extension { self.parse_dotted_name()? } else { self.parse_ident()? };
             if is_extension {
-                self.expect(')')?;
+                self.expect_symbol(')')?;
             }
             name.push(NamePart { name_part, is_extension });
-            if !self.eat('.') {
+            if !self.consume_symbol('.') {
                 break;
             }
         }
-        self.expect('=')?;
+        self.expect_symbol('=')?;
         self.parse_option_value(UninterpretedOption { name, ..UninterpretedOption::default() })
     }
 
     fn parse_option_value(&mut self, mut option: UninterpretedOption) -> ParseResult<UninterpretedOption> {
-        if self.at_symbol('{') {
+        if self.next_is_symbol('{') {
             option.aggregate_value = Some(self.parse_aggregate()?);
             return Ok(option);
         }
@@ -44,9 +44,9 @@ impl ProtoParser<'_> {
             option.string_value = Some(self.parse_bytes()?);
             return Ok(option);
         }
-        let is_negative = self.eat('-');
+        let is_negative = self.consume_symbol('-');
         if !is_negative {
-            self.eat('+');
+            self.consume_symbol('+');
         }
         let sign = if is_negative { -1.0 } else { 1.0 };
         match *self.peek() {
@@ -62,7 +62,7 @@ impl ProtoParser<'_> {
                 Some(number) => option.negative_int_value = Some(number),
                 None => option.double_value = Some(-(number as f64)),
             },
-            _ => return self.expected_error("a value"),
+            _ => return self.unexpected_token_error("a value"),
         }
         self.next += 1;
         Ok(option)
@@ -84,7 +84,7 @@ impl ProtoParser<'_> {
                 return self.error("these braces stand in each other too often");
             }
             match *self.peek() {
-                ProtoToken::End => return self.expected_error("`}`"),
+                ProtoToken::End => return self.unexpected_token_error("`}`"),
                 ProtoToken::Symbol(sign @ ('}' | ']' | '>')) if open.pop() != Some(sign) => {
                     return self.error(format!("nothing was opened that `{sign}` closes"));
                 }
@@ -103,7 +103,7 @@ impl ProtoParser<'_> {
         kind: Type,
     ) -> ParseResult<(Vec<UninterpretedOption>, [Option<String>; 2])> {
         let (mut options, mut default, mut json_name) = (Vec::new(), None, None);
-        if !self.eat('[') {
+        if !self.consume_symbol('[') {
             return Ok((options, [None, None]));
         }
         loop {
@@ -131,8 +131,8 @@ impl ProtoParser<'_> {
                 }
                 _ => options.push(option),
             }
-            if !self.eat(',') {
-                self.expect(']')?;
+            if !self.consume_symbol(',') {
+                self.expect_symbol(']')?;
                 return Ok((options, [default, json_name]));
             }
         }

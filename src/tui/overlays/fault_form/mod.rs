@@ -21,7 +21,7 @@ use crate::commands::is_valid_lesson_name;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::pen::{Pen, wrap};
-use crate::text_input::{edit_input, insert_text};
+use crate::text_input::{apply_key, insert_text};
 use crate::theme::ColorRole;
 use kafkarium_command::link_faults::LinkFaults;
 use kafkarium_command::values::{
@@ -56,7 +56,7 @@ pub enum CommandFormKind {
 
 impl CommandFormKind {
     /// Whether it is about access.
-    fn is_access(self) -> bool {
+    fn is_access_control(self) -> bool {
         matches!(
             self,
             CommandFormKind::Acl | CommandFormKind::Explain | CommandFormKind::Quota | CommandFormKind::Password
@@ -174,7 +174,7 @@ impl CommandForm {
     }
 
     /// A form for access, filled with the values of an ACL.
-    pub fn for_access(subject: CommandFormKind, acl: Option<&Acl>, view: &ClusterView) -> CommandForm {
+    pub fn for_access_control(subject: CommandFormKind, acl: Option<&Acl>, view: &ClusterView) -> CommandForm {
         CommandForm { fields: access_form::build_fields(subject, acl), ..CommandForm::new(subject, view) }
     }
 
@@ -200,7 +200,7 @@ impl CommandForm {
 
     /// Validates a field.
     pub fn validate_field(&self, label: &str) -> FormFieldValidation {
-        if self.subject.is_access() {
+        if self.subject.is_access_control() {
             return access_form::validate_field(self, self.subject, label);
         }
         let value = self.trimmed_value(label);
@@ -209,7 +209,7 @@ impl CommandForm {
         match label {
             "delay" | "jitter" | "each write" if !value.is_empty() => match parse_duration(value) {
                 Err(message) => invalid(message),
-                Ok(time) if label == "delay" && self.exceeds_lag_time(time) => {
+                Ok(time) if label == "delay" && self.exceeds_replica_lag_time(time) => {
                     FormFieldValidation::Warning("followers leave the ISR".to_owned())
                 }
                 Ok(_) => FormFieldValidation::Valid,
@@ -253,7 +253,7 @@ impl CommandForm {
         }
     }
 
-    fn exceeds_lag_time(&self, delay: Duration) -> bool {
+    fn exceeds_replica_lag_time(&self, delay: Duration) -> bool {
         self.lag_time_max_ms.is_some_and(|most| delay.as_millis() >= u128::from(most))
     }
 
@@ -288,7 +288,7 @@ impl CommandForm {
     }
 
     /// The same command of Kafka's own tool, if there is an equivalent.
-    fn kafka_command(&self) -> Option<String> {
+    fn equivalent_kafka_command(&self) -> Option<String> {
         let Some(Command::Acl(AclCommand::Add(change))) = access_form::build_command(self, self.subject) else {
             return None;
         };
@@ -373,7 +373,7 @@ impl CommandForm {
             KeyCode::Enter => return self.submit(),
             KeyCode::Tab | KeyCode::BackTab => {
                 self.focus = (self.focus + if back { count - 1 } else { 1 }) % count;
-                return DialogResponse::stay();
+                return DialogResponse::stay_open();
             }
             KeyCode::Up => self.focus = self.focus.saturating_sub(1),
             KeyCode::Down => self.focus = (self.focus + 1).min(count - 1),
@@ -397,7 +397,7 @@ impl CommandForm {
                 changed
             }
             (FormFieldValue::Choice(..), _) => false,
-            (FormFieldValue::Text(input) | FormFieldValue::Secret(input), _) => edit_input(input, key),
+            (FormFieldValue::Text(input) | FormFieldValue::Secret(input), _) => apply_key(input, key),
         };
         DialogResponse { close: false, cmds: if changed { self.request_preview() } else { Vec::new() } }
     }
@@ -413,7 +413,7 @@ impl CommandForm {
     fn submit(&mut self) -> DialogResponse {
         if let Some(index) = self.first_invalid_field() {
             self.focus = index;
-            return DialogResponse::stay();
+            return DialogResponse::stay_open();
         }
         if self.subject == CommandFormKind::Password {
             return DialogResponse::close_with(Cmd::SetPassword(access_form::build_password_change(self)));
@@ -476,8 +476,11 @@ impl CommandForm {
             let label = if at == 0 { "Does          " } else { "              " };
             write_line(&format!("{label}{line}"), theme.fg(ColorRole::Text));
         }
-        for (row, text) in
-            self.kafka_command().iter().flat_map(|line| wrap(line, inside.width.saturating_sub(14))).enumerate()
+        for (row, text) in self
+            .equivalent_kafka_command()
+            .iter()
+            .flat_map(|line| wrap(line, inside.width.saturating_sub(14)))
+            .enumerate()
         {
             let label = if row == 0 { "Same as       " } else { "              " };
             write_line(&format!("{label}{text}"), theme.fg(ColorRole::Dim));

@@ -20,7 +20,7 @@ use super::fields::{FormField, FormFieldValue};
 use super::{DialogResponse, join_lines, normalize_newlines};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::Cmd;
-use crate::text_input::{edit_input, insert_text};
+use crate::text_input::{apply_key, insert_text};
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{Acks, DisplayRecord, ProduceFormInput, RawRecordFields, quote_word};
 use kafkarium_observer::view::{ClusterView, PlacementPreviewRequest, TailStart, TopicDetail, TopicSummary};
@@ -249,7 +249,7 @@ impl TopicActionForm {
     }
 
     /// The placement for the preview: that of the new partitions.
-    pub fn placement_request(&self) -> Option<PlacementPreviewRequest> {
+    pub fn placement_preview_request(&self) -> Option<PlacementPreviewRequest> {
         let partitions: u32 = self.field_value("partitions").parse().ok()?;
         let (more, replicas) = match (self.kind, &self.current) {
             (TopicFormKind::NewTopic, _) => {
@@ -303,14 +303,14 @@ impl TopicActionForm {
             (FormFieldValue::Text(_), KeyCode::Down) => self.focus = (self.focus + 1).min(count - 1),
             (FormFieldValue::Text(_), KeyCode::Tab | KeyCode::BackTab) => {}
             (FormFieldValue::Text(input), _) => {
-                if edit_input(input, key) && on_topic {
-                    return DialogResponse::stay_with(Cmd::RequestTopics(String::new()));
+                if apply_key(input, key) && on_topic {
+                    return DialogResponse::stay_open_with(Cmd::RequestTopics(String::new()));
                 }
             }
             // These forms have no such fields.
             (FormFieldValue::Choice(..) | FormFieldValue::Secret(_), _) => {}
         }
-        DialogResponse::stay()
+        DialogResponse::stay_open()
     }
 
     /// Pasted text goes into the field with the focus; only a value has several lines.
@@ -319,7 +319,7 @@ impl TopicActionForm {
         if let FormFieldValue::Text(input) = &mut self.fields[self.focus].content {
             insert_text(input, &if has_lines { normalize_newlines(pasted) } else { join_lines(pasted) });
         }
-        DialogResponse::stay()
+        DialogResponse::stay_open()
     }
 
     fn cycle_topic(&mut self, forward: bool) {
@@ -339,14 +339,18 @@ impl TopicActionForm {
     fn submit(&mut self) -> DialogResponse {
         if let Some(index) = self.first_invalid_field() {
             self.focus = index;
-            return DialogResponse::stay();
+            return DialogResponse::stay_open();
         }
         match self.kind {
             TopicFormKind::Produce => {
                 self.sent += 1;
-                let cmd = Cmd::Produce(self.build_draft());
+                let cmd = Cmd::Produce(self.build_produce_input());
                 // Sending one record again closes the form; otherwise the user can produce more.
-                if self.resend.is_some() { DialogResponse::close_with(cmd) } else { DialogResponse::stay_with(cmd) }
+                if self.resend.is_some() {
+                    DialogResponse::close_with(cmd)
+                } else {
+                    DialogResponse::stay_open_with(cmd)
+                }
             }
             TopicFormKind::Consume => {
                 let from = match self.field_value("from") {
@@ -363,7 +367,7 @@ impl TopicActionForm {
         }
     }
 
-    fn build_draft(&self) -> ProduceFormInput {
+    fn build_produce_input(&self) -> ProduceFormInput {
         let resend = self.resend.clone().unwrap_or_default();
         let part = |label: &str, before: &EditableResendKeyOrValue| match self.field_value(label) {
             typed if before.is_unchanged(typed) => before.bytes.clone(),
@@ -449,7 +453,7 @@ impl TopicActionForm {
     }
 
     /// The same commands of Kafka's own tools.
-    fn kafka_commands(&self) -> Vec<String> {
+    fn equivalent_kafka_commands(&self) -> Vec<String> {
         if self.bootstrap.is_empty() {
             // Kafka's tools cannot connect to a simulated cluster.
             return Vec::new();
@@ -513,7 +517,7 @@ mod tests {
     fn an_invalid_form_is_not_sent_and_the_focus_goes_to_the_field() {
         let mut form = TopicActionForm::new(TopicFormKind::NewTopic, "", &ClusterView::default());
         form.focus = 2;
-        assert_eq!(press(&mut form, KeyCode::Enter), DialogResponse::stay());
+        assert_eq!(press(&mut form, KeyCode::Enter), DialogResponse::stay_open());
         assert_eq!(form.focus, 0);
         for character in "or ders".chars() {
             press(&mut form, KeyCode::Char(character));
@@ -602,19 +606,22 @@ mod tests {
             ..DisplayRecord::default()
         };
         let mut form = TopicActionForm::for_resend("orders", &record, &ClusterView::default());
-        let draft = form.build_draft();
-        assert_eq!(draft.record, record.to_bytes());
+        let draft = form.build_produce_input();
+        assert_eq!(draft.record, record.original_bytes());
         assert_eq!((draft.partition, draft.count), (Some(2), 1));
         press(&mut form, KeyCode::Char('x'));
-        assert_ne!(form.build_draft().record.value, record.to_bytes().value, "what is typed counts");
+        assert_ne!(form.build_produce_input().record.value, record.original_bytes().value, "what is typed counts");
         let tombstone = DisplayRecord { key: Some("k".into()), ..DisplayRecord::default() };
         assert_eq!(
-            TopicActionForm::for_resend("orders", &tombstone, &ClusterView::default()).build_draft().record.value,
+            TopicActionForm::for_resend("orders", &tombstone, &ClusterView::default())
+                .build_produce_input()
+                .record
+                .value,
             None
         );
         let empty = DisplayRecord { value: Some(String::new()), ..tombstone };
         assert_eq!(
-            TopicActionForm::for_resend("orders", &empty, &ClusterView::default()).build_draft().record.value,
+            TopicActionForm::for_resend("orders", &empty, &ClusterView::default()).build_produce_input().record.value,
             Some(Vec::new())
         );
     }
@@ -625,6 +632,6 @@ mod tests {
         assert!(matches!(form.validate_field(2), FormFieldValidation::Invalid(_)));
         form.fields[1] = FormField::new_text("key", "k", "");
         assert!(matches!(form.validate_field(2), FormFieldValidation::Warning(_)));
-        assert_eq!(form.build_draft().record.value, None);
+        assert_eq!(form.build_produce_input().record.value, None);
     }
 }

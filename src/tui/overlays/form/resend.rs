@@ -47,7 +47,7 @@ pub(super) struct ResendFormRecord {
 
 impl ResendFormRecord {
     pub(super) fn new(record: &DisplayRecord) -> ResendFormRecord {
-        let RawRecordFields { key, value, headers } = record.to_bytes();
+        let RawRecordFields { key, value, headers } = record.original_bytes();
         let with_text = |((name, text), header): (&(String, String), RecordHeader)| {
             let word = if header.1.is_some() { format!("{name}={text}") } else { name.clone() };
             (to_single_line(word.trim()), header)

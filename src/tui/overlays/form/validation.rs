@@ -8,7 +8,7 @@
 use super::resend::{EditableResendKeyOrValue, ResendFormRecord};
 use super::{FOREVER, MIN_ISR, RETENTION, TopicActionForm, TopicFormKind};
 use crate::msg::TOPICS_MAX;
-use crate::numbers::format_long_duration;
+use crate::numbers::format_duration_with_days;
 use crate::overlays::fields::FormFieldValidation;
 use kafkarium_client::metadata::partition_for_key;
 use kafkarium_command::values::{KeyValueArg, parse_duration};
@@ -41,8 +41,8 @@ impl TopicActionForm {
     pub fn validate_field(&self, index: usize) -> FormFieldValidation {
         let value = self.value_at(index);
         match (self.kind, self.fields[index].label) {
-            (TopicFormKind::NewTopic, "name") => self.validate_name(value),
-            (_, "topic") => self.validate_topic(value),
+            (TopicFormKind::NewTopic, "name") => self.validate_new_topic_name(value),
+            (_, "topic") => self.validate_existing_topic(value),
             (_, "partitions") => self.validate_partitions(value),
             (_, "replicas") => self.validate_replicas(value),
             (_, MIN_ISR) if value.is_empty() => FormFieldValidation::Valid,
@@ -50,7 +50,9 @@ impl TopicActionForm {
             (_, RETENTION) if value.is_empty() => FormFieldValidation::Valid,
             (_, RETENTION) => match parse_retention_ms(value) {
                 Some(ms) if ms == "0" => FormFieldValidation::Invalid("at least 1ms".into()),
-                Some(ms) => FormFieldValidation::Info(ms.parse().map_or("no limit".to_owned(), format_long_duration)),
+                Some(ms) => {
+                    FormFieldValidation::Info(ms.parse().map_or("no limit".to_owned(), format_duration_with_days))
+                }
                 None => FormFieldValidation::Invalid("90m, 7d, 1h 30m or forever".into()),
             },
             (_, "settings") => validate_settings(value),
@@ -66,11 +68,13 @@ impl TopicActionForm {
                 }
             }
             (_, "times") => validate_number(value, 1, 100_000),
-            (_, label @ ("key" | "value")) if self.binary_field(label).is_some() => match self.binary_field(label) {
-                Some(field) if field.is_unchanged(value) => FormFieldValidation::Info("the same bytes".into()),
-                _ if value.is_empty() => FormFieldValidation::Warning("null".into()),
-                _ => FormFieldValidation::Warning("was no text: now sent as text".into()),
-            },
+            (_, label @ ("key" | "value")) if self.binary_key_or_value(label).is_some() => {
+                match self.binary_key_or_value(label) {
+                    Some(field) if field.is_unchanged(value) => FormFieldValidation::Info("the same bytes".into()),
+                    _ if value.is_empty() => FormFieldValidation::Warning("null".into()),
+                    _ => FormFieldValidation::Warning("was no text: now sent as text".into()),
+                }
+            }
             (_, "key") => self.validate_key(value),
             (_, "value") => self.validate_value(value),
             (_, "headers") => match self.resend.clone().unwrap_or_default().parse_headers(value) {
@@ -83,7 +87,7 @@ impl TopicActionForm {
     }
 
     /// The key or the value of the record that is sent again, if it is no text.
-    fn binary_field(&self, label: &str) -> Option<&EditableResendKeyOrValue> {
+    fn binary_key_or_value(&self, label: &str) -> Option<&EditableResendKeyOrValue> {
         let field = self.resend.as_ref().map(|resend| if label == "key" { &resend.key } else { &resend.value });
         field.filter(|field| field.is_binary())
     }
@@ -103,7 +107,7 @@ impl TopicActionForm {
         let is_unchanged = |resend: &ResendFormRecord| resend.value.bytes.as_deref() == Some(value.as_bytes());
         if value.is_empty() && self.resend.as_ref().is_some_and(is_unchanged) {
             FormFieldValidation::Info("empty, as it was".into())
-        } else if value.is_empty() && self.draft_has_no_key() {
+        } else if value.is_empty() && self.record_has_no_key() {
             FormFieldValidation::Invalid("a value or a key".into())
         } else if value.is_empty() {
             FormFieldValidation::Warning("a tombstone: deletes the key".into())
@@ -119,11 +123,11 @@ impl TopicActionForm {
         }
     }
 
-    fn draft_has_no_key(&self) -> bool {
+    fn record_has_no_key(&self) -> bool {
         self.field_value("key").is_empty() && self.resend.as_ref().is_none_or(|resend| resend.key.bytes.is_none())
     }
 
-    fn validate_name(&self, name: &str) -> FormFieldValidation {
+    fn validate_new_topic_name(&self, name: &str) -> FormFieldValidation {
         let legal = |character: char| character.is_ascii_alphanumeric() || matches!(character, '.' | '_' | '-');
         if name.is_empty() {
             FormFieldValidation::Invalid("needs a name".into())
@@ -138,7 +142,7 @@ impl TopicActionForm {
         }
     }
 
-    fn validate_topic(&self, name: &str) -> FormFieldValidation {
+    fn validate_existing_topic(&self, name: &str) -> FormFieldValidation {
         if name.is_empty() {
             FormFieldValidation::Invalid("needs a topic".into())
         } else if self.selected_topic().is_some() || self.topics.is_empty() || self.topics.len() >= TOPICS_MAX {
@@ -205,7 +209,7 @@ fn validate_settings(text: &str) -> FormFieldValidation {
         let Ok(KeyValueArg { key, value }) = word.parse() else {
             return FormFieldValidation::Invalid(format!("{word}: write KEY=VALUE"));
         };
-        let Some(def) = config_table::find(ConfigScope::Topic, &key) else {
+        let Some(def) = config_table::find_config_def(ConfigScope::Topic, &key) else {
             return FormFieldValidation::Invalid(format!("topics have no setting {key}"));
         };
         if let Err(reason) = def.validate(&value) {

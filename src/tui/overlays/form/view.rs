@@ -21,7 +21,7 @@ fn field_width(area: Rect, label: u16) -> u16 {
 }
 
 /// The width for the validation message beside a field.
-fn validation_width(area: Rect, label: u16) -> u16 {
+fn validation_message_width(area: Rect, label: u16) -> u16 {
     area.width.saturating_sub(label + field_width(area, label) + 1)
 }
 
@@ -49,11 +49,13 @@ impl TopicActionForm {
         let label_width = self.label_width();
         let wide = 92.min(area.width.saturating_sub(2));
         let mut kafka_commands = Vec::new();
-        for line in self.kafka_commands() {
+        for line in self.equivalent_kafka_commands() {
             kafka_commands.extend(wrap(&line, wide.saturating_sub(LABEL_CELLS)));
         }
-        let placement =
-            view.placement.as_ref().filter(|planned| Some(&planned.request) == self.placement_request().as_ref());
+        let placement = view
+            .placement
+            .as_ref()
+            .filter(|planned| Some(&planned.request) == self.placement_preview_request().as_ref());
         let preview =
             placement.map_or(0, |planned| if planned.rows.is_empty() { 4 } else { planned.rows.len() as u16 + 4 });
         // On a short terminal the fields fit only without blank rows.
@@ -66,7 +68,7 @@ impl TopicActionForm {
         let theme = pen.theme;
         let (help, role) = match self.validate_field(self.focus).glyph_message_color() {
             // It does not fit beside the field, so it is shown here in full.
-            (glyph, message, role) if pen.width(message) + 2 > validation_width(inside, label_width) => {
+            (glyph, message, role) if pen.text_width(message) + 2 > validation_message_width(inside, label_width) => {
                 (format!("{glyph} {message}"), role)
             }
             _ => (self.fields[self.focus].help.to_owned(), ColorRole::Dim),
@@ -91,7 +93,7 @@ impl TopicActionForm {
         if let Some(planned) = placement {
             y += gap;
             let rest = Rect { y, height: inside.bottom().saturating_sub(y), ..inside };
-            self.draw_placement(pen, view, planned, rest);
+            self.draw_replica_placement(pen, view, planned, rest);
         }
     }
 
@@ -111,7 +113,7 @@ impl TopicActionForm {
     }
 
     /// A row for each partition, a column for each broker.
-    fn draw_placement(&self, pen: &mut Pen<'_>, view: &ClusterView, placement: &PlacementPreview, area: Rect) {
+    fn draw_replica_placement(&self, pen: &mut Pen<'_>, view: &ClusterView, placement: &PlacementPreview, area: Rect) {
         let theme = pen.theme;
         if area.height < 2 {
             return;
@@ -119,7 +121,7 @@ impl TopicActionForm {
         let title = [styled("Where the replicas go", theme.bold(ColorRole::Text))];
         let details =
             [styled("an example: the controller chooses the first broker at random", theme.fg(ColorRole::Dim))];
-        pen.draw_rule(area.x, area.right(), area.y, &title, &details);
+        pen.draw_titled_rule(area.x, area.right(), area.y, &title, &details);
         if !placement.problem.is_empty() {
             let text = format!("{} {}", glyphs::DEAD, placement.problem);
             pen.draw_paragraph(area, area.y + 1, &text, theme.fg(ColorRole::Dead));

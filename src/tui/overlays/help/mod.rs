@@ -18,7 +18,7 @@ use crate::pen::{Pen, StyledText, styled, width, wrap};
 use crate::screen::Screen;
 use crate::screens::ScreenSpec;
 use crate::search::{lesson_matches, matches_search};
-use crate::text_input::edit_input;
+use crate::text_input::apply_key;
 use crate::theme::{ColorRole, Theme};
 use kafkarium_command::CommandDoc;
 use kafkarium_lessons::{GlossaryTerm, lessons};
@@ -77,22 +77,22 @@ impl HelpDialog {
         let lines = self.build_lines(context.theme, context.view, cells).len();
         if let Some(to) = scroll_for_key(self.scroll, key, lines, visible_rows) {
             self.scroll = to;
-            return DialogResponse::stay();
+            return DialogResponse::stay_open();
         }
         match key.code {
             KeyCode::Esc if !self.search.value().is_empty() => {
                 (self.search, self.scroll) = (Input::default(), 0);
-                DialogResponse::stay()
+                DialogResponse::stay_open()
             }
             KeyCode::Esc | KeyCode::Enter | KeyCode::F(1) => DialogResponse::close(),
             KeyCode::Char('?' | 'q') if self.search.value().is_empty() => DialogResponse::close(),
             // `/`, which starts a search elsewhere, has no effect here.
-            KeyCode::Char('/') if self.search.value().is_empty() => DialogResponse::stay(),
+            KeyCode::Char('/') if self.search.value().is_empty() => DialogResponse::stay_open(),
             _ => {
-                if edit_input(&mut self.search, key) {
+                if apply_key(&mut self.search, key) {
                     self.scroll = 0;
                 }
-                DialogResponse::stay()
+                DialogResponse::stay_open()
             }
         }
     }
@@ -123,7 +123,7 @@ impl HelpDialog {
         for (y, line) in (y..).zip(&lines[first..first + visible_rows]) {
             pen.draw_styled(inside.x, y, inside.width, line);
         }
-        pen.draw_more_line(
+        pen.draw_hidden_row_count(
             inside.x,
             inside.bottom().saturating_sub(1),
             inside.width,

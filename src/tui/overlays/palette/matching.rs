@@ -115,7 +115,7 @@ fn build_synonym_match(word: &str, synonym: PaletteAliasTarget, rank: PaletteMat
 }
 
 /// How well a command's name matches; `None`: it is at most similar.
-fn rank(name: &str, typed: &str, is_ended: bool) -> Option<PaletteMatchRank> {
+fn rank_name_match(name: &str, typed: &str, is_ended: bool) -> Option<PaletteMatchRank> {
     match name.strip_prefix(typed) {
         Some("") => return Some(PaletteMatchRank::Exact),
         // `broker ` is a complete word, and not the beginning of `brokers`.
@@ -146,7 +146,7 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<CommandPal
         let mut letters = Vec::new();
         let score = pattern.indices(Utf32Str::new(&doc.name, &mut characters), &mut matcher, &mut letters);
         letters.sort();
-        match (rank(&doc.name, &lower, is_ended), score) {
+        match (rank_name_match(&doc.name, &lower, is_ended), score) {
             (Some(rank), _) => found.push((score.unwrap_or(0), build_command_match(doc, letters, rank))),
             (None, Some(score)) => {
                 found.push((score + 1_000, build_command_match(doc, letters, PaletteMatchRank::Fuzzy)))

@@ -17,12 +17,12 @@ mod matching;
 mod synonyms;
 
 use self::matching::{CommandPaletteMatch, PaletteAction, PaletteMatchRank};
-use super::{draw_dialog_frame, draw_input, masking, move_selection};
+use super::{draw_dialog_frame, draw_input, masking, move_selection_for_key};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::list::{ListState, visible_range};
 use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
-use crate::pen::{Pen, StyledText, styled, truncate_words, wrap};
-use crate::text_input::{edit_input, insert_text};
+use crate::pen::{Pen, StyledText, styled, truncate_at_word_boundary, wrap};
+use crate::text_input::{apply_key, insert_text};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::{commands, glyphs, numbers};
 use kafkarium_command::{CommandDoc, CommandParseError, LineCompletion, parse_line};
@@ -99,7 +99,7 @@ impl CommandPalette {
     }
 
     /// Requests the completion and the effect of the new line.
-    pub fn request_preview(&self) -> Vec<Cmd> {
+    pub fn request_completion_and_preview(&self) -> Vec<Cmd> {
         let line = self.line().trim_start().to_string();
         vec![Cmd::Complete(line.clone()), Cmd::RequestForecast(line)]
     }
@@ -107,7 +107,7 @@ impl CommandPalette {
     /// Takes the values for the end of the line.
     pub fn set_completion(&mut self, line: &str, completion: LineCompletion) {
         if line == self.line().trim_start() {
-            self.completion = commands::complete(line).unwrap_or(completion);
+            self.completion = commands::complete_arguments(line).unwrap_or(completion);
             self.update_matches();
         }
     }
@@ -135,18 +135,18 @@ impl CommandPalette {
 
     fn set_line(&mut self, line: String) -> DialogResponse {
         self.input = Input::new(line);
-        self.on_changed()
+        self.on_line_changed()
     }
 
-    fn on_changed(&mut self) -> DialogResponse {
+    fn on_line_changed(&mut self) -> DialogResponse {
         self.masked_line = masking::mask_secrets(self.line());
         self.error = None;
         self.forecast = None;
-        self.completion = commands::complete(self.line().trim_start()).unwrap_or_default();
+        self.completion = commands::complete_arguments(self.line().trim_start()).unwrap_or_default();
         self.parse_error = find_syntax_error(self.line());
         (self.list.index, self.is_chosen) = (0, false);
         self.update_matches();
-        DialogResponse { close: false, cmds: self.request_preview() }
+        DialogResponse { close: false, cmds: self.request_completion_and_preview() }
     }
 
     /// Copies the highlighted entry into the line, or opens its screen.
@@ -154,7 +154,7 @@ impl CommandPalette {
         match self.matches.get(self.list.index).map(|found| found.target.clone()) {
             Some(PaletteAction::Line(line)) => self.set_line(line),
             Some(PaletteAction::Screen(screen)) => DialogResponse::close_with(Cmd::Open(screen)),
-            None => DialogResponse::stay(),
+            None => DialogResponse::stay_open(),
         }
     }
 
@@ -171,20 +171,20 @@ impl CommandPalette {
             KeyCode::Up if self.history_index.is_some() => self.history_previous(),
             KeyCode::Down if self.history_index.is_some() => self.history_next(),
             KeyCode::Backspace if self.line().is_empty() => DialogResponse::close(),
-            _ if move_selection(&mut self.list, self.matches.len(), key) => {
+            _ if move_selection_for_key(&mut self.list, self.matches.len(), key) => {
                 self.is_chosen = true;
-                DialogResponse::stay()
+                DialogResponse::stay_open()
             }
             _ => {
                 self.history_index = None;
-                if edit_input(&mut self.input, key) { self.on_changed() } else { DialogResponse::stay() }
+                if apply_key(&mut self.input, key) { self.on_line_changed() } else { DialogResponse::stay_open() }
             }
         }
     }
 
     pub fn on_paste(&mut self, text: &str) -> DialogResponse {
         insert_text(&mut self.input, text);
-        self.on_changed()
+        self.on_line_changed()
     }
 
     /// Runs the line if it is a complete command, else completes it.
@@ -196,12 +196,11 @@ impl CommandPalette {
             return self.accept_match();
         }
         match self.parse_error.clone() {
-            _ if line.is_empty() => DialogResponse::stay(),
-            None => DialogResponse::stay_with(Cmd::Run(line)),
-            Some(_) if self.line().ends_with(' ') && !self.completion.argument.is_empty() => {
-                self.reject(format!("{} is missing: type it, or choose it with ↑ and ↓.", self.completion.argument))
-            }
-            Some(reason) if self.is_typing_args() => self.reject(reason),
+            _ if line.is_empty() => DialogResponse::stay_open(),
+            None => DialogResponse::stay_open_with(Cmd::Run(line)),
+            Some(_) if self.line().ends_with(' ') && !self.completion.argument.is_empty() => self
+                .reject_line(format!("{} is missing: type it, or choose it with ↑ and ↓.", self.completion.argument)),
+            Some(reason) if self.is_typing_args() => self.reject_line(reason),
             // The command is complete, and its arguments follow.
             Some(_) if self.typed_command().is_some_and(|doc| doc.name == line) => self.set_line(format!("{line} ")),
             Some(reason) => self.complete_or_reject(reason),
@@ -210,22 +209,24 @@ impl CommandPalette {
 
     /// Completes a name: first the common beginning of several names, then the first of them, if it only reads.
     fn complete_or_reject(&mut self, reason: String) -> DialogResponse {
-        let Some(first) = self.matches.first() else { return self.reject(reason) };
+        let Some(first) = self.matches.first() else { return self.reject_line(reason) };
         let of_rank = self.matches.iter().filter(|found| found.rank == first.rank).count();
         let common = matching::common_prefix(&self.matches);
         match first.rank {
             PaletteMatchRank::Prefix if of_rank > 1 && common.len() > self.line().trim_start().len() => {
                 self.set_line(common)
             }
-            PaletteMatchRank::Fuzzy => self.reject(format!("{reason} Tab takes `{}`.", first.text)),
+            PaletteMatchRank::Fuzzy => self.reject_line(format!("{reason} Tab takes `{}`.", first.text)),
             _ if of_rank == 1 || first.is_read_only => self.accept_match(),
-            _ => self.reject(format!("`{}` is not complete: {of_rank} commands begin with it.", self.line().trim())),
+            _ => {
+                self.reject_line(format!("`{}` is not complete: {of_rank} commands begin with it.", self.line().trim()))
+            }
         }
     }
 
-    fn reject(&mut self, reason: String) -> DialogResponse {
+    fn reject_line(&mut self, reason: String) -> DialogResponse {
         self.error = Some(reason);
-        DialogResponse::stay()
+        DialogResponse::stay_open()
     }
 
     /// Whether the last word is an incomplete beginning of the highlighted value.
@@ -247,7 +248,7 @@ impl CommandPalette {
                 self.history_index = Some(next);
                 self.set_line(line)
             }
-            None => DialogResponse::stay(),
+            None => DialogResponse::stay_open(),
         }
     }
 
@@ -279,7 +280,7 @@ impl CommandPalette {
         let x = pen.draw_text(inside.x, inside.y, 1, ":", theme.bold(ColorRole::Focus));
         let masked_line = Input::new(self.masked_line.clone()).with_cursor(self.input.cursor());
         let at = draw_input(pen, x, inside.y, inside.width.saturating_sub(1), &masked_line, true);
-        self.draw_suggestion(pen, x, at, inside.y);
+        self.draw_inline_suggestion(pen, x, at, inside.y);
         let body = Rect { y: inside.y + 2, height: inside.height.saturating_sub(3), ..inside };
         let two = inside.width >= 80;
         let list_cells = if two { inside.width * 48 / 100 } else { inside.width };
@@ -297,7 +298,7 @@ impl CommandPalette {
     }
 
     /// The rest of the highlighted entry or of the usage, faint after the typed text.
-    fn draw_suggestion(&self, pen: &mut Pen<'_>, x: u16, end: u16, y: u16) {
+    fn draw_inline_suggestion(&self, pen: &mut Pen<'_>, x: u16, end: u16, y: u16) {
         let line = self.line();
         let Some(doc) = self.shown_command_help() else { return };
         let rest = match doc.example.strip_prefix(line) {
@@ -324,7 +325,7 @@ impl CommandPalette {
         }
         let rows = usize::from(area.height.saturating_sub(1));
         let shown = visible_range(0, self.list.index, rows, self.matches.len());
-        pen.draw_more_line(area.x + 1, area.bottom().saturating_sub(1), area.width, shown.below);
+        pen.draw_hidden_row_count(area.x + 1, area.bottom().saturating_sub(1), area.width, shown.below);
         // As wide as the longest entry: the help gets the rest.
         let longest = self.matches.iter().map(|found| crate::pen::width(&found.text)).max().unwrap_or(0);
         let text_cells = (longest + 1).clamp(14, (area.width * 2 / 3).max(14)).min(area.width);
@@ -354,7 +355,7 @@ impl CommandPalette {
             let note = area.x + text_cells + 1;
             let style = theme.fg(if found.refused { ColorRole::Dead } else { ColorRole::Dim });
             let available = area.right().saturating_sub(note + key_cells);
-            pen.draw_text(note, y, available, &truncate_words(&found.note, available), style);
+            pen.draw_text(note, y, available, &truncate_at_word_boundary(&found.note, available), style);
             pen.draw_text_right(note, area.right(), y, found.key, theme.bold(ColorRole::Focus));
         }
         if self.matches.is_empty() && area.height > 1 {
@@ -438,7 +439,7 @@ pub fn severity_color_and_glyph(severity: CommandEffectSeverity) -> (ColorRole, 
 /// Why a line is not a complete command; `None`: it is one.
 fn find_syntax_error(line: &str) -> Option<String> {
     let line = line.trim();
-    match commands::parse(line) {
+    match commands::parse_console_command(line) {
         Some(own) => own.err(),
         None => match parse_line(line) {
             Ok(_) => None,

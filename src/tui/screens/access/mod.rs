@@ -7,7 +7,7 @@ mod update;
 mod view;
 
 pub use state::{AccessPane, AccessScreen};
-pub(crate) use update::{on_command_reply, on_list_response, request_if_due};
+pub(crate) use update::{on_command_reply, on_list_response, request_lists_if_due};
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
@@ -17,7 +17,7 @@ use crate::screen::Screen;
 /// The name, keys and handlers of the Access screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Access",
-    tab: key_binding("0", "ACLs, users, quotas", |model| super::show(model, Screen::Access)),
+    tab: key_binding("0", "ACLs, users, quotas", |model| super::show_screen(model, Screen::Access)),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Least,
@@ -25,7 +25,7 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     on_key: update::on_filter_key,
     on_paste: |model, text| model.access.filter.on_filter_paste(text),
     filter_prompt: view::filter_prompt,
-    on_move: update::on_move,
+    on_move: update::on_navigation_key,
     on_click: update::on_click,
     draw: view::draw,
     ..super::DEFAULTS

@@ -3,7 +3,7 @@
 //! Invariants: one request at a time, and none while no broker responds or the login is refused, because clusters can
 //! lock accounts. A change is a line of the command language, or a password.
 
-use super::view::{row_at, visible_row_count};
+use super::view::{pane_and_row_at, visible_row_count};
 use super::{AccessPane, AccessScreen};
 use crate::input::KeyEvent;
 use crate::layout::ScreenLayout;
@@ -25,7 +25,7 @@ const AFTER_CHANGE_MS: u64 = 400;
 const REQUEST_TIMEOUT_MS: u64 = 60_000;
 
 /// Requests the first list, if it is time.
-pub(crate) fn request_if_due(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn request_lists_if_due(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.now_ms;
     let host = &model.view.host;
     let is_reached = host.attached.as_ref().is_none_or(|attached| attached.last_response_age_ms.is_some());
@@ -81,7 +81,7 @@ pub(super) fn cycle_focus(model: &mut Model, is_next: bool) -> Vec<Cmd> {
 }
 
 /// A key of movement.
-pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let page_rows = model.layout().map_or(10, |frame| visible_row_count(model, frame, model.access.pane)).max(1);
     let access = &mut model.access;
     let filter = access.filter.active_filter().to_owned();
@@ -97,11 +97,11 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
 
 /// A click selects.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
-    let (pane, index) = row_at(model, frame, click.at)?;
+    let (pane, index) = pane_and_row_at(model, frame, click.at)?;
     model.access.pane = pane;
     let name =
         model.access.table(pane).filtered_rows(model.access.filter.active_filter()).get(index)?.remove_command.clone();
-    model.access.tables[pane as usize].list.select(index, Some(name));
+    model.access.tables[pane as usize].list.select_index(index, Some(name));
     Some(Vec::new())
 }
 
@@ -127,7 +127,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 
 fn open_form(model: &mut Model, subject: CommandFormKind) -> Vec<Cmd> {
     let acl = model.access.selected_row().and_then(|row| row.acl.as_ref()?.to_acl());
-    let form = CommandForm::for_access(subject, acl.as_ref(), &model.view);
+    let form = CommandForm::for_access_control(subject, acl.as_ref(), &model.view);
     changes::open_command_form(model, form)
 }
 

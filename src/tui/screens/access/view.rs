@@ -63,7 +63,7 @@ fn visible_range_and_selection(
 }
 
 /// The list and the row at a cell.
-pub(super) fn row_at(model: &Model, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<(AccessPane, usize)> {
+pub(super) fn pane_and_row_at(model: &Model, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<(AccessPane, usize)> {
     let areas = pane_areas(model, frame);
     let at = areas.iter().position(|area| area.contains(ratatui::layout::Position { x, y }))?;
     let pane = AccessPane::ALL[at];
@@ -167,7 +167,7 @@ fn draw_list(
         }
     };
     write(pen, area.y, &mut headings.iter().copied(), theme.fg(ColorRole::Faint));
-    pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
+    pen.draw_hidden_row_count(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
     for ((index, row), y) in visible.iter().enumerate().zip(area.y + 1..) {
         let is_selected = is_focused && shown.first + index == selected;
         if is_selected {

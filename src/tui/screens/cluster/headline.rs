@@ -10,7 +10,7 @@ use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, ExplanationSu
 const MEASURED_MS: u64 = 10_000;
 
 /// The broker that has just returned and leads nothing yet, while others lead.
-fn returned_broker_leading_nothing(view: &ClusterView) -> Option<BrokerId> {
+fn rejoined_broker_without_leadership(view: &ClusterView) -> Option<BrokerId> {
     let back = view.health.last_outage.as_ref().filter(|outage| outage.back_at_ms.is_some() && outage.elected > 0)?;
     let card = view.brokers.iter().find(|card| card.id == back.broker)?;
     (card.leaders == 0 && card.state == BrokerState::Running).then_some(card.id)
@@ -40,9 +40,9 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
                 ],
             ],
         )
-        .with_subject(ExplanationSubject::Faults);
+        .with_explanation_subject(ExplanationSubject::Faults);
     }
-    if let Some(back) = returned_broker_leading_nothing(view) {
+    if let Some(back) = rejoined_broker_without_leadership(view) {
         return new_headline(
             "HEALTHY",
             HeadlineSeverity::Good,
@@ -60,7 +60,7 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
                 ],
             ],
         )
-        .with_subject(ExplanationSubject::Broker(back));
+        .with_explanation_subject(ExplanationSubject::Broker(back));
     }
     if view.totals.records_in_per_s == 0 {
         // The rate of an attached cluster is known after the second query of the offsets.

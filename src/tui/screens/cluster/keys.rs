@@ -6,7 +6,7 @@ use crate::keymap::{CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRO
 use crate::update::changes;
 
 /// The demo workload.
-pub(super) const DEMO: KeyBinding = key_binding("d", "start the demo workload", update::start_demo)
+pub(super) const DEMO: KeyBinding = key_binding("d", "start the demo workload", update::start_demo_workload)
     .with_requirement(KeyBindingRequirement::Demo)
     .live_only();
 
@@ -26,7 +26,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     DELETE_TOPIC,
     DEMO,
     key_binding("s", "sort", update::cycle_sort).with_commands(&["sort"]).with_hint(10, "s", |_| "sort"),
-    key_binding("z", "show all, or fewer", update::toggle_dense),
+    key_binding("z", "show all, or fewer", update::toggle_dense_layout),
     pause_hint_binding(7),
     key_binding("/", "", update::start_filter_input).with_hint(8, "/", |_| "filter"),
     key_binding("Tab", "", update::toggle_focus),

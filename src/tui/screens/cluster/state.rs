@@ -57,7 +57,7 @@ impl Default for ClusterScreen {
 
 impl ClusterScreen {
     /// Gives the keys back to the partitions. Until then `w` explains the selected event.
-    pub fn leave_timeline(&mut self) {
+    pub fn focus_partitions(&mut self) {
         (self.pane, self.event) = (ClusterPane::Matrix, None);
     }
 }

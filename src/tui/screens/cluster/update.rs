@@ -31,7 +31,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     }
     let cluster = &mut model.cluster;
     if cluster.pane == ClusterPane::Timeline || cluster.event.is_some() {
-        cluster.leave_timeline();
+        cluster.focus_partitions();
     } else if !cluster.list.filter.is_empty() {
         cluster.list.filter.clear();
         cluster.list.is_index_pending = true;
@@ -58,7 +58,7 @@ fn partition_at_index(view: &ClusterView, index: usize) -> Option<PartitionName>
 }
 
 /// A key of movement: along the partitions and the brokers, or the events of the timeline.
-pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     if matches!(to, SelectionMove::Left | SelectionMove::Right) {
         if model.cluster.pane == ClusterPane::Timeline {
             select_adjacent_event(model, to == SelectionMove::Right);
@@ -71,7 +71,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         return Vec::new();
     }
     let page = model.layout().map_or(10, |frame| usize::from(frame.body.height / 2).max(1));
-    model.cluster.leave_timeline();
+    model.cluster.focus_partitions();
     model.cluster.is_chosen = true;
     model.cluster.list.move_selection(to, view.rows.total, page, |index| partition_at_index(&view, index));
     model.keep_selection_in_view();
@@ -108,7 +108,7 @@ pub(super) fn open_partition(model: &mut Model) -> Vec<Cmd> {
 /// Moves between the partitions and the timeline.
 pub(super) fn toggle_focus(model: &mut Model) -> Vec<Cmd> {
     if model.cluster.pane == ClusterPane::Timeline {
-        model.cluster.leave_timeline();
+        model.cluster.focus_partitions();
         return Vec::new();
     }
     model.cluster.pane = ClusterPane::Timeline;
@@ -142,14 +142,14 @@ pub(crate) fn sort_by(model: &mut Model, sort: PartitionRowOrder) {
 }
 
 /// Gives all rows to partitions, or takes them back.
-pub(super) fn toggle_dense(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_dense_layout(model: &mut Model) -> Vec<Cmd> {
     model.cluster.dense = !model.cluster.dense;
     model.keep_selection_in_view();
     Vec::new()
 }
 
 /// Starts the demo workload in an empty cluster.
-pub(super) fn start_demo(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn start_demo_workload(model: &mut Model) -> Vec<Cmd> {
     if model.shows_welcome_page() { vec![Cmd::Run("demo".into())] } else { Vec::new() }
 }
 
@@ -159,10 +159,10 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
     let (x, y) = click.at;
     Some(match hit_test(model, &view, frame, x, y) {
         ClusterClickTarget::Row(name, broker) => {
-            model.cluster.leave_timeline();
+            model.cluster.focus_partitions();
             let position = view.rows.rows.iter().position(|row| row.name == name);
             let index = position.map_or(model.cluster.list.index, |position| view.rows.first + position);
-            model.cluster.list.select(index, Some(name));
+            model.cluster.list.select_index(index, Some(name));
             model.cluster.is_chosen = true;
             if click.is_double {
                 return Some(press_key(model, "↵"));
@@ -170,23 +170,23 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
             match broker {
                 Some(broker) if model.cluster.broker != Some(broker) => {
                     model.cluster.broker = Some(broker);
-                    changes::request_broker_preview(model)
+                    changes::request_broker_forecast(model)
                 }
                 _ => Vec::new(),
             }
         }
         ClusterClickTarget::Card(broker) => {
-            model.cluster.leave_timeline();
+            model.cluster.focus_partitions();
             model.cluster.broker = Some(broker);
-            if click.is_double { press_key(model, "x") } else { changes::request_broker_preview(model) }
+            if click.is_double { press_key(model, "x") } else { changes::request_broker_forecast(model) }
         }
-        ClusterClickTarget::More => toggle_dense(model),
+        ClusterClickTarget::More => toggle_dense_layout(model),
         ClusterClickTarget::Nothing => return None,
     })
 }
 
 /// A new view: the selection stays with its name, and the window moves only on request.
-pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let rows = &view.rows;
     let is_known = |id| view.brokers.iter().any(|card| card.id == id);
@@ -197,13 +197,13 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let is_gone = !list.is_item_pending && list.selected.is_some() && rows.selected_index.is_none();
     if is_gone && model.screen == Screen::Partition {
         // The Partition screen reports itself that the partition does not exist, and must not show another one.
-    } else if let Some(topic_row) = folded_topic_row(model).filter(|_| is_gone) {
+    } else if let Some(topic_row) = selected_folded_topic(model).filter(|_| is_gone) {
         // Its topic has a single row again.
         model.cluster.list.select_item(topic_row);
     } else if model
         .cluster
         .list
-        .sync_selection(rows.total, rows.selected_index, |index| partition_at_index(&view, index))
+        .sync_selection_index(rows.total, rows.selected_index, |index| partition_at_index(&view, index))
     {
         model.keep_selection_in_view();
     }
@@ -214,7 +214,7 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// The row of the topic, if the selected partition has no row of its own.
-fn folded_topic_row(model: &Model) -> Option<PartitionName> {
+fn selected_folded_topic(model: &Model) -> Option<PartitionName> {
     let name = model.cluster.list.selected.as_ref().filter(|name| name.is_internal() && !name.is_all_of_topic())?;
     let is_folded = model.cluster.list.filter.is_empty() && !model.cluster.expanded_topics.contains(&name.topic);
     is_folded.then(|| PartitionName::all_of_topic(&name.topic))

@@ -51,7 +51,7 @@ fn build_layout_input<'a>(model: &Model, view: &'a ClusterView) -> ClusterScreen
 }
 
 /// The lines of the table.
-fn visible_lines(layout: &ClusterScreenLayout, model: &Model, view: &ClusterView) -> Vec<PartitionTableLine> {
+fn visible_table_lines(layout: &ClusterScreenLayout, model: &Model, view: &ClusterView) -> Vec<PartitionTableLine> {
     let rows = &view.rows;
     build_table_lines(
         model.cluster.list.first,
@@ -73,18 +73,18 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         return welcome::draw(pen, view, frame.body);
     }
     let layout = layout(model, view, frame);
-    draw_cards(pen, &layout, model, view);
+    draw_totals_and_brokers(pen, &layout, model, view);
     if let Some(y) = layout.headings {
         draw_headings(pen, &layout, model, y);
     }
-    draw_table(pen, &layout, model, view);
+    draw_partition_table(pen, &layout, model, view);
     if let Some(y) = layout.legend {
         draw_legend(pen, &layout, view, y);
     }
 }
 
-fn draw_cards(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model, view: &ClusterView) {
-    if layout.has_cards() {
+fn draw_totals_and_brokers(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model, view: &ClusterView) {
+    if layout.has_broker_cards() {
         draw_totals(pen, layout, view);
     } else {
         draw_short_totals(pen, layout, view);
@@ -92,7 +92,7 @@ fn draw_cards(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model, vi
     for column in &layout.columns {
         let card = &view.brokers[column.index];
         let selected = model.cluster.broker == Some(card.id) && model.cluster.pane == ClusterPane::Matrix;
-        if layout.has_cards() {
+        if layout.has_broker_cards() {
             broker_card::draw(pen, layout.card_area(column), view, card, selected);
         } else {
             let area = Rect { width: layout.column_stride(), ..layout.card_area(column) };
@@ -127,7 +127,7 @@ fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, view: &ClusterVi
     ];
     let bottom = layout.cards_area.bottom();
     for (severity, number) in kinds {
-        let mark = mark::for_severity(severity);
+        let mark = mark::partition_health_indicator(severity);
         if number == 0 || y + 1 >= bottom {
             continue;
         }
@@ -192,7 +192,7 @@ fn draw_short_totals(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, view: &Clu
         (PartitionSeverity::Healthy, totals.all_in_sync),
     ] {
         if number > 0 {
-            let mark = mark::for_severity(severity);
+            let mark = mark::partition_health_indicator(severity);
             pieces.push(styled(format!("{}{} ", mark.glyph, format_count(u64::from(number))), theme.fg(mark.role)));
         }
     }
@@ -225,7 +225,7 @@ fn draw_headings(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model,
     }
 }
 
-fn draw_table(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model, view: &ClusterView) {
+fn draw_partition_table(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model, view: &ClusterView) {
     let theme = pen.theme;
     let area = layout.table;
     let end = area.right().saturating_sub(u16::from(layout.frame.width >= WidthBreakpoint::Medium));
@@ -240,23 +240,23 @@ fn draw_table(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model, vi
         let x = pen.draw_text(area.x + 3, area.y + area.height / 3, area.width, &text, theme.fg(ColorRole::Text));
         if !filter.is_empty() {
             let y = area.y + area.height / 3;
-            let keys = theme.key_hint("  Esc", " clears the filter");
+            let keys = theme.styled_key_hint("  Esc", " clears the filter");
             pen.draw_styled(x, y, area.right().saturating_sub(x), &keys);
         }
         return;
     }
-    for (y, line) in (area.y..area.bottom()).zip(visible_lines(layout, model, view)) {
+    for (y, line) in (area.y..area.bottom()).zip(visible_table_lines(layout, model, view)) {
         match line {
             PartitionTableLine::AttentionHeading => {
                 let title = [styled(" Needs attention", theme.fg(ColorRole::Dead))];
                 let details = [styled(format_count(rows.attention_total as u64), theme.fg(ColorRole::Dim))];
-                pen.draw_rule(area.x, end, y, &title, &details);
+                pen.draw_titled_rule(area.x, end, y, &title, &details);
             }
             PartitionTableLine::HealthyHeading => {
                 let title = [styled(" Healthy", theme.fg(ColorRole::Sync))];
                 let details =
                     [styled(format_count((rows.total - rows.attention_total) as u64), theme.fg(ColorRole::Dim))];
-                pen.draw_rule(area.x, end, y, &title, &details);
+                pen.draw_titled_rule(area.x, end, y, &title, &details);
             }
             PartitionTableLine::Row(index) => {
                 if let Some(row) = index.checked_sub(rows.first).and_then(|position| rows.rows.get(position)) {
@@ -269,7 +269,7 @@ fn draw_table(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model, vi
                 let text = format!("… {} {kind}", format_count(hidden as u64));
                 let x = pen.draw_text(area.x + 3, y, area.width, &text, theme.fg(ColorRole::Faint));
                 if !model.cluster.dense {
-                    let keys = theme.key_hint("   z", " show all");
+                    let keys = theme.styled_key_hint("   z", " show all");
                     pen.draw_styled(x, y, area.right().saturating_sub(x), &keys);
                 }
             }
@@ -295,7 +295,7 @@ fn draw_partition_row(
         return draw_folded_topic(pen, area, row, selected, y);
     }
     let healthy = row.severity == PartitionSeverity::Healthy;
-    let mark = mark::for_severity(row.severity);
+    let mark = mark::partition_health_indicator(row.severity);
     let role = if healthy { mark.role.dimmed() } else { mark.role };
     pen.draw_text(area.x + 1, y, 1, mark.glyph, theme.fg(role));
     let name = row.name.to_string();
@@ -312,7 +312,7 @@ fn draw_partition_row(
     for column in &layout.columns {
         let Some(replica) = row.replicas.iter().find(|replica| replica.broker == column.broker) else { continue };
         let flash = row.leader == Some(column.broker) && is_leader_flashing(model, view, row);
-        logbar::draw(pen, column.x, y, layout.shape, row, replica, flash);
+        logbar::draw_replica(pen, column.x, y, layout.shape, row, replica, flash);
     }
     draw_high_watermark(pen, layout, view, row, y, healthy && !selected);
 }
@@ -320,7 +320,7 @@ fn draw_partition_row(
 /// `● __consumer_offsets  50 partitions, all in sync  ↵ opens it`: one of Kafka's own topics.
 fn draw_folded_topic(pen: &mut Pen<'_>, area: Rect, row: &PartitionRow, selected: bool, y: u16) {
     let theme = pen.theme;
-    let mark = mark::for_severity(row.severity);
+    let mark = mark::partition_health_indicator(row.severity);
     let is_healthy = row.severity == PartitionSeverity::Healthy;
     let name = if selected || !is_healthy { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Dim) };
     let role = if is_healthy { mark.role.dimmed() } else { mark.role };
@@ -330,7 +330,7 @@ fn draw_folded_topic(pen: &mut Pen<'_>, area: Rect, row: &PartitionRow, selected
         styled(format!("  {}", mark::format_collapsed_topic(row.folded)), theme.fg(ColorRole::Dim)),
     ];
     if selected {
-        pieces.extend(theme.key_hint("  ↵", " opens it"));
+        pieces.extend(theme.styled_key_hint("  ↵", " opens it"));
     }
     pen.draw_styled(area.x + 1, y, area.width.saturating_sub(2), &pieces);
 }
@@ -458,7 +458,7 @@ pub(super) fn hit_test(model: &Model, view: &ClusterView, frame: ScreenLayout, x
             .map_or(ClusterClickTarget::Nothing, |column| ClusterClickTarget::Card(column.broker));
     }
     if (layout.table.top()..layout.table.bottom()).contains(&y) {
-        let line = visible_lines(&layout, model, view).get(usize::from(y - layout.table.y)).copied();
+        let line = visible_table_lines(&layout, model, view).get(usize::from(y - layout.table.y)).copied();
         return match line {
             Some(PartitionTableLine::Row(index)) => {
                 let row = index.checked_sub(view.rows.first).and_then(|position| view.rows.rows.get(position));
@@ -499,7 +499,7 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
     let mut at = x;
     let filter = &model.cluster.list.filter;
     if !filter.is_empty() {
-        at = pen.draw_text(at, y, 24, &format!(" /{filter} "), theme.badge(ColorRole::Focus)) + 2;
+        at = pen.draw_text(at, y, 24, &format!(" /{filter} "), theme.badge_style(ColorRole::Focus)) + 2;
     }
     let most = if frame.height == HeightBreakpoint::Short { 7 } else { 9 };
     let hints = ScreenKeymap(keys::KEYS).hints(model).into_iter().take(most);
@@ -514,7 +514,7 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
     }
     // The tabs of a narrow terminal have no names, so users would not find the lessons.
     if frame.width == WidthBreakpoint::Narrow && at + 10 <= until {
-        let lessons = theme.key_hint("9", " lessons");
+        let lessons = theme.styled_key_hint("9", " lessons");
         pen.draw_styled(at, y, until - at, &lessons);
     }
 }

@@ -11,7 +11,7 @@ use ratatui::layout::Rect;
 /// Draws the page into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     let theme = pen.theme;
-    let choices = first_steps(view);
+    let choices = getting_started_steps(view);
     let spread = if body.height >= 20 { 2 } else { 1 };
     let height = 2 + 1 + spread * choices.len() as u16 + 2;
     let mut y = body.y + body.height.saturating_sub(height) / 2;
@@ -26,7 +26,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
         if y >= bottom {
             return;
         }
-        let at = pen.draw_text(x, y, 3, &format!(" {key} "), theme.badge(ColorRole::Focus));
+        let at = pen.draw_text(x, y, 3, &format!(" {key} "), theme.badge_style(ColorRole::Focus));
         pen.draw_text(at + 2, y, name_cells, name, theme.bold(ColorRole::Text));
         let from = x + 5 + name_cells;
         pen.draw_text(from, y, body.right().saturating_sub(from), text, theme.fg(ColorRole::Dim));
@@ -46,7 +46,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
 }
 
 /// The first steps: the key, name and description of each.
-fn first_steps(view: &ClusterView) -> Vec<(&'static str, &'static str, String)> {
+fn getting_started_steps(view: &ClusterView) -> Vec<(&'static str, &'static str, String)> {
     let mut choices = Vec::new();
     if view.host.can.demo {
         let text = "A stream of orders with keys, and its consumers.".to_string();
@@ -68,15 +68,15 @@ fn draw_brokers(pen: &mut Pen<'_>, view: &ClusterView, body: Rect, y: u16) {
     let shown = &view.brokers[..view.brokers.len().min(fit)];
     let mut x = body.x + body.width.saturating_sub(each * shown.len() as u16) / 2;
     for (index, card) in shown.iter().enumerate() {
-        let mark = mark::for_broker(card);
+        let mark = mark::broker_indicator(card);
         let mut name = vec![styled(format!("{} broker {}", mark.glyph, card.id), theme.bold(mark.role))];
-        if let Some(quorum) = mark::for_quorum_role(card.quorum) {
+        if let Some(quorum) = mark::quorum_role_indicator(card.quorum) {
             name.push(styled(format!(" {}", quorum.glyph), theme.fg(quorum.role)));
         }
         let at = pen.draw_styled(x + 2, y, each, &name);
         if index + 1 < shown.len() {
             let until = x + each + 1;
-            pen.repeat_glyph(at + 1, y, until.saturating_sub(at + 1), "─", theme.fg(ColorRole::Line));
+            pen.draw_repeated_glyph(at + 1, y, until.saturating_sub(at + 1), "─", theme.fg(ColorRole::Line));
         }
         if view.host.world.is_none() {
             pen.draw_text(x + 2, y + 1, each, &format!("localhost:{}", card.port), theme.fg(ColorRole::Dim));

@@ -11,9 +11,9 @@ use crate::update::actions::open_help;
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("h j k l", "link; broker; fault")
-        .with_hint(1, "hjkl", |model| hint_in_pane(model, Links, "link")),
-    hint_only_binding("h l", 1, |model| hint_in_pane(model, Broker, "other broker")),
-    hint_only_binding("j k", 1, |model| hint_in_pane(model, Active, "fault")),
+        .with_hint(1, "hjkl", |model| hint_if_pane_focused(model, Links, "link")),
+    hint_only_binding("h l", 1, |model| hint_if_pane_focused(model, Broker, "other broker")),
+    hint_only_binding("j k", 1, |model| hint_if_pane_focused(model, Active, "fault")),
     key_binding("Tab", "links, broker, faults", |model| update::cycle_pane(model, true)).with_hint(
         10,
         "Tab",
@@ -33,20 +33,20 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("c", "cut one way", update::cut_one_way).with_requirement(Faults).live_only().with_hint(
         3,
         "c",
-        |model| hint_in_pane(model, Links, "cut one way"),
+        |model| hint_if_pane_focused(model, Links, "cut one way"),
     ),
     key_binding("X", "cut both ways", update::cut_both_ways).with_requirement(Faults).live_only().with_hint(
         4,
         "X",
-        |model| hint_in_pane(model, Links, "cut both"),
+        |model| hint_if_pane_focused(model, Links, "cut both"),
     ),
     key_binding("t", "delay", update::edit_link_delay)
         .with_requirement(Faults)
-        .with_hint(5, "t", |model| hint_in_pane(model, Links, "delay")),
+        .with_hint(5, "t", |model| hint_if_pane_focused(model, Links, "delay")),
     key_binding("o", "lose messages", update::edit_link_loss)
         .with_requirement(Faults)
-        .with_hint(6, "o", |model| hint_in_pane(model, Links, "loss")),
-    KILL.with_hint(7, "K", |model| hint_in_pane(model, Broker, "kill −9")),
+        .with_hint(6, "o", |model| hint_if_pane_focused(model, Links, "loss")),
+    KILL.with_hint(7, "K", |model| hint_if_pane_focused(model, Broker, "kill −9")),
     POWER_LOSS,
     SUSPEND,
     RESTART,
@@ -54,16 +54,16 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(Faults)
         .with_commands(&["disk slow"])
         .live_only()
-        .with_hint(8, "W", |model| hint_in_pane(model, Broker, "slow disk")),
+        .with_hint(8, "W", |model| hint_if_pane_focused(model, Broker, "slow disk")),
     key_binding("F", "fill its disk, heal it", update::toggle_disk_full)
         .with_requirement(Faults)
         .with_commands(&["disk full"])
         .live_only(),
-    key_binding("C", "corrupt its disk", update::open_corrupt_form)
+    key_binding("C", "corrupt its disk", update::open_corrupt_log_form)
         .with_requirement(Faults)
         .with_commands(&["disk corrupt"])
         .live_only(),
-    key_binding("T", "skew its clock", update::open_skew_form)
+    key_binding("T", "skew its clock", update::open_clock_skew_form)
         .with_requirement(Faults)
         .with_commands(&["clock skew"])
         .live_only(),
@@ -77,6 +77,6 @@ pub(super) const KEYS: &[KeyBinding] = &[
 ];
 
 /// Returns the hint if `pane` has the focus, else an empty text.
-fn hint_in_pane(model: &Model, pane: FaultsPane, word: &'static str) -> &'static str {
+fn hint_if_pane_focused(model: &Model, pane: FaultsPane, word: &'static str) -> &'static str {
     if model.faults.pane == pane { word } else { "" }
 }

@@ -23,7 +23,7 @@ const FASTEST_BYTES: u64 = 100_000_000;
 /// The width that the drawing of both directions needs.
 const DIRECTIONS_CELLS: u16 = 34;
 
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, panels: FaultsLayout) {
+pub(super) fn draw_link_panel(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, panels: FaultsLayout) {
     let theme = pen.theme;
     let Some((from, to)) = selected_endpoints(model) else { return };
     let shown = view.link_faults.as_ref().and_then(|faults| faults.link.as_ref());
@@ -34,9 +34,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, panels:
         format!("Link {} → {}", endpoint_name(from, false), endpoint_name(to, false))
     };
     let title = [styled(name, theme.bold(ColorRole::Text))];
-    let keys = theme.key_hint("↵", " edit");
+    let keys = theme.styled_key_hint("↵", " edit");
     if !panels.framed {
-        pen.draw_rule(panels.link.x, panels.link.right(), panels.link.y, &title, &keys);
+        pen.draw_titled_rule(panels.link.x, panels.link.right(), panels.link.y, &title, &keys);
         let area = Rect { y: panels.link.y + 1, height: 1, ..panels.link };
         match shown {
             Some(link) => draw_summary(pen, link, area),
@@ -106,7 +106,7 @@ fn traffic_state_badges(pen: &Pen<'_>, faults: LinkFaults, held: usize) -> Vec<S
     let theme = pen.theme;
     let chip = |text: String, lit: bool, role: ColorRole| {
         if lit {
-            styled(format!(" {text} "), theme.badge(role))
+            styled(format!(" {text} "), theme.badge_style(role))
         } else {
             styled(format!(" {text} "), theme.fg(ColorRole::Dim))
         }
@@ -156,7 +156,12 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
     let bar = available.clamp(6, 30);
     if has_directions {
         let at = x + bar + 2 + VALUE_CELLS + 1;
-        draw_directions(pen, view, link, Rect { x: at, y, width: area.right().saturating_sub(at).min(44), height: 4 });
+        draw_traffic_directions(
+            pen,
+            view,
+            link,
+            Rect { x: at, y, width: area.right().saturating_sub(at).min(44), height: 4 },
+        );
     }
     for (label, value, position, is_set) in fault_sliders(link.faults) {
         if y >= area.bottom() {
@@ -164,7 +169,7 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
         }
         pen.draw_text(area.x, y, LABEL_CELLS, label, theme.fg(ColorRole::Dim));
         let style = theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Line });
-        pen.repeat_glyph(x, y, bar, "─", style);
+        pen.draw_repeated_glyph(x, y, bar, "─", style);
         let knob = u16::try_from(u64::from(bar - 1) * position / 1_000).unwrap_or(0);
         pen.draw_text(x + knob, y, 1, glyphs::ALIVE, theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Text }));
         let style = theme.bold(if is_set { ColorRole::Lag } else { ColorRole::Text });
@@ -178,7 +183,7 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
 }
 
 /// Both directions with their traffic.
-fn draw_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView, area: Rect) {
+fn draw_traffic_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView, area: Rect) {
     let (from, to) = link.ends;
     let back = view.faults.iter().find(|fault| fault.links.contains(&(to, from)));
     let is_back_cut = back.is_some_and(|fault| fault.kind == kafkarium_observer::view::FaultGlyphKind::Cut);
@@ -222,7 +227,7 @@ fn draw_arrow(pen: &mut Pen<'_>, line: Rect, label: &str, is_stopped: bool, is_f
     }
     let role = if is_stopped { ColorRole::Dead } else { ColorRole::Sync };
     let style = pen.theme.fg(role);
-    pen.repeat_glyph(line.x, line.y, line.width, "─", style);
+    pen.draw_repeated_glyph(line.x, line.y, line.width, "─", style);
     let x = line.x + (line.width - width(label) - 2) / 2;
     pen.draw_text(x, line.y, width(label) + 2, &format!(" {label} "), pen.theme.bold(role));
     let (head, at) = if is_forward { ("►", line.right() - 1) } else { ("◄", line.x) };

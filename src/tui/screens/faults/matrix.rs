@@ -72,7 +72,7 @@ impl LinkMatrixLayout {
     }
 }
 
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
+pub(super) fn draw_link_matrix(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
     if area.height < 2 {
         return;
     }

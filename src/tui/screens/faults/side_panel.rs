@@ -124,7 +124,7 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
             points.iter().enumerate().min_by_key(|(_, point)| impact_priority(point.kind)).map_or(0, |(at, _)| at);
         points.remove(least);
     }
-    for (point, rows) in points.iter().zip(allocate_rows(&points, area.width, available)) {
+    for (point, rows) in points.iter().zip(impact_item_heights(&points, area.width, available)) {
         y = draw_impact_item(pen, point, Rect { y, height: rows, ..area });
         if y >= area.bottom() {
             return;
@@ -133,7 +133,7 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
 }
 
 /// The rows of each point: one each, and the others in turn, the worst point first.
-fn allocate_rows(points: &[&CommandForecastItem], width: u16, available: usize) -> Vec<u16> {
+fn impact_item_heights(points: &[&CommandForecastItem], width: u16, available: usize) -> Vec<u16> {
     let wanted: Vec<u16> =
         points.iter().map(|point| u16::try_from(wrap_impact_item(point, width).len()).unwrap_or(1).max(1)).collect();
     let mut rows = vec![1; points.len()];

@@ -111,12 +111,12 @@ pub(super) fn open_slow_disk_form(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the form for a damaged log.
-pub(super) fn open_corrupt_form(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_corrupt_log_form(model: &mut Model) -> Vec<Cmd> {
     open_broker_fault_form(model, CommandFormKind::Corrupt)
 }
 
 /// Opens the form for a skewed clock.
-pub(super) fn open_skew_form(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_clock_skew_form(model: &mut Model) -> Vec<Cmd> {
     open_broker_fault_form(model, CommandFormKind::Skew)
 }
 
@@ -229,7 +229,7 @@ fn move_link_selection(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let Some((from, receiver)) = selected_endpoints(model) else { return Vec::new() };
     let ends = link_endpoints(&model.view);
     let beside =
-        |end: BrokerId| ends[to.apply(ends.iter().position(|other| *other == end).unwrap_or(0), ends.len(), 1)];
+        |end: BrokerId| ends[to.target_index(ends.iter().position(|other| *other == end).unwrap_or(0), ends.len(), 1)];
     let (from, receiver) = match to {
         SelectionMove::Left | SelectionMove::Right => (from, beside(receiver)),
         _ => (beside(from), receiver),
@@ -256,7 +256,7 @@ fn select_link_broker(model: &mut Model) -> Vec<Cmd> {
     let Some((from, to)) = selected_endpoints(model) else { return Vec::new() };
     let broker = if from == CLIENTS { to } else { from };
     model.cluster.broker = Some(broker).filter(|broker| *broker != CLIENTS);
-    changes::request_broker_preview(model)
+    changes::request_broker_forecast(model)
 }
 
 /// A click selects; a double click opens.
@@ -288,5 +288,5 @@ pub(super) fn on_wheel(model: &mut Model, frame: ScreenLayout, wheel: MouseWheel
         FaultsClickTarget::Pane(pane) => pane,
         FaultsClickTarget::Nothing => return Vec::new(),
     };
-    on_move(model, wheel.to_move())
+    on_move(model, wheel.to_selection_move())
 }

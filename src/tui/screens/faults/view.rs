@@ -77,17 +77,17 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let theme = *pen.theme;
     if panels.framed {
         let details = [styled("row sends to column", theme.fg(ColorRole::Dim))];
-        pen.draw_pane(panels.links, "Links", &details, has_focus(FaultsPane::Links));
+        pen.draw_pane_border(panels.links, "Links", &details, has_focus(FaultsPane::Links));
     }
-    matrix::draw(pen, model, view, inner_area(panels, panels.links));
+    matrix::draw_link_matrix(pen, model, view, inner_area(panels, panels.links));
     if panels.link.height > 1 {
-        link::draw(pen, model, view, panels);
+        link::draw_link_panel(pen, model, view, panels);
     }
     if panels.framed {
         let card = view.brokers.iter().find(|card| Some(card.id) == model.cluster.broker);
         let title = card.map_or("No broker selected".to_owned(), |card| format!("Broker {}", card.id));
-        let details = theme.key_hint(if has_focus(FaultsPane::Broker) { "h l" } else { "Tab" }, " other broker");
-        pen.draw_pane(panels.broker, &title, &details, has_focus(FaultsPane::Broker));
+        let details = theme.styled_key_hint(if has_focus(FaultsPane::Broker) { "h l" } else { "Tab" }, " other broker");
+        pen.draw_pane_border(panels.broker, &title, &details, has_focus(FaultsPane::Broker));
         side_panel::draw_broker_actions(pen, model, view, inner_area(panels, panels.broker));
     } else {
         side_panel::draw_forecast(pen, model, view, panels.broker);
@@ -102,13 +102,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         (true, true) => [("↵", " undo  "), ("H", " all")],
         (false, true) => [("u", " undo  "), ("H", " all")],
     };
-    let keys: Vec<StyledText<'_>> = keys.into_iter().flat_map(|(key, word)| theme.key_hint(key, word)).collect();
+    let keys: Vec<StyledText<'_>> = keys.into_iter().flat_map(|(key, word)| theme.styled_key_hint(key, word)).collect();
     let area = if panels.framed {
-        pen.draw_pane(panels.active, "Active faults", &keys, has_focus(FaultsPane::Active))
+        pen.draw_pane_border(panels.active, "Active faults", &keys, has_focus(FaultsPane::Active))
     } else {
         let role = if has_focus(FaultsPane::Active) { ColorRole::Focus } else { ColorRole::Text };
         let title = [styled("Active faults", theme.bold(role))];
-        pen.draw_rule(panels.active.x, panels.active.right(), panels.active.y, &title, &keys);
+        pen.draw_titled_rule(panels.active.x, panels.active.right(), panels.active.y, &title, &keys);
         Rect { y: panels.active.y + 1, height: panels.active.height - 1, ..panels.active }
     };
     side_panel::draw_active_faults(pen, model, view, area);

@@ -36,32 +36,32 @@ pub(crate) fn long_transaction_headline(view: &ClusterView) -> Option<StatusHead
                 vec![waiting_span(since), plain_span(format!("{waits_for} In {left} it is aborted."))],
             ],
         )
-        .with_subject(ExplanationSubject::Transaction(row.id.clone())),
+        .with_explanation_subject(ExplanationSubject::Transaction(row.id.clone())),
     )
 }
 
 /// The state of the visible group, if it is worth a headline.
-pub(crate) fn for_selected_group(view: &ClusterView) -> Option<StatusHeadline> {
+pub(crate) fn selected_group_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let group = view.groups.as_ref()?.detail.as_deref()?;
     let state_headline = match group.state {
         GroupState::NoCoordinator => no_coordinator_headline(group),
-        GroupState::Preparing => preparing_headline(view, group),
-        GroupState::Completing => completing_headline(group),
+        GroupState::Preparing => preparing_rebalance_headline(view, group),
+        GroupState::Completing => completing_rebalance_headline(group),
         GroupState::Assigning | GroupState::Reconciling => reconciling_headline(group),
-        GroupState::Stable => stuck_headline(&group.stuck_summary(view.at_ms)?),
+        GroupState::Stable => stuck_group_headline(&group.stuck_summary(view.at_ms)?),
         GroupState::Empty => return None,
     };
-    Some(state_headline.with_subject(ExplanationSubject::Group(group.name.clone())))
+    Some(state_headline.with_explanation_subject(ExplanationSubject::Group(group.name.clone())))
 }
 
 /// The group without progress for the longest time, on every screen.
 pub(crate) fn find_stuck_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let stuck = view.health.stuck.as_ref()?;
-    Some(stuck_headline(stuck).with_subject(ExplanationSubject::Group(stuck.name.clone())))
+    Some(stuck_group_headline(stuck).with_explanation_subject(ExplanationSubject::Group(stuck.name.clone())))
 }
 
 /// Members with heartbeats may still read nothing: a fetch from a leader that is cut off returns no record and no error.
-fn stuck_headline(stuck: &StuckGroup) -> StatusHeadline {
+fn stuck_group_headline(stuck: &StuckGroup) -> StatusHeadline {
     let StuckGroup { name, partition, partitions, .. } = stuck;
     let (ago, behind) = (format_duration(stuck.stalled_ms), pluralize(stuck.behind, "record"));
     let more = if *partitions > 1 { format!(" and {} more", partitions - 1) } else { String::new() };
@@ -114,7 +114,7 @@ fn rebalance_pause_text(group: &GroupDetail) -> &'static str {
     if group.reads_during_rebalance { "Partitions that stay are read" } else { "Reading is paused" }
 }
 
-fn preparing_headline(view: &ClusterView, group: &GroupDetail) -> StatusHeadline {
+fn preparing_rebalance_headline(view: &ClusterView, group: &GroupDetail) -> StatusHeadline {
     let (name, all) = (&group.name, group.members.len());
     let joined = group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
     let have = if joined == 1 { "has" } else { "have" };
@@ -139,7 +139,7 @@ fn preparing_headline(view: &ClusterView, group: &GroupDetail) -> StatusHeadline
     )
 }
 
-fn completing_headline(group: &GroupDetail) -> StatusHeadline {
+fn completing_rebalance_headline(group: &GroupDetail) -> StatusHeadline {
     let name = &group.name;
     let members = pluralize(group.members.len() as u64, "member");
     new_headline(

@@ -17,7 +17,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("⇧Tab", "", |model| update::cycle_pane(model, false)),
     key_binding("↵", "open the member, partition", update::open_selected).with_hint(3, "↵", |model| {
         match model.groups.pane {
-            List if !has_members(model) => "",
+            List if !selected_group_has_members(model) => "",
             List => "member",
             Members if model.groups.is_member_open => "close",
             Members => "detail",
@@ -28,23 +28,24 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(6, "p", pause_hint),
-    key_binding("R", "reset offsets", update::open_reset_form)
+    key_binding("R", "reset offsets", update::open_reset_offsets_form)
         .with_requirement(KeyBindingRequirement::Change)
         .live_only()
-        .with_hint(4, "R", |model| hint_outside_pane(model, Members, "reset offsets")),
+        .with_hint(4, "R", |model| hint_unless_focused(model, Members, "reset offsets")),
     key_binding("D", "delete the group", update::prompt_delete_group)
         .with_requirement(KeyBindingRequirement::Change)
         .live_only()
-        .with_hint(5, "D", |model| hint_in_pane(model, List, "delete")),
-    key_binding("t", "open its topics", update::open_topics)
-        .with_hint(6, "t", |model| hint_in_pane(model, List, "topics")),
-    key_binding("s", "sort by lag", update::toggle_sort)
-        .with_hint(8, "s", |model| hint_in_pane(model, List, if model.groups.by_lag { "by name" } else { "by lag" })),
-    key_binding("/", "filter", update::open_filter).with_hint(7, "/", |model| hint_in_pane(model, List, "filter")),
+        .with_hint(5, "D", |model| hint_if_focused(model, List, "delete")),
+    key_binding("t", "open its topics", update::open_group_topics)
+        .with_hint(6, "t", |model| hint_if_focused(model, List, "topics")),
+    key_binding("s", "sort by lag", update::toggle_sort).with_hint(8, "s", |model| {
+        hint_if_focused(model, List, if model.groups.by_lag { "by name" } else { "by lag" })
+    }),
+    key_binding("/", "filter", update::open_filter).with_hint(7, "/", |model| hint_if_focused(model, List, "filter")),
     key_binding("x", "all actions", update::open_actions)
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
-        .with_hint(9, "x", |model| hint_in_pane(model, Members, "actions")),
+        .with_hint(9, "x", |model| hint_if_focused(model, Members, "actions")),
     CONSUME,
     NEW_TOPIC,
     pause_hint_binding(10),
@@ -56,16 +57,16 @@ pub(super) const KEYS: &[KeyBinding] = &[
 ];
 
 /// Returns the hint if `pane` has the focus, else an empty text.
-fn hint_in_pane(model: &Model, pane: GroupsPane, word: &'static str) -> &'static str {
+fn hint_if_focused(model: &Model, pane: GroupsPane, word: &'static str) -> &'static str {
     if model.groups.pane == pane { word } else { "" }
 }
 
 /// Returns the hint if another pane than `pane` has the focus, else an empty text.
-fn hint_outside_pane(model: &Model, pane: GroupsPane, word: &'static str) -> &'static str {
+fn hint_unless_focused(model: &Model, pane: GroupsPane, word: &'static str) -> &'static str {
     if model.groups.pane == pane { "" } else { word }
 }
 
-fn has_members(model: &Model) -> bool {
+fn selected_group_has_members(model: &Model) -> bool {
     model.view.groups.iter().flat_map(|groups| &groups.detail).any(|group| !group.members.is_empty())
 }
 

@@ -62,7 +62,7 @@ impl GroupsLayout {
         let left = area.height.saturating_sub(state_rows);
         let member_rows = members.saturating_add(4).min(left * 2 / 5).max(4.min(left));
         // The records of a share group need more room than its rebalances, which rarely move partitions.
-        let rebalance_rows = if left >= if group.is_share() { 26 } else { 18 } { 7 } else { 0 };
+        let rebalance_rows = if left >= if group.is_share_group() { 26 } else { 18 } { 7 } else { 0 };
         let lag_rows = partitions
             .saturating_add(3 + share_records_height(group))
             .min(left.saturating_sub(member_rows + rebalance_rows));

@@ -11,15 +11,21 @@ use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, plur
 use crate::pen::{Pen, truncate_middle, truncate_partition_name, width};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_observer::view::{
-    ClusterView, GroupDetail, GroupMember, GroupPartitionView, GroupState, format_client_metrics,
+    ClusterView, GroupDetail, GroupMember, GroupPartitionView, GroupState, labeled_client_metrics,
 };
 use ratatui::layout::Rect;
 
 /// How wide the names of fields are.
 const LABEL_CELLS: u16 = 13;
 
-pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, member: &GroupMember, area: Rect) {
-    let fields = fields(view, group, member);
+pub(super) fn draw_member_details(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    group: &GroupDetail,
+    member: &GroupMember,
+    area: Rect,
+) {
+    let fields = member_properties(view, group, member);
     // Two columns where two fit.
     let columns = if area.width >= 90 { 2 } else { 1 };
     let rows = u16::try_from(fields.len()).unwrap_or(u16::MAX).div_ceil(columns);
@@ -40,11 +46,15 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, m
 }
 
 /// The known properties of the member, the most interesting first.
-fn fields(view: &ClusterView, group: &GroupDetail, member: &GroupMember) -> Vec<(&'static str, String, ColorRole)> {
+fn member_properties(
+    view: &ClusterView,
+    group: &GroupDetail,
+    member: &GroupMember,
+) -> Vec<(&'static str, String, ColorRole)> {
     let unknown = || UNKNOWN.to_owned();
     let (_, role, word) = member_activity(view, group, member);
     let assignor = group.assignor.as_deref().unwrap_or(UNKNOWN);
-    let protocol = match (group.is_share(), group.is_streams, group.is_consumer_protocol) {
+    let protocol = match (group.is_share_group(), group.is_streams, group.is_consumer_protocol) {
         (true, ..) => "share (KIP-932)",
         (_, true, _) => "streams (KIP-1071)",
         (.., true) => "consumer (KIP-848)",
@@ -53,7 +63,7 @@ fn fields(view: &ClusterView, group: &GroupDetail, member: &GroupMember) -> Vec<
     let topics: Vec<&str> = member.subscribes.iter().map(|topic| &**topic).collect();
     let mut fields = vec![
         ("doing", word, role),
-        ("session", format_session(view, member), ColorRole::Text),
+        ("session", format_session_timeout(view, member), ColorRole::Text),
         ("client", member.client.to_string(), ColorRole::Client),
         ("host", if member.host.is_empty() { unknown() } else { member.host.to_string() }, ColorRole::Text),
         ("subscribes", if topics.is_empty() { unknown() } else { topics.join(", ") }, ColorRole::Text),
@@ -78,13 +88,13 @@ fn fields(view: &ClusterView, group: &GroupDetail, member: &GroupMember) -> Vec<
         fields.push(("throttled", text, ColorRole::Lag));
     }
     fields.extend(
-        format_client_metrics(&member.measured).into_iter().map(|(name, value)| (name, value, ColorRole::Text)),
+        labeled_client_metrics(&member.measured).into_iter().map(|(name, value)| (name, value, ColorRole::Text)),
     );
     fields
 }
 
 /// The session timeout, and the time that is left of it.
-fn format_session(view: &ClusterView, member: &GroupMember) -> String {
+fn format_session_timeout(view: &ClusterView, member: &GroupMember) -> String {
     let timeout = format_duration(member.session_timeout_ms);
     let Some(seen_ms) = member.last_request_ms else {
         return format!("{timeout}; its request waits, which counts as a sign");
@@ -146,7 +156,7 @@ fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember,
 }
 
 /// Draws a row for each member that fits, with its name and activity. `draw_marks` draws its assignment in a row.
-pub(super) fn draw_rows(
+pub(super) fn draw_member_rows(
     pen: &mut Pen<'_>,
     model: &Model,
     view: &ClusterView,

@@ -23,7 +23,7 @@ use kafkarium_observer::view::GroupsViewParameters;
 /// The name, keys and handlers of the Groups screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Groups",
-    tab: key_binding("4", "consumer groups", |model| super::show(model, Screen::Groups)),
+    tab: key_binding("4", "consumer groups", |model| super::show_screen(model, Screen::Groups)),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {

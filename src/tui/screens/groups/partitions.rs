@@ -107,7 +107,7 @@ pub(super) fn name_width(group: &GroupDetail) -> u16 {
 }
 
 /// Draws the lag of the group.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: Rect) {
+pub(super) fn draw_group_lag_table(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: Rect) {
     let theme = pen.theme;
     if area.height < 2 {
         return;
@@ -172,8 +172,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: 
         if let (Some(behind), available @ 8..) = (behind, area.right().saturating_sub(bar_at)) {
             let cells =
                 u16::try_from(u128::from(behind) * u128::from(available) / u128::from(most)).unwrap_or(available);
-            pen.repeat_glyph(bar_at, y, available, "─", theme.fg(ColorRole::Line));
-            pen.repeat_glyph(bar_at, y, cells, glyphs::COMMITTED, theme.fg(role.dimmed()));
+            pen.draw_repeated_glyph(bar_at, y, available, "─", theme.fg(ColorRole::Line));
+            pen.draw_repeated_glyph(bar_at, y, cells, glyphs::COMMITTED, theme.fg(role.dimmed()));
         }
     });
 }

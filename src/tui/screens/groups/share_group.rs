@@ -69,7 +69,13 @@ pub(super) fn legend(pen: &Pen<'_>) -> Vec<StyledText<'static>> {
 }
 
 /// Draws the rows.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, area: Rect) {
+pub(super) fn draw_share_partitions(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    group: &GroupDetail,
+    area: Rect,
+) {
     if area.height < 2 {
         return;
     }
@@ -85,7 +91,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
     let below = below.min(u16::try_from(ranges.len()).unwrap_or(u16::MAX).saturating_add(2));
     draw_table(pen, model, group, Rect { height: area.height - below, ..area });
     let area = Rect { y: area.bottom() - below, height: below, ..area };
-    draw_records(pen, view, group, (share, &ranges), area);
+    draw_in_flight_records(pen, view, group, (share, &ranges), area);
 }
 
 /// The widths of the columns below the name.
@@ -144,17 +150,17 @@ fn column_values(share: Option<&SharePartitionView>, is_wide: bool) -> Vec<Strin
     }
     values.extend([one.available, one.acquired, one.acknowledged, one.archived].map(format_count));
     let most = in_flight_ranges(one).into_iter().map(|range| range.deliveries).max();
-    values.push(most.map_or_else(|| UNKNOWN.to_owned(), |most| format_deliveries(most, one)));
+    values.push(most.map_or_else(|| UNKNOWN.to_owned(), |most| format_delivery_count(most, one)));
     values
 }
 
 /// The number of deliveries, with the limit. Recordings of earlier versions have no limit.
-fn format_deliveries(deliveries: i16, range: &SharePartitionView) -> String {
+fn format_delivery_count(deliveries: i16, range: &SharePartitionView) -> String {
     if range.delivery_limit > 0 { format!("{deliveries} of {}", range.delivery_limit) } else { deliveries.to_string() }
 }
 
 /// Records of one partition that members have, or that were delivered before.
-fn draw_records(
+fn draw_in_flight_records(
     pen: &mut Pen<'_>,
     view: &ClusterView,
     group: &GroupDetail,
@@ -189,7 +195,7 @@ fn draw_records(
         let cells = [
             (offsets, ColorRole::Text),
             (state_name(range.state).to_owned(), role),
-            (format_deliveries(range.deliveries, share), ColorRole::Text),
+            (format_delivery_count(range.deliveries, share), ColorRole::Text),
             (truncate_middle(member.as_deref().unwrap_or(UNKNOWN), 22).into_owned(), ColorRole::Client),
             (left.unwrap_or_default(), ColorRole::Text),
         ];

@@ -64,7 +64,7 @@ fn task_glyph(member: &GroupMember, task: &str) -> (&'static str, ColorRole) {
 }
 
 /// Draws them, below as many heading rows as the matrix of other groups has.
-pub(super) fn draw(
+pub(super) fn draw_task_assignment(
     pen: &mut Pen<'_>,
     model: &Model,
     view: &ClusterView,
@@ -89,11 +89,11 @@ pub(super) fn draw(
     let heading = if shown < tasks.len() { format!("{shown} of {count}") } else { count };
     pen.draw_text(area.x, head, grid.name_cells + 2, &heading, theme.fg(ColorRole::Faint));
     let rows = Rect { y: head + 1, height: area.height.saturating_sub(head_rows), ..area };
-    member::draw_rows(pen, model, view, group, grid, rows, |pen, member, y| {
+    member::draw_member_rows(pen, model, view, group, grid, rows, |pen, member, y| {
         for (at, task) in (0..).zip(tasks.iter().take(shown)) {
             let (glyph, role) = task_glyph(member, task);
             let marks = if glyph == glyphs::MISSING { 1 } else { cells };
-            pen.repeat_glyph(grid.x + at * step, y, marks, glyph, theme.fg(role));
+            pen.draw_repeated_glyph(grid.x + at * step, y, marks, glyph, theme.fg(role));
         }
     });
 }

@@ -10,7 +10,7 @@ use kafkarium_observer::view::{GroupsView, OpenTransaction, TransactionRow};
 use ratatui::layout::Rect;
 
 /// The most rows: the heading, and one for each id.
-pub(super) fn height(groups: &GroupsView) -> u16 {
+pub(super) fn max_list_height(groups: &GroupsView) -> u16 {
     match groups.transactional_ids {
         0 => 0,
         ids => u16::try_from(ids).unwrap_or(u16::MAX).min(8) + 1,
@@ -18,13 +18,13 @@ pub(super) fn height(groups: &GroupsView) -> u16 {
 }
 
 /// Draws them into an area that begins with their heading.
-pub(super) fn draw(pen: &mut Pen<'_>, groups: &GroupsView, area: Rect) {
+pub(super) fn draw_transaction_list(pen: &mut Pen<'_>, groups: &GroupsView, area: Rect) {
     let theme = pen.theme;
     let available = usize::from(area.height.saturating_sub(1));
     let is_cut = groups.transactional_ids > available;
     let count = if is_cut { groups.transactional_ids.to_string() } else { String::new() };
     let title = [styled("Transactions", theme.bold(ColorRole::Text))];
-    pen.draw_rule(area.x, area.right(), area.y, &title, &[styled(count, theme.fg(ColorRole::Dim))]);
+    pen.draw_titled_rule(area.x, area.right(), area.y, &title, &[styled(count, theme.fg(ColorRole::Dim))]);
     for (y, row) in (area.y + 1..).zip(groups.transactions.iter().take(available)) {
         draw_row(pen, row, Rect { y, height: 1, ..area });
     }

@@ -35,7 +35,7 @@ fn move_selection(model: &mut Model, pane: GroupsPane, to: SelectionMove) {
     let detail = groups.detail.as_deref();
     match pane {
         GroupsPane::List => {
-            let index = to.apply(groups.selected_index, groups.total, visible_row_count(model));
+            let index = to.target_index(groups.selected_index, groups.total, visible_group_count(model));
             select_group(model, groups, index);
         }
         GroupsPane::Members => {
@@ -50,14 +50,14 @@ fn move_selection(model: &mut Model, pane: GroupsPane, to: SelectionMove) {
 }
 
 /// The number of visible groups.
-fn visible_row_count(model: &Model) -> usize {
+fn visible_group_count(model: &Model) -> usize {
     model.layout().map_or(10, |frame| usize::from(list_capacity(frame))).max(1)
 }
 
 fn select_group(model: &mut Model, groups: &GroupsView, index: usize) {
-    let (capacity, name) = (visible_row_count(model), group_name_at(groups, index));
+    let (capacity, name) = (visible_group_count(model), group_name_at(groups, index));
     let GroupsScreen { list, is_member_open, .. } = &mut model.groups;
-    list.select(index, name);
+    list.select_index(index, name);
     list.scroll_to_selection(groups.total, capacity, |_| true);
     *is_member_open = false;
 }
@@ -68,8 +68,8 @@ fn group_name_at(groups: &GroupsView, index: usize) -> Option<Arc<str>> {
 }
 
 /// Opens the form that resets the group's offsets.
-pub(super) fn open_reset_form(model: &mut Model) -> Vec<Cmd> {
-    let Some(group) = group_detail(model) else { return Vec::new() };
+pub(super) fn open_reset_offsets_form(model: &mut Model) -> Vec<Cmd> {
+    let Some(group) = selected_group_detail(model) else { return Vec::new() };
     let form = GroupResetForm::new(&group.name, topics_by_lag(&model.groups, group));
     let requests = vec![Cmd::RequestTopics(String::new())].into_iter().chain(form.request_preview()).collect();
     model.overlays.push(Dialog::GroupReset(Box::new(form)));
@@ -90,8 +90,8 @@ fn topics_by_lag(screen: &GroupsScreen, group: &GroupDetail) -> Vec<Arc<str>> {
 }
 
 /// Opens the Topics screen on the group's first topic, and names its others.
-pub(super) fn open_topics(model: &mut Model) -> Vec<Cmd> {
-    let Some(group) = group_detail(model) else { return Vec::new() };
+pub(super) fn open_group_topics(model: &mut Model) -> Vec<Cmd> {
+    let Some(group) = selected_group_detail(model) else { return Vec::new() };
     let (name, topics) = (Arc::clone(&group.name), topics_by_lag(&model.groups, group));
     let Some(first) = topics.first() else { return show_refusal(model, &format!("{name} has read no topic yet.")) };
     model.topics.list.filter.clear();
@@ -105,7 +105,7 @@ pub(super) fn open_topics(model: &mut Model) -> Vec<Cmd> {
 
 /// Opens the prompt with a command that deletes the group.
 pub(super) fn prompt_delete_group(model: &mut Model) -> Vec<Cmd> {
-    let command = group_detail(model).map(|group| GroupCommand::Delete { name: group.name.to_string() });
+    let command = selected_group_detail(model).map(|group| GroupCommand::Delete { name: group.name.to_string() });
     command.map_or_else(Vec::new, |command| open_palette(model, &Command::Group(command).to_string()))
 }
 
@@ -127,24 +127,24 @@ pub(super) fn toggle_sort(model: &mut Model) -> Vec<Cmd> {
 }
 
 fn run_describe_group(model: &Model) -> Vec<Cmd> {
-    let command = group_detail(model).map(|group| GroupCommand::Describe { name: group.name.to_string() });
+    let command = selected_group_detail(model).map(|group| GroupCommand::Describe { name: group.name.to_string() });
     command.map(|command| Cmd::Submit(Command::Group(command).to_string())).into_iter().collect()
 }
 
-fn group_detail(model: &Model) -> Option<&GroupDetail> {
+fn selected_group_detail(model: &Model) -> Option<&GroupDetail> {
     model.view.groups.as_ref()?.detail.as_deref()
 }
 
 fn selected_member(model: &Model) -> Option<&GroupMember> {
-    let detail = group_detail(model)?;
+    let detail = selected_group_detail(model)?;
     detail.members.get(model.groups.selected_member_index(detail))
 }
 
 /// Selects the next pane that is not empty. The details of a member replace the partitions.
 pub(super) fn cycle_pane(model: &mut Model, forward: bool) -> Vec<Cmd> {
-    let has_members = group_detail(model).is_some_and(|group| !group.members.is_empty());
+    let has_members = selected_group_detail(model).is_some_and(|group| !group.members.is_empty());
     let has_partitions =
-        !model.groups.is_member_open && group_detail(model).is_some_and(|group| !group.partitions.is_empty());
+        !model.groups.is_member_open && selected_group_detail(model).is_some_and(|group| !group.partitions.is_empty());
     let mut panes = vec![GroupsPane::List];
     panes.extend(has_members.then_some(GroupsPane::Members));
     panes.extend(has_partitions.then_some(GroupsPane::Partitions));
@@ -182,11 +182,12 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
         }
         GroupsPane::Members => model.groups.is_member_open = !model.groups.is_member_open,
         GroupsPane::Partitions => {
-            let Some(name) = group_detail(model).and_then(|group| selected_partition(&model.groups, group)) else {
+            let Some(name) = selected_group_detail(model).and_then(|group| selected_partition(&model.groups, group))
+            else {
                 return Vec::new();
             };
             let committed = |group: &GroupDetail| group.partitions.iter().find(|one| one.name == name)?.committed;
-            let offset = group_detail(model).and_then(committed);
+            let offset = selected_group_detail(model).and_then(committed);
             partition::open_at_offset(model, Some(name), offset);
         }
     }
@@ -265,7 +266,7 @@ pub(super) fn on_wheel(model: &mut Model, frame: ScreenLayout, wheel: MouseWheel
         Some(GroupsClickTarget::Pane(pane)) => pane,
         Some(GroupsClickTarget::Nothing) | None => return Vec::new(),
     };
-    move_selection(model, pane, wheel.to_move());
+    move_selection(model, pane, wheel.to_selection_move());
     Vec::new()
 }
 
@@ -274,10 +275,10 @@ pub(super) fn on_wheel(model: &mut Model, frame: ScreenLayout, wheel: MouseWheel
 pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(groups) = &view.groups else { return Vec::new() };
-    let capacity = visible_row_count(model);
+    let capacity = visible_group_count(model);
     let GroupsScreen { list, pane, is_member_open, .. } = &mut model.groups;
     if list.is_item_pending {
-        list.select(list.index, group_name_at(groups, list.index));
+        list.select_index(list.index, group_name_at(groups, list.index));
     } else {
         list.first = scroll_offset_for(list.first, groups.selected_index, capacity);
         // The first group may change, but the selection does not follow it.

@@ -21,7 +21,7 @@ use crate::key_binding::ScreenKeymap;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::numbers::{LOADING, UNKNOWN, format_count, format_duration, format_lag, pluralize};
-use crate::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, width};
+use crate::pen::{Pen, StyledText, styled, truncate_at_word_boundary, truncate_middle, width};
 use crate::screens::FilterPrompt;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
@@ -57,7 +57,7 @@ pub(super) fn state_glyph(state: GroupState) -> (&'static str, ColorRole, &'stat
 
 /// The states of a group, in the order in which it passes them.
 fn state_sequence(group: &GroupDetail) -> &'static [(GroupState, &'static str, &'static str)] {
-    if group.is_share() {
+    if group.is_share_group() {
         &[(GroupState::Empty, "Empty", "no members"), (GroupState::Stable, "Stable", "members share the records")]
     } else if group.is_consumer_protocol {
         &[
@@ -87,24 +87,28 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let Some(detail) = &groups.detail else {
         draw_empty_state(pen, view, groups, frame.body);
         // An application may have transactions but no group.
-        let rows = transactions::height(groups);
+        let rows = transactions::max_list_height(groups);
         if rows > 0 && frame.body.height >= 2 * rows + 12 {
             let y = frame.body.bottom() - rows;
-            transactions::draw(pen, groups, Rect { x: frame.body.x + 1, y, width: LIST_CELLS, height: rows });
+            transactions::draw_transaction_list(
+                pen,
+                groups,
+                Rect { x: frame.body.x + 1, y, width: LIST_CELLS, height: rows },
+            );
         }
         return;
     };
     let areas = GroupsLayout::new(&model.groups, groups, detail, frame);
     if has_side_list(frame) {
         let details = [styled(format_group_count(model, groups), pen.theme.fg(ColorRole::Dim))];
-        let inside = pen.draw_pane(areas.list, "Groups", &details, model.groups.pane == GroupsPane::List);
+        let inside = pen.draw_pane_border(areas.list, "Groups", &details, model.groups.pane == GroupsPane::List);
         // The groups come first, and the transactions get the rows below.
         let free = inside.height.saturating_sub(1 + u16::try_from(groups.rows.len()).unwrap_or(u16::MAX));
-        let below = transactions::height(groups).min(free);
+        let below = transactions::max_list_height(groups).min(free);
         let list = inside.height - below;
         draw_list(pen, model, groups, Rect { height: list, ..inside });
         if below > 1 {
-            transactions::draw(pen, groups, Rect { y: inside.y + list, height: below, ..inside });
+            transactions::draw_transaction_list(pen, groups, Rect { y: inside.y + list, height: below, ..inside });
         }
         draw_panels(pen, model, view, detail, areas);
     } else {
@@ -172,7 +176,7 @@ fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsView, area: Rect) 
         draw_list_row(pen, row, at == groups.selected_index, Rect { y, height: 1, ..area }, state_at);
     }
     if shown.below > 0 {
-        return pen.draw_more_line(area.x + 3, area.bottom().saturating_sub(1), area.width, shown.below);
+        return pen.draw_hidden_row_count(area.x + 3, area.bottom().saturating_sub(1), area.width, shown.below);
     }
     draw_lag_histories(pen, groups, shown.first.saturating_sub(groups.first_row), area);
 }
@@ -184,7 +188,7 @@ fn draw_lag_histories(pen: &mut Pen<'_>, groups: &GroupsView, skip: usize, area:
     if y + 2 > area.bottom() {
         return;
     }
-    pen.draw_rule(area.x, area.right(), y, &[styled("Lag, 60 s", theme.bold(ColorRole::Text))], &[]);
+    pen.draw_titled_rule(area.x, area.right(), y, &[styled("Lag, 60 s", theme.bold(ColorRole::Text))], &[]);
     for row in groups.rows.iter().skip(skip) {
         y += 1;
         if y >= area.bottom() {
@@ -228,37 +232,46 @@ fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &Gro
     let theme = pen.theme;
     let (on_members, on_lags) = (model.groups.pane == GroupsPane::Members, model.groups.pane == GroupsPane::Partitions);
     let details = group_summary(pen, group, areas.state.width >= 90);
-    let inside = pen.draw_pane(areas.state, &group.name, &details, false);
+    let inside = pen.draw_pane_border(areas.state, &group.name, &details, false);
     draw_state_machine(pen, view, group, inside);
     let has_tasks = tasks::has_tasks(group);
     let legend = match has_tasks {
         true => tasks::legend(),
-        false if group.is_share() => format!("{ASSIGNED} reads"),
+        false if group.is_share_group() => format!("{ASSIGNED} reads"),
         false => format!("{ASSIGNED} reads  {REVOKING} pauses or gives back  {PENDING} will read"),
     };
     let legend = [styled(legend, theme.fg(ColorRole::Dim))];
-    let inside = pen.draw_pane(areas.members, if has_tasks { "Tasks" } else { "Assignment" }, &legend, on_members);
+    let inside =
+        pen.draw_pane_border(areas.members, if has_tasks { "Tasks" } else { "Assignment" }, &legend, on_members);
     draw_assignment(pen, model, view, group, inside);
-    if areas.lags.height > 0 && group.is_share() {
+    if areas.lags.height > 0 && group.is_share_group() {
         let details = share_group::legend(pen);
-        let inside = pen.draw_pane(areas.lags, "Records", &details, on_lags);
-        share_group::draw(pen, model, view, group, inside);
+        let inside = pen.draw_pane_border(areas.lags, "Records", &details, on_lags);
+        share_group::draw_share_partitions(pen, model, view, group, inside);
     } else if areas.lags.height > 0 {
         let details = [styled("committed → end", theme.fg(ColorRole::Dim))];
-        let inside = pen.draw_pane(areas.lags, "Lag per partition", &details, on_lags);
-        partitions::draw(pen, model, group, inside);
+        let inside = pen.draw_pane_border(areas.lags, "Lag per partition", &details, on_lags);
+        partitions::draw_group_lag_table(pen, model, group, inside);
     }
     if areas.rebalances.height > 0 {
-        let inside =
-            pen.draw_pane(areas.rebalances, "Rebalances", &[styled("newest first", theme.fg(ColorRole::Dim))], false);
+        let inside = pen.draw_pane_border(
+            areas.rebalances,
+            "Rebalances",
+            &[styled("newest first", theme.fg(ColorRole::Dim))],
+            false,
+        );
         draw_rebalances(pen, view, group, inside);
     }
     if let Some(member) =
         group.members.get(model.groups.selected_member_index(group)).filter(|_| areas.member.height > 2)
     {
-        let inside =
-            pen.draw_pane(areas.member, &member.label(), &[styled("Esc closes", theme.fg(ColorRole::Dim))], false);
-        member::draw(pen, view, group, member, inside);
+        let inside = pen.draw_pane_border(
+            areas.member,
+            &member.label(),
+            &[styled("Esc closes", theme.fg(ColorRole::Dim))],
+            false,
+        );
+        member::draw_member_details(pen, view, group, member, inside);
     }
 }
 
@@ -268,16 +281,16 @@ fn draw_narrow_detail(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, grou
     let opened = group.members.get(model.groups.selected_member_index(group)).filter(|_| areas.member.height > 0);
     let name = opened.map_or_else(|| group.name.to_string(), |member| format!("{}: {}", group.name, member.label()));
     let title = [styled(name, pen.theme.bold(ColorRole::Text))];
-    pen.draw_rule(areas.list.x, areas.list.right(), areas.list.bottom(), &title, &details);
+    pen.draw_titled_rule(areas.list.x, areas.list.right(), areas.list.bottom(), &title, &details);
     draw_state_machine(pen, view, group, areas.state);
     draw_assignment(pen, model, view, group, areas.members);
-    if group.is_share() {
-        share_group::draw(pen, model, view, group, areas.lags);
+    if group.is_share_group() {
+        share_group::draw_share_partitions(pen, model, view, group, areas.lags);
     } else {
-        partitions::draw(pen, model, group, areas.lags);
+        partitions::draw_group_lag_table(pen, model, group, areas.lags);
     }
     if let Some(member) = opened {
-        member::draw(pen, view, group, member, areas.member);
+        member::draw_member_details(pen, view, group, member, areas.member);
     }
 }
 
@@ -289,7 +302,7 @@ fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Style
         None if group.is_consumer_protocol => "consumer protocol".to_owned(),
         None => "classic protocol".to_owned(),
     };
-    let count_word = if group.is_consumer_protocol || group.is_share() { "epoch" } else { "generation" };
+    let count_word = if group.is_consumer_protocol || group.is_share_group() { "epoch" } else { "generation" };
     let mut pieces = Vec::new();
     if is_long {
         pieces.push(styled(format!("{protocol}   "), theme.fg(ColorRole::Dim)));
@@ -316,7 +329,7 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
     let theme = pen.theme;
     if let Some(kind) = group.other_kind.as_ref().filter(|_| !group.knows_more_than_state()) {
         let (_, role, state) = state_glyph(group.state);
-        let x = pen.draw_text(area.x, area.y, area.width, &format!(" {state} "), theme.badge(role)) + 1;
+        let x = pen.draw_text(area.x, area.y, area.width, &format!(" {state} "), theme.badge_style(role)) + 1;
         let text = format!("no details are known of a {kind} group");
         pen.draw_text(x, area.y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
         return;
@@ -333,7 +346,7 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         let note = if is_now && is_stuck { &"a member is stuck" } else { note };
         let name = if width(word) + 2 > cells { truncate_middle(word, cells) } else { (*word).into() };
         let after = if is_now {
-            pen.draw_text(x, area.y, cells, &format!(" {name} "), theme.badge(role))
+            pen.draw_text(x, area.y, cells, &format!(" {name} "), theme.badge_style(role))
         } else {
             pen.draw_text(x, area.y, cells, &format!(" {name} "), theme.fg(ColorRole::Dim))
         };
@@ -372,7 +385,7 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         );
         pen.draw_text(area.x, area.y + 2, area.width, &text, theme.fg(ColorRole::Dead));
     } else if group.state == GroupState::Empty && area.height >= 3 {
-        let text = match group.is_share() {
+        let text = match group.is_share_group() {
             true => "no members: what was accepted stays so, and new records wait",
             false => "no members: committed offsets stay, and lag grows with each write",
         };
@@ -393,7 +406,7 @@ fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
     }
     let grid = AssignmentGridLayout::new(group, area);
     if tasks::has_tasks(group) {
-        return tasks::draw(pen, model, view, group, (grid, grid.header_height()), area);
+        return tasks::draw_task_assignment(pen, model, view, group, (grid, grid.header_height()), area);
     }
     let area = if grid.has_topics {
         draw_topic_names(pen, group, grid.x, area.y, grid.cells + grid.gap, grid.shown);
@@ -416,11 +429,11 @@ fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
     let is_paused =
         !group.reads_during_rebalance && matches!(group.state, GroupState::Preparing | GroupState::Completing);
     let rows = Rect { y: area.y + 1, height: area.height.saturating_sub(1), ..area };
-    member::draw_rows(pen, model, view, group, grid, rows, |pen, member, y| {
+    member::draw_member_rows(pen, model, view, group, grid, rows, |pen, member, y| {
         for (at, partition) in (0..).zip(group.partitions.iter().take(grid.shown)) {
             let (glyph, role) = assignment_glyph(member, &partition.name, is_paused);
             let marks = if glyph == glyphs::MISSING { 1 } else { grid.cells.min(8) };
-            pen.repeat_glyph(grid.x + at * (grid.cells + grid.gap), y, marks, glyph, theme.fg(role));
+            pen.draw_repeated_glyph(grid.x + at * (grid.cells + grid.gap), y, marks, glyph, theme.fg(role));
         }
     });
 }
@@ -482,7 +495,8 @@ fn draw_rebalances(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, a
             format!("{} ago", format_duration(view.at_ms.saturating_sub(rebalance.at_ms)))
         };
         pen.draw_text(area.x + 2, y, 13, &when, theme.fg(ColorRole::Text));
-        let result = generation_after(group, at).map_or(UNKNOWN.to_owned(), |generation| generation.to_string());
+        let result =
+            generation_after_rebalance(group, at).map_or(UNKNOWN.to_owned(), |generation| generation.to_string());
         pen.draw_text(area.x + 16, y, 7, &result, theme.fg(ColorRole::Dim));
         let style = if is_now { theme.fg(ColorRole::Lag) } else { theme.fg(ColorRole::Text) };
         // Ids are long, and present members have a shorter name.
@@ -490,7 +504,13 @@ fn draw_rebalances(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, a
             if member.id.is_empty() { cause } else { cause.replace(&*member.id, &member.label()) }
         });
         let available = if has_effect { effect_at.saturating_sub(area.x + 26) } else { area.width.saturating_sub(24) };
-        pen.draw_text(area.x + 24, y, available, &truncate_words(&shorten_member_ids(&cause), available), style);
+        pen.draw_text(
+            area.x + 24,
+            y,
+            available,
+            &truncate_at_word_boundary(&shorten_member_ids(&cause), available),
+            style,
+        );
         if has_effect {
             let (members, effect) = describe_rebalance(view, group, rebalance, is_now);
             pen.draw_text(effect_at, y, 15, &members, theme.fg(if is_now { ColorRole::Lag } else { ColorRole::Text }));
@@ -500,7 +520,7 @@ fn draw_rebalances(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, a
 }
 
 /// The generation after a rebalance; none if it is in progress, if another one interrupted it, or if only the coordinator has moved.
-fn generation_after(group: &GroupDetail, at: usize) -> Option<i32> {
+fn generation_after_rebalance(group: &GroupDetail, at: usize) -> Option<i32> {
     let ended = group.rebalances[at].generation?;
     let next = group.rebalances[..at].iter().rev().find_map(|later| later.generation).unwrap_or(group.generation);
     (next > ended).then_some(ended + 1)

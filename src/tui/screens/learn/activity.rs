@@ -29,13 +29,13 @@ const AUDIT_READER_SUFFIX: &str = "-reader";
 const CLIENTS_MAX: usize = 3;
 
 /// Draws the panel.
-pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
+pub(super) fn draw_client_activity(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
     let end = area.right().saturating_sub(1);
-    pen.draw_rule(area.x, end, area.y, &[styled("Meanwhile", theme.bold(ColorRole::Text))], &[]);
+    pen.draw_titled_rule(area.x, end, area.y, &[styled("Meanwhile", theme.bold(ColorRole::Text))], &[]);
     let mut y = area.y + 1;
     let (available, names) = (area.width.saturating_sub(1), name_width(area));
-    for card in view.brokers.iter().filter(|card| pending_fence_ms(view, card).is_some()) {
+    for card in view.brokers.iter().filter(|card| fence_deadline_ms(view, card).is_some()) {
         if y + 1 >= area.bottom() {
             return;
         }
@@ -63,7 +63,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
     for event in events.iter().skip(events.len().saturating_sub(rows)) {
         let ago = format_duration(view.at_ms.saturating_sub(event.at_ms));
         pen.draw_text(area.x, y, names - 1, &format!("{ago} ago"), theme.fg(ColorRole::Dim));
-        let known = mark::for_event(event.kind);
+        let known = mark::event_indicator(event.kind);
         pen.draw_text(area.x + names, y, 1, known.glyph, theme.fg(known.role));
         pen.draw_text(
             area.x + names + 2,
@@ -77,14 +77,14 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
 }
 
 /// When the controller will fence a silent broker.
-fn pending_fence_ms(view: &ClusterView, card: &BrokerCard) -> Option<u64> {
+fn fence_deadline_ms(view: &ClusterView, card: &BrokerCard) -> Option<u64> {
     card.fenced_at_ms.filter(|at_ms| *at_ms > view.at_ms)
 }
 
 /// `★ controller   broker 2 silent for 0.4 s ━━━━━───── fences it in 0.2 s`
 fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard, area: Rect) {
     let theme = pen.theme;
-    let (Some(at_ms), names) = (pending_fence_ms(view, card), name_width(area)) else { return };
+    let (Some(at_ms), names) = (fence_deadline_ms(view, card), name_width(area)) else { return };
     pen.draw_text(area.x, area.y, names, &format!("{} controller", glyphs::CONTROLLER), theme.bold(ColorRole::Lead));
     let x = area.x + names;
     let heartbeat_ms = card.last_heartbeat_ms.unwrap_or(card.since_ms);
@@ -101,8 +101,8 @@ fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard
     let Some(available) = area.right().checked_sub(at + width(&after)) else { return };
     let cells = if available < 6 { 0 } else { available.min(20) };
     let done = u16::try_from(u64::from(cells) * silent_ms.min(timeout_ms) / timeout_ms).unwrap_or(cells);
-    let bar = pen.repeat_glyph(at, area.y, done, "━", theme.fg(ColorRole::Lag));
-    let bar = pen.repeat_glyph(bar, area.y, cells - done, "─", theme.fg(ColorRole::Line));
+    let bar = pen.draw_repeated_glyph(at, area.y, done, "━", theme.fg(ColorRole::Lag));
+    let bar = pen.draw_repeated_glyph(bar, area.y, cells - done, "─", theme.fg(ColorRole::Line));
     pen.draw_text(bar, area.y, area.right().saturating_sub(bar), &after, theme.fg(ColorRole::Dim));
 }
 

@@ -14,31 +14,28 @@ use kafkarium_observer::view::{LessonState, LessonView};
 pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("j k ↓ ↑", "lesson, answer, text")
         .with_hint(1, "j k", |model| if model.view.lesson.is_some() { "" } else { "lesson" }),
-    key_binding("↵", "continue", update::open_or_advance).with_hint(2, "↵", enter_hint),
+    key_binding("↵", "continue", update::open_or_advance_lesson).with_hint(2, "↵", enter_hint),
     help_only_binding("→", "continue"),
-    help_only_binding("a b c …", "predict an answer").screen_handled(),
+    help_only_binding("a b c …", "predict an answer").handled_by_screen(),
     help_only_binding("←", "one step back").with_hint(3, "←", |model| rewind_hint(model, "back")),
     key_binding("r", "repeat this step", update::replay_step)
         .overriding_global()
         .with_hint(4, "r", |model| rewind_hint(model, "again")),
     help_only_binding("g", "start again"),
     help_only_binding("1 – 8", "other screens; 9 returns")
-        .with_hint(6, "1–8", |model| lesson_hint(model, |_| "look around")),
+        .with_hint(6, "1–8", |model| hint_if_lesson_open(model, |_| "look around")),
     key_binding("t", "try it yourself", update::toggle_free_play).with_hint(7, "t", free_play_hint),
-    key_binding("/", "", update::search).with_hint(
-        5,
-        "/",
-        |model| if model.view.lesson.is_some() { "" } else { "search" },
-    ),
+    key_binding("/", "", update::open_search)
+        .with_hint(5, "/", |model| if model.view.lesson.is_some() { "" } else { "search" }),
     help_only_binding("P", "presenter mode, for a class")
-        .with_hint(8, "P", |model| lesson_hint(model, |_| "presenter")),
-    help_only_binding("#", "count hands").screen_handled(),
-    help_only_binding("Ctrl-↑ Ctrl-↓", "text size").screen_handled(),
-    KILL.with_unlisted_action(|model| run_if_lesson_open(model, changes::kill_broker)),
+        .with_hint(8, "P", |model| hint_if_lesson_open(model, |_| "presenter")),
+    help_only_binding("#", "count hands").handled_by_screen(),
+    help_only_binding("Ctrl-↑ Ctrl-↓", "text size").handled_by_screen(),
+    KILL.with_unlisted_action(|model| run_if_lesson_open(model, changes::kill_selected_broker)),
     RESTART.with_unlisted_action(|model| run_if_lesson_open(model, changes::restart_broker)),
     SUSPEND.with_unlisted_action(|model| run_if_lesson_open(model, changes::toggle_suspend)),
     POWER_LOSS.with_unlisted_action(|model| run_if_lesson_open(model, changes::cut_broker_power)),
-    CUT.with_unlisted_action(|model| run_if_lesson_open(model, changes::open_cut_menu)),
+    CUT.with_unlisted_action(|model| run_if_lesson_open(model, changes::open_cut_link_menu)),
     help_only_binding("x", "all actions")
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
@@ -51,20 +48,20 @@ pub(super) const KEYS: &[KeyBinding] = &[
     }),
     help_only_binding("K R S O X x", "inject faults, after t"),
     hint_only_binding("Space", 5, |model| {
-        if model.view.host.world.is_some() { lesson_hint(model, |_| pause_key_hint(&model.view)) } else { "" }
+        if model.view.host.world.is_some() { hint_if_lesson_open(model, |_| pause_key_hint(&model.view)) } else { "" }
     }),
     key_binding("Esc", "leave the lesson", update::go_back)
         .with_hint(9, "Esc", |model| if model.view.lesson.is_some() { "leave" } else { "back" }),
 ];
 
 /// The hint for the open lesson; none in the list of lessons.
-fn lesson_hint(model: &Model, word: impl Fn(&LessonView) -> &'static str) -> &'static str {
+fn hint_if_lesson_open(model: &Model, word: impl Fn(&LessonView) -> &'static str) -> &'static str {
     model.view.lesson.as_ref().map_or("", word)
 }
 
 /// The hint, if the lesson can go back.
 fn rewind_hint(model: &Model, word: &'static str) -> &'static str {
-    lesson_hint(model, |lesson| if lesson.can_go_back { word } else { "" })
+    hint_if_lesson_open(model, |lesson| if lesson.can_go_back { word } else { "" })
 }
 
 /// The present effect of `↵`.
@@ -82,7 +79,7 @@ fn enter_hint(model: &Model) -> &'static str {
 
 fn free_play_hint(model: &Model) -> &'static str {
     let is_simulated = model.view.host.world.is_some();
-    lesson_hint(model, |lesson| match (is_simulated, lesson.allows_experiments) {
+    hint_if_lesson_open(model, |lesson| match (is_simulated, lesson.allows_experiments) {
         (false, _) => "",
         (true, true) => "hands off",
         (true, false) => "try it yourself",

@@ -14,7 +14,7 @@ use kafkarium_observer::lesson_model::Lesson;
 use ratatui::layout::Rect;
 
 /// The list, and the description of the selected lesson.
-fn areas(frame: ScreenLayout) -> (Rect, Rect) {
+fn list_and_description_areas(frame: ScreenLayout) -> (Rect, Rect) {
     let body = frame.body;
     if frame.width == WidthBreakpoint::Narrow {
         let detail_rows = 4;
@@ -36,8 +36,8 @@ fn visible_lessons(screen: &LearnScreen, total: usize, height: u16) -> VisibleLi
 }
 
 /// The lesson at a place.
-pub(super) fn row_at(screen: &LearnScreen, frame: ScreenLayout, at: (u16, u16)) -> Option<usize> {
-    let (list, _) = areas(frame);
+pub(super) fn lesson_index_at(screen: &LearnScreen, frame: ScreenLayout, at: (u16, u16)) -> Option<usize> {
+    let (list, _) = list_and_description_areas(frame);
     let row = list.contains(at.into()).then(|| usize::from(at.1 - list.y))?;
     let total = screen.matching_lessons().len();
     let shown = visible_lessons(screen, total, list.height);
@@ -50,14 +50,14 @@ pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
     Some(FilterPrompt { input, match_count: model.learn.matching_lessons().len(), escape_hint: " show all" })
 }
 
-pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: ScreenLayout) {
-    let (list, detail) = areas(frame);
+pub(super) fn draw_lesson_list(pen: &mut Pen<'_>, screen: &LearnScreen, frame: ScreenLayout) {
+    let (list, detail) = list_and_description_areas(frame);
     let theme = pen.theme;
     let lessons = screen.matching_lessons();
     if lessons.is_empty() {
         let text = format!("No lesson is about “{}”.", screen.list.active_filter().trim());
         let at = pen.draw_text(list.x + 1, list.y, list.width, &text, theme.fg(ColorRole::Text));
-        let keys = theme.key_hint("  Esc", " shows all");
+        let keys = theme.styled_key_hint("  Esc", " shows all");
         pen.draw_styled(at, list.y, list.right().saturating_sub(at), &keys);
         return;
     }
@@ -95,7 +95,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: ScreenLayout)
             );
         }
     }
-    pen.draw_more_line(list.x + 7, list.bottom().saturating_sub(1), list.width.saturating_sub(7), shown.below);
+    pen.draw_hidden_row_count(list.x + 7, list.bottom().saturating_sub(1), list.width.saturating_sub(7), shown.below);
     if let Some(lesson) = screen.selected_lesson() {
         draw_description(pen, lesson, detail, frame.width == WidthBreakpoint::Narrow);
     }
@@ -137,7 +137,7 @@ fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bo
         line(pen, "", ColorRole::Text);
     }
     if y < area.bottom() {
-        let keys = theme.key_hint(glyphs::ENTER, " reads it");
+        let keys = theme.styled_key_hint(glyphs::ENTER, " reads it");
         pen.draw_styled(area.x, y, area.width, &keys);
     }
 }

@@ -24,7 +24,7 @@ use crate::screen::Screen;
 /// The name, keys and handlers of the Learn screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Learn",
-    tab: key_binding("9", "lessons", |model| super::show(model, Screen::Learn)).with_commands(&["learn"]),
+    tab: key_binding("9", "lessons", |model| super::show_screen(model, Screen::Learn)).with_commands(&["learn"]),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {

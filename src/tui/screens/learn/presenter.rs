@@ -113,7 +113,13 @@ impl PresenterFooter<'_> {
 }
 
 /// Draws the lesson over everything.
-pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson: &LessonView, area: Rect) {
+pub(crate) fn draw_presenter_mode(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    lesson: &LessonView,
+    area: Rect,
+) {
     let theme = pen.theme;
     pen.clear(area, ThemeBackgroundRole::Canvas);
     let inside = Rect { x: area.x + 2, width: area.width.saturating_sub(4), height: area.height - 1, ..area };
@@ -154,7 +160,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson:
     if stage.height >= 4 {
         super::view::draw_embedded_screen(pen, model, view, lesson, ScreenLayout::for_lesson_pane(stage));
     }
-    draw_keys(pen, model, lesson, area);
+    draw_key_hints(pen, model, lesson, area);
 }
 
 /// A choice in letters of one size. The complete text is below in small ones, if large letters shorten it.
@@ -261,7 +267,7 @@ fn draw_answer_mark(pen: &mut Pen<'_>, area: Rect, is_right: bool, is_large: boo
 }
 
 /// The last row: the keys of the presenter.
-fn draw_keys(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) {
+fn draw_key_hints(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) {
     let theme = pen.theme;
     let y = area.bottom() - 1;
     let on = match lesson.state {
@@ -281,12 +287,12 @@ fn draw_keys(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) 
     ];
     let others = [(glyphs::ENTER, on), ("←", "back"), ("P", "leave presenter"), ("Ctrl-↑ ↓", "bigger, smaller")];
     let shown = match lesson.state {
-        LessonState::Asking if model.learn.votes.edited_choice(lesson).is_some() => &counts[..],
+        LessonState::Asking if model.learn.votes.choice_being_counted(lesson).is_some() => &counts[..],
         LessonState::Asking => &question_keys[..],
         _ => &others[..],
     };
     for (key, word) in shown {
-        row.extend(theme.key_hint(format!("  {key}"), format!(" {word}")));
+        row.extend(theme.styled_key_hint(format!("  {key}"), format!(" {word}")));
     }
     pen.draw_styled(area.x, y, area.width, &row);
     let state = if lesson.is_waiting() {
@@ -297,7 +303,7 @@ fn draw_keys(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) 
     let step = format!("{}  {} / {}  ", lesson.lesson.title, lesson.scene + 1, lesson.lesson.scenes.len());
     let right = [
         styled(step, theme.fg(ColorRole::Dim)),
-        styled(state, theme.badge(if lesson.is_waiting() { ColorRole::Lag } else { ColorRole::Sync })),
+        styled(state, theme.badge_style(if lesson.is_waiting() { ColorRole::Lag } else { ColorRole::Sync })),
     ];
     pen.draw_styled_right(area.x + styled_width(&row), area.right(), y, &right);
 }

@@ -133,7 +133,7 @@ impl RenderedLesson {
 
     fn push_question(&mut self, question: &QuizQuestion, page: &LessonPage, theme: &Theme, cells: u16) {
         self.push_blank_row();
-        self.rows.push(vec![styled(" Predict ", theme.badge(ColorRole::Focus))]);
+        self.rows.push(vec![styled(" Predict ", theme.badge_style(ColorRole::Focus))]);
         self.push_wrapped(
             styled("", theme.bold(ColorRole::Text)),
             &[styled(question.text.as_str(), theme.bold(ColorRole::Text))],
@@ -180,7 +180,7 @@ impl RenderedLesson {
             }
             LessonState::Broken(reason) => {
                 self.push_blank_row();
-                self.rows.push(vec![styled(" The cluster differs ", theme.badge(ColorRole::Dead))]);
+                self.rows.push(vec![styled(" The cluster differs ", theme.badge_style(ColorRole::Dead))]);
                 for line in reason.lines() {
                     self.push_wrapped(
                         styled("", theme.fg(ColorRole::Dead)),
@@ -191,7 +191,7 @@ impl RenderedLesson {
             }
             LessonState::Finished => {
                 self.push_blank_row();
-                self.rows.push(vec![styled(" The end ", theme.badge(ColorRole::Sync))]);
+                self.rows.push(vec![styled(" The end ", theme.badge_style(ColorRole::Sync))]);
                 let (right, answered) = lesson.score;
                 if answered > 0 {
                     let score = format!("You predicted {right} of {answered} right.");

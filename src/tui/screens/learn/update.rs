@@ -54,7 +54,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
         match to {
-            SelectionMove::Right => return open_or_advance(model),
+            SelectionMove::Right => return open_or_advance_lesson(model),
             SelectionMove::Left => {}
             _ => {
                 let total = model.learn.matching_lessons().len();
@@ -64,14 +64,14 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         return Vec::new();
     };
     match to {
-        SelectionMove::Right => return open_or_advance(model),
+        SelectionMove::Right => return open_or_advance_lesson(model),
         SelectionMove::Left => return vec![Cmd::Lesson(LessonReaderAction::Back)],
         SelectionMove::First => return vec![Cmd::Lesson(LessonReaderAction::Restart)],
         SelectionMove::Up | SelectionMove::Down if awaits_answer(lesson) => {
             let (choices, last) =
                 (model.learn.choice_count(lesson), model.learn.choice_count(lesson).saturating_sub(1));
             let choice = match chosen_answer(lesson) {
-                Some(now) => to.apply(now, choices, 1),
+                Some(now) => to.target_index(now, choices, 1),
                 None if to == SelectionMove::Up => last,
                 None => 0,
             };
@@ -89,7 +89,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
 }
 
 /// Searches for a lesson, or in a lesson for a term.
-pub(super) fn search(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_search(model: &mut Model) -> Vec<Cmd> {
     if model.view.lesson.is_some() {
         return open_help(model);
     }
@@ -98,7 +98,7 @@ pub(super) fn search(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the selected lesson, or continues the open one.
-pub(super) fn open_or_advance(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
         return model.learn.selected_lesson().map_or_else(Vec::new, |demo| open_lesson(model, demo));
@@ -238,7 +238,7 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     };
     if is_missed || model.learn.focus.as_ref() != Some(&lesson.focus) {
         model.learn.focus = Some(lesson.focus.clone());
-        apply_focus(model, &lesson.focus);
+        select_lesson_focus(model, &lesson.focus);
     }
     let revealed = lesson.pages.last().is_some_and(|page| page.is_revealed);
     let now = (lesson.scene, lesson.pages.len(), revealed);
@@ -256,7 +256,7 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
 }
 
 /// Selects what the lesson shows, also on the other screens.
-fn apply_focus(model: &mut Model, focus: &LessonFocus) {
+fn select_lesson_focus(model: &mut Model, focus: &LessonFocus) {
     match focus {
         LessonFocus::Partition(name) => {
             model.cluster.list.select_item(name.clone());
@@ -272,8 +272,8 @@ fn apply_focus(model: &mut Model, focus: &LessonFocus) {
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
-        model.learn.list.index = list::row_at(&model.learn, frame, click.at)?;
-        return Some(if click.is_double { open_or_advance(model) } else { Vec::new() });
+        model.learn.list.index = list::lesson_index_at(&model.learn, frame, click.at)?;
+        return Some(if click.is_double { open_or_advance_lesson(model) } else { Vec::new() });
     };
     let area = look::layout(frame, lesson.lesson.scenes.len()).text;
     if !awaits_answer(lesson) || !area.contains(click.at.into()) {

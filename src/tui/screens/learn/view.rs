@@ -104,18 +104,18 @@ pub fn screen_for_focus(focus: &LessonFocus) -> Screen {
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(lesson) = &view.lesson else {
-        list::draw(pen, &model.learn, frame);
+        list::draw_lesson_list(pen, &model.learn, frame);
         return;
     };
     let layout = layout(frame, lesson.lesson.scenes.len());
     if frame.width > WidthBreakpoint::Narrow {
-        pen.draw_pane(layout.panel, &lesson.lesson.title, &[], true);
+        pen.draw_pane_border(layout.panel, &lesson.lesson.title, &[], true);
         draw_steps(pen, lesson, layout.steps);
     }
     draw_text(pen, lesson, model.learn.scroll, layout.text);
     draw_cluster_pane(pen, model, view, lesson, layout.cluster_pane, frame);
     if layout.activity.height > 1 {
-        activity::draw(pen, view, layout.activity);
+        activity::draw_client_activity(pen, view, layout.activity);
     }
 }
 
@@ -146,7 +146,7 @@ fn draw_text(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, area: Rect) 
         pen.draw_styled(area.x, y, area.width, row);
     }
     if below > 0 {
-        let more = pen.theme.key_hint(glyphs::ENTER, " more ");
+        let more = pen.theme.styled_key_hint(glyphs::ENTER, " more ");
         let y = area.bottom().saturating_sub(1);
         pen.clear(Rect { y, height: 1, ..area }, ThemeBackgroundRole::Canvas);
         pen.draw_styled(area.x, y, area.width, &more);
@@ -177,7 +177,7 @@ fn draw_cluster_pane(
         _ => "time runs".to_owned(),
     };
     let (title, time) = ([styled(name, theme.bold(ColorRole::Text))], [styled(time, theme.fg(ColorRole::Dim))]);
-    pen.draw_rule(area.x, area.right().saturating_sub(1), area.y, &title, &time);
+    pen.draw_titled_rule(area.x, area.right().saturating_sub(1), area.y, &title, &time);
     draw_embedded_screen(pen, model, view, lesson, cluster_pane_layout(frame, lesson.lesson.scenes.len()));
 }
 
@@ -215,7 +215,8 @@ pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: Scree
         (frame.area.x + u16::from(frame.width != WidthBreakpoint::Narrow), frame.headline, frame.area.right() - 1);
     let (step, steps) = (lesson.scene + 1, lesson.lesson.scenes.len());
     let title = lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
-    let mut pieces: Vec<StyledText<'_>> = vec![styled(format!(" {step} / {steps} "), theme.badge(ColorRole::Focus))];
+    let mut pieces: Vec<StyledText<'_>> =
+        vec![styled(format!(" {step} / {steps} "), theme.badge_style(ColorRole::Focus))];
     if lesson.is_away {
         pieces.push(styled(" You are elsewhere.", theme.bold(ColorRole::Lag)));
         pieces.push(styled(" →", theme.bold(ColorRole::Focus)));
@@ -232,8 +233,8 @@ pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: Scree
     let cells = end.saturating_sub(at).min(40);
     if cells >= 12 && !lesson.is_away {
         let done = u16::try_from(usize::from(cells) * played / beats.max(1)).unwrap_or(cells).min(cells);
-        let after = pen.repeat_glyph(at, y, done, "━", theme.fg(ColorRole::Focus));
-        pen.repeat_glyph(after, y, cells - done, "─", theme.fg(ColorRole::Line));
+        let after = pen.draw_repeated_glyph(at, y, done, "━", theme.fg(ColorRole::Focus));
+        pen.draw_repeated_glyph(after, y, cells - done, "─", theme.fg(ColorRole::Line));
     }
 }
 

@@ -44,14 +44,14 @@ impl QuizVotes {
     }
 
     /// The choice that is being counted.
-    pub(crate) fn edited_choice(&self, lesson: &LessonView) -> Option<usize> {
+    pub(crate) fn choice_being_counted(&self, lesson: &LessonView) -> Option<usize> {
         self.counting.filter(|counting| counting.question == question_id(lesson)).map(|counting| counting.choice)
     }
 
     /// A key at a question with this many choices; `None` if it is not for the count.
     pub(crate) fn on_key(&mut self, lesson: &LessonView, choices: usize, code: KeyCode) -> Option<Vec<Cmd>> {
         let question = question_id(lesson);
-        let choice = self.edited_choice(lesson);
+        let choice = self.choice_being_counted(lesson);
         let to = match (choice, code) {
             (None, KeyCode::Char('#')) => {
                 self.counts.insert(question, vec![0; choices]);
@@ -114,7 +114,7 @@ impl QuizVotes {
     pub fn draw_bar(&self, pen: &mut Pen<'_>, lesson: &LessonView, choice: usize, row: Rect, role: ColorRole) {
         let Some(votes) = self.counts(lesson) else { return };
         let (count, all) = (votes[choice], votes.iter().sum::<u32>());
-        let is_counted = self.edited_choice(lesson) == Some(choice);
+        let is_counted = self.choice_being_counted(lesson) == Some(choice);
         let theme = pen.theme;
         let number = match (is_counted, count) {
             (true, 0) => " ▏ how many hands?".to_owned(),
@@ -124,7 +124,7 @@ impl QuizVotes {
         };
         let room = u32::from(row.width.saturating_sub(width(&number)));
         let bar = u16::try_from(room * count / all.max(1)).unwrap_or(row.width);
-        pen.repeat_glyph(row.x, row.y, bar, "▆", theme.fg(role));
+        pen.draw_repeated_glyph(row.x, row.y, bar, "▆", theme.fg(role));
         let role = if is_counted { ColorRole::Focus } else { role };
         pen.draw_text(row.x + bar, row.y, row.width.saturating_sub(bar), &number, theme.bold(role));
     }

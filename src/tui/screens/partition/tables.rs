@@ -14,7 +14,13 @@ use ratatui::layout::Rect;
 pub const PANES: u8 = 3;
 
 /// Draws as many of the three as fit, starting with `pane`.
-pub(super) fn draw(pen: &mut Pen<'_>, detail: &PartitionDetailView, pane: u8, area: Rect, frame: ScreenLayout) {
+pub(super) fn draw_partition_tables(
+    pen: &mut Pen<'_>,
+    detail: &PartitionDetailView,
+    pane: u8,
+    area: Rect,
+    frame: ScreenLayout,
+) {
     if area.height < 2 {
         return;
     }
@@ -216,7 +222,7 @@ fn draw_producers(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
 
 fn transaction_status(producer: &ProducerDetailView, cells: u16) -> (String, ColorRole) {
     let id = producer.transactional_id.as_ref().map(|id| truncate_middle(id, cells / 2).into_owned());
-    match (id, producer.state.summary.open_transaction_offset()) {
+    match (id, producer.state.summary.transaction_start_offset()) {
         (Some(id), Some(first)) => (format!("{id} open, first {}", format_offset(first)), ColorRole::Lag),
         (None, Some(first)) => (format!("open, first {}", format_offset(first)), ColorRole::Lag),
         (Some(id), None) => (format!("{id}, none open"), ColorRole::Dim),

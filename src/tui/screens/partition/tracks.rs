@@ -66,13 +66,13 @@ fn epoch_spans(replica: &ReplicaLogView, axis: &OffsetAxis) -> Vec<(i32, i64, i6
 }
 
 /// The offsets that compaction has removed.
-fn draw_compacted(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayout, axis: &OffsetAxis) {
+fn draw_compacted_offsets(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayout, axis: &OffsetAxis) {
     let end = replica.log_end.unwrap_or(0);
     for (from, to) in replica.compacted_ranges() {
         let columns = axis.columns_of(from.max(axis.from), to.min(end));
         let cells = columns.end.saturating_sub(columns.start);
         for y in track.y..track.y + track.height {
-            pen.repeat_glyph(columns.start, y, cells, "·", pen.theme.fg(ColorRole::Faint));
+            pen.draw_repeated_glyph(columns.start, y, cells, "·", pen.theme.fg(ColorRole::Faint));
         }
         if cells > width(COMPACTED) + 1 {
             pen.draw_text(
@@ -86,7 +86,7 @@ fn draw_compacted(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRo
     }
 }
 
-pub(super) fn draw(
+pub(super) fn draw_replica_logs(
     pen: &mut Pen<'_>,
     model: &Model,
     view: &ClusterView,
@@ -104,7 +104,7 @@ pub(super) fn draw(
         draw_replica_name(pen, view, detail, replica, track, selected == Some(track.index), frame);
         let dead = if view.host.attached.is_some() { LAST_REPORTED_LABEL } else { NOT_READ_LABEL };
         draw_log(pen, replica, track, axis, dead);
-        draw_compacted(pen, replica, track, axis);
+        draw_compacted_offsets(pen, replica, track, axis);
         draw_log_end(pen, detail, replica, track, layout);
         if frame.is_lesson_view && track.height > 2 {
             draw_annotations(pen, detail, replica, track, axis);
@@ -131,7 +131,7 @@ fn draw_offset_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionScr
     pen.draw_text(frame.body.x + 1, layout.ruler, 8, "OFFSET", theme.fg(ColorRole::Faint));
     let every = axis.tick_interval();
     if let Some(y) = layout.marks {
-        pen.repeat_glyph(axis.x, y, axis.cells, "─", theme.fg(ColorRole::Line));
+        pen.draw_repeated_glyph(axis.x, y, axis.cells, "─", theme.fg(ColorRole::Line));
     }
     let mut at = axis.from.div_euclid(every) * every;
     while at < axis.end_offset() {
@@ -159,7 +159,7 @@ fn draw_replica_name(
     frame: ScreenLayout,
 ) {
     let theme = pen.theme;
-    let mark = mark::for_replica(replica.role);
+    let mark = mark::replica_indicator(replica.role);
     let card = view.brokers.iter().find(|card| card.id == replica.broker);
     let has_cut = replica.role != ReplicaSyncStatus::InSync && truncated_range(detail, replica).is_some();
     let is_cutting = replica.diverges_at.is_some() || has_cut;
@@ -167,7 +167,7 @@ fn draw_replica_name(
         && replica.diverges_at.is_some()
         && card.is_some_and(|card| card.state.is_responsive());
     let word = match (replica.role, card.map(|card| &card.state)) {
-        _ if is_stale_leader && is_truncation_before(detail, TruncationStage::FindingDivergence) => "cut off",
+        _ if is_stale_leader && is_before_truncation_stage(detail, TruncationStage::FindingDivergence) => "cut off",
         (ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete, _) => mark.label,
         (_, Some(BrokerState::Starting)) => "starting",
         _ if is_cutting => "truncating",
@@ -210,7 +210,7 @@ fn draw_replica_name(
     }
 }
 
-fn is_truncation_before(detail: &PartitionDetailView, stage: TruncationStage) -> bool {
+fn is_before_truncation_stage(detail: &PartitionDetailView, stage: TruncationStage) -> bool {
     detail.truncation.as_ref().is_some_and(|truncation| truncation.stage < stage)
 }
 
@@ -230,19 +230,25 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayou
     let unknown_end = if replica.epochs.is_empty() { end } else { replica.epochs[0].1.min(end) };
     for column in axis.columns_of(replica.log_start, unknown_end) {
         for y in rows.clone() {
-            pen.draw_text(column, y, 1, " ", theme.badge(ColorRole::Faint));
+            pen.draw_text(column, y, 1, " ", theme.badge_style(ColorRole::Faint));
         }
     }
     if replica.epochs.is_empty() && matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete) {
         let columns = axis.columns_of(replica.log_start, end);
         let available = columns.end.saturating_sub(columns.start + 1);
-        pen.draw_text(columns.start + 1, track.y + track.height / 2, available, dead, theme.badge(ColorRole::Faint));
+        pen.draw_text(
+            columns.start + 1,
+            track.y + track.height / 2,
+            available,
+            dead,
+            theme.badge_style(ColorRole::Faint),
+        );
     }
     for (epoch, from, to) in &known {
         let columns = axis.columns_of(*from, *to);
         let cells = columns.end.saturating_sub(columns.start);
         for y in rows.clone() {
-            pen.repeat_glyph(columns.start, y, cells, " ", theme.epoch_style(*epoch));
+            pen.draw_repeated_glyph(columns.start, y, cells, " ", theme.epoch_style(*epoch));
         }
     }
     let heads = replica.batches.as_deref().unwrap_or_default();
@@ -389,7 +395,7 @@ fn draw_divergent_tail(
     let top = if has_regrown { track.y + track.height - 1 } else { track.y };
     for y in top..track.y + track.height {
         pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::theme::ThemeBackgroundRole::Canvas);
-        pen.repeat_glyph(columns.start, y, cells, glyphs::CUT, theme.fg(ColorRole::Dead));
+        pen.draw_repeated_glyph(columns.start, y, cells, glyphs::CUT, theme.fg(ColorRole::Dead));
         if word != ONLY_HERE_LABEL {
             pen.draw_text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));
         }
@@ -401,9 +407,9 @@ fn draw_divergent_tail(
     let beside = columns.end + u16::from(!has_regrown);
     let x = if cells >= width(&chip) + 2 { columns.start + 2 } else { beside };
     if x + width(&chip) <= axis.end_column() {
-        pen.draw_text(x, y, width(&chip), &chip, theme.badge(ColorRole::Dead));
+        pen.draw_text(x, y, width(&chip), &chip, theme.badge_style(ColorRole::Dead));
     } else {
-        pen.draw_text_right(axis.x, columns.start, y, &chip, theme.badge(ColorRole::Dead));
+        pen.draw_text_right(axis.x, columns.start, y, &chip, theme.badge_style(ColorRole::Dead));
     }
 }
 
@@ -445,7 +451,7 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
         }
     }
     let (Some(stable), Some(column)) = (stable, stable_at) else { return };
-    let owner = detail.producers.iter().find(|producer| producer.state.summary.open_transaction_offset().is_some());
+    let owner = detail.producers.iter().find(|producer| producer.state.summary.transaction_start_offset().is_some());
     let owner = owner.map(|producer| match &producer.transactional_id {
         Some(id) => id.to_string(),
         None => producer.state.summary.producer_id.to_string(),
@@ -465,7 +471,7 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
         let cells = styled_width(&pieces);
         if column + 1 >= axis.x + cells && column < end {
             pen.draw_styled(column + 1 - cells, y, cells, &pieces);
-            pen.repeat_glyph(column + 1, y, end.saturating_sub(column + 1), "─", line);
+            pen.draw_repeated_glyph(column + 1, y, end.saturating_sub(column + 1), "─", line);
             return;
         }
     }

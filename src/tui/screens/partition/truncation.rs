@@ -22,7 +22,7 @@ fn step_number(stage: TruncationStage) -> u8 {
 }
 
 /// Draws the steps. `replayed` is highlighted instead of the present one.
-pub(super) fn draw(
+pub(super) fn draw_truncation_steps(
     pen: &mut Pen<'_>,
     detail: &PartitionDetailView,
     truncation: &TruncationView,
@@ -83,7 +83,7 @@ fn draw_step(
 ) {
     let theme = pen.theme;
     let (border, head) = if is_current {
-        (theme.fg(ColorRole::Lag), theme.badge(ColorRole::Lag))
+        (theme.fg(ColorRole::Lag), theme.badge_style(ColorRole::Lag))
     } else {
         (theme.fg(ColorRole::Line), theme.fg(ColorRole::Dim))
     };
@@ -97,24 +97,24 @@ fn draw_step(
     let new = theme.epoch_style(truncation.leader_epoch);
     let leader = truncation.leader.or(detail.leader).map_or("–".to_owned(), |leader| leader.to_string());
     pen.draw_text(inside.x, y, 4, &format!("{} {leader}", glyphs::LEADER), theme.fg(ColorRole::Lead));
-    pen.repeat_glyph(bar.x, y, shared, " ", old);
-    pen.repeat_glyph(bar.x + shared, y, bar.width - shared, " ", new);
+    pen.draw_repeated_glyph(bar.x, y, shared, " ", old);
+    pen.draw_repeated_glyph(bar.x + shared, y, bar.width - shared, " ", new);
     let y = y + 1;
     let (glyph, role) = if step == 4 { (glyphs::ALIVE, ColorRole::Sync) } else { (glyphs::STARTING, ColorRole::Lag) };
     pen.draw_text(inside.x, y, 4, &format!("{glyph} {}", truncation.broker), theme.fg(role));
-    pen.repeat_glyph(bar.x, y, shared, " ", old);
+    pen.draw_repeated_glyph(bar.x, y, shared, " ", old);
     let x = bar.x + shared;
     match step {
-        1 => _ = pen.repeat_glyph(x, y, extra, " ", old),
+        1 => _ = pen.draw_repeated_glyph(x, y, extra, " ", old),
         2 => {
             pen.draw_text(x, y, 1, glyphs::ATTENTION, old);
-            pen.repeat_glyph(x + 1, y, extra.saturating_sub(1), "?", old);
+            pen.draw_repeated_glyph(x + 1, y, extra.saturating_sub(1), "?", old);
         }
         3 => {
             pen.draw_text(x, y, 1, "⇤", theme.bold(ColorRole::Dead));
-            pen.repeat_glyph(x + 1, y, extra.saturating_sub(1), glyphs::CUT, theme.fg(ColorRole::Dead));
+            pen.draw_repeated_glyph(x + 1, y, extra.saturating_sub(1), glyphs::CUT, theme.fg(ColorRole::Dead));
         }
-        _ => _ = pen.repeat_glyph(x, y, bar.width - shared, " ", new),
+        _ => _ = pen.draw_repeated_glyph(x, y, bar.width - shared, " ", new),
     }
     let from = y + 1 + u16::from(is_spacious);
     let style = theme.fg(if is_current { ColorRole::Text } else { ColorRole::Dim });

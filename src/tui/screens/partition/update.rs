@@ -27,7 +27,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     match to {
         SelectionMove::Left | SelectionMove::Right => select_adjacent_partition(model, to == SelectionMove::Right),
         SelectionMove::Up | SelectionMove::Down => return move_replica_selection(model, to),
-        SelectionMove::PageUp | SelectionMove::PageDown => scroll(model, to == SelectionMove::PageDown, 2),
+        SelectionMove::PageUp | SelectionMove::PageDown => scroll_offset_axis(model, to == SelectionMove::PageDown, 2),
         SelectionMove::First => {
             let starts = model
                 .view
@@ -80,7 +80,7 @@ pub(crate) fn open(model: &mut Model) -> Vec<Cmd> {
         model.cluster.expanded_topics.extend(name.is_internal().then(|| Arc::clone(&name.topic)));
     }
     model.screen = Screen::Partition;
-    model.cluster.leave_timeline();
+    model.cluster.focus_partitions();
     model.cluster.list.filter_input = None;
     model.pending_confirm = None;
     follow_log_end(model);
@@ -100,7 +100,7 @@ pub(crate) fn open_at_offset(model: &mut Model, name: Option<PartitionName>, off
 }
 
 fn select_partition(model: &mut Model, name: PartitionName) {
-    model.cluster.leave_timeline();
+    model.cluster.focus_partitions();
     model.cluster.list.select_item(name);
     model.partition.replay_since_ms = None;
     follow_log_end(model);
@@ -122,9 +122,9 @@ fn move_replica_selection(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let Some(detail) = snapshot.partition_detail.as_deref().filter(|detail| !detail.replicas.is_empty()) else {
         return Vec::new();
     };
-    let next = selected_replica_index(model, detail).map_or(0, |now| to.apply(now, detail.replicas.len(), 1));
+    let next = selected_replica_index(model, detail).map_or(0, |now| to.target_index(now, detail.replicas.len(), 1));
     model.cluster.broker = Some(detail.replicas[next].broker);
-    changes::request_broker_preview(model)
+    changes::request_broker_forecast(model)
 }
 
 fn follow_log_end(model: &mut Model) {
@@ -138,7 +138,7 @@ fn go_to_offset(model: &mut Model, offset: i64) {
 }
 
 /// Moves the axis by a part of its length.
-fn scroll(model: &mut Model, is_forward: bool, part: u64) {
+fn scroll_offset_axis(model: &mut Model, is_forward: bool, part: u64) {
     let each = if model.partition.shows_single_records { SINGLE_CELLS } else { 1 };
     let length = model.partition.per_cell.max(1).saturating_mul(u64::from((model.partition.cells / each).max(4)));
     let by = i64::try_from(length / part).unwrap_or(i64::MAX / 4).max(1);
@@ -204,7 +204,7 @@ pub(crate) fn update_axis(model: &mut Model) {
         Some(zoom) => zoom,
         // A lesson writes only a few records in each step, so the log needs no room to grow.
         None if frame.is_lesson_view && offset_axis::is_short_log(detail, cells) => 1,
-        None => offset_axis::auto_scale(detail, cells, model.partition.per_cell),
+        None => offset_axis::auto_offsets_per_cell(detail, cells, model.partition.per_cell),
     };
     let is_automatic = model.partition.zoom.is_none() && model.partition.pinned.is_none();
     model.partition.cells_per_offset = match model.partition.shows_single_records {
@@ -215,7 +215,7 @@ pub(crate) fn update_axis(model: &mut Model) {
     let in_view = if model.partition.shows_single_records { cells / SINGLE_CELLS } else { cells };
     model.partition.from = match model.partition.pinned {
         Some(from) => from,
-        None => offset_axis::start_when_following(detail, in_view, model.partition.per_cell),
+        None => offset_axis::start_offset_when_following(detail, in_view, model.partition.per_cell),
     };
 }
 
@@ -224,7 +224,7 @@ pub(super) fn on_wheel(model: &mut Model, _: ScreenLayout, wheel: MouseWheel) ->
     if wheel.with_control {
         step_zoom(model, wheel.is_up)
     } else {
-        scroll(model, !wheel.is_up, 8)
+        scroll_offset_axis(model, !wheel.is_up, 8)
     }
     Vec::new()
 }
@@ -238,7 +238,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
             model.cluster.broker = Some(broker);
             return Some(match click.is_double {
                 true => changes::open_actions(model),
-                false => changes::request_broker_preview(model),
+                false => changes::request_broker_forecast(model),
             });
         }
         PartitionClickTarget::Previous => select_adjacent_partition(model, false),

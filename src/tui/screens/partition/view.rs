@@ -78,9 +78,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let PartitionScreen { from, per_cell, cells_per_offset, .. } = model.partition;
     let axis = OffsetAxis { x: layout.x, cells: layout.cells, from, per_cell, cells_per_offset };
     draw_summary(pen, detail, &axis, &layout, frame, is_log_unrecorded(view, detail));
-    tracks::draw(pen, model, view, detail, &axis, &layout, frame);
+    tracks::draw_replica_logs(pen, model, view, detail, &axis, &layout, frame);
     if let Some(truncation) = detail.truncation.as_ref().filter(|_| layout.truncation.height > 0) {
-        truncation::draw(
+        truncation::draw_truncation_steps(
             pen,
             detail,
             truncation,
@@ -89,7 +89,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
             frame,
         );
     }
-    tables::draw(pen, detail, model.partition.pane, layout.tables, frame);
+    tables::draw_partition_tables(pen, detail, model.partition.pane, layout.tables, frame);
 }
 
 /// Whether the content of the logs is unknown because it was not recorded at the time that is shown.

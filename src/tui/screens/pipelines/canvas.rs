@@ -203,7 +203,7 @@ pub(super) fn draw_edges(
         let style = if waits { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::SyncLow) };
         pen.draw_text(one.to.0, one.to.1, 1, "►", style);
     }
-    draw_labels(pen, pipelines, plan, &drawn, &wires);
+    draw_traffic_labels(pen, pipelines, plan, &drawn, &wires);
 }
 
 fn visible_segments<'a>(plan: &'a PipelineGraphLayout, grid: &GraphNodeGrid) -> Vec<VisibleEdgeSegment<'a>> {
@@ -229,7 +229,7 @@ fn visible_segments<'a>(plan: &'a PipelineGraphLayout, grid: &GraphNodeGrid) -> 
 }
 
 /// Writes the traffic of each line beside it, if there is room.
-fn draw_labels(
+fn draw_traffic_labels(
     pen: &mut Pen<'_>,
     pipelines: &PipelineGraph,
     plan: &PipelineGraphLayout,

@@ -7,7 +7,7 @@ use crate::pen::{Pen, truncate_middle, wrap};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::{
     ClusterView, PartitionSeverity, PipelineApplication, PipelineEdge, PipelineGraph, PipelineTopic,
-    format_client_metrics,
+    labeled_client_metrics,
 };
 use ratatui::layout::Rect;
 
@@ -74,7 +74,7 @@ pub(super) fn node_summary(pipelines: &PipelineGraph, node: &SelectablePipelineN
     }
 }
 
-pub(super) fn draw(
+pub(super) fn draw_node_details(
     pen: &mut Pen<'_>,
     view: &ClusterView,
     pipelines: &PipelineGraph,
@@ -133,7 +133,7 @@ fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> No
         let named = one.processes.iter().map(|process| format!("{} ({})", process.name, process.pid));
         lines.push(("process", named.collect::<Vec<_>>().join(", "), ColorRole::Text));
     }
-    lines.extend(format_client_metrics(&one.measured).into_iter().map(|(name, value)| (name, value, ColorRole::Text)));
+    lines.extend(labeled_client_metrics(&one.measured).into_iter().map(|(name, value)| (name, value, ColorRole::Text)));
     let own: Vec<&str> = one.writes.iter().filter(|edge| edge.own).map(|edge| &*edge.topic).collect();
     if !own.is_empty() {
         lines.push(("its own", own.join(", "), ColorRole::Text));

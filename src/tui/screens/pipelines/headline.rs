@@ -10,7 +10,7 @@ use kafkarium_observer::view::{ClusterView, ExplanationSubject, PipelineBottlene
 use std::sync::Arc;
 
 /// The headline of the screen if the cluster has no problem.
-pub(super) fn for_pipelines(view: &ClusterView) -> Option<StatusHeadline> {
+pub(super) fn pipelines_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let pipelines = view.pipelines.as_deref()?;
     match &pipelines.bottleneck {
         Some(bottleneck) => Some(bottleneck_headline(bottleneck)),
@@ -43,7 +43,7 @@ fn bottleneck_headline(bottleneck: &PipelineBottleneck) -> StatusHeadline {
             ],
         ],
     )
-    .with_subject(ExplanationSubject::Application(Arc::clone(application)))
+    .with_explanation_subject(ExplanationSubject::Application(Arc::clone(application)))
 }
 
 /// The application with the longest throttle time, because it exceeds a quota.
@@ -69,7 +69,7 @@ fn throttled_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
             ],
         ],
     );
-    Some(text.with_subject(ExplanationSubject::Application(Arc::clone(name))))
+    Some(text.with_explanation_subject(ExplanationSubject::Application(Arc::clone(name))))
 }
 
 fn healthy_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {

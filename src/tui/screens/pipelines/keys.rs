@@ -12,7 +12,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(3, "b", update::browse_key_hint),
-    key_binding("t", "input and output records", update::toggle_sampling)
+    key_binding("t", "input and output records", update::toggle_record_sampling)
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(4, "t", update::sampling_hint),

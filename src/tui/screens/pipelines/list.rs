@@ -9,7 +9,7 @@
 //! Invariants: each item has one row, under the first one that it gets records from. Items without a row are counted.
 
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
-use super::records::active_sampling;
+use super::records::sampled_application;
 use super::{SelectablePipelineNode, details, records};
 use crate::layout::ScreenLayout;
 use crate::list::{VisibleListRange, visible_range};
@@ -130,7 +130,7 @@ fn row_summary<'a>(pipelines: &'a PipelineGraph, row: &PipelineTreeRow) -> (Opti
 }
 
 /// Draws the list, and the details of the selected item.
-pub(super) fn draw(
+pub(super) fn draw_list_and_details(
     pen: &mut Pen<'_>,
     model: &Model,
     view: &ClusterView,
@@ -173,15 +173,15 @@ pub(super) fn draw(
         pen.draw_text(at, y, area.right().saturating_sub(at), &text, theme.fg(ColorRole::Dim));
         y += 1;
     }
-    pen.draw_more_line(area.x + 1, y, area.width, shown.below);
+    pen.draw_hidden_row_count(area.x + 1, y, area.width, shown.below);
     y += u16::from(shown.below > 0);
     let below = Rect { y, height: area.bottom().saturating_sub(y), ..area };
     if below.height > 1 {
         pen.draw_heading(below, below.y, selected.name().to_string(), &[]);
         let inside = Rect { y: below.y + 1, height: below.height - 1, ..below };
-        match active_sampling(model, selected) {
-            Some((tapping, name)) => records::draw(pen, view, tapping, name, inside),
-            None => details::draw(pen, view, pipelines, selected, inside),
+        match sampled_application(model, selected) {
+            Some((tapping, name)) => records::draw_sampled_records(pen, view, tapping, name, inside),
+            None => details::draw_node_details(pen, view, pipelines, selected, inside),
         }
     }
 }

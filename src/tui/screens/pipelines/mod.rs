@@ -27,7 +27,7 @@ const SAMPLES: usize = 16;
 /// The name, keys and handlers of the Pipelines screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Pipelines",
-    tab: key_binding("8", "pipelines", |model| super::show(model, Screen::Pipelines)),
+    tab: key_binding("8", "pipelines", |model| super::show_screen(model, Screen::Pipelines)),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Less,
@@ -39,7 +39,7 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     filter_prompt: update::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,
-    headline: headline::for_pipelines,
+    headline: headline::pipelines_headline,
     draw: view::draw,
     ..super::DEFAULTS
 };

@@ -7,7 +7,7 @@
 use super::SelectablePipelineNode;
 use super::state::PipelineSamplePaneState;
 use crate::model::Model;
-use crate::pen::{Pen, to_single_line, truncate_middle, truncate_words, width};
+use crate::pen::{Pen, to_single_line, truncate_at_word_boundary, truncate_middle, width};
 use crate::screens::records::format_timestamp;
 use crate::theme::ColorRole;
 use crate::widgets::json;
@@ -33,7 +33,13 @@ pub(super) fn format_topics(sampling: &PipelineSamplePaneState, name: &str) -> S
 }
 
 /// Draws them, the newest first.
-pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, sampling: &PipelineSamplePaneState, name: &str, area: Rect) {
+pub(super) fn draw_sampled_records(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    sampling: &PipelineSamplePaneState,
+    name: &str,
+    area: Rect,
+) {
     let theme = pen.theme;
     let tap = match sampling.result_for(name) {
         Some(Ok(tap)) => tap,
@@ -42,7 +48,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, sampling: &PipelineSam
     };
     let mut rows = area;
     if let Some(note) = tap.notes.first().filter(|_| area.height > 2) {
-        pen.draw_text(area.x, area.y, area.width, &truncate_words(note, area.width), theme.fg(ColorRole::Dim));
+        pen.draw_text(
+            area.x,
+            area.y,
+            area.width,
+            &truncate_at_word_boundary(note, area.width),
+            theme.fg(ColorRole::Dim),
+        );
         rows = Rect { y: area.y + 1, height: area.height - 1, ..area };
     }
     if tap.passages.is_empty() {
@@ -150,7 +162,7 @@ fn format_value(value: Option<&str>) -> String {
 }
 
 /// The application whose records are shown, if any. The past has none.
-pub(super) fn active_sampling<'a>(
+pub(super) fn sampled_application<'a>(
     model: &'a Model,
     selected: &'a SelectablePipelineNode,
 ) -> Option<(&'a PipelineSamplePaneState, &'a str)> {

@@ -44,7 +44,7 @@ fn list_node_after_move(
     match to {
         SelectionMove::Left => rows[at].from.clone(),
         SelectionMove::Right => rows.iter().find(|row| row.from.as_ref() == Some(selected)).map(|row| row.node.clone()),
-        _ => rows.get(to.apply(at, rows.len(), 5)).map(|row| row.node.clone()),
+        _ => rows.get(to.target_index(at, rows.len(), 5)).map(|row| row.node.clone()),
     }
 }
 
@@ -66,7 +66,7 @@ fn node_after_move(
             let mut column: Vec<&PipelineGraphPosition> = nodes().filter(|slot| slot.column == here.column).collect();
             column.sort_by_key(|slot| slot.row);
             let at = column.iter().position(|slot| slot.row == here.row)?;
-            column.get(to.apply(at, column.len(), 5)).copied()
+            column.get(to.target_index(at, column.len(), 5)).copied()
         }
     };
     found?.node.clone()
@@ -132,7 +132,7 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn browse_topic(model: &mut Model) -> Vec<Cmd> {
     let Some(SelectablePipelineNode::Topic(name)) = selected_node(model) else { return Vec::new() };
     model.screen = Screen::Topics;
-    records::open(model, &name)
+    records::open_topic_records(model, &name)
 }
 
 /// What `t` does, in a word.
@@ -145,7 +145,7 @@ pub(super) fn sampling_hint(model: &Model) -> &'static str {
 }
 
 /// Shows records before and after the selected application, or its traffic again.
-pub(super) fn toggle_sampling(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_record_sampling(model: &mut Model) -> Vec<Cmd> {
     // The bottleneck may be another application when the records arrive.
     model.pipelines.chosen = selected_node(model);
     model.pipelines.sampling = match model.pipelines.sampling {

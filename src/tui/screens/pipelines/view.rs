@@ -10,7 +10,7 @@
 
 use super::canvas::{self, GraphNodeGrid};
 use super::layout::PipelineGraphLayout;
-use super::records::active_sampling;
+use super::records::sampled_application;
 use super::{SelectablePipelineNode, details, list, records};
 use crate::glyphs;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
@@ -55,13 +55,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         return draw_empty_state(pen, view, frame.body);
     };
     if uses_list_layout(frame) {
-        return list::draw(pen, model, view, &selected, frame);
+        return list::draw_list_and_details(pen, model, view, &selected, frame);
     }
     let theme = pen.theme;
     let plan = PipelineGraphLayout::new(pipelines);
     let grid = GraphNodeGrid::new(&plan, graph_area(frame), Some(&selected));
     let (panel, left, right) = panel_areas(frame);
-    pen.draw_pane(panel, "Producers and consumers", &hidden_nodes_summary(pen, &plan, &grid), true);
+    pen.draw_pane_border(panel, "Producers and consumers", &hidden_nodes_summary(pen, &plan, &grid), true);
     canvas::draw_edges(pen, pipelines, &plan, &grid);
     for slot in &plan.slots {
         if let (Some(node), Some(cells)) = (&slot.node, grid.box_area(slot)) {
@@ -69,16 +69,16 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         }
     }
     let details = [styled(details::node_kind(pipelines, &selected), theme.fg(ColorRole::Dim))];
-    let inside = pen.draw_pane(left, selected.name(), &details, false);
-    details::draw(pen, view, pipelines, &selected, inside);
-    if let Some((sampling, name)) = active_sampling(model, &selected) {
+    let inside = pen.draw_pane_border(left, selected.name(), &details, false);
+    details::draw_node_details(pen, view, pipelines, &selected, inside);
+    if let Some((sampling, name)) = sampled_application(model, &selected) {
         let (topics, available) =
             (records::format_topics(sampling, name), right.width.saturating_sub(width(name) + 24));
         let details = [styled(truncate_middle(&topics, available), theme.fg(ColorRole::Dim))];
-        let inside = pen.draw_pane(right, &format!("Records passing {name}"), &details, false);
-        return records::draw(pen, view, sampling, name, inside);
+        let inside = pen.draw_pane_border(right, &format!("Records passing {name}"), &details, false);
+        return records::draw_sampled_records(pen, view, sampling, name, inside);
     }
-    let inside = pen.draw_pane(right, "What passes", &[], false);
+    let inside = pen.draw_pane_border(right, "What passes", &[], false);
     details::draw_traffic(pen, pipelines, &selected, inside);
 }
 
@@ -124,7 +124,8 @@ fn draw_node(
         SelectablePipelineNode::Topic(name) => pipelines.topics.iter().find(|topic| topic.name == *name),
         SelectablePipelineNode::Application(_) => None,
     };
-    let health = topic.map(|topic| mark::for_severity(topic.severity)).map(|mark| (mark.glyph, mark.role));
+    let health =
+        topic.map(|topic| mark::partition_health_indicator(topic.severity)).map(|mark| (mark.glyph, mark.role));
     if let Some((_, role)) = health.filter(|_| !is_selected) {
         // Topics store data.
         for y in inside.y..inside.bottom() {

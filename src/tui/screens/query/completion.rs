@@ -66,7 +66,7 @@ pub struct JsonFieldCompletions {
 
 impl JsonFieldCompletions {
     /// Finds the fields of a record.
-    pub fn add_record(&mut self, record: &DisplayRecord) {
+    pub fn add_record_fields(&mut self, record: &DisplayRecord) {
         for (column, text) in [("key", &record.key), ("value", &record.value)] {
             let json = text.as_deref().filter(|text| text.starts_with(['{', '[']));
             if let Some(json) = json.and_then(|text| serde_json::from_str(text).ok()) {
@@ -216,7 +216,7 @@ mod tests {
 
     fn suggested(before: &str) -> (usize, Vec<String>) {
         let mut fields = JsonFieldCompletions::default();
-        fields.add_record(&DisplayRecord {
+        fields.add_record_fields(&DisplayRecord {
             value: Some(r#"{"city":"Bern","items":[{"sku":1,"it's":2}],"customer":{"name":"x"}}"#.to_owned()),
             headers: vec![("trace".to_owned(), "1".to_owned())],
             ..DisplayRecord::default()

@@ -11,7 +11,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("e ↵", "edit the query", update::focus_editor).with_hint(1, "e", |_| "edit"),
     key_binding("/", "edit the query", update::focus_editor).overriding_global(),
     key_binding("v", "table, chart", update::toggle_chart).with_hint(2, "v", chart_hint),
-    key_binding("s", "save the query", update::prompt_save).with_hint(4, "s", |_| "save"),
+    key_binding("s", "save the query", update::prompt_query_name).with_hint(4, "s", |_| "save"),
     key_binding("o", "open a saved query", update::request_saved_queries).with_hint(5, "o", |_| "open"),
     key_binding("y", "copy the result, for a spreadsheet", update::copy_result).overriding_global().with_hint(
         6,

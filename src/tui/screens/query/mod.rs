@@ -9,7 +9,7 @@ mod view;
 
 pub use state::SqlScreen;
 
-pub(crate) use update::{open, open_and_run, open_saved_menu, run_saved};
+pub(crate) use update::{open_and_run, open_saved_queries_menu, open_topic_query, run_saved_query};
 
 use super::ScreenSpec;
 use crate::key_binding::ScreenKeymap;

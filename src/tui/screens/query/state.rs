@@ -50,7 +50,7 @@ impl SqlScreen {
     /// Takes records of the topic.
     pub fn add_sample_batch(&mut self, batch: &TailUpdate) {
         self.sampled += batch.records.len();
-        batch.records.iter().for_each(|record| self.fields.add_record(record));
+        batch.records.iter().for_each(|record| self.fields.add_record_fields(record));
     }
 
     pub fn text_before_cursor(&self) -> &str {

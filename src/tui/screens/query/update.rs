@@ -13,7 +13,7 @@ use crate::msg::Cmd;
 use crate::overlays::menu::MenuItem;
 use crate::screen::Screen;
 use crate::screens::MouseClick;
-use crate::text_input::{edit_input, insert_text};
+use crate::text_input::{apply_key, insert_text};
 use crate::update::actions::{dismiss_notices, show_refusal};
 use crate::update::{changes, time};
 use kafkarium_observer::view::{TailStart, TopicTailRequest};
@@ -23,7 +23,7 @@ use tui_input::Input;
 const SAMPLE_PER_PARTITION: u32 = 20;
 
 /// Opens the editor with a query for a topic.
-pub(crate) fn open(model: &mut Model, topic: &str) -> Vec<Cmd> {
+pub(crate) fn open_topic_query(model: &mut Model, topic: &str) -> Vec<Cmd> {
     let sql = match topic {
         "" => String::new(),
         topic => format!("select * from {} where timestamp > ago('5 min') limit 100", quote_table_name(topic)),
@@ -39,7 +39,7 @@ pub(crate) fn open_and_run(model: &mut Model, sql: &str) -> Vec<Cmd> {
 }
 
 /// Runs a saved query.
-pub(crate) fn run_saved(model: &mut Model, sql: &str) -> Vec<Cmd> {
+pub(crate) fn run_saved_query(model: &mut Model, sql: &str) -> Vec<Cmd> {
     let Some(query) = &mut model.query else { return open_and_run(model, sql) };
     query.input = Input::new(sql.to_owned());
     run_query(model)
@@ -97,7 +97,7 @@ pub(super) fn toggle_chart(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Prompts for the name of a saved query.
-pub(super) fn prompt_save(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn prompt_query_name(model: &mut Model) -> Vec<Cmd> {
     if let Some(query) = &mut model.query {
         query.save_name = Some(Input::default());
     }
@@ -135,7 +135,9 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let Some(query) = &mut model.query else { return Vec::new() };
     let columns = query.result().map_or(0, |result| result.columns.len());
     match to {
-        SelectionMove::Left | SelectionMove::Right => query.first_column = to.apply(query.first_column, columns, 1),
+        SelectionMove::Left | SelectionMove::Right => {
+            query.first_column = to.target_index(query.first_column, columns, 1)
+        }
         _ => {
             let total = query.row_count();
             query.rows.move_selection(to, total, page, |_| Some(()));
@@ -165,7 +167,7 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
                 return Some(vec![cmd]);
             }
             _ => {
-                edit_input(name, key);
+                apply_key(name, key);
             }
         }
         return Some(Vec::new());
@@ -185,8 +187,8 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
         KeyCode::Tab => accept_suggestion(query),
         KeyCode::Up | KeyCode::Down => move_cursor_vertically(query, key.code == KeyCode::Down),
         _ => {
-            if edit_input(&mut query.input, key) {
-                return Some(request_topics(query));
+            if apply_key(&mut query.input, key) {
+                return Some(request_topic_suggestions(query));
             }
         }
     }
@@ -194,7 +196,7 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
 }
 
 /// Requests topics whose names contain the typed text.
-fn request_topics(query: &SqlScreen) -> Vec<Cmd> {
+fn request_topic_suggestions(query: &SqlScreen) -> Vec<Cmd> {
     let is_of_name = |character: char| character.is_alphanumeric() || ['_', '.', '-'].contains(&character);
     let before = query.text_before_cursor();
     let typed = &before[before.trim_end_matches(is_of_name).len()..];
@@ -238,7 +240,7 @@ pub(super) fn on_paste(model: &mut Model, text: &str) {
 }
 
 /// Opens a menu with the saved queries.
-pub(crate) fn open_saved_menu(model: &mut Model, names: &[String]) -> Vec<Cmd> {
+pub(crate) fn open_saved_queries_menu(model: &mut Model, names: &[String]) -> Vec<Cmd> {
     if names.is_empty() {
         return show_refusal(model, "No query is saved yet: s saves this one.");
     }

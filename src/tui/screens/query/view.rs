@@ -198,7 +198,7 @@ fn draw_table(pen: &mut Pen<'_>, query: &SqlScreen, result: &SqlResult, area: Re
     let chosen = query.rows.index.min(result.rows.len().saturating_sub(1));
     let visible = visible_range(query.rows.first, chosen, capacity, result.rows.len());
     let shown = result.rows.iter().enumerate().skip(visible.first).take(visible.count);
-    pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, visible.below);
+    pen.draw_hidden_row_count(area.x, area.bottom().saturating_sub(1), area.width, visible.below);
     for (y, (index, _)) in (area.y + 1..).zip(shown.clone()) {
         if index == chosen {
             pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);

@@ -268,7 +268,7 @@ pub(crate) fn no_spare_voter_headline(view: &ClusterView) -> Option<StatusHeadli
                 ],
             ],
         )
-        .with_subject(missing.map_or(ExplanationSubject::Quorum, ExplanationSubject::Broker)),
+        .with_explanation_subject(missing.map_or(ExplanationSubject::Quorum, ExplanationSubject::Broker)),
     )
 }
 
@@ -298,5 +298,5 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
             ],
         ],
     );
-    Some(healthy_headline.with_subject(ExplanationSubject::Quorum))
+    Some(healthy_headline.with_explanation_subject(ExplanationSubject::Quorum))
 }

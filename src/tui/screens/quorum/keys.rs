@@ -16,7 +16,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(6, "↵", |model| if model.view.host.can.faults { "actions" } else { "" }),
-    key_binding("v", "votes, newest records", update::toggle_votes).with_hint(3, "v", toggle_votes_hint),
+    key_binding("v", "votes, newest records", update::toggle_vote_history).with_hint(3, "v", toggle_votes_hint),
     KILL.with_hint(4, "K", |_| "kill −9"),
     CUT.with_hint(5, "X", |_| "cut link"),
     RESTART,

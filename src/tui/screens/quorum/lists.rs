@@ -20,7 +20,7 @@ const HISTORY_MIN_MS: u64 = 10_000;
 /// Why votes and records of an attached cluster are unknown.
 pub(super) const NOT_EXPOSED_LABEL: &str = "only brokers exchange them";
 
-pub(super) fn draw(
+pub(super) fn draw_quorum_lists(
     pen: &mut Pen<'_>,
     model: &Model,
     view: &ClusterView,
@@ -131,7 +131,7 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
         let text = if width(&text) > available { String::new() } else { text };
         let filler = if style.bg.is_some() || term.epoch % 2 != 0 { " " } else { glyphs::ABOVE_HW };
         for y in area.y + 1..area.bottom() {
-            pen.repeat_glyph(x, y, available, filler, style);
+            pen.draw_repeated_glyph(x, y, available, filler, style);
         }
         pen.draw_text(x, area.y + 1, available, &text, style);
     }
@@ -167,7 +167,7 @@ fn draw_records_or_votes(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, q
     let theme = pen.theme;
     let (title, other) =
         if model.quorum.shows_votes { ("Votes asked for", " records") } else { ("Newest metadata records", " votes") };
-    let details = theme.key_hint("v", other);
+    let details = theme.styled_key_hint("v", other);
     pen.draw_heading(area, area.y, title, &details);
     let rows = Rect { y: area.y + 1, height: area.height - 1, ..area };
     if model.quorum.shows_votes {
@@ -189,7 +189,7 @@ fn draw_records(pen: &mut Pen<'_>, view: &ClusterView, records: &[MetadataRecord
         pen.draw_text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
     }
     let shown = visible_range(0, 0, area.height.into(), records.len());
-    pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
+    pen.draw_hidden_row_count(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
     for (y, line) in (area.y..).zip(&records[..shown.count]) {
         pen.draw_text_right(area.x, area.x + 7, y, &format_offset(line.offset), theme.fg(ColorRole::Text));
         let epoch = format!(" e{} ", line.epoch);
@@ -213,7 +213,7 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, votes: &[VoteHistoryEntry],
         pen.draw_text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
     }
     let shown = visible_range(0, 0, area.height.into(), votes.len());
-    pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
+    pen.draw_hidden_row_count(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
     for (y, note) in (area.y..).zip(&votes[..shown.count]) {
         let age = format!("{} ago", format_age(view, note.at_ms));
         let until = pen.draw_text_right(area.x, area.right(), y, &age, theme.fg(ColorRole::Dim));

@@ -116,7 +116,13 @@ fn classify_offset(replica: &QuorumMemberView, offset: i64, committed: i64) -> M
 }
 
 /// Draws the logs below a rule.
-pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: MetadataLaneLayout, frame: ScreenLayout) {
+pub(super) fn draw_metadata_logs(
+    pen: &mut Pen<'_>,
+    quorum: &QuorumView,
+    area: Rect,
+    shape: MetadataLaneLayout,
+    frame: ScreenLayout,
+) {
     let theme = pen.theme;
     let note_cells = match frame.width {
         WidthBreakpoint::Narrow => 15,
@@ -135,7 +141,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: Me
     pen.draw_heading(area, area.y, "Metadata log", &details);
     let mut y = area.y + 1;
     if bordered || area.height as usize > shape.lanes + 1 {
-        draw_ruler(pen, axis, y);
+        draw_offset_ruler(pen, axis, y);
         y += 1;
     }
     let top = y;
@@ -177,7 +183,7 @@ fn draw_committed_label(
 }
 
 /// Offsets at round distances.
-fn draw_ruler(pen: &mut Pen<'_>, axis: MetadataLogAxis, y: u16) {
+fn draw_offset_ruler(pen: &mut Pen<'_>, axis: MetadataLogAxis, y: u16) {
     const STEPS: [i64; 12] = [1, 2, 4, 5, 10, 20, 25, 50, 100, 250, 1_000, 5_000];
     let fits = |step: &i64| step * i64::from(axis.cells) / axis.count >= 10;
     let step = STEPS.into_iter().find(fits).unwrap_or(5_000);

@@ -20,42 +20,42 @@ pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
     match voters.first() {
         Some(first) if !model.cluster.broker.is_some_and(|id| voters.contains(&id)) => {
             model.cluster.broker = Some(*first);
-            changes::request_broker_preview(model)
+            changes::request_broker_forecast(model)
         }
         _ => Vec::new(),
     }
 }
 
 /// Between the newest records and the votes.
-pub(super) fn toggle_votes(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_vote_history(model: &mut Model) -> Vec<Cmd> {
     model.quorum.shows_votes = !model.quorum.shows_votes;
     Vec::new()
 }
 
 /// A click on a voter's card selects it; a double click opens its actions.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
-    model.cluster.broker = Some(view::card_at(&model.view, frame, click.at)?);
-    Some(if click.is_double { open_actions(model) } else { changes::request_broker_preview(model) })
+    model.cluster.broker = Some(view::voter_at(&model.view, frame, click.at)?);
+    Some(if click.is_double { open_actions(model) } else { changes::request_broker_forecast(model) })
 }
 
-fn voters(model: &Model) -> Vec<BrokerId> {
+fn voter_ids(model: &Model) -> Vec<BrokerId> {
     let replicas = model.view.quorum.iter().flat_map(|quorum| &quorum.replicas);
     replicas.filter(|replica| replica.is_voter).map(|replica| replica.broker).collect()
 }
 
 /// A key of movement: to another voter.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    let voters = voters(model);
+    let voters = voter_ids(model);
     if voters.is_empty() || matches!(to, SelectionMove::PageUp | SelectionMove::PageDown) {
         return Vec::new();
     }
     let now = model.cluster.broker.and_then(|id| voters.iter().position(|voter| *voter == id));
     let next = match now {
         None if to != SelectionMove::Last => 0,
-        now => to.apply(now.unwrap_or(0), voters.len(), 1),
+        now => to.target_index(now.unwrap_or(0), voters.len(), 1),
     };
     model.cluster.broker = Some(voters[next]);
-    changes::request_broker_preview(model)
+    changes::request_broker_forecast(model)
 }
 
 /// Opens the actions on the selected voter.
@@ -78,7 +78,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
         items.push(changes::new_menu_item('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
     }
     let others: Vec<String> =
-        voters(model).into_iter().filter(|other| *other != id).map(|other| other.to_string()).collect();
+        voter_ids(model).into_iter().filter(|other| *other != id).map(|other| other.to_string()).collect();
     if !others.is_empty() {
         let line = format!("link cut {id} {}", others.join(","));
         items.push(changes::new_menu_item('i', "cut off", "from all other voters, both ways", line));

@@ -99,11 +99,11 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         return;
     }
     let layout = layout(quorum, frame);
-    draw_cards(pen, model, view, quorum, layout.cards, is_bordered(frame));
+    draw_voter_cards(pen, model, view, quorum, layout.cards, is_bordered(frame));
     draw_votes(pen, view, quorum, &layout, is_bordered(frame));
     let shape = metadata_logs::MetadataLaneLayout { rows: layout.lane_rows, gap: layout.lane_gap, lanes: layout.lanes };
-    metadata_logs::draw(pen, quorum, layout.log, shape, frame);
-    lists::draw(pen, model, view, quorum, layout.bottom, is_bordered(frame));
+    metadata_logs::draw_metadata_logs(pen, quorum, layout.log, shape, frame);
+    lists::draw_quorum_lists(pen, model, view, quorum, layout.bottom, is_bordered(frame));
 }
 
 fn draw_empty_state(pen: &mut Pen<'_>, body: Rect) {
@@ -158,7 +158,7 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
 }
 
 /// The voter whose card is at a place.
-pub(super) fn card_at(view: &ClusterView, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<BrokerId> {
+pub(super) fn voter_at(view: &ClusterView, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<BrokerId> {
     let quorum = view.quorum.as_ref()?;
     let area = layout(quorum, frame).cards;
     if !area.contains(Position { x, y }) {
@@ -178,7 +178,14 @@ fn voters(quorum: &QuorumView) -> impl Iterator<Item = &QuorumMemberView> {
 }
 
 /// A card for each voter, side by side.
-fn draw_cards(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, quorum: &QuorumView, area: Rect, bordered: bool) {
+fn draw_voter_cards(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    quorum: &QuorumView,
+    area: Rect,
+    bordered: bool,
+) {
     let each = card_stride(quorum, area);
     for (at, replica) in (0..).zip(voters(quorum)) {
         let card = Rect { x: area.x + at * each, width: each.saturating_sub(1), ..area };
@@ -191,7 +198,7 @@ fn draw_cards(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, quorum: &Quo
     }
 }
 
-fn format_vote(replica: &QuorumMemberView) -> String {
+fn format_voted_for(replica: &QuorumMemberView) -> String {
     match replica.voted_for {
         Some(other) if other == replica.broker => "itself".to_owned(),
         Some(other) => other.to_string(),
@@ -226,7 +233,7 @@ fn draw_small_card(
     pen.draw_styled(inside.x, inside.y, inside.width, &name);
     let text = replica_status(view, replica, quorum);
     let text = if width(&text) > inside.width {
-        format!("epoch {}, vote {}", replica.epoch, format_vote(replica))
+        format!("epoch {}, vote {}", replica.epoch, format_voted_for(replica))
     } else {
         text
     };
@@ -282,13 +289,13 @@ fn draw_big_card(
     if is_tall {
         row(pen, "epoch", &[styled(replica.epoch.to_string(), number)]);
     } else {
-        let vote = styled(format!("  vote {}", format_vote(replica)), theme.fg(ColorRole::Dim));
+        let vote = styled(format!("  vote {}", format_voted_for(replica)), theme.fg(ColorRole::Dim));
         row(pen, "epoch", &[styled(replica.epoch.to_string(), number), vote]);
     }
     row(pen, "log end", &[styled(format_offset(replica.log_end), number), styled(beyond, theme.fg(ColorRole::Dim))]);
     row(pen, "watermark", &[styled(format_offset(replica.high_watermark), value)]);
     if is_tall {
-        row(pen, "voted for", &[styled(format_vote(replica), number)]);
+        row(pen, "voted for", &[styled(format_voted_for(replica), number)]);
         draw_vote_badge(pen, quorum, replica.broker, inside);
     }
 }
@@ -405,10 +412,10 @@ fn draw_ballot_bar(
         let cells = each - 1;
         let (text, style, line): (String, Style, ColorRole) = match vote {
             VoterAnswer::Granted if cells < 12 => {
-                (format!("{} {voter}", glyphs::DONE), theme.badge(ColorRole::Lead), ColorRole::Lead)
+                (format!("{} {voter}", glyphs::DONE), theme.badge_style(ColorRole::Lead), ColorRole::Lead)
             }
             VoterAnswer::Granted => {
-                (format!("{} broker {voter}", glyphs::DONE), theme.badge(ColorRole::Lead), ColorRole::Lead)
+                (format!("{} broker {voter}", glyphs::DONE), theme.badge_style(ColorRole::Lead), ColorRole::Lead)
             }
             VoterAnswer::Requested => (format!("? {voter}, asked"), theme.bold(ColorRole::Lag), ColorRole::LagLow),
             VoterAnswer::Unknown if *voter == ballot.candidate => {
@@ -428,7 +435,7 @@ fn draw_ballot_bar(
                 pen.draw_text(x, row.y, cells, &" ".repeat(usize::from(cells)), style);
             }
         } else if area.height > 1 {
-            pen.repeat_glyph(x, area.bottom() - 1, cells, "▁", theme.fg(line));
+            pen.draw_repeated_glyph(x, area.bottom() - 1, cells, "▁", theme.fg(line));
         }
         let text = truncate_middle(&text, cells);
         pen.draw_text(x + cells.saturating_sub(width(&text)) / 2, area.y, cells, &text, style);

@@ -47,7 +47,7 @@ impl RecordDisplayFormat {
         }
     }
 
-    pub(super) fn inline(self, record: &DisplayRecord) -> SingleLineRecordText {
+    pub(super) fn format_single_line(self, record: &DisplayRecord) -> SingleLineRecordText {
         let original = record.original.as_deref();
         let part = |text: Option<&String>, bytes: Option<&Option<Vec<u8>>>| {
             let bytes = bytes.map_or(text.map(String::as_bytes), Option::as_deref)?;
@@ -55,7 +55,7 @@ impl RecordDisplayFormat {
             Some(match self {
                 RecordDisplayFormat::Json | RecordDisplayFormat::Text => to_single_line(text?),
                 RecordDisplayFormat::Hex => format_hex(start),
-                RecordDisplayFormat::Numbers => format_numbers(start),
+                RecordDisplayFormat::Numbers => format_bytes_as_numbers(start),
             })
         };
         let headers = record.headers.iter().enumerate();
@@ -82,7 +82,7 @@ impl RecordDisplayFormat {
             RecordDisplayFormat::Json => json::pretty_lines(text).unwrap_or_else(|| wrapped(&escape_unprintable(text))),
             RecordDisplayFormat::Text => wrapped(&escape_unprintable(text)),
             RecordDisplayFormat::Hex => hex_dump(bytes, if cells >= 73 { 16 } else { 8 }),
-            RecordDisplayFormat::Numbers => wrapped(&format_numbers(bytes)),
+            RecordDisplayFormat::Numbers => wrapped(&format_bytes_as_numbers(bytes)),
         }
     }
 }
@@ -105,7 +105,7 @@ fn hex_dump(bytes: &[u8], per_line: usize) -> Vec<StyledJsonLine> {
 }
 
 /// The big-endian numbers that have this many bytes, or else each byte.
-fn format_numbers(bytes: &[u8]) -> String {
+fn format_bytes_as_numbers(bytes: &[u8]) -> String {
     if let Ok(bytes) = bytes.try_into() {
         format!("{} (long)  {:?} (double)", i64::from_be_bytes(bytes), f64::from_be_bytes(bytes))
     } else if let Ok(bytes) = bytes.try_into() {
@@ -139,7 +139,7 @@ mod tests {
             (RecordDisplayFormat::Hex, "00 00 00 00 00 00 00 2a", "ff 61"),
             (RecordDisplayFormat::Numbers, "42 (long)  2.08e-322 (double)", "-159 (short)"),
         ] {
-            let shown = format.inline(&record);
+            let shown = format.format_single_line(&record);
             assert_eq!(
                 (shown.key.as_deref(), shown.value.as_deref(), shown.headers),
                 (Some(key), Some(value), vec![None])

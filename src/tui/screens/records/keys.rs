@@ -7,9 +7,9 @@ use crate::keymap::{CONSUME, NEW_TOPIC, PRODUCE};
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("j k ↓ ↑", "record").with_hint(1, "j k", |_| "record"),
-    key_binding("/", "filter", update::prompt_condition).with_hint(2, "/", |_| "where"),
-    key_binding("o", "go to an offset", update::prompt_offset).with_hint(3, "o", |_| "offset"),
-    key_binding("t", "go to a time", update::prompt_time).with_hint(4, "t", |_| "time"),
+    key_binding("/", "filter", update::prompt_filter_condition).with_hint(2, "/", |_| "where"),
+    key_binding("o", "go to an offset", update::prompt_start_offset).with_hint(3, "o", |_| "offset"),
+    key_binding("t", "go to a time", update::prompt_start_time).with_hint(4, "t", |_| "time"),
     key_binding("S", "query the topic with SQL", update::open_sql_editor)
         .with_requirement(KeyBindingRequirement::Sql)
         .live_only(),
@@ -21,7 +21,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .overriding_global()
         .live_only()
         .with_hint(7, "r", |_| "send again"),
-    key_binding("b", "resend a dead letter", update::open_dead_letter_resend)
+    key_binding("b", "resend a dead letter", update::open_dead_letter_form)
         .with_requirement(KeyBindingRequirement::Change)
         .live_only(),
     key_binding("y", "copy it", update::copy_value).overriding_global().with_hint(9, "y", |_| "copy"),

@@ -10,7 +10,7 @@ mod view;
 pub use state::{MAX_RECORDS, RecordsScreen};
 pub use view::form_area;
 
-pub(crate) use update::{on_view, open, rewrap_value};
+pub(crate) use update::{on_view, open_topic_records, rewrap_value};
 pub(super) use view::format_timestamp;
 
 use super::ScreenSpec;

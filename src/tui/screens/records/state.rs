@@ -112,7 +112,7 @@ impl RecordsScreen {
             topic: Arc::from(topic),
             request,
             condition: String::new(),
-            start_label: default_start_label(),
+            start_label: default_start_offset_label(),
             prompt: None,
             records: BTreeMap::new(),
             list: ListState::default(),
@@ -263,7 +263,7 @@ impl RecordsScreen {
     ///
     /// # Errors
     /// A few words.
-    pub fn parse_prompt(
+    pub fn parse_prompt_input(
         &self,
         prompt: &RecordsQueryFieldEdit,
         view: &ClusterView,
@@ -272,7 +272,7 @@ impl RecordsScreen {
         let mut request = self.request.clone();
         let from = match prompt.field {
             RecordsQueryBarField::Where => {
-                request.query = query::parse(text, view.wall_ms, view.utc_offset_s)?;
+                request.query = query::parse_record_filter(text, view.wall_ms, view.utc_offset_s)?;
                 // A search starts at the oldest record, unless the user chose a start.
                 match (
                     request.query != RecordFilter::default(),
@@ -285,7 +285,7 @@ impl RecordsScreen {
                     }
                     (false, _, true) => {
                         request.from = TailStart::Last(INITIAL_RECORDS);
-                        default_start_label()
+                        default_start_offset_label()
                     }
                     _ => self.start_label.clone(),
                 }
@@ -300,12 +300,12 @@ impl RecordsScreen {
     pub fn follow_newest(&mut self) {
         self.request.from = TailStart::Last(INITIAL_RECORDS);
         self.request.partitions.clear();
-        self.start_label = default_start_label();
+        self.start_label = default_start_offset_label();
         self.clear_records();
     }
 
     /// Extends the request to older records, if the oldest one is selected and there may be more. Returns whether it has.
-    pub fn request_older(&mut self) -> bool {
+    pub fn try_extend_to_older(&mut self) -> bool {
         let oldest = self.records.first_key_value().map(|(position, _)| *position);
         if !self.is_following()
             || self.until_ms.is_some()
@@ -329,7 +329,7 @@ impl RecordsScreen {
     }
 }
 
-fn default_start_label() -> String {
+fn default_start_offset_label() -> String {
     format!("last {INITIAL_RECORDS} of each")
 }
 
@@ -403,9 +403,9 @@ mod tests {
     fn moving_to_the_oldest_record_requests_older_ones_once_and_keeps_them() {
         let mut screen = RecordsScreen::new("orders");
         screen.add_batch(batch(500..500 + MAX_RECORDS as i64));
-        assert!(!screen.request_older(), "the newest is selected");
+        assert!(!screen.try_extend_to_older(), "the newest is selected");
         screen.select(MAX_RECORDS);
-        assert!(screen.request_older() && !screen.request_older());
+        assert!(screen.try_extend_to_older() && !screen.try_extend_to_older());
         assert_eq!(screen.request.from, TailStart::Last(2_100));
         screen.add_batch(batch(400..900));
         assert_eq!(screen.selected_record().map(|record| record.offset), Some(500));
@@ -431,7 +431,7 @@ mod tests {
         let submit = |screen: &mut RecordsScreen, text: &str| {
             let prompt =
                 RecordsQueryFieldEdit { field: RecordsQueryBarField::Where, input: Input::new(text.to_owned()) };
-            let read = screen.parse_prompt(&prompt, &ClusterView::default()).expect("a condition");
+            let read = screen.parse_prompt_input(&prompt, &ClusterView::default()).expect("a condition");
             (screen.request, screen.start_label) = read;
             screen.clear_records();
             screen.request.from
@@ -460,7 +460,7 @@ mod tests {
         let view = ClusterView { wall_ms: 43_471_520, ..ClusterView::default() };
         let read = |field, text: &str| {
             let prompt = RecordsQueryFieldEdit { field, input: Input::new(text.to_owned()) };
-            screen.parse_prompt(&prompt, &view).map(|(request, _)| (request.from, request.partitions))
+            screen.parse_prompt_input(&prompt, &view).map(|(request, _)| (request.from, request.partitions))
         };
         assert_eq!(read(RecordsQueryBarField::Offset, "12,840"), Ok((TailStart::Offset(12_840), vec![])));
         assert_eq!(read(RecordsQueryBarField::Offset, "3:7"), Ok((TailStart::Offset(7), vec![3])));

@@ -4,7 +4,7 @@
 //! `↵`, and `Esc` discards it.
 
 use super::state::{RecordsQueryBarField, RecordsQueryFieldEdit, RecordsScreen};
-use super::view::{self, max_scroll, row_at, visible_row_count};
+use super::view::{self, max_scroll, record_index_at, visible_row_count};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyEvent};
 use crate::layout::ScreenLayout;
@@ -14,7 +14,7 @@ use crate::msg::Cmd;
 use crate::overlays::{Dialog, form};
 use crate::screen::Screen;
 use crate::screens::{MouseClick, query};
-use crate::text_input::{edit_input, insert_text};
+use crate::text_input::{apply_key, insert_text};
 use crate::update::actions::{dismiss_notices, show_toast};
 use crate::update::time;
 use kafkarium_client::dead_letter::{DeadLetterOrigin, is_error_header};
@@ -23,7 +23,7 @@ use std::sync::Arc;
 use tui_input::Input;
 
 /// Opens a topic's records.
-pub(crate) fn open(model: &mut Model, topic: &str) -> Vec<Cmd> {
+pub(crate) fn open_topic_records(model: &mut Model, topic: &str) -> Vec<Cmd> {
     let mut screen = RecordsScreen::new(topic);
     screen.last_view_ms = model.view.at_ms;
     let read = Cmd::Read(screen.request.clone());
@@ -40,11 +40,11 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     };
     if screen.is_detail_focused {
         let last = frame.map_or(0, |frame| max_scroll(screen, &view, frame));
-        screen.detail_line = to.apply(screen.detail_line.min(last), last + 1, 10);
+        screen.detail_line = to.target_index(screen.detail_line.min(last), last + 1, 10);
     } else {
         let page = frame.map_or(10, visible_row_count).max(1);
-        screen.select(to.apply(screen.selected_index(), screen.listed_count(), page));
-        if screen.request_older() {
+        screen.select(to.target_index(screen.selected_index(), screen.listed_count(), page));
+        if screen.try_extend_to_older() {
             return vec![Cmd::Read(screen.request.clone())];
         }
     }
@@ -68,18 +68,18 @@ pub(super) fn cycle_format(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the field for the condition.
-pub(super) fn prompt_condition(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn prompt_filter_condition(model: &mut Model) -> Vec<Cmd> {
     let condition = model.records.as_ref().map(|screen| screen.condition.clone());
     open_prompt(model, RecordsQueryBarField::Where, condition.unwrap_or_default())
 }
 
 /// Opens the field for the first offset.
-pub(super) fn prompt_offset(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn prompt_start_offset(model: &mut Model) -> Vec<Cmd> {
     open_prompt(model, RecordsQueryBarField::Offset, String::new())
 }
 
 /// Opens the field for the first time.
-pub(super) fn prompt_time(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn prompt_start_time(model: &mut Model) -> Vec<Cmd> {
     open_prompt(model, RecordsQueryBarField::Time, String::new())
 }
 
@@ -95,7 +95,7 @@ fn open_prompt(model: &mut Model, field: RecordsQueryBarField, text: String) -> 
 /// Opens the SQL editor for the topic, which replaces its records.
 pub(super) fn open_sql_editor(model: &mut Model) -> Vec<Cmd> {
     let topic = model.records.as_ref().map(|screen| screen.topic.to_string());
-    query::open(model, &topic.unwrap_or_default())
+    query::open_topic_query(model, &topic.unwrap_or_default())
 }
 
 /// Reads the newest records, and follows new ones.
@@ -151,13 +151,13 @@ pub(super) fn open_resend_form(model: &mut Model) -> Vec<Cmd> {
     let Some(screen) = &model.records else { return Vec::new() };
     let Some(record) = screen.selected_record().cloned() else { return Vec::new() };
     let topic = screen.topic.to_string();
-    open_record_form(model, &topic, &record)
+    open_prefilled_produce_form(model, &topic, &record)
 }
 
 /// Opens the form that sends a record of a dead letter topic back to its first topic, without the error headers.
-pub(super) fn open_dead_letter_resend(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
     let Some(record) = model.records.as_ref().and_then(RecordsScreen::selected_record) else { return Vec::new() };
-    let mut bytes = record.to_bytes();
+    let mut bytes = record.original_bytes();
     let headers = bytes.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref().unwrap_or_default()));
     let Some(origin) = DeadLetterOrigin::from_headers(headers) else {
         let text = "This record does not say where it came from: its headers name no topic.".to_owned();
@@ -168,10 +168,10 @@ pub(super) fn open_dead_letter_resend(model: &mut Model) -> Vec<Cmd> {
     bytes.headers.retain(|(name, _)| !is_error_header(name));
     let (partition, original) = (origin.partition.unwrap_or(-1), Some(Box::new(bytes)));
     let record = DisplayRecord { partition, headers, original, ..record.clone() };
-    open_record_form(model, &origin.topic, &record)
+    open_prefilled_produce_form(model, &origin.topic, &record)
 }
 
-fn open_record_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd> {
+fn open_prefilled_produce_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd> {
     let form = form::TopicActionForm::for_resend(topic, record, &model.view);
     model.overlays.push(Dialog::Form(Box::new(form)));
     vec![Cmd::RequestTopics(String::new())]
@@ -196,7 +196,7 @@ fn on_prompt_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
         KeyCode::Enter => {
             let prompt = prompt.clone();
             // An invalid text stays in the field, and the bar shows the error.
-            let Ok((request, from)) = screen.parse_prompt(&prompt, &view) else { return Vec::new() };
+            let Ok((request, from)) = screen.parse_prompt_input(&prompt, &view) else { return Vec::new() };
             if prompt.field == RecordsQueryBarField::Where {
                 screen.condition = prompt.input.value().trim().to_owned();
             }
@@ -205,7 +205,7 @@ fn on_prompt_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
             return vec![Cmd::Read(screen.request.clone())];
         }
         _ => {
-            edit_input(&mut prompt.input, key);
+            apply_key(&mut prompt.input, key);
         }
     }
     Vec::new()
@@ -221,7 +221,7 @@ pub(super) fn on_paste(model: &mut Model, text: &str) {
 /// A click selects a record, or gives the keys to the selected one.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let screen = model.records.as_mut().filter(|_| click.at.1 >= frame.body.y)?;
-    let index = row_at(screen, frame, click.at);
+    let index = record_index_at(screen, frame, click.at);
     screen.is_detail_focused = index.is_none();
     index.into_iter().for_each(|index| screen.select(index));
     Some(Vec::new())

@@ -34,7 +34,7 @@ const TOMBSTONE: &str = "∅";
 const GAP_ROWS: usize = 12;
 
 /// The areas of the list and the record, below the query bar.
-fn areas(frame: ScreenLayout) -> (Rect, Rect) {
+fn list_and_record_areas(frame: ScreenLayout) -> (Rect, Rect) {
     let body = Rect { y: frame.body.y + 1, height: frame.body.height.saturating_sub(1), ..frame.body };
     if frame.width >= WidthBreakpoint::Full {
         let cells = body.width * 57 / 100;
@@ -48,12 +48,12 @@ fn areas(frame: ScreenLayout) -> (Rect, Rect) {
 
 /// The number of records in the list.
 pub(super) fn visible_row_count(frame: ScreenLayout) -> usize {
-    usize::from(areas(frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
+    usize::from(list_and_record_areas(frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
 }
 
 /// The index of the record in a row of the terminal; `None` outside the list.
-pub(super) fn row_at(screen: &RecordsScreen, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<usize> {
-    let (list, capacity) = (areas(frame).0, visible_row_count(frame));
+pub(super) fn record_index_at(screen: &RecordsScreen, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<usize> {
+    let (list, capacity) = (list_and_record_areas(frame).0, visible_row_count(frame));
     let row = usize::from(y.checked_sub(list.y + 2).filter(|_| x < list.right())?);
     index_at_row(row, first_visible_row(screen, capacity), capacity, screen.records.len())
 }
@@ -64,7 +64,7 @@ fn first_visible_row(screen: &RecordsScreen, capacity: usize) -> usize {
 
 /// The area for a form beside the list on a wide terminal, so that both are visible.
 pub fn form_area(frame: ScreenLayout) -> Option<Rect> {
-    (frame.width >= WidthBreakpoint::Full).then(|| areas(frame).1)
+    (frame.width >= WidthBreakpoint::Full).then(|| list_and_record_areas(frame).1)
 }
 
 /// Draws the screen into the frame's body.
@@ -72,7 +72,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let theme = pen.theme;
     let Some(screen) = &model.records else { return };
     let validation = draw_query_bar(pen, screen, view, Rect { height: 1, ..frame.body });
-    let (list, detail) = areas(frame);
+    let (list, detail) = list_and_record_areas(frame);
     let (glyph, role, word) = match (screen.is_following(), screen.list.selected, screen.remaining_capacity()) {
         _ if screen.is_stopped => (glyphs::HALTED, ColorRole::Lag, "stopped: f follows"),
         (true, None, _) => (glyphs::ALIVE, ColorRole::Sync, "following"),
@@ -149,7 +149,7 @@ fn draw_query_bar(
         x = pen.draw_text(x, y, end.saturating_sub(x), label, theme.bold(ColorRole::Focus));
         let cells = (area.width / 2).min(end.saturating_sub(x));
         x = overlays::draw_input(pen, x, y, cells, &prompt.input, true) + 1;
-        let (text, role) = match screen.parse_prompt(prompt, view) {
+        let (text, role) = match screen.parse_prompt_input(prompt, view) {
             _ if prompt.input.value().trim().is_empty() => (help.to_owned(), ColorRole::Dim),
             Ok(_) => (format!("{} {} reads", glyphs::DONE, glyphs::ENTER), ColorRole::Sync),
             Err(reason) => (format!("{} {reason}", glyphs::DEAD), ColorRole::Dead),
@@ -160,7 +160,7 @@ fn draw_query_bar(
         pen.draw_text(x, y, end.saturating_sub(x), &text, theme.fg(role));
         return None;
     }
-    let (role, status) = format_progress(screen);
+    let (role, status) = format_read_progress(screen);
     let status = [styled(status, theme.fg(role))];
     let until = pen.draw_styled_right(x, end, y, &status).saturating_sub(2);
     let partitions = match &screen.request.partitions[..] {
@@ -188,7 +188,7 @@ fn draw_query_bar(
 }
 
 /// `412 match of 71,204 read`, or why there are no records.
-fn format_progress(screen: &RecordsScreen) -> (ColorRole, String) {
+fn format_read_progress(screen: &RecordsScreen) -> (ColorRole, String) {
     if !screen.error.is_empty() {
         return (ColorRole::Dead, format!("{} {}", glyphs::ATTENTION, screen.error));
     }
@@ -241,7 +241,7 @@ fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area
     let chosen = screen.selected_index();
     let shown = visible_range(0, chosen, rows, screen.listed_count());
     let listed = screen.iter_in_list_order().enumerate().skip(shown.first).take(shown.count);
-    pen.draw_more_line(area.x + 2, area.bottom() - 1, area.width, shown.below);
+    pen.draw_hidden_row_count(area.x + 2, area.bottom() - 1, area.width, shown.below);
     for (y, (index, (_, record))) in (area.y + 1..).zip(listed) {
         if index == chosen {
             pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);
@@ -254,7 +254,7 @@ fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area
         pen.draw_text_right(area.x + 2, area.x + 6, y, &record.partition.to_string(), theme.fg(ColorRole::Dim));
         pen.draw_text_right(area.x + 6, area.x + 18, y, &format_offset(record.offset), theme.bold(ColorRole::Text));
         pen.draw_text(time_at, y, 12, &format_timestamp(view, record.timestamp_ms), theme.fg(ColorRole::Dim));
-        let inline = screen.format.inline(record);
+        let inline = screen.format.format_single_line(record);
         let key = inline.key.unwrap_or_else(|| "–".to_owned());
         pen.draw_text(key_at, y, key_cells, &truncate_middle(&key, key_cells), theme.fg(ColorRole::Client));
         let value = inline.value.unwrap_or_else(|| "– tombstone".to_owned());
@@ -278,7 +278,8 @@ pub(in crate::screens) fn format_timestamp(view: &ClusterView, timestamp_ms: i64
 /// The first line of the record when its last one is visible.
 pub(super) fn max_scroll(screen: &RecordsScreen, view: &ClusterView, frame: ScreenLayout) -> usize {
     let Some(record) = screen.selected_record() else { return 0 };
-    let rows = usize::from(areas(frame).1.height.saturating_sub(if has_borders(frame) { 2 } else { 1 }));
+    let rows =
+        usize::from(list_and_record_areas(frame).1.height.saturating_sub(if has_borders(frame) { 2 } else { 1 }));
     detail_line_count(screen, record, view, rows).saturating_sub(rows)
 }
 
@@ -303,7 +304,7 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
     let labelled = |label: &str, text: String, style| {
         vec![styled(format!("{label:<9}"), theme.fg(ColorRole::Dim)), styled(text, style)]
     };
-    let inline = screen.format.inline(record);
+    let inline = screen.format.format_single_line(record);
     let key = inline.key.unwrap_or_else(|| "– (none)".to_owned());
     lines.push(labelled("key", key, theme.bold(ColorRole::Client)));
     let age = u64::try_from(view.wall_ms.saturating_sub(record.timestamp_ms)).unwrap_or(0);
@@ -331,7 +332,7 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
     if let Some(partition) = selected_partition_view(screen, view) {
         lines.extend(gap.then(Vec::new));
         lines.push(replicas_text(pen, partition, record.offset));
-        lines.push(reading_groups_text(pen, partition, record.offset));
+        lines.push(consumed_by_groups_text(pen, partition, record.offset));
     }
     let all = lines.len() + value.len();
     debug_assert_eq!(all, detail_line_count(screen, record, view, usize::from(area.height)));
@@ -350,14 +351,14 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
     if left > usize::from(area.height) && area.height > 3 {
         let text = format!(" … {} more lines ", left - usize::from(area.height) + 1);
         let y = area.bottom() - 1;
-        pen.repeat_glyph(area.x, y, area.width, " ", theme.fg(ColorRole::Dim));
+        pen.draw_repeated_glyph(area.x, y, area.width, " ", theme.fg(ColorRole::Dim));
         pen.draw_text(area.x, y, area.width, &text, theme.fg(ColorRole::Dim));
     }
 }
 
 /// Breaks the shown value into lines again, if it or its width has changed.
 pub(super) fn rewrap_value(screen: &mut RecordsScreen, frame: ScreenLayout) {
-    let cells = areas(frame).1.width.saturating_sub(if has_borders(frame) { 4 } else { 2 });
+    let cells = list_and_record_areas(frame).1.width.saturating_sub(if has_borders(frame) { 4 } else { 2 });
     let Some((position, record)) = screen.selected_entry() else { return };
     let cache_key = Some((*position, cells, screen.format));
     if screen.formatted.cache_key != cache_key {
@@ -393,7 +394,7 @@ fn replicas_text(pen: &Pen<'_>, partition: &PartitionCommittedOffsetsView, recor
 }
 
 /// The groups that have read the record.
-fn reading_groups_text(
+fn consumed_by_groups_text(
     pen: &Pen<'_>,
     partition: &PartitionCommittedOffsetsView,
     record: i64,

@@ -23,7 +23,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .live_only()
         .with_hint(4, "S", |model| hint_by_pane(model, "SQL", "")),
     key_binding("c", "", update::browse_records).with_requirement(KeyBindingRequirement::Cluster).live_only(),
-    key_binding("e", "edit the topic or setting", update::edit_topic)
+    key_binding("e", "edit the topic or setting", update::open_alter_topic_form)
         .with_requirement(KeyBindingRequirement::Change)
         .with_commands(&["topic alter"])
         .live_only()
@@ -36,7 +36,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_hint(10, "D", |model| hint_by_pane(model, "delete", "")),
     key_binding("s", "sort: worst, size, name", update::cycle_sort)
         .with_hint(9, "s", |model| hint_by_pane(model, "sort", "")),
-    key_binding("i", "show internal topics", update::toggle_internal),
+    key_binding("i", "show internal topics", update::toggle_internal_topics),
     key_binding("/", "filter", update::open_filter).with_hint(9, "/", |model| hint_by_pane(model, "filter", "")),
     key_binding("x", "", update::open_actions).with_requirement(KeyBindingRequirement::Cluster).live_only().with_hint(
         7,

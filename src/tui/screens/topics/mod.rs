@@ -16,7 +16,7 @@ use kafkarium_observer::view::TopicsViewRequest;
 /// The name, keys and handlers of the Topics screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Topics",
-    tab: key_binding("5", "topics and their settings", |model| super::show(model, Screen::Topics)),
+    tab: key_binding("5", "topics and their settings", |model| super::show_screen(model, Screen::Topics)),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {

@@ -3,7 +3,7 @@
 //! Invariants: the selected topic and setting are names. A change is a line of the command language, shown before it
 //! runs.
 
-use super::view::{list_capacity, row_at};
+use super::view::{list_capacity, topic_index_at};
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
 use crate::model::Model;
@@ -28,7 +28,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         let settings = topics.detail.iter().flat_map(|detail| &detail.settings);
         model.topics.settings.move_selection_in(to, settings.map(|setting| setting.name).collect(), 10);
     } else {
-        let index = to.apply(model.topics.list.index, topics.total, visible_row_count(model, topics));
+        let index = to.target_index(model.topics.list.index, topics.total, visible_row_count(model, topics));
         select_topic(model, topics, index);
     }
     Vec::new()
@@ -41,7 +41,7 @@ fn visible_row_count(model: &Model, topics: &TopicsView) -> usize {
 
 fn select_topic(model: &mut Model, topics: &TopicsView, index: usize) {
     let capacity = visible_row_count(model, topics);
-    model.topics.list.select(index, topic_name_at(topics, index));
+    model.topics.list.select_index(index, topic_name_at(topics, index));
     model.topics.list.scroll_to_selection(topics.total, capacity, |_| true);
 }
 
@@ -78,7 +78,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 /// Opens the topic's partitions on the Cluster screen, or the form for a setting.
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     if model.topics.is_settings_focused {
-        return edit_topic(model);
+        return open_alter_topic_form(model);
     }
     if let Some(name) = selected_topic(model) {
         cluster::select_partition(model, PartitionName::new(&name, 0), &format!("{name}-"));
@@ -88,7 +88,7 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
 
 /// Reads its records.
 pub(super) fn browse_records(model: &mut Model) -> Vec<Cmd> {
-    selected_topic(model).map_or_else(Vec::new, |topic| records::open(model, &topic))
+    selected_topic(model).map_or_else(Vec::new, |topic| records::open_topic_records(model, &topic))
 }
 
 /// Opens the Pipelines screen on the selected topic.
@@ -101,16 +101,16 @@ pub(super) fn open_pipeline(model: &mut Model) -> Vec<Cmd> {
 
 pub(super) fn open_sql_editor(model: &mut Model) -> Vec<Cmd> {
     let topic = selected_topic(model);
-    query::open(model, topic.as_deref().unwrap_or_default())
+    query::open_topic_query(model, topic.as_deref().unwrap_or_default())
 }
 
 /// Deletes the selected topic, after a confirmation.
 pub(super) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
-    selected_topic(model).map(|name| Cmd::Run(changes::delete_topic_line(&name))).into_iter().collect()
+    selected_topic(model).map(|name| Cmd::Run(changes::delete_topic_command(&name))).into_iter().collect()
 }
 
 /// Shows Kafka's own topics, or hides them.
-pub(super) fn toggle_internal(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_internal_topics(model: &mut Model) -> Vec<Cmd> {
     model.topics.internal = !model.topics.internal;
     model.topics.list.first = 0;
     Vec::new()
@@ -139,7 +139,7 @@ pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the form that alters the topic, at the selected setting.
-pub(super) fn edit_topic(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_alter_topic_form(model: &mut Model) -> Vec<Cmd> {
     if reject_if_read_only(model) {
         return Vec::new();
     }
@@ -194,7 +194,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     if model.view.brokers.len() > 1 {
         items.push(changes::new_menu_item('m', "spread", "equal shares for all brokers", format!("spread {name}")));
     }
-    items.push(changes::new_menu_item('D', "delete", "with all its records", changes::delete_topic_line(name)));
+    items.push(changes::new_menu_item('D', "delete", "with all its records", changes::delete_topic_command(name)));
     let title = format!("Topic {name}");
     changes::open_menu(model, title, items)
 }
@@ -203,7 +203,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let topics = view.topics.as_ref()?;
-    let index = row_at(model, topics, frame, click.at.1)?;
+    let index = topic_index_at(model, topics, frame, click.at.1)?;
     model.topics.is_settings_focused = false;
     select_topic(model, topics, index);
     Some(if click.is_double { open_selected(model) } else { Vec::new() })
@@ -216,15 +216,15 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let Some(topics) = &view.topics else { return cmds };
     let list = &mut model.topics.list;
     if list.is_item_pending {
-        list.select(list.index, topic_name_at(topics, list.index));
+        list.select_index(list.index, topic_name_at(topics, list.index));
     } else if let Some(detail) = &topics.detail {
-        list.select(topics.selected_index, Some(Arc::clone(&detail.row.name)));
+        list.select_index(topics.selected_index, Some(Arc::clone(&detail.row.name)));
     }
     if std::mem::take(&mut model.topics.is_edit_pending)
         && model.overlays.is_empty()
         && selected_topic_detail(model).is_some()
     {
-        edit_topic(model);
+        open_alter_topic_form(model);
     }
     cmds
 }

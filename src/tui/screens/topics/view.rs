@@ -16,8 +16,10 @@ use crate::glyphs;
 use crate::layout::ScreenLayout;
 use crate::list::{VisibleListRange, index_at_row, visible_range};
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_long_duration, format_offset, pluralize};
-use crate::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, wrap};
+use crate::numbers::{
+    UNKNOWN, format_bytes, format_count, format_duration_with_days, format_lag, format_offset, pluralize,
+};
+use crate::pen::{Pen, StyledText, styled, truncate_at_word_boundary, truncate_middle, wrap};
 use crate::screens::FilterPrompt;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::panel::{draw_panel, has_borders};
@@ -71,7 +73,7 @@ fn fitting_columns(cells: u16) -> (Vec<(TopicsScreenColumn, &'static str, u16)>,
 }
 
 /// The area of the list with its border (none on a narrow terminal), and that of the settings.
-fn areas(topics: &TopicsView, frame: ScreenLayout) -> (Rect, Rect) {
+fn list_and_settings_areas(topics: &TopicsView, frame: ScreenLayout) -> (Rect, Rect) {
     let edge = if has_borders(frame) { 3 } else { 2 };
     let wanted = u16::try_from(topics.total.max(1)).unwrap_or(u16::MAX).saturating_add(edge);
     let most = if has_borders(frame) { frame.body.height / 2 } else { frame.body.height * 3 / 5 };
@@ -82,12 +84,12 @@ fn areas(topics: &TopicsView, frame: ScreenLayout) -> (Rect, Rect) {
 
 /// The number of topics in the list.
 pub(super) fn list_capacity(topics: &TopicsView, frame: ScreenLayout) -> usize {
-    usize::from(areas(topics, frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
+    usize::from(list_and_settings_areas(topics, frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
 }
 
 /// The index of the topic in a row of the terminal.
-pub(super) fn row_at(model: &Model, topics: &TopicsView, frame: ScreenLayout, y: u16) -> Option<usize> {
-    let list = areas(topics, frame).0;
+pub(super) fn topic_index_at(model: &Model, topics: &TopicsView, frame: ScreenLayout, y: u16) -> Option<usize> {
+    let list = list_and_settings_areas(topics, frame).0;
     let capacity = list_capacity(topics, frame);
     let shown = visible_topics(model, topics, capacity);
     index_at_row(usize::from(y.checked_sub(list.y + 2)?), shown.first, shown.count, topics.total)
@@ -101,7 +103,7 @@ fn visible_topics(model: &Model, topics: &TopicsView, capacity: usize) -> Visibl
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(topics) = &view.topics else { return };
-    let (list, below) = areas(topics, frame);
+    let (list, below) = list_and_settings_areas(topics, frame);
     let on_settings = model.topics.is_settings_focused;
     let details = summary_text(pen, model, topics, list.width >= 100);
     let inside = draw_panel(pen, list, "Topics", &details, !on_settings, frame);
@@ -146,7 +148,7 @@ fn summary_text(pen: &Pen<'_>, model: &Model, topics: &TopicsView, is_long: bool
     }
     if internal.topics > 0 {
         let verb = if is_shown { "hides" } else { "shows" };
-        pieces.extend(theme.key_hint("   i", format!(" {verb} {} internal", internal.topics)));
+        pieces.extend(theme.styled_key_hint("   i", format!(" {verb} {} internal", internal.topics)));
     }
     pieces
 }
@@ -210,7 +212,7 @@ fn draw_list(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area: Rect) 
     let shown = visible_topics(model, topics, usize::from(area.height.saturating_sub(1)));
     let rows = topics.rows.iter().zip(topics.first_row..);
     let rows = rows.skip_while(|(_, index)| *index < shown.first).take(shown.count);
-    pen.draw_more_line(area.x + 2, area.bottom().saturating_sub(1), area.width, shown.below);
+    pen.draw_hidden_row_count(area.x + 2, area.bottom().saturating_sub(1), area.width, shown.below);
     for (y, (row, index)) in (area.y + 1..).zip(rows) {
         let line = Rect { y, height: 1, ..area };
         draw_topic_row(pen, row, index == topics.selected_index, &columns, name_cells, line);
@@ -296,7 +298,9 @@ fn format_setting(name: &str, value: Option<&str>) -> String {
     match value.parse::<i64>() {
         Ok(-1) if name.ends_with(".ms") || name.ends_with(".bytes") => "no limit".to_owned(),
         Ok(i64::MAX) => "no limit".to_owned(),
-        Ok(ms) if name.ends_with(".ms") => u64::try_from(ms).map_or_else(|_| format_offset(ms), format_long_duration),
+        Ok(ms) if name.ends_with(".ms") => {
+            u64::try_from(ms).map_or_else(|_| format_offset(ms), format_duration_with_days)
+        }
         Ok(number) => format_offset(number),
         Err(_) if value.is_empty() => "none".to_owned(),
         Err(_) => value.to_owned(),
@@ -328,7 +332,7 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
     let below = if area.height < 6 { 0 } else { longest.min(usize::from(area.height / 3)) as u16 + 1 };
     let capacity = usize::from(area.height.saturating_sub(1 + below));
     let visible = visible_range(0, chosen, capacity, detail.settings.len());
-    pen.draw_more_line(area.x, area.y + u16::try_from(capacity).unwrap_or(0), area.width, visible.below);
+    pen.draw_hidden_row_count(area.x, area.y + u16::try_from(capacity).unwrap_or(0), area.width, visible.below);
     let listed = detail.settings.iter().enumerate().skip(visible.first).take(visible.count);
     for (y, (index, setting)) in (area.y + 1..).zip(listed) {
         let is_changed = setting.set_by != TopicConfigSourceView::Default;
@@ -356,7 +360,13 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
         );
         if has_meaning {
             let cells = area.right().saturating_sub(meaning_at);
-            pen.draw_text(meaning_at, y, cells, &truncate_words(setting.doc, cells), theme.fg(ColorRole::Dim));
+            pen.draw_text(
+                meaning_at,
+                y,
+                cells,
+                &truncate_at_word_boundary(setting.doc, cells),
+                theme.fg(ColorRole::Dim),
+            );
         }
     }
     if below > 0

@@ -61,12 +61,12 @@ fn first_visible_field(model: &Model, detail: &NetworkMessageDetail, rows: u16) 
 /// The first visible row of bytes, without the heading.
 fn first_hex_row(model: &Model, detail: &NetworkMessageDetail, height: u16) -> usize {
     let rows = usize::from(height.saturating_sub(1));
-    let wanted = selected_bytes(model, detail).map_or(0, |range| range.start / BYTES_PER_ROW);
+    let wanted = selected_byte_range(model, detail).map_or(0, |range| range.start / BYTES_PER_ROW);
     wanted.saturating_sub(rows / 2).min(detail.bytes.len().div_ceil(BYTES_PER_ROW).saturating_sub(rows))
 }
 
 /// The bytes of the selected field.
-fn selected_bytes(model: &Model, detail: &NetworkMessageDetail) -> Option<Range<usize>> {
+fn selected_byte_range(model: &Model, detail: &NetworkMessageDetail) -> Option<Range<usize>> {
     let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
     detail.fields.get(at).filter(|_| model.wire.is_detail_focused)?.range.clone()
 }
@@ -87,7 +87,7 @@ pub fn field_at(model: &Model, wire: &NetworkMessagesView, area: Rect, x: u16, y
     detail.fields.iter().rposition(has)
 }
 
-pub fn draw(pen: &mut Pen<'_>, model: &Model, wire: &NetworkMessagesView, area: Rect) {
+pub fn draw_message_detail(pen: &mut Pen<'_>, model: &Model, wire: &NetworkMessagesView, area: Rect) {
     let theme = pen.theme;
     let (Some(detail), Some(message)) = (&wire.detail, selected_message(model, wire)) else { return };
     let kind = if message.is_response { "answer" } else { "request" };
@@ -160,7 +160,7 @@ fn draw_hex_dump(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail
         return;
     }
     let theme = pen.theme;
-    let marked = selected_bytes(model, detail);
+    let marked = selected_byte_range(model, detail);
     pen.draw_text(area.x, area.y, area.width, "BYTES", theme.fg(ColorRole::Faint));
     let all = detail.bytes.len().div_ceil(BYTES_PER_ROW);
     let first = first_hex_row(model, detail, area.height);

@@ -76,7 +76,7 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let (first, last) = (wire.messages.first()?, wire.messages.last()?);
     let many = pluralize(wire.messages.len() as u64, "message");
     let span = format_duration(last.sent_us.saturating_sub(first.sent_us) / 1_000);
-    let losses = format_losses(wire);
+    let losses = format_dropped_count(wire);
     let stops = if view.host.can.step { "b stops it at the next such message, " } else { "" };
     Some(new_headline(
         "MESSAGES",
@@ -92,7 +92,7 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> Option<StatusHeadline> {
     ))
 }
 
-fn format_losses(wire: &NetworkMessagesView) -> String {
+fn format_dropped_count(wire: &NetworkMessagesView) -> String {
     let lost = wire.messages.iter().filter(|message| matches!(message.state, NetworkMessageState::Dropped(..))).count();
     let failed = wire.messages.iter().filter(|message| message.error.is_some()).count();
     match (lost, failed) {

@@ -171,13 +171,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &
                 }
                 draw_arrow(pen, wire, lifelines, message, cells, None);
             }
-            SequenceDiagramRow::Gap(silence_us, hidden) => draw_gap(pen, *silence_us, *hidden, cells),
+            SequenceDiagramRow::Gap(silence_us, hidden) => draw_time_gap(pen, *silence_us, *hidden, cells),
             SequenceDiagramRow::Event(event) => draw_event(pen, lifelines, event, cells),
         }
     }
     if *upcoming_rows > 0 {
         let used = u16::try_from(rows.len().saturating_sub(*first)).unwrap_or(list.height).min(list.height);
-        draw_upcoming(pen, view, wire, lifelines, Rect { y: list.y + used, height: *upcoming_rows, ..area });
+        draw_upcoming_messages(pen, view, wire, lifelines, Rect { y: list.y + used, height: *upcoming_rows, ..area });
     }
     if wire.messages.is_empty() {
         let text = "No message fits. z shows all, / changes the filter.";
@@ -223,7 +223,7 @@ fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifel
         let (text, role) = match end {
             CapturedMessageEndpoint::Client(name) => (format!("▸ {}", short_client_id(name)), ColorRole::Client),
             CapturedMessageEndpoint::Broker(id) => {
-                let is_dead = is_dead(view, *id);
+                let is_dead = is_broker_dead(view, *id);
                 let card = view.brokers.iter().find(|card| card.id == *id);
                 let is_controller = card.is_some_and(|card| card.quorum == QuorumRoleView::Controller);
                 let star = if is_controller { format!(" {}", glyphs::CONTROLLER) } else { String::new() };
@@ -242,14 +242,14 @@ fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifel
     }
 }
 
-fn is_dead(view: &ClusterView, id: BrokerId) -> bool {
+fn is_broker_dead(view: &ClusterView, id: BrokerId) -> bool {
     view.brokers.iter().any(|card| card.id == id && card.state.is_dead())
 }
 
 fn draw_lifelines(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifelines, y: u16) {
     for end in &lifelines.ends {
         let Some(x) = lifelines.column_of(end) else { continue };
-        let is_dead = matches!(end, CapturedMessageEndpoint::Broker(id) if is_dead(view, *id));
+        let is_dead = matches!(end, CapturedMessageEndpoint::Broker(id) if is_broker_dead(view, *id));
         let (glyph, role) = if is_dead { ("┊", ColorRole::DeadLow) } else { ("│", ColorRole::Line) };
         pen.draw_text(x, y, 1, glyph, pen.theme.fg(role));
     }
@@ -291,13 +291,13 @@ fn draw_arrow(
     let label_x = if is_right { left + 1 } else { right.saturating_sub(1 + width(&label)) };
     let text_role = if matches!(role, ColorRole::Dead | ColorRole::Faint) { role } else { ColorRole::Text };
     if faint.is_none() && message.state.is_in_flight() {
-        return draw_in_flight(pen, wire, message, (left, right, is_right), row);
+        return draw_in_flight_message(pen, wire, message, (left, right, is_right), row);
     }
-    pen.repeat_glyph(left, row.y, cells, "─", theme.fg(role));
+    pen.draw_repeated_glyph(left, row.y, cells, "─", theme.fg(role));
     match message.state {
         NetworkMessageState::Dropped(_, reason) if faint.is_none() => {
             let x = if is_right { right.saturating_sub(2) } else { left + 1 };
-            pen.repeat_glyph(if is_right { x } else { left }, row.y, 2, " ", theme.fg(ColorRole::Line));
+            pen.draw_repeated_glyph(if is_right { x } else { left }, row.y, 2, " ", theme.fg(ColorRole::Line));
             pen.draw_text(x, row.y, 1, glyphs::DEAD, theme.bold(ColorRole::Dead));
             let available = row.right().saturating_sub(right + 1);
             if width(reason) < available {
@@ -322,7 +322,7 @@ fn message_label(message: &NetworkMessageRow, cells: u16) -> String {
 }
 
 /// A message in flight: its label moves, and dots show the rest of its way.
-fn draw_in_flight(
+fn draw_in_flight_message(
     pen: &mut Pen<'_>,
     wire: &NetworkMessagesView,
     message: &NetworkMessageRow,
@@ -345,19 +345,19 @@ fn draw_in_flight(
     };
     let x = if is_right { left + elapsed } else { left + available - elapsed };
     let (behind, ahead) = if is_right { ("─", "·") } else { ("·", "─") };
-    pen.repeat_glyph(left, row.y, x - left, behind, theme.fg(role));
-    let after = pen.draw_text(x, row.y, width(&chip), &chip, theme.badge(role));
-    pen.repeat_glyph(after, row.y, right.saturating_sub(after), ahead, theme.fg(role));
+    pen.draw_repeated_glyph(left, row.y, x - left, behind, theme.fg(role));
+    let after = pen.draw_text(x, row.y, width(&chip), &chip, theme.badge_style(role));
+    pen.draw_repeated_glyph(after, row.y, right.saturating_sub(after), ahead, theme.fg(role));
     if message.state == NetworkMessageState::Held {
         pen.draw_text_right(row.x, row.right(), row.y, "held", theme.bold(ColorRole::Lag));
     }
 }
 
-fn draw_gap(pen: &mut Pen<'_>, silence_us: u64, hidden: u32, row: Rect) {
+fn draw_time_gap(pen: &mut Pen<'_>, silence_us: u64, hidden: u32, row: Rect) {
     let style = pen.theme.fg(ColorRole::Faint);
     let hidden = if hidden > 0 { format!(" · {hidden} not shown") } else { String::new() };
     let text = format!(" {}{hidden} ", format_duration(silence_us / 1_000));
-    pen.repeat_glyph(row.x, row.y, row.width, "╌", style);
+    pen.draw_repeated_glyph(row.x, row.y, row.width, "╌", style);
     let start = row.x + row.width.saturating_sub(width(&text)) / 2;
     pen.draw_text(start, row.y, row.width, &text, style);
 }
@@ -367,7 +367,7 @@ fn draw_event(pen: &mut Pen<'_>, lifelines: &SequenceLifelines, event: &Timeline
     let Some(x) = event.broker.and_then(|broker| lifelines.column_of(&CapturedMessageEndpoint::Broker(broker))) else {
         return;
     };
-    let mark = mark::for_event(event.kind);
+    let mark = mark::event_indicator(event.kind);
     let available = (row.right().saturating_sub(x)).saturating_mul(2).min(row.width.saturating_sub(TIME_CELLS)).max(8);
     let text = format!(" {} {} ", mark.glyph, truncate_middle(&event.text, available.saturating_sub(4)));
     pen.draw_text(
@@ -379,10 +379,10 @@ fn draw_event(pen: &mut Pen<'_>, lifelines: &SequenceLifelines, event: &Timeline
     );
     let start = x.saturating_sub(width(&text) / 2).max(row.x + TIME_CELLS);
     let start = start.min(row.right().saturating_sub(width(&text)));
-    pen.draw_text(start, row.y, width(&text), &text, pen.theme.badge(mark.role));
+    pen.draw_text(start, row.y, width(&text), &text, pen.theme.badge_style(mark.role));
 }
 
-fn draw_upcoming(
+fn draw_upcoming_messages(
     pen: &mut Pen<'_>,
     view: &ClusterView,
     wire: &NetworkMessagesView,
@@ -390,11 +390,11 @@ fn draw_upcoming(
     area: Rect,
 ) {
     let theme = pen.theme;
-    pen.repeat_glyph(area.x, area.y, area.width, "─", theme.fg(ColorRole::Lag));
+    pen.draw_repeated_glyph(area.x, area.y, area.width, "─", theme.fg(ColorRole::Lag));
     let chip = " now ";
     let text = " below: what will follow if nothing else fails ";
     let start = area.x + area.width.saturating_sub(width(chip) + width(text)) / 2;
-    let at = pen.draw_text(start, area.y, width(chip), chip, theme.badge(ColorRole::Lag));
+    let at = pen.draw_text(start, area.y, width(chip), chip, theme.badge_style(ColorRole::Lag));
     pen.draw_text(at, area.y, area.right().saturating_sub(at), text, theme.fg(ColorRole::Dim));
     for (y, message) in (area.y + 1..area.bottom()).zip(&wire.following) {
         draw_lifelines(pen, view, lifelines, y);

@@ -40,7 +40,7 @@ fn move_selection(model: &mut Model, wire: &NetworkMessagesView, to: SelectionMo
     let Some(last) = wire.messages.len().checked_sub(1) else { return };
     let selected = selected_message(model, wire).map(|message| message.id);
     let now = selected.and_then(|id| wire.messages.iter().position(|message| message.id == id)).unwrap_or(last);
-    let next = to.apply(now, wire.messages.len(), model.layout().map_or(10, visible_row_count));
+    let next = to.target_index(now, wire.messages.len(), model.layout().map_or(10, visible_row_count));
     // After the newest message, and with `G`, the screen follows new ones.
     let follows = to == SelectionMove::Last || (next == last && now == last);
     select_message(model, (!follows).then(|| wire.messages[next].id));
@@ -72,7 +72,7 @@ pub(super) fn toggle_heartbeats(model: &mut Model) -> Vec<Cmd> {
 /// Runs until the next visible message has arrived; in a recording as on other screens.
 pub(super) fn step_to_next_message(model: &mut Model) -> Vec<Cmd> {
     if !model.view.host.can.step {
-        return time::step(model);
+        return time::step_forward(model);
     }
     select_message(model, None);
     let routine = if model.wire.shows_routine { " routine" } else { "" };
@@ -83,29 +83,32 @@ pub(super) fn step_to_next_message(model: &mut Model) -> Vec<Cmd> {
 
 /// Delivers the message now.
 pub(super) fn deliver_message(model: &mut Model) -> Vec<Cmd> {
-    run_on_selected(model, |_, message| format!("message deliver {}", message.id))
+    run_on_selected_message(model, |_, message| format!("message deliver {}", message.id))
 }
 
 /// Drops the message.
 pub(super) fn drop_message(model: &mut Model) -> Vec<Cmd> {
-    run_on_selected(model, |_, message| format!("message drop {}", message.id))
+    run_on_selected_message(model, |_, message| format!("message drop {}", message.id))
 }
 
 /// Delays the message.
 pub(super) fn delay_message(model: &mut Model) -> Vec<Cmd> {
-    run_on_selected(model, |_, message| format!("message delay {} {DELAY}", message.id))
+    run_on_selected_message(model, |_, message| format!("message delay {} {DELAY}", message.id))
 }
 
 /// Pauses time at each message of this API, or stops that.
 pub(super) fn toggle_api_breakpoint(model: &mut Model) -> Vec<Cmd> {
-    run_on_selected(model, |wire, message| match wire.breaks.contains(&message.api) {
+    run_on_selected_message(model, |wire, message| match wire.breaks.contains(&message.api) {
         true => format!("break {} --off", message.api),
         false => format!("break {}", message.api),
     })
 }
 
 /// Runs a command on the shown message.
-fn run_on_selected(model: &Model, line: impl Fn(&NetworkMessagesView, &NetworkMessageRow) -> String) -> Vec<Cmd> {
+fn run_on_selected_message(
+    model: &Model,
+    line: impl Fn(&NetworkMessagesView, &NetworkMessageRow) -> String,
+) -> Vec<Cmd> {
     let wire = model.view.wire.as_ref();
     let line = wire.and_then(|wire| Some(line(wire, selected_message(model, wire)?)));
     line.map(Cmd::Submit).into_iter().collect()
@@ -123,7 +126,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
         }
         WireScreenClickTarget::Field(index) => {
             model.wire.is_detail_focused = true;
-            model.wire.fields.select(index, Some(()));
+            model.wire.fields.select_index(index, Some(()));
         }
         WireScreenClickTarget::Detail => model.wire.is_detail_focused = true,
         WireScreenClickTarget::Nothing => return None,

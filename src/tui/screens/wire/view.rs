@@ -123,23 +123,23 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     if let Some((outside, inside)) = panes.diagram {
         if outside != inside && outside.height > inside.height {
             let details = [styled(format_filter_status(model, wire), dim)];
-            pen.draw_pane(outside, "Messages", &details, !on_detail);
+            pen.draw_pane_border(outside, "Messages", &details, !on_detail);
         }
         sequence_diagram::draw(pen, model, view, wire, inside);
     }
     if let Some((outside, inside)) = panes.in_flight {
         if outside.height > inside.height {
             let details = [styled("in the order of arrival", dim)];
-            pen.draw_pane(outside, "In flight", &details, false);
+            pen.draw_pane_border(outside, "In flight", &details, false);
         }
-        draw_in_flight(pen, view, wire, inside);
+        draw_in_flight_list(pen, view, wire, inside);
     }
     if let Some((outside, inside)) = panes.detail {
         if outside.height > inside.height {
             let (title, details) = detail::panel_titles(wire);
-            pen.draw_pane(outside, &title, &[styled(details, dim)], on_detail);
+            pen.draw_pane_border(outside, &title, &[styled(details, dim)], on_detail);
         }
-        detail::draw(pen, model, wire, inside);
+        detail::draw_message_detail(pen, model, wire, inside);
     }
 }
 
@@ -156,7 +156,7 @@ pub(super) fn in_flight_messages(wire: &NetworkMessagesView) -> Vec<&NetworkMess
 }
 
 /// `next  Produce orders-0  orders-app → broker 1  62 % of 5 ms`, a row for each message; at the right the keys, and the APIs that pause time.
-fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &NetworkMessagesView, area: Rect) {
+fn draw_in_flight_list(pen: &mut Pen<'_>, view: &ClusterView, wire: &NetworkMessagesView, area: Rect) {
     let theme = pen.theme;
     let messages = in_flight_messages(wire);
     let keys = [(".", " next  "), (">", " deliver  "), ("d", " drop  "), ("t", " delay")];
@@ -181,7 +181,7 @@ fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &NetworkMessagesV
             continue;
         };
         let (chip, style) = match index {
-            0 => (" next ".to_owned(), theme.badge(ColorRole::Focus)),
+            0 => (" next ".to_owned(), theme.badge_style(ColorRole::Focus)),
             _ => (format!("{:>4}  ", index + 1), theme.fg(ColorRole::Dim)),
         };
         let more = messages.len().saturating_sub(usize::from(area.height));
@@ -195,7 +195,7 @@ fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &NetworkMessagesV
         ];
         let at = pen.draw_styled(area.x, y, end.saturating_sub(area.x + 1), &pieces);
         if index == 0 && view.host.can.step && area.height > 1 {
-            let of = |(key, word)| theme.key_hint(key, word);
+            let of = |(key, word)| theme.styled_key_hint(key, word);
             let pieces: Vec<_> = keys.into_iter().flat_map(of).collect();
             pen.draw_styled_right(at + 2, end, y, &pieces);
         }

@@ -68,7 +68,7 @@ impl SimWorkloadClient {
         match self {
             SimWorkloadClient::Load(load) => {
                 let partitions = cx.ledger.positioned_partition_count(&load.topics());
-                load.send_due(cx.now, cx.wall.0, ClockSpeed::default(), partitions);
+                load.send_due_records(cx.now, cx.wall.0, ClockSpeed::default(), partitions);
             }
             SimWorkloadClient::Writer(writer) => writer.feed_client(cx),
             SimWorkloadClient::LedgerReader(_)
@@ -89,7 +89,7 @@ impl SimWorkloadClient {
             SimWorkloadClient::LedgerReader(following) => {
                 following.report_records(cx.now.as_millis(), cx.ledger, trace)
             }
-            SimWorkloadClient::GroupMember(steady) => steady.process_due(cx.now, trace),
+            SimWorkloadClient::GroupMember(steady) => steady.process_due_records(cx.now, trace),
             SimWorkloadClient::Writer(writer) => writer.collect_results(cx.now),
             SimWorkloadClient::Reader(reader) => reader.collect_records(cx.now, None),
             SimWorkloadClient::Reassignment(_) => {}

@@ -134,7 +134,8 @@ impl SimTimeline {
         let mut run = self.run.clone();
         let Some(first) = run.world.wire.as_ref().map(MessageCaptureRing::next_id) else { return Vec::new() };
         let new_messages = |run: &SimRun| {
-            let shown = run.world.wire.as_ref().map(|ring| ring.view(request, true).messages).unwrap_or_default();
+            let shown =
+                run.world.wire.as_ref().map(|ring| ring.messages_view(request, true).messages).unwrap_or_default();
             shown.into_iter().filter(|message| message.id >= first).collect::<Vec<_>>()
         };
         for step in 1..=max_steps {
@@ -158,7 +159,7 @@ impl SimTimeline {
         let feed = self.observer.as_mut().expect("the timeline has an observer");
         // A restored checkpoint has its own selection.
         feed.observer.select_partition(request.partition_detail.as_ref());
-        feed.refresh(&self.run.world, clock);
+        feed.refresh_for_view(&self.run.world, clock);
         &mut feed.observer
     }
 
@@ -168,14 +169,14 @@ impl SimTimeline {
     /// Without an observer.
     pub fn cluster_report(&self, clock: ViewTimeMode, scope: &ClusterReportScope) -> ClusterReport {
         let mut feed = self.observer.clone().expect("the timeline has an observer");
-        feed.refresh(&self.run.world, clock);
-        feed.observer.report(scope)
+        feed.refresh_for_view(&self.run.world, clock);
+        feed.observer.cluster_report(scope)
     }
 
     /// The causes of the present problems; `None` without an observer. This does not affect views.
     pub fn diagnosis_report(&self) -> Option<ClusterDiagnosisReport> {
         let mut feed = self.observer.clone()?;
-        feed.refresh(&self.run.world, ViewTimeMode::default());
+        feed.refresh_for_view(&self.run.world, ViewTimeMode::default());
         Some(feed.observer.diagnosis_report())
     }
 
@@ -208,7 +209,7 @@ impl SimTimeline {
     }
 
     /// Whether it is the run of a seed, with clients and faults of its own.
-    pub fn has_plan(&self) -> bool {
+    pub fn has_seeded_plan(&self) -> bool {
         self.run.phase() != SimPhase::Interactive
     }
 
@@ -237,7 +238,7 @@ impl SimTimeline {
     }
 
     /// Returns to the latest moment: repeats the steps up to then, and no others of the same moment.
-    pub fn go_to_end(&mut self) {
+    pub fn go_to_latest(&mut self) {
         let (end, step) = (self.latest_time, self.latest_step);
         self.advance_to_step(step);
         while self.replay_commands(Some(end)).is_some() {}
@@ -318,12 +319,12 @@ impl SimTimeline {
     pub fn run_until_violation(&mut self, end: Instant) {
         let was_broken = self.violation.is_some();
         if !self.run_while(end, |timeline, _| timeline.violation.is_some() == was_broken) {
-            self.run_to(end);
+            self.run_to_time(end);
         }
     }
 
     /// Advances time to a moment, with all events that are due by then.
-    pub fn run_to(&mut self, end: Instant) {
+    pub fn run_to_time(&mut self, end: Instant) {
         self.run_until(end, |_, _| false);
         if self.phase() == SimPhase::Interactive {
             self.run.world.advance_to(end.max(self.now()));
@@ -338,16 +339,16 @@ impl SimTimeline {
 
     /// Goes to a moment in the past, or forward again. A command that took virtual time is never split: a moment within
     /// it leads to its start.
-    pub fn go_to(&mut self, at: Instant) {
+    pub fn go_to_time(&mut self, at: Instant) {
         if at >= self.now() {
-            return self.run_to(at);
+            return self.run_to_time(at);
         }
         let reached = self.checkpoints.partition_point(|checkpoint| checkpoint.run.world.now <= at);
         // The first checkpoint is the beginning: nothing is before it.
         let Some(checkpoint) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
-        self.restore(checkpoint);
+        self.restore_checkpoint(checkpoint);
         let later = self.split_off_commands(|entry| entry.at <= at && entry.outcome.is_some_and(|(end, _)| at < end));
-        self.run_to(later.first().map_or(at, |entry| entry.at));
+        self.run_to_time(later.first().map_or(at, |entry| entry.at));
         self.commands.extend(later);
     }
 
@@ -358,7 +359,7 @@ impl SimTimeline {
         }
         let reached = self.checkpoints.partition_point(|checkpoint| checkpoint.steps <= step);
         let Some(checkpoint) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
-        self.restore(checkpoint);
+        self.restore_checkpoint(checkpoint);
         let later = self.split_off_commands(|entry| entry.step <= step && step < entry.end_step);
         self.advance_to_step(later.first().map_or(step, |entry| entry.step));
         self.commands.extend(later);
@@ -457,7 +458,7 @@ impl SimTimeline {
 
     fn update_observer(&mut self) {
         if let Some(feed) = &mut self.observer {
-            feed.update(&mut self.run.world);
+            feed.process_new_events(&mut self.run.world);
         }
     }
 
@@ -466,7 +467,7 @@ impl SimTimeline {
         let reached = self.checkpoints.partition_point(|checkpoint| checkpoint.steps <= self.steps);
         let checkpoint =
             self.checkpoints[..reached].last().expect("a checkpoint is kept before anything happens").clone();
-        self.restore(checkpoint);
+        self.restore_checkpoint(checkpoint);
     }
 
     /// Removes a command that has failed an assertion of the engine, and restores the state before it.
@@ -484,7 +485,7 @@ impl SimTimeline {
         Reply::failed(reason)
     }
 
-    fn restore(&mut self, checkpoint: SimCheckpoint) {
+    fn restore_checkpoint(&mut self, checkpoint: SimCheckpoint) {
         SimCheckpoint {
             steps: self.steps,
             next_command: self.next_command,
@@ -601,16 +602,16 @@ mod tests {
     #[test]
     fn a_rewound_run_comes_to_the_same_state_again() {
         let mut timeline = SimTimeline::new(SimRun::new(SimOptions::for_seed(5), None));
-        timeline.go_to(at(4_000));
+        timeline.go_to_time(at(4_000));
         let (steps, hash) = (timeline.step_count(), timeline.world().trace.hash());
-        timeline.go_to(at(9_000));
-        timeline.go_to(at(4_000));
+        timeline.go_to_time(at(9_000));
+        timeline.go_to_time(at(4_000));
         assert_eq!((timeline.step_count(), timeline.world().trace.hash()), (steps, hash));
         timeline.go_to_step(steps - 1);
         assert!(timeline.is_in_the_past());
         timeline.step();
         assert_eq!((timeline.step_count(), timeline.world().trace.hash()), (steps, hash));
-        timeline.go_to(at(9_000));
+        timeline.go_to_time(at(9_000));
         assert!(!timeline.is_in_the_past());
         assert_eq!((timeline.branch_count(), timeline.first_violation()), (0, None));
     }
@@ -618,9 +619,9 @@ mod tests {
     #[test]
     fn a_command_that_fails_an_assertion_leaves_the_world_as_it_was() {
         let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
-        timeline.run_to(at(1_500));
+        timeline.run_to_time(at(1_500));
         assert!(execute_line(&mut timeline, "kill 3").is_success());
-        timeline.run_to(at(2_700));
+        timeline.run_to_time(at(2_700));
         let before = (timeline.step_count(), timeline.now(), timeline.world().trace.hash());
         let command = parse_line("start 3").expect("a command");
         let (step, at) = (timeline.steps, timeline.now());
@@ -637,14 +638,14 @@ mod tests {
     #[test]
     fn rewinding_into_a_command_goes_to_its_start() {
         let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
-        timeline.run_to(at(2_000));
+        timeline.run_to_time(at(2_000));
         let entry = timeline.step_count();
         assert!(!execute_line(&mut timeline, "wait alive = 9 --within 3s").is_success());
         let end = timeline.now();
         assert!(end > at(4_900), "{end}");
         let done = (timeline.step_count(), timeline.world().trace.hash());
         for go_back in [
-            |timeline: &mut SimTimeline| timeline.go_to(at(4_000)),
+            |timeline: &mut SimTimeline| timeline.go_to_time(at(4_000)),
             |timeline: &mut SimTimeline| timeline.go_to_step(timeline.step_count() - 1),
         ] {
             go_back(&mut timeline);
@@ -652,12 +653,12 @@ mod tests {
                 (timeline.step_count(), timeline.now() <= at(2_000), timeline.commands().len()),
                 (entry, true, 1)
             );
-            timeline.go_to(at(1_500));
+            timeline.go_to_time(at(1_500));
             assert_eq!(timeline.now(), at(1_500));
-            timeline.go_to(end);
+            timeline.go_to_time(end);
             assert_eq!((timeline.step_count(), timeline.world().trace.hash()), done);
         }
-        timeline.go_to(at(3_000));
+        timeline.go_to_time(at(3_000));
         assert!(timeline.execute_query(parse_line("topic list").expect("a question")).is_success());
         assert!(timeline.is_in_the_past() && timeline.branch_count() == 0, "a question changes nothing");
     }
@@ -665,23 +666,23 @@ mod tests {
     #[test]
     fn a_command_in_the_past_begins_a_branch_and_is_repeated_with_it() {
         let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
-        timeline.run_to(at(2_000));
+        timeline.run_to_time(at(2_000));
         assert!(execute_line(&mut timeline, "topic create orders --partitions 2 --replicas 3").is_success());
-        timeline.run_to(at(6_000));
+        timeline.run_to_time(at(6_000));
         assert!(execute_line(&mut timeline, "expect leader orders-0 != none").is_success());
-        timeline.go_to(at(1_500));
+        timeline.go_to_time(at(1_500));
         assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_success());
         assert_eq!((timeline.branch_count(), timeline.commands().len()), (0, 1));
         assert!(execute_line(&mut timeline, "kill 3").is_success());
         assert_eq!((timeline.branch_count(), timeline.commands().len()), (1, 1));
-        timeline.run_to(at(6_000));
+        timeline.run_to_time(at(6_000));
         assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_success());
         assert!(execute_line(&mut timeline, "kill 2").is_success());
-        timeline.run_to(at(7_000));
+        timeline.run_to_time(at(7_000));
         assert!(execute_line(&mut timeline, "expect alive = 1").is_success());
         let hash = timeline.world().trace.hash();
-        timeline.go_to(at(5_000));
-        timeline.run_to(at(7_000));
+        timeline.go_to_time(at(5_000));
+        timeline.run_to_time(at(7_000));
         assert_eq!(timeline.world().trace.hash(), hash);
     }
 }

@@ -287,9 +287,9 @@ impl SimDisk {
     ///
     /// # Errors
     /// Why it refuses the writes of the step.
-    pub fn complete_writes(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailureMode> {
+    pub fn complete_step_writes(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailureMode> {
         match self.fault {
-            Some(_) if self.has_mutant(Mutant::WriteErrorIgnored) => self.drop_batches(seq),
+            Some(_) if self.has_mutant(Mutant::WriteErrorIgnored) => self.drop_step_batches(seq),
             Some(fault) => return Err(fault),
             None if is_synced && self.has_mutant(Mutant::SyncNotAwaited) => {
                 self.sync_up_to(seq.saturating_sub(1));
@@ -302,7 +302,7 @@ impl SimDisk {
     }
 
     /// For the mutant that ignores write errors: removes the batches of a step.
-    fn drop_batches(&mut self, seq: u64) {
+    fn drop_step_batches(&mut self, seq: u64) {
         let persisted = self.persisted;
         let is_refused = |step: u64, op: &StorageOp| {
             step > persisted && step <= seq && matches!(op, StorageOp::Append { log, .. } if *log != LogId::METADATA)
@@ -496,14 +496,14 @@ impl SimDisk {
         self.corrupt.insert((*id, batch.header.base_offset))
     }
 
-    fn check_fault(&self, log: LogId) -> Result<(), LogReadError> {
+    fn check_readable(&self, log: LogId) -> Result<(), LogReadError> {
         match self.fault {
             Some(fault @ DiskFailureMode::Failing) => Err(LogReadError::disk_failure(log, fault.to_string())),
             Some(DiskFailureMode::Full) | None => Ok(()),
         }
     }
 
-    fn check_batch(&self, log: LogId, batch: &Batch) -> Result<(), LogReadError> {
+    fn check_batch_intact(&self, log: LogId, batch: &Batch) -> Result<(), LogReadError> {
         let offset = batch.header.base_offset;
         if self.corrupt.contains(&(log, offset)) {
             let reason = format!("the batch at {offset} does not have its checksum");
@@ -529,7 +529,7 @@ impl SimDisk {
 }
 
 impl LogReader for SimDisk {
-    fn logs(&self) -> Vec<StoreLogSummary> {
+    fn log_summaries(&self) -> Vec<StoreLogSummary> {
         let info = |(log, data): (&LogId, &Arc<SimDiskPartitionLog>)| StoreLogSummary {
             log: *log,
             partition: data.partition,
@@ -541,7 +541,7 @@ impl LogReader for SimDisk {
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
-        self.check_fault(log)?;
+        self.check_readable(log)?;
         let Some(data) = self.log(log) else { return Err(LogReadError::disk_failure(log, "no such log".to_owned())) };
         let mut found: Vec<Batch> = Vec::new();
         let mut size = 0;
@@ -550,7 +550,7 @@ impl LogReader for SimDisk {
             if !found.is_empty() && size > max_bytes {
                 break;
             }
-            match self.check_batch(log, batch) {
+            match self.check_batch_intact(log, batch) {
                 Ok(()) => found.push(batch.clone()),
                 Err(_) if !found.is_empty() => break,
                 Err(error) => return Err(error),
@@ -565,12 +565,12 @@ impl LogReader for SimDisk {
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), LogReadError> {
-        self.check_fault(log)?;
+        self.check_readable(log)?;
         let Some(data) = self.log(log) else { return Err(LogReadError::disk_failure(log, "no such log".to_owned())) };
         for batch in data.batches_from(from) {
             // Some damaged headers cannot be read either.
             if batch.header.crc.is_multiple_of(2) {
-                self.check_batch(log, batch)?;
+                self.check_batch_intact(log, batch)?;
             }
             if visit(&batch.header).is_break() {
                 break;
@@ -579,7 +579,7 @@ impl LogReader for SimDisk {
         Ok(())
     }
 
-    fn meta(&self, key: &str) -> Option<Bytes> {
+    fn meta_value(&self, key: &str) -> Option<Bytes> {
         self.live.meta.get(key).cloned()
     }
 
@@ -610,7 +610,7 @@ impl LogStore for SimDisk {
             let is_reset = matches!(op, StorageOp::Reset { .. });
             self.corrupt.retain(|(of, offset)| of != log || (!is_reset && offset < cut));
         }
-        self.save_older_votes(&op);
+        self.remember_previous_votes(&op);
         self.live.apply(&op);
         self.unsynced.push_back((self.current_step, op));
     }
@@ -641,12 +641,15 @@ mod tests {
             put(&mut disk, "visible", 3);
             let mut killed = disk.clone();
             killed.on_process_killed(&mut Prng::new(seed));
-            assert!(killed.meta("synced").is_some() && killed.meta("persisted").is_some());
-            survived[0] += usize::from(killed.meta("visible").is_some());
+            assert!(killed.meta_value("synced").is_some() && killed.meta_value("persisted").is_some());
+            survived[0] += usize::from(killed.meta_value("visible").is_some());
             disk.on_power_loss(&mut Prng::new(seed));
-            assert!(disk.meta("synced").is_some());
-            assert!(disk.meta("persisted").is_some() || disk.meta("visible").is_none(), "a prefix survives");
-            survived[1] += usize::from(disk.meta("persisted").is_some());
+            assert!(disk.meta_value("synced").is_some());
+            assert!(
+                disk.meta_value("persisted").is_some() || disk.meta_value("visible").is_none(),
+                "a prefix survives"
+            );
+            survived[1] += usize::from(disk.meta_value("persisted").is_some());
         }
         assert!(survived.iter().all(|count| (1..50).contains(count)), "sometimes more survives: {survived:?}");
     }
@@ -746,13 +749,13 @@ mod tests {
         let mut disk = with_batches(1);
         disk.end_step(2);
         disk.set_fault(Some(DiskFailureMode::Full));
-        assert_eq!(disk.complete_writes(2, true), Err(DiskFailureMode::Full));
+        assert_eq!(disk.complete_step_writes(2, true), Err(DiskFailureMode::Full));
         disk.sync_persisted();
         assert!(disk.read(LOG, 0, 1).is_ok(), "what is there can be read");
         disk.set_fault(Some(DiskFailureMode::Failing));
         assert!(disk.read(LOG, 0, 1).is_err());
         assert_eq!(disk.last_persisted_step(), 1);
         disk.set_fault(None);
-        assert_eq!((disk.complete_writes(2, true), disk.last_persisted_step()), (Ok(()), 2));
+        assert_eq!((disk.complete_step_writes(2, true), disk.last_persisted_step()), (Ok(()), 2));
     }
 }

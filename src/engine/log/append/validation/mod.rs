@@ -42,7 +42,11 @@ pub(super) fn check_layout(header: &BatchHeader) -> Result<(), AppendError> {
 ///
 /// # Errors
 /// If the batch breaks a rule.
-pub(super) fn validate_batch(batch: &mut Batch, wall: WallTime, config: &TopicConfig) -> Result<(), AppendError> {
+pub(super) fn validate_and_correct_batch(
+    batch: &mut Batch,
+    wall: WallTime,
+    config: &TopicConfig,
+) -> Result<(), AppendError> {
     let header = batch.header;
     check_header(&header, config)?;
     let is_compressed = header.compression_number() != Compression::None.number();
@@ -67,10 +71,10 @@ fn check_header(header: &BatchHeader, config: &TopicConfig) -> Result<(), Append
     if header.is_control() {
         return invalid_record("clients may not write control records");
     }
-    if header.has_producer() && header.base_sequence < 0 {
+    if header.has_producer_id() && header.base_sequence < 0 {
         return invalid_record("an idempotent producer's batch needs a sequence number");
     }
-    if header.is_transactional() && !header.has_producer() {
+    if header.is_transactional() && !header.has_producer_id() {
         return invalid_record("a transactional batch needs a producer id");
     }
     // Kafka accepts this timestamp type if the header has a timestamp and the topic uses CreateTime.

@@ -44,12 +44,12 @@ impl PartitionLagTrend {
 }
 
 /// The position in a sample of lag and high watermark.
-fn position_of((lag, end): &(u64, i64)) -> i64 {
+fn sample_committed_offset((lag, end): &(u64, i64)) -> i64 {
     end - i64::try_from(*lag).unwrap_or(0)
 }
 
 /// The rate by which an offset has risen over samples, in records a second.
-fn rate_per_s(samples: &[(u64, i64)], offset: fn(&(u64, i64)) -> i64) -> u64 {
+fn offset_rate_per_second(samples: &[(u64, i64)], offset: fn(&(u64, i64)) -> i64) -> u64 {
     let [first, .., last] = samples else { return 0 };
     u64::try_from(offset(last) - offset(first)).unwrap_or(0) * 1_000
         / ((samples.len() as u64 - 1) * PARTITION_SAMPLE_MS)
@@ -78,7 +78,7 @@ impl ObservedGroups {
     }
 
     /// At most `limit` groups whose lag grows, or with `any_lag` that have one: those with members first, then the largest lag.
-    pub(crate) fn lagging_names(&self, limit: usize, any_lag: bool) -> Vec<Arc<str>> {
+    pub(crate) fn lagging_group_names(&self, limit: usize, any_lag: bool) -> Vec<Arc<str>> {
         let is_lagging = |known: &ObservedGroup| known.is_lag_growing || any_lag && known.lag > Some(0);
         let mut found: Vec<_> = self.known.iter().filter(|(_, known)| is_lagging(known)).collect();
         found.sort_by_key(|(_, known)| (known.state == GroupState::Empty, std::cmp::Reverse(known.lag)));
@@ -98,7 +98,7 @@ impl ObservedGroup {
         self.measured_ms.is_some_and(|reported_ms| now_ms > reported_ms + OFFSETS_STALE_MS)
     }
 
-    pub(super) fn is_share(&self) -> bool {
+    pub(super) fn is_share_group(&self) -> bool {
         self.snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE)
     }
 
@@ -108,7 +108,8 @@ impl ObservedGroup {
             let end = context.high_watermark(topic, *partition)?;
             Some(((Arc::clone(topic), *partition), (lag(committed.offset, end), end)))
         });
-        let shared = if self.is_share() { context.share_partition_lags(&self.snapshot.group) } else { Vec::new() };
+        let shared =
+            if self.is_share_group() { context.share_partition_lags(&self.snapshot.group) } else { Vec::new() };
         let shared = shared.into_iter().map(|one| ((one.name.topic, one.name.partition), (one.lag, one.end)));
         let samples: Vec<(TopicAndPartition, (u64, i64))> = committed.chain(shared).collect();
         self.lag = samples.iter().map(|(_, (lag, _))| *lag).reduce(|sum, lag| sum + lag);
@@ -118,7 +119,9 @@ impl ObservedGroup {
         }
         let has_moved_back = |(key, sample): &(TopicAndPartition, (u64, i64))| {
             let before = self.histories.get(key).and_then(|history| history.newest_samples(1).pop());
-            before.is_some_and(|before| position_of(sample) < position_of(&before) && sample.0 > before.0)
+            before.is_some_and(|before| {
+                sample_committed_offset(sample) < sample_committed_offset(&before) && sample.0 > before.0
+            })
         };
         if samples.iter().any(has_moved_back) {
             // After a reset, the history says nothing about the group's rate.
@@ -146,13 +149,14 @@ impl ObservedGroup {
     fn lag_trend(&self, key: &TopicAndPartition) -> Option<PartitionLagTrend> {
         let recent = self.histories.get(key)?.newest_samples(COMMITS_SAMPLES);
         let last @ (lag, end) = *recent.last()?;
-        let (name, position) = (PartitionName { topic: Arc::clone(&key.0), partition: key.1 }, position_of(&last));
+        let (name, position) =
+            (PartitionName { topic: Arc::clone(&key.0), partition: key.1 }, sample_committed_offset(&last));
         let mut lately = recent.iter().rev().take(usize::try_from(STUCK_AFTER_MS / PARTITION_SAMPLE_MS).ok()? + 1);
         Some(PartitionLagTrend {
             behind_ms: self.time_lag_ms(&name, position, end),
-            written_per_s: rate_per_s(&recent, |(_, end)| *end),
-            committed_per_s: rate_per_s(&recent, position_of),
-            is_advancing: lately.any(|sample| position_of(sample) != position),
+            written_per_s: offset_rate_per_second(&recent, |(_, end)| *end),
+            committed_per_s: offset_rate_per_second(&recent, sample_committed_offset),
+            is_advancing: lately.any(|sample| sample_committed_offset(sample) != position),
             name,
             position,
             lag,
@@ -199,8 +203,8 @@ impl ObservedGroup {
             // The offset is older than the history: records are taken to have arrived at the same rate before it.
             None if history.len() >= COMMITS_SAMPLES / 2 => {
                 let known_ms = (history.len() as u64 - 1) * PARTITION_SAMPLE_MS;
-                let earlier_ms =
-                    (lag(committed, history[0].1) * 1_000).checked_div(rate_per_s(&history, |(_, end)| *end));
+                let earlier_ms = (lag(committed, history[0].1) * 1_000)
+                    .checked_div(offset_rate_per_second(&history, |(_, end)| *end));
                 let is_full = history.len() == PARTITION_SAMPLES;
                 earlier_ms
                     .map(|ms| known_ms + ms.next_multiple_of(PARTITION_SAMPLE_MS))

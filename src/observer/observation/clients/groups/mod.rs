@@ -140,7 +140,7 @@ pub fn group_state(snapshot: &GroupSnapshot) -> GroupState {
 
 /// The statistics of a group for predicates. `None` while it has no coordinator: the last report may be outdated, and clients get
 /// `COORDINATOR_NOT_AVAILABLE`.
-pub fn group_stats(
+pub fn group_predicate_stats(
     snapshot: &GroupSnapshot,
     state: GroupState,
     high_watermark: impl Fn(&str, i32) -> Option<i64>,
@@ -271,7 +271,7 @@ impl ObservedGroups {
     }
 
     /// At most `limit` groups that have committed an offset in a partition, by name.
-    pub(crate) fn committed_offsets_in(&self, name: &PartitionName, limit: usize) -> Vec<(Arc<str>, i64)> {
+    pub(crate) fn committed_offsets_in_partition(&self, name: &PartitionName, limit: usize) -> Vec<(Arc<str>, i64)> {
         let committed =
             |known: &ObservedGroup| Some(known.snapshot.offsets.get(&name.topic)?.get(&name.partition)?.offset);
         let readers = self.known.iter().filter_map(|(group, known)| Some((Arc::clone(group), committed(known)?)));
@@ -316,7 +316,7 @@ impl ObservedGroups {
         let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
         let input = |known: &Arc<ObservedGroup>| {
             let mut input = PipelineGroupInput::from_snapshot(&known.snapshot, high_watermark);
-            if known.is_share() {
+            if known.is_share_group() {
                 input.add_share_lags(
                     context.share_partition_lags(&input.name).iter().map(|one| (&one.name.topic, one.lag)),
                 );
@@ -366,7 +366,7 @@ impl ObservedGroups {
 
     /// The state of a group, its present or last coordinator, the time of its last change of state, and the event of its last
     /// rebalance.
-    pub(crate) fn state_info(&self, group: &str, context: &dyn ObservedGroupLookups) -> Option<ObservedGroupStatus> {
+    pub(crate) fn group_status(&self, group: &str, context: &dyn ObservedGroupLookups) -> Option<ObservedGroupStatus> {
         let known = self.known.get(group)?;
         Some(ObservedGroupStatus {
             state: known.current_state(context),
@@ -377,14 +377,14 @@ impl ObservedGroups {
     }
 
     /// The statistics of a group for predicates.
-    pub(crate) fn stats(
+    pub(crate) fn predicate_stats(
         &self,
         name: &str,
         context: &dyn ObservedGroupLookups,
         high_watermark: impl Fn(&str, i32) -> Option<i64>,
     ) -> Option<GroupPredicateValues> {
         let known = self.known.get(name)?;
-        group_stats(&known.snapshot, known.current_state(context), high_watermark)
+        group_predicate_stats(&known.snapshot, known.current_state(context), high_watermark)
     }
 
     /// The groups with this prefix, and their states.

@@ -110,7 +110,7 @@ fn a_snapshot_of_one_group_leaves_the_others_unchanged() {
 #[test]
 fn a_group_without_a_coordinator_is_not_known() {
     let snapshot = group("a", Classic::Stable, &[("m1", 0)]);
-    let lag = |state| Some(group_stats(&snapshot, state, |_, _| Some(100))?.lag);
+    let lag = |state| Some(group_predicate_stats(&snapshot, state, |_, _| Some(100))?.lag);
     assert_eq!((lag(GroupState::Stable), lag(GroupState::NoCoordinator)), (Some(Some(70)), None));
 }
 

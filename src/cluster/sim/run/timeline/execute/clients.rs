@@ -44,7 +44,7 @@ impl WorkloadClientControl for SimWorkloadControl<'_> {
             return false;
         }
         let now = self.0.now();
-        let are_there = count_read_partitions(self.0.world(), &demo_topics(), 0) > 0;
+        let are_there = count_partitions_to_read(self.0.world(), &demo_topics(), 0) > 0;
         let world = &mut self.0.run_mut().world;
         add_client(world, SimClientRole::TopicCreator(Box::new(SimTopicCreator::from_request(create_demo_topics()))));
         for number in 1..=DEMO_READERS {
@@ -82,14 +82,14 @@ impl WorkloadClientControl for SimWorkloadControl<'_> {
         }
         let mut names: Vec<String> = selected.into_iter().map(|(_, name)| name).collect();
         if names.iter().any(|name| name == DEMO) {
-            leave_groups(world, |consumer| consumer.group == DEMO_GROUP, now);
+            make_consumers_leave(world, |consumer| consumer.group == DEMO_GROUP, now);
         }
         if name.is_none() {
             let own = world
                 .clients
                 .values_mut()
                 .filter(|client| client.as_workload().is_none() && !client.has_stopped_writing(now));
-            let own: Vec<_> = own.map(|client| client.wind_down(now)).collect();
+            let own: Vec<_> = own.map(|client| client.stop_new_work(now)).collect();
             if !own.is_empty() {
                 names.push(format!("{} producers of the seed", own.len()));
             }
@@ -104,7 +104,7 @@ impl WorkloadClientControl for SimWorkloadControl<'_> {
             SimClientRole::Command(SimWorkloadClient::Writer(Box::new(writer))),
         );
         let topic = &produce.topic;
-        let Some(SimWorkloadClient::Writer(writer)) = run_until_done(self.0, id) else {
+        let Some(SimWorkloadClient::Writer(writer)) = run_until_client_done(self.0, id) else {
             return Reply::timed_out(format!("{topic}: not acknowledged in time"));
         };
         match (writer.outcome.clone(), writer.client().summary()) {
@@ -137,7 +137,7 @@ impl WorkloadClientControl for SimWorkloadControl<'_> {
             .filter(|(_, consumer)| is_selected(consumer))
             .map(|(_, consumer)| consumer.name.clone())
             .collect();
-        leave_groups(&mut self.0.run_mut().world, |consumer| names.contains(&consumer.name), now);
+        make_consumers_leave(&mut self.0.run_mut().world, |consumer| names.contains(&consumer.name), now);
         names
     }
 
@@ -173,7 +173,7 @@ impl WorkloadClientControl for SimWorkloadControl<'_> {
         let inner = AnyConsumer::new(consume, options, || world.rng().uuid().to_string());
         let reader = OneShotConsumer::new(inner, consume.clone(), now, wall_time(now).0);
         let id = add_client(world, SimClientRole::Command(SimWorkloadClient::Reader(Box::new(reader))));
-        let Some(SimWorkloadClient::Reader(reader)) = run_until_done(self.0, id) else {
+        let Some(SimWorkloadClient::Reader(reader)) = run_until_client_done(self.0, id) else {
             return Reply::failed("the reader ended without a result");
         };
         match reader.outcome() {
@@ -233,7 +233,7 @@ fn workload_clients(world: &World) -> impl Iterator<Item = (SimClientId, &SimWor
 fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRecordSource) {
     let now = timeline.now();
     let (topics, partitions) = (source.topics(), source.target_partitions());
-    let count = count_read_partitions(timeline.world(), &topics, partitions.len());
+    let count = count_partitions_to_read(timeline.world(), &topics, partitions.len());
     // Skips older records of existing topics, but reads new topics from their first record.
     let start = if count > 0 { StartOffset::Latest } else { StartOffset::Earliest };
     let world = &mut timeline.run_mut().world;
@@ -254,7 +254,7 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
 }
 
 /// How many partitions a reader will read: all of the topics, or `named` at most if that is not 0.
-fn count_read_partitions(world: &World, topics: &[String], named: usize) -> usize {
+fn count_partitions_to_read(world: &World, topics: &[String], named: usize) -> usize {
     let Some(image) = newest_image(world) else { return 0 };
     let count = topics.iter().filter_map(|topic| image.topic_by_name(topic)).map(|topic| topic.partitions.len()).sum();
     if named > 0 { named.min(count) } else { count }
@@ -279,7 +279,7 @@ fn end_load(world: &mut World, id: SimClientId, now: Instant) {
 }
 
 /// Makes the selected consumers leave their groups.
-fn leave_groups(world: &mut World, is_selected: impl Fn(&RateLimitedConsumer) -> bool, now: Instant) {
+fn make_consumers_leave(world: &mut World, is_selected: impl Fn(&RateLimitedConsumer) -> bool, now: Instant) {
     let selected = workload_clients(world)
         .filter(|(_, command_client)| matches!(command_client, SimWorkloadClient::GroupMember(consumer) if is_selected(consumer)));
     let selected: Vec<SimClientId> = selected.map(|(id, _)| id).collect();
@@ -322,7 +322,7 @@ fn group_members(world: &World) -> impl Iterator<Item = (SimClientId, &RateLimit
 }
 
 /// Advances virtual time until a client is done, and removes the client.
-fn run_until_done(timeline: &mut SimTimeline, id: SimClientId) -> Option<SimWorkloadClient> {
+fn run_until_client_done(timeline: &mut SimTimeline, id: SimClientId) -> Option<SimWorkloadClient> {
     let is_done = |world: &World| {
         world
             .clients

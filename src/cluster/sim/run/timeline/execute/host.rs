@@ -41,7 +41,7 @@ fn send_held_messages(world: &mut World, link: Link, released: Vec<PeerMessage>)
     for message in released {
         world.schedule_delivery(link.0, link.1, world.now, message);
     }
-    world.release_stalled(link);
+    world.send_stalled_messages(link);
 }
 
 /// What a broker does, or how it has ended.
@@ -54,11 +54,11 @@ impl ClusterCommandHost for SimTimeline {
     fn execute_host_command(&mut self, command: &Command) -> Option<Reply> {
         Some(match command {
             Command::Message(command) => {
-                self.run_mut().world.apply_message_command(command).map_or_else(Reply::failed, Reply::done)
+                self.run_mut().world.apply_message_command(command).map_or_else(Reply::failed, Reply::success)
             }
             Command::Plant { bug } => {
                 self.run_mut().world.plant_mutant(bug.0);
-                Reply::done(match bug.0 {
+                Reply::success(match bug.0 {
                     Some(mutant) => format!("Brokers that start from now on have it: {}.", mutant.info().breaks),
                     None => "Brokers that start from now on keep to the rules.".to_owned(),
                 })
@@ -89,7 +89,7 @@ impl ClusterCommandHost for SimTimeline {
         self.diagnosis_report()
     }
 
-    fn pipelines(&mut self) -> PipelineGraph {
+    fn pipeline_graph(&mut self) -> PipelineGraph {
         build_pipeline_graph(self.world())
     }
 
@@ -248,7 +248,7 @@ impl ClusterCommandHost for SimTimeline {
             return Ok(String::new());
         }
         let disk = &mut node.disk;
-        let data = disk.logs().into_iter().filter(|log| log.partition != PartitionId::METADATA);
+        let data = disk.log_summaries().into_iter().filter(|log| log.partition != PartitionId::METADATA);
         let largest = data.max_by_key(|log| log.end_offset - log.start_offset).map(|log| log.partition);
         let is_damaged = partition.or(largest).is_some_and(|partition| disk.corrupt_batch(partition, offset));
         if is_damaged { Ok(String::new()) } else { Err(format!("broker {id} has no such batch")) }
@@ -302,11 +302,11 @@ impl ClusterCommandHost for SimTimeline {
         true
     }
 
-    fn take_undo(&mut self) -> Result<Option<Command>, String> {
+    fn take_undo_command(&mut self) -> Result<Option<Command>, String> {
         Ok(self.undo_stack().pop())
     }
 
-    fn clear_undo(&mut self) {
+    fn clear_undo_stack(&mut self) {
         self.undo_stack().clear();
     }
 

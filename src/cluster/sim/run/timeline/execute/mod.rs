@@ -14,7 +14,7 @@ mod tests;
 
 use kafkarium_client::ClientRequestError;
 pub use query::newest_image;
-use query::{coordinator_of, has_offsets_topic};
+use query::{group_coordinator, has_offsets_topic};
 
 use crate::sim::run::timeline::SimTimeline;
 use crate::sim::world::{SimProcessState, World, wall_time};
@@ -78,7 +78,7 @@ fn align_election_timers(timeline: &mut SimTimeline) -> Reply {
     let world = &mut timeline.run_mut().world;
     let at = world.now.plus_millis(ALIGNED_AFTER_MS);
     world.align_election_timers(at);
-    Reply::done(format!("The voters' timers end together in {ALIGNED_AFTER_MS} ms."))
+    Reply::success(format!("The voters' timers end together in {ALIGNED_AFTER_MS} ms."))
 }
 
 /// Whether every broker in its first run is unfenced: a live cluster is up before it gets commands.
@@ -103,7 +103,7 @@ pub fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Result<Vec<B
             Some(broker) => vec![broker],
             None => return Err("there is no controller now".to_owned()),
         },
-        BrokerSelector::CoordinatorOf(group) => match coordinator_of(world, group) {
+        BrokerSelector::CoordinatorOf(group) => match group_coordinator(world, group) {
             Some(broker) => vec![broker],
             None => return Err(format!("{group} has no coordinator now")),
         },
@@ -143,7 +143,9 @@ pub(in crate::sim) fn awaits_election(world: &World, command: &Command) -> bool 
         awaits |= match selector {
             BrokerSelector::Controller => world.controller().flatten().is_none(),
             BrokerSelector::LeaderOf(partition) => world.leader(partition) == Some(None),
-            BrokerSelector::CoordinatorOf(group) => coordinator_of(world, group).is_none() && has_offsets_topic(world),
+            BrokerSelector::CoordinatorOf(group) => {
+                group_coordinator(world, group).is_none() && has_offsets_topic(world)
+            }
             BrokerSelector::Ids(_) | BrokerSelector::Killed => false,
         };
         resolve_brokers(world, selector)
@@ -233,7 +235,7 @@ impl Transport for SimTransport<'_> {
         self.send_with_timeout(to, request, SHORT_TIMEOUT_MS)
     }
 
-    fn wait(&mut self, pause: Duration) -> bool {
+    fn wait_before_retry(&mut self, pause: Duration) -> bool {
         let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(REQUEST_TIMEOUT_MS);
         advance_until(self.timeline, pause_ms, |_| false);
         // At the end of a run time passes no more.

@@ -16,7 +16,7 @@ use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group;
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
-use kafkarium_observer::observation::groups::{group_state, group_stats};
+use kafkarium_observer::observation::groups::{group_predicate_stats, group_state};
 use kafkarium_observer::observation::{ClusterTime, shares};
 use kafkarium_observer::pipelines::{PipelineGraphInput, PipelineGroupInput, build_pipelines};
 use kafkarium_observer::view::{BrokerState, PartitionName, PipelineGraph, SharePartitionView, ViewTimeMode};
@@ -52,14 +52,14 @@ pub(super) fn broker_state(world: &World, id: BrokerId) -> Option<BrokerState> {
     })
 }
 
-pub(super) fn partition_id(world: &World, partition: &PartitionArg) -> Option<PartitionId> {
+pub(super) fn resolve_partition_id(world: &World, partition: &PartitionArg) -> Option<PartitionId> {
     let image = newest_image(world)?;
     let id = PartitionId::new(*image.topic_ids.get(&partition.topic)?, partition.partition);
     image.partition(id).map(|_| id)
 }
 
 /// The coordinator of a group: the leader of its partition.
-pub(super) fn coordinator_of(world: &World, group: &str) -> Option<BrokerId> {
+pub(super) fn group_coordinator(world: &World, group: &str) -> Option<BrokerId> {
     let image = newest_image(world)?;
     serving_leader(world, image.partition(group::partition_of(image, group)?)?)
 }
@@ -124,20 +124,20 @@ fn share_partition_views(world: &World, group: &str) -> Vec<SharePartitionView> 
 
 impl PredicateValueSource for World {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
-        Some(serving_leader(self, newest_image(self)?.partition(partition_id(self, partition)?)?))
+        Some(serving_leader(self, newest_image(self)?.partition(resolve_partition_id(self, partition)?)?))
     }
 
     fn controller(&self) -> Option<Option<BrokerId>> {
         let active =
             self.nodes.iter().filter(|(_, node)| node.power == SimProcessState::On).filter_map(|(id, node)| {
                 let broker = node.broker.as_ref().filter(|broker| broker.is_active_controller())?;
-                Some((broker.image().end_offset, *id))
+                Some((broker.metadata_image().end_offset, *id))
             });
         Some(active.max().map(|(_, id)| id))
     }
 
     fn replica_list(&self, list: ReplicaListKind, partition: &PartitionArg) -> Option<Vec<BrokerId>> {
-        let state = newest_image(self)?.partition(partition_id(self, partition)?)?;
+        let state = newest_image(self)?.partition(resolve_partition_id(self, partition)?)?;
         Some(match list {
             ReplicaListKind::Isr => state.isr.clone(),
             ReplicaListKind::Replicas => state.replicas.clone(),
@@ -145,7 +145,7 @@ impl PredicateValueSource for World {
     }
 
     fn partition_metric(&self, metric: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>) -> Option<i64> {
-        let id = partition_id(self, partition)?;
+        let id = resolve_partition_id(self, partition)?;
         let state = newest_image(self)?.partition(id)?;
         if (metric, on) == (PartitionMetric::LeaderEpoch, None) {
             return Some(i64::from(state.leader_epoch));
@@ -179,7 +179,7 @@ impl PredicateValueSource for World {
             }
             ClusterMetric::UnderReplicated => states().filter(|(_, _, state)| state.is_under_replicated()).count(),
             ClusterMetric::Leaderless => states().filter(|(_, _, state)| serving_leader(self, state).is_none()).count(),
-            ClusterMetric::Faults => observer_feed::find_faults(self).len(),
+            ClusterMetric::Faults => observer_feed::find_active_faults(self).len(),
             ClusterMetric::Acked => return Some(self.ledger_report()?.counts.acked),
             ClusterMetric::Readable => return Some(self.ledger_report()?.counts.readable),
             ClusterMetric::Lost => return Some(self.ledger_report()?.counts.lost),
@@ -189,13 +189,13 @@ impl PredicateValueSource for World {
         u64::try_from(number).ok()
     }
 
-    fn topic_applications(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
+    fn applications_using_topic(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
         newest_image(self)?.topic_by_name(topic)?;
         Some(build_pipeline_graph(self).applications_accessing(access, topic))
     }
 
     fn group_metrics(&self, name: &str) -> Option<GroupPredicateValues> {
-        let broker = self.nodes.get(&coordinator_of(self, name)?)?.broker.as_ref()?;
+        let broker = self.nodes.get(&group_coordinator(self, name)?)?.broker.as_ref()?;
         let snapshot = broker.group_snapshot(name)?;
         let end = |topic: &str, partition| {
             let partition = PartitionArg { topic: topic.to_owned(), partition };
@@ -203,7 +203,7 @@ impl PredicateValueSource for World {
             self.partition_metric(PartitionMetric::HighWatermark, &partition, None)
         };
         Some(
-            group_stats(&snapshot, group_state(&snapshot), end)?
+            group_predicate_stats(&snapshot, group_state(&snapshot), end)?
                 .with_share_stats(shares::sum_share_stats(&share_partition_views(self, name))),
         )
     }

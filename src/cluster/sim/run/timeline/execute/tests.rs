@@ -17,7 +17,7 @@ fn run_script_on(brokers: i32, seed: u64, lines: &str) {
     for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
         if let Some(time) = line.strip_prefix("pass ") {
             let time: Duration = humantime::parse_duration(time).expect("a duration");
-            timeline.run_to(timeline.now() + time);
+            timeline.run_to_time(timeline.now() + time);
             continue;
         }
         let (input, expected) = line.split_once("=>").unwrap_or((line, ""));
@@ -480,7 +480,7 @@ fn aligned_timers_split_the_vote() {
         execute("wait controller = none");
         execute("wait alive = 2");
         timeline.run_mut().world.observed_events = Some(Vec::new());
-        timeline.run_to(timeline.now().plus_millis(5_000));
+        timeline.run_to_time(timeline.now().plus_millis(5_000));
         let events = timeline.run_mut().world.observed_events.take().expect("it was kept");
         let candidate_epochs = events.iter().filter_map(|event| match event.kind {
             EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => Some(epoch),

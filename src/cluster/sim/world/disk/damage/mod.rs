@@ -34,7 +34,7 @@ impl SimDisk {
     pub fn inject_damage(&mut self, damage: DiskDamageKind, position: u32, is_down: bool) -> bool {
         let position = usize::try_from(position).expect("32 bits fit");
         let with_batches = |log: &StoreLogSummary| self.log(log.log).is_some_and(|log| !log.batches.is_empty());
-        let all: Vec<LogId> = self.logs().iter().filter(|log| with_batches(log)).map(|log| log.log).collect();
+        let all: Vec<LogId> = self.log_summaries().iter().filter(|log| with_batches(log)).map(|log| log.log).collect();
         let data: Vec<LogId> = all.iter().copied().filter(|log| *log != LogId::METADATA).collect();
         let mut losses = StoreDataLoss::default();
         match damage {
@@ -86,7 +86,7 @@ impl SimDisk {
                 losses.everything = Some(damage_reason(damage));
             }
         }
-        losses.to_ops().iter().for_each(|op| self.apply_synced(op));
+        losses.to_ops().iter().for_each(|op| self.apply_to_both_images(op));
         self.torn = None;
         true
     }
@@ -99,7 +99,7 @@ impl SimDisk {
         self.last_synced = None;
     }
 
-    fn apply_synced(&mut self, op: &StorageOp) {
+    fn apply_to_both_images(&mut self, op: &StorageOp) {
         self.live.apply(op);
         self.synced.apply(op);
     }
@@ -110,7 +110,7 @@ impl SimDisk {
             Some(value) => StorageOp::PutMeta { key: QUORUM_STATE_KEY.to_owned(), value },
             None => StorageOp::DeleteMeta { key: QUORUM_STATE_KEY.to_owned() },
         };
-        self.apply_synced(&votes);
+        self.apply_to_both_images(&votes);
         losses.values = Some(damage_reason(damage));
     }
 
@@ -119,14 +119,14 @@ impl SimDisk {
         let log = self.log(id).expect("a log that exists");
         let (partition, end) = (log.partition, log.end_offset);
         let from = log.batches[position % log.batches.len()].header.base_offset.max(log.start_offset);
-        self.apply_synced(&StorageOp::Truncate { log: id, end_offset: from });
+        self.apply_to_both_images(&StorageOp::Truncate { log: id, end_offset: from });
         let loss =
             LostLogRange { from, until: Some(end), is_certain: true, reason: damage_reason(DiskDamageKind::Record) };
         losses.partitions.insert(partition, loss);
     }
 
     /// Keeps the votes before the last ones: they count again if the last write is damaged.
-    pub(super) fn save_older_votes(&mut self, op: &StorageOp) {
+    pub(super) fn remember_previous_votes(&mut self, op: &StorageOp) {
         if matches!(op, StorageOp::PutMeta { key, .. } if key == QUORUM_STATE_KEY) {
             self.older_votes = self.live.meta.get(QUORUM_STATE_KEY).cloned();
         }

@@ -50,7 +50,7 @@ fn a_damaged_journal_range_restores_older_votes_and_marks_every_log() {
     assert!(disk.inject_damage(DiskDamageKind::Stretch, u32::MAX, true));
     let losses = StoreDataLoss::read(&disk);
     assert_eq!((losses.partitions.len(), losses.values.is_some()), (2, true));
-    assert_eq!(disk.meta(QUORUM_STATE_KEY).as_deref(), Some(&b"first"[..]));
+    assert_eq!(disk.meta_value(QUORUM_STATE_KEY).as_deref(), Some(&b"first"[..]));
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn a_voter_forgets_the_end_of_the_metadata_log_and_its_last_vote_and_no_data() {
     let recorded: Vec<(PartitionId, i64)> = losses.partitions.iter().map(|(id, loss)| (*id, loss.from)).collect();
     assert_eq!((recorded, losses.values.is_some()), (vec![(PartitionId::METADATA, 2)], true));
     assert_eq!(disk.log(LOG).map(|log| log.end_offset), Some(4));
-    assert_eq!(disk.meta(QUORUM_STATE_KEY).as_deref(), Some(&b"first"[..]));
+    assert_eq!(disk.meta_value(QUORUM_STATE_KEY).as_deref(), Some(&b"first"[..]));
 }
 
 #[test]
@@ -81,5 +81,5 @@ fn a_damaged_batch_is_found_when_it_is_read_and_what_comes_before_it_is_given() 
 fn with_everything_lost_only_the_loss_marker_remains() {
     let mut disk = killed_disk();
     assert!(disk.inject_damage(DiskDamageKind::Everything, 0, true));
-    assert!(disk.logs().is_empty() && StoreDataLoss::read(&disk).everything.is_some());
+    assert!(disk.log_summaries().is_empty() && StoreDataLoss::read(&disk).everything.is_some());
 }
