@@ -239,11 +239,6 @@ pub fn denied_acl(request: &Request, error: ErrorCode, message: &str) -> Option<
     best
 }
 
-/// Whether a message reports a missing right.
-pub fn mentions_denial(message: &str) -> bool {
-    message.contains("_AUTHORIZATION_FAILED")
-}
-
 /// The first of these rights on topics that the cluster reports as missing (KIP-430). `None`: we have all, or it does not report them.
 pub fn find_missing_acl(rights: Vec<RequiredAcl>, transport: &mut dyn Transport) -> Option<RequiredAcl> {
     let names: Vec<String> = rights.iter().map(|right| right.resource.name().to_owned()).collect();

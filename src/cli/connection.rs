@@ -260,7 +260,9 @@ impl ConnectionArgs {
     /// Adds the missing ACL to an authorization error of a client.
     pub fn explain_missing_acl(&self, failure: CliError, topic_acl: RequiredAcl, group: Option<&str>) -> CliError {
         match self.connection_config() {
-            Ok(config) => CliError { reason: config.explain_denial(failure.reason, topic_acl, group), ..failure },
+            Ok(config) => {
+                CliError { reason: config.explain_denial(failure.reason, failure.code, topic_acl, group), ..failure }
+            }
             Err(_) => failure,
         }
     }
@@ -293,7 +295,7 @@ impl ConnectionArgs {
                 ErrorCode::UnknownTopicOrPartition => {
                     return Err(CliError::failed(format!("there is no topic {topic}")));
                 }
-                error => return Err(CliError::failed(format!("{topic}: {error}"))),
+                error => return Err(CliError::failed(format!("{topic}: {error}")).with_code(Some(error))),
             }
         }
     }

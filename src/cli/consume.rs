@@ -190,8 +190,8 @@ impl ConsumeArgs {
             out.flush()?;
             driver.client.mark_processed();
             self.print_group_events(driver.client.take_group_events());
-            if let Some(ConsumerError { message: reason, .. }) = driver.client.take_errors().into_iter().next() {
-                return Err(CliError::failed(reason));
+            if let Some(error) = driver.client.take_errors().into_iter().next() {
+                return Err(CliError::failed(&error.message).with_code(error.code()));
             }
             if !driver.client.has_empty_assignment() {
                 last_assigned = Instant::now();

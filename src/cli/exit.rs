@@ -6,6 +6,7 @@
 //! Not here: which error has which code.
 
 use kafkarium_command::Reply;
+use kafkarium_protocol::error::ErrorCode;
 use std::fmt::Display;
 use std::io;
 use std::path::Path;
@@ -81,12 +82,20 @@ pub struct CliError {
     pub status: ExitStatus,
     /// The message on standard error; empty if it was printed already.
     pub reason: String,
+    /// The error code, if a broker has returned one.
+    pub code: Option<ErrorCode>,
 }
 
 impl CliError {
     /// A failure with its reason.
     pub fn new(status: ExitStatus, reason: impl Into<String>) -> CliError {
-        CliError { status, reason: reason.into() }
+        CliError { status, reason: reason.into(), code: None }
+    }
+
+    /// Adds a broker's error code.
+    #[must_use]
+    pub fn with_code(self, code: Option<ErrorCode>) -> CliError {
+        CliError { code, ..self }
     }
 
     /// The command has failed.

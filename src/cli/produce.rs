@@ -163,7 +163,7 @@ struct ProduceCommandProgress {
     failed: u64,
     /// The failed records that were sent: whether they were written is unknown.
     unconfirmed: u64,
-    first_failure: Option<String>,
+    first_failure: Option<(String, Option<ErrorCode>)>,
     input_failure: Option<CliError>,
     window: ProduceInFlightLimit,
     /// The size and the send time of each in-flight record.
@@ -483,7 +483,7 @@ impl ProduceArgs {
                     }
                     _ => format!("{at}{reason}"),
                 };
-                stats.first_failure.get_or_insert_with(message);
+                stats.first_failure.get_or_insert_with(|| (message(), reason.code()));
                 if self.output == OutputFormat::Json {
                     output::print_json(
                         &json!({"record": delivery.record, "partition": partition, "error": reason.to_string()}),
@@ -529,9 +529,10 @@ impl ProduceArgs {
         if stats.failed == 0 {
             return Ok(());
         }
-        let reason = stats.first_failure.as_deref().unwrap_or("unknown");
+        let (reason, code) = stats.first_failure.as_ref().map_or(("unknown", None), |(reason, code)| (reason, *code));
         let connection = connection.map(|reason| format!(" (last: {reason})")).unwrap_or_default();
-        Err(CliError::failed(format!("{} records failed; the first: {reason}{connection}", stats.failed)))
+        Err(CliError::failed(format!("{} records failed; the first: {reason}{connection}", stats.failed))
+            .with_code(code))
     }
 }
 

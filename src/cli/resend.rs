@@ -211,7 +211,9 @@ impl DeadLetterResendArgs {
                     return Err(CliError::failed(reason));
                 }
                 CopyOrResendOutcome::Aborted(_) => stats.without_origin = None,
-                CopyOrResendOutcome::Failed(reason) => return Err(CliError::failed(reason)),
+                CopyOrResendOutcome::Failed(reason) | CopyOrResendOutcome::Denied(reason) => {
+                    return Err(CliError::failed(reason));
+                }
             }
         }
         Ok(stats)

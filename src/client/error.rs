@@ -56,6 +56,11 @@ pub enum ConsumerErrorKind {
 }
 
 impl ConsumerError {
+    /// The error code, if a broker has returned one.
+    pub fn code(&self) -> Option<ErrorCode> {
+        if let ConsumerErrorKind::Broker(code) = self.kind { Some(code) } else { None }
+    }
+
     /// A broker's error code for a topic, partition or group.
     pub(crate) fn from_code(resource: impl Display, code: ErrorCode) -> ConsumerError {
         ConsumerError { kind: ConsumerErrorKind::Broker(code), message: format!("{resource}: {code}") }

@@ -27,16 +27,23 @@ impl ConnectionConfig {
 
     /// The error of a producer or consumer of a topic, with the missing right by its name: on the topic, or on its group if it has one. An error about
     /// the cluster, when a producer may not write to a topic, concerns its producer id (KIP-679), not its user.
-    pub fn explain_denial(&self, reason: String, topic_acl: RequiredAcl, group: Option<&str>) -> String {
-        let position = |error: ErrorCode| reason.find(error.name());
-        let group_acl = group
-            .and_then(|group| Some((position(ErrorCode::GroupAuthorizationFailed)?, RequiredAcl::group_read(group))));
-        let in_topic =
-            position(ErrorCode::TopicAuthorizationFailed).or_else(|| position(ErrorCode::ClusterAuthorizationFailed));
-        match group_acl.or_else(|| Some((in_topic?, topic_acl))) {
-            Some((position, missing)) => format!("{}{}", &reason[..position], self.denial_message(&missing)),
-            None => reason,
-        }
+    pub fn explain_denial(
+        &self,
+        reason: String,
+        code: Option<ErrorCode>,
+        topic_acl: RequiredAcl,
+        group: Option<&str>,
+    ) -> String {
+        let (code, missing) = match (code, group) {
+            (Some(code @ ErrorCode::GroupAuthorizationFailed), Some(group)) => (code, RequiredAcl::group_read(group)),
+            (Some(code @ (ErrorCode::TopicAuthorizationFailed | ErrorCode::ClusterAuthorizationFailed)), _) => {
+                (code, topic_acl)
+            }
+            _ => return reason,
+        };
+        // The new text has the code's name too.
+        let context = reason.rsplit_once(code.name()).map_or("", |(context, _)| context);
+        format!("{context}{}", self.denial_message(&missing))
     }
 
     /// The user's name, if it is known here: only the cluster knows the user of a token or a certificate.

@@ -18,6 +18,7 @@ use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceCommandArgs, ProduceFormInput, Reply};
 use kafkarium_command::{NULL_ESCAPE, RawRecordFields, decode_byte_escapes};
 use kafkarium_engine::time::Instant;
+use kafkarium_protocol::error::ErrorCode;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -53,6 +54,25 @@ pub fn generate_record(produce: &ProduceCommandArgs, number: u64, timestamp_ms: 
         value,
         headers: produce.header.iter().map(header).collect(),
         timestamp_ms,
+    }
+}
+
+/// Why a single write or read has failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OneShotError {
+    pub reason: String,
+    /// The error code, if a broker has returned one.
+    pub code: Option<ErrorCode>,
+}
+
+impl OneShotError {
+    fn without_code(reason: String) -> OneShotError {
+        OneShotError { reason, code: None }
+    }
+
+    /// The reply of the command for a topic.
+    pub fn to_reply(&self, topic: &str) -> Reply {
+        Reply::Failed { reason: format!("{topic}: {}", self.reason), exit_code: Reply::FAILED, error_code: self.code }
     }
 }
 
@@ -251,7 +271,7 @@ pub struct OneShotConsumer {
     /// Since when it has been a member without partitions.
     unassigned_since: Option<Instant>,
     check_at: Instant,
-    outcome: Option<Result<(), String>>,
+    outcome: Option<Result<(), OneShotError>>,
 }
 
 impl OneShotConsumer {
@@ -266,12 +286,12 @@ impl OneShotConsumer {
             last_record_at: now,
             unassigned_since: None,
             check_at: now,
-            outcome: filter.err().map(Err),
+            outcome: filter.err().map(OneShotError::without_code).map(Err),
         }
     }
 
     /// What it has read, or why it could not, once it is done.
-    pub fn outcome(&self) -> Option<Result<&[ConsumerRecord], &str>> {
+    pub fn outcome(&self) -> Option<Result<&[ConsumerRecord], &OneShotError>> {
         match self.outcome.as_ref()? {
             Ok(()) => Some(Ok(&self.records)),
             Err(reason) => Some(Err(reason)),
@@ -333,11 +353,11 @@ impl OneShotConsumer {
         let is_idle = has_nothing_long && !self.consume.follow;
         let is_at_end = !self.consume.follow && self.reader.is_at_end();
         self.outcome = match self.reader.take_errors().into_iter().next() {
-            Some(error) => Some(Err(error.message)),
+            Some(error) => Some(Err(OneShotError { code: error.code(), reason: error.message })),
             None if self.records.len() >= self.max_records() || is_at_end || is_idle => Some(Ok(())),
             None if silence > super::COMMAND_TIMEOUT && self.records.is_empty() && !self.consume.follow => {
                 let reason = self.reader.stall_reason(&self.consume).or_else(|| failure.map(str::to_owned));
-                Some(Err(reason.unwrap_or_else(|| "no leader answers".to_owned())))
+                Some(Err(OneShotError::without_code(reason.unwrap_or_else(|| "no leader answers".to_owned()))))
             }
             None if silence > super::COMMAND_TIMEOUT => Some(Ok(())),
             None => None,
@@ -530,7 +550,7 @@ mod tests {
             }
             reader.collect_records(Instant::from_millis(now_ms), None);
             if let Some(outcome) = reader.outcome() {
-                return (now_ms, outcome.map(<[ConsumerRecord]>::len).map_err(str::to_owned));
+                return (now_ms, outcome.map(<[ConsumerRecord]>::len).map_err(|error| error.reason.clone()));
             }
         }
         panic!("it waits for ever")

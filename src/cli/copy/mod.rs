@@ -303,7 +303,8 @@ impl CopyArgs {
                     let copies = copier.partition_copies().map(|(from, copy)| (from.clone(), copy.clone())).collect();
                     return Ok((copies, end));
                 }
-                CopyOrResendOutcome::Failed(reason) => {
+                CopyOrResendOutcome::Failed(reason) => return Err(error_with_resume_hint(&reason)),
+                CopyOrResendOutcome::Denied(reason) => {
                     return Err(error_with_resume_hint(&permissions::explain_missing_acl(plan, clusters, reason)));
                 }
                 CopyOrResendOutcome::Replaced if lock.topic_lock.is_held() => {

@@ -7,9 +7,6 @@ use kafkarium_admin::permissions::{self, RequiredAcl};
 
 /// Adds the topic and the missing ACL to an authorization error.
 pub fn explain_missing_acl(plan: &CrossClusterCopyPlan, clusters: &SourceAndTargetClusters, reason: String) -> String {
-    if !permissions::mentions_denial(&reason) {
-        return reason;
-    }
     let lacks = |side: &ConnectionArgs, rights: Vec<RequiredAcl>| {
         let lacking = permissions::find_missing_acl(rights, &mut side.open_retrying_transport().ok()?)?;
         Some(side.connection_config().ok()?.denial_message(&lacking))

@@ -108,6 +108,17 @@ pub enum DeliveryError {
     Rejected(ErrorCode),
 }
 
+impl DeliveryError {
+    /// The last error code of a broker, if there was one.
+    pub fn code(&self) -> Option<ErrorCode> {
+        match self {
+            DeliveryError::TimedOut(code) => *code,
+            DeliveryError::Rejected(code) => Some(*code),
+            DeliveryError::NoSuchPartition(..) | DeliveryError::Encoding(_) => None,
+        }
+    }
+}
+
 impl std::fmt::Display for DeliveryError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {

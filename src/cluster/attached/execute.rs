@@ -197,7 +197,7 @@ impl AttachedCluster {
     fn explain_missing_acl(&self, reply: Reply, topic_acl: RequiredAcl, group: Option<&str>) -> Reply {
         match reply {
             Reply::Failed { reason, exit_code, error_code } => {
-                let reason = self.inner.options.config.explain_denial(reason, topic_acl, group);
+                let reason = self.inner.options.config.explain_denial(reason, error_code, topic_acl, group);
                 Reply::Failed { reason, exit_code, error_code }
             }
             done => done,

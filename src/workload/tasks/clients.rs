@@ -43,7 +43,7 @@ impl WorkloadClientControl for &WorkloadTasks {
         });
         match outcome.recv_timeout(COMMAND_TIMEOUT + REPORT_TIMEOUT) {
             Ok(Ok(written)) => written.to_reply(&produce.topic),
-            Ok(Err(reason)) => Reply::failed(format!("{}: {reason}", produce.topic)),
+            Ok(Err(error)) => error.to_reply(&produce.topic),
             Err(_) => Reply::timed_out(format!("{}: not acknowledged in time", produce.topic)),
         }
     }
@@ -98,7 +98,7 @@ impl WorkloadClientControl for &WorkloadTasks {
         // The reader has its own timeout, counted from the last record.
         match outcome.recv() {
             Ok(Ok(records)) => records_reply(&consume.topic, &records),
-            Ok(Err(reason)) => Reply::failed(format!("{}: {reason}", consume.topic)),
+            Ok(Err(error)) => error.to_reply(&consume.topic),
             Err(_) => Reply::failed("the reader ended without a result"),
         }
     }

@@ -264,7 +264,9 @@ impl WorkloadTasks {
             OneShotProduceSpec::from_form(draft),
         );
         let topic = draft.topic.clone();
-        let task = self.runtime.spawn(async move { done(written.await.map(|written| written.to_text(&topic))) });
+        let task = self.runtime.spawn(async move {
+            done(written.await.map(|written| written.to_text(&topic)).map_err(|error| error.reason))
+        });
         WorkloadTaskAbortHandle(task.abort_handle())
     }
 

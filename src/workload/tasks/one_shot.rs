@@ -2,8 +2,8 @@
 
 use crate::any_consumer::{AnyConsumer, new_member_id};
 use crate::one_shot::{
-    OneShotConsumer, OneShotProduceSpec, OneShotProducer, ProduceSummary, copy_record_bytes, to_display_record,
-    to_start_offset,
+    OneShotConsumer, OneShotError, OneShotProduceSpec, OneShotProducer, ProduceSummary, copy_record_bytes,
+    to_display_record, to_start_offset,
 };
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord};
@@ -23,16 +23,20 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 ///
 /// # Errors
 /// Why the first one that failed did.
-pub(super) async fn produce_once(config: ConnectionConfig, job: OneShotProduceSpec) -> Result<ProduceSummary, String> {
+pub(super) async fn produce_once(
+    config: ConnectionConfig,
+    job: OneShotProduceSpec,
+) -> Result<ProduceSummary, OneShotError> {
     let is_acks_none = job.acks == Acks::None;
     let mut driver = TcpClientDriver::from_config(OneShotProducer::new(job), config);
     loop {
         let now_ms = driver.now_ms();
         driver.client.queue_records(now_ms, wall_ms());
         driver.step(POLL_TIMEOUT).await;
-        driver.client.collect_deliveries().map_err(|reason| match driver.last_connection_failure() {
-            Some(failure) => format!("{reason} ({failure})"),
-            None => reason.to_string(),
+        driver.client.collect_deliveries().map_err(|error| {
+            let connection =
+                driver.last_connection_failure().map(|failure| format!(" ({failure})")).unwrap_or_default();
+            OneShotError { reason: format!("{error}{connection}"), code: error.code() }
         })?;
         if let Some(written) = driver.client.summary().cloned() {
             if is_acks_none {
@@ -51,7 +55,7 @@ pub(super) async fn consume_until_done(
     config: ConnectionConfig,
     consume: ConsumeOptions,
     schemas: Option<Arc<SchemaCache>>,
-) -> Result<Vec<DisplayRecord>, String> {
+) -> Result<Vec<DisplayRecord>, OneShotError> {
     let options = ConsumerOptions {
         start: to_start_offset(consume.from, wall_ms()),
         partitions: consume.partition.clone(),
@@ -77,7 +81,7 @@ pub(super) async fn consume_until_done(
         driver.client.update_outcome(now, failure.as_deref());
     }
     let outcome = driver.client.outcome().expect("a reader that is done");
-    let records = outcome.map(<[ConsumerRecord]>::to_vec).map_err(str::to_owned)?;
+    let records = outcome.map(<[ConsumerRecord]>::to_vec).map_err(OneShotError::clone)?;
     Ok(decode_records(records, schemas.as_ref()).await)
 }
 

@@ -5,6 +5,7 @@
 use super::{CopyOrResendOutcome, DRAIN_TIMEOUT, POLL_TIMEOUT, new_transfer_producer, outcome_after_abort};
 use crate::to_display_record;
 use kafkarium_admin::groups::topic_lock::MemberIdAndGeneration;
+use kafkarium_admin::permissions::is_authorization_error;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
 use kafkarium_client::copying::TopicCopier;
 use kafkarium_client::metadata::TopicPartition;
@@ -86,10 +87,13 @@ pub async fn run_copy(
             else => tokio::time::sleep(LINGER).await,
         }
         pass_batches_to_copier(&mut source.client, copier);
-        if let Some(ConsumerError { kind, message: reason }) = source.client.take_errors().into_iter().next() {
-            // A new run finds out which records are gone, or that the topic was created again.
-            let is_lost = kind == ConsumerErrorKind::Broker(ErrorCode::OffsetOutOfRange);
-            return if is_lost { CopyOrResendOutcome::Aborted(reason) } else { CopyOrResendOutcome::Failed(reason) };
+        if let Some(error) = source.client.take_errors().into_iter().next() {
+            return match error.code() {
+                // A new run finds out which records are gone, or that the topic was created again.
+                Some(ErrorCode::OffsetOutOfRange) => CopyOrResendOutcome::Aborted(error.message),
+                Some(code) if is_authorization_error(code) => CopyOrResendOutcome::Denied(error.message),
+                _ => CopyOrResendOutcome::Failed(error.message),
+            };
         }
         if let Err(end) = advance_transaction(&mut target.client, copier, (&options.group, lock), started_at.elapsed())
         {

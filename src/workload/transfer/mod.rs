@@ -8,6 +8,7 @@
 pub mod copy;
 pub mod resend;
 
+use kafkarium_admin::permissions::is_authorization_error;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{TransactionalProducer, TxnProducerOptions};
 use kafkarium_protocol::error::ErrorCode;
@@ -33,6 +34,8 @@ pub enum CopyOrResendOutcome {
     Aborted(String),
     /// Another process has started the same.
     Replaced,
+    /// An ACL is missing.
+    Denied(String),
     /// It cannot continue, for this reason.
     Failed(String),
 }
@@ -91,6 +94,7 @@ pub fn outcome_after_abort(error: Option<ErrorCode>, elapsed: Duration) -> CopyO
         Some(ErrorCode::MessageTooLarge) => {
             CopyOrResendOutcome::Failed(format!("{reason}: a record is larger than max.message.bytes allows there"))
         }
+        Some(error) if is_authorization_error(error) => CopyOrResendOutcome::Denied(reason),
         Some(_) => CopyOrResendOutcome::Failed(reason),
     }
 }

@@ -180,7 +180,7 @@ impl WorkloadClientControl for SimWorkloadControl<'_> {
             Some(Ok(records)) => {
                 records_reply(&consume.topic, &records.iter().map(to_display_record).collect::<Vec<_>>())
             }
-            Some(Err(reason)) => Reply::failed(format!("{}: {reason}", consume.topic)),
+            Some(Err(error)) => error.to_reply(&consume.topic),
             None => Reply::timed_out(format!("{}: nothing more comes", consume.topic)),
         }
     }
