@@ -482,6 +482,7 @@ impl AttachedObserverState {
                 let has_offsets = self.coverage.groups_with_offsets.contains(&row.name);
                 let lag = if has_offsets { self.observer.group_lag(&row.name) } else { AttachedGroupLag::Pending };
                 row.lag = if let AttachedGroupLag::Records(records) = lag { Some(records) } else { None };
+                row.stale_lag = self.observer.stale_group_lag(&row.name);
                 row.is_lag_awaited =
                     lag == AttachedGroupLag::Pending && is_available && row.state != GroupState::NoCoordinator;
             }

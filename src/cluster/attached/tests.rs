@@ -488,6 +488,10 @@ fn group_lag_is_polled_when_groups_come_into_view() {
         let lags: Vec<AttachedGroupLag> = window.iter().map(|name| harness.observer.group_lag(name)).collect();
         assert_eq!(lags, [AttachedGroupLag::Records(70); 20]);
     }
+    harness.advance(12_000);
+    let stale = harness.observer.stale_group_lag(&names[0]).expect("it has left the view");
+    assert!(stale.records == 70 && (12_000..20_000).contains(&stale.age_ms), "{stale:?}");
+    assert_eq!(harness.observer.stale_group_lag(&names[100]), None, "what was never measured has no age");
     assert_eq!(harness.observer.group_lag(&names[100]), AttachedGroupLag::Pending, "it was not polled");
     // Its committed offset is known, and the log end offset is not: no lag is invented.
     let (last, now_ms) = (&names[199], harness.now_ms);

@@ -8,7 +8,7 @@ use super::broker::ObservedBroker;
 use super::coordinators::format_member_count;
 use super::event_ring::ClusterEvent;
 use super::{ATTENTION_MAX, Observer, ObserverConfig};
-use crate::view::{BrokerState, PartitionName, ViewRequest};
+use crate::view::{BrokerState, PartitionName, StaleLag, ViewRequest};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -144,6 +144,11 @@ impl Observer {
         ids.sort();
         ids.dedup();
         ids
+    }
+
+    /// The last known lag of a group, if it is too old to describe the present.
+    pub fn stale_group_lag(&self, group: &str) -> Option<StaleLag> {
+        self.groups.stale_lag(group, self.time.at_ms)
     }
 
     /// The lag of a group. It is only known if its offsets are recent, and the end of every partition is known.

@@ -14,6 +14,7 @@ use super::client_traffic::{
 };
 use super::names::{self, DetectedApplication};
 use crate::client_counters::TopicTrafficDirection;
+use crate::view::StaleLag;
 use crate::view::{
     ApplicationFramework, ClusterTime, PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph,
     PipelineTopic,
@@ -37,6 +38,8 @@ const BOTTLENECK_LAG_MS: u64 = 6_000;
 pub struct GroupTopicLag {
     /// Records; `None` if it has no committed offset there.
     pub records: Option<u64>,
+    /// The last known lag, if it is too old for `records`.
+    pub stale: Option<StaleLag>,
     /// Records a second by which its committed offsets move, if that is known.
     pub commits_per_s: Option<u64>,
     /// The age of the oldest record that it has not committed, in milliseconds, if that is known.
@@ -226,6 +229,7 @@ impl<'a> PipelineGraphBuilder<'a> {
                 .entry(Arc::clone(&topic))
                 .or_insert_with(|| PipelineEdge { topic, ..PipelineEdge::default() });
             edge.waits = waiting.records.or(edge.waits);
+            edge.stale_lag = waiting.stale;
             edge.commits_per_s = waiting.commits_per_s.or(edge.commits_per_s);
             edge.age_ms = waiting.behind_ms.or(edge.age_ms);
         }

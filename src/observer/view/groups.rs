@@ -80,12 +80,22 @@ pub struct GroupRow {
     pub members: Option<usize>,
     /// Records up to the high watermark that it has not read; `None` while no committed offset is known.
     pub lag: Option<u64>,
+    /// Its last known lag, if that is too old for `lag`.
+    pub stale_lag: Option<StaleLag>,
     /// A request for its lag has no response yet.
     pub is_lag_awaited: bool,
     /// One of its members commits nothing although records wait.
     pub is_stuck: bool,
     /// The lag of the last minute, the newest last.
     pub lag_history: Vec<u64>,
+}
+
+/// A lag of a group in an attached cluster that was measured too long ago to describe the present.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StaleLag {
+    pub records: u64,
+    /// The time since the measurement.
+    pub age_ms: u64,
 }
 
 /// A group that makes no progress although all its members are there.

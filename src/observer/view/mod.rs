@@ -38,7 +38,7 @@ pub use faults::{
 pub use groups::{
     BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsView,
     GroupsViewParameters, NON_CONSUMER_GROUP_TYPES, OpenTransaction, RebalanceOutcome, STUCK_AFTER_MS,
-    SharePartitionView, StuckGroup, TransactionRow, shorten_member_ids,
+    SharePartitionView, StaleLag, StuckGroup, TransactionRow, shorten_member_ids,
 };
 pub use kafkarium_protocol::ids::BrokerId;
 pub use lesson::{LessonPage, LessonReaderAction, LessonState, LessonView};

@@ -6,6 +6,7 @@
 //! Not here: how applications are found (`pipelines`), and the display.
 
 use super::PartitionSeverity;
+use super::groups::StaleLag;
 use kafkarium_command::predicate::TopicAccessKind;
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::telemetry::ClientMetrics;
@@ -142,6 +143,9 @@ pub struct PipelineEdge {
     pub bytes_per_s: Option<u64>,
     /// The lag of the group's committed offsets, in records.
     pub waits: Option<u64>,
+    /// The last known lag, if it is too old for `waits`.
+    #[serde(skip)]
+    pub stale_lag: Option<StaleLag>,
     /// The age of the records when they pass, in milliseconds. For reads: since they were written, until a group that lags commits them.
     /// For writes of an application that also reads: since the records that they were made from were written.
     pub age_ms: Option<u64>,

@@ -188,7 +188,14 @@ pub fn describe_groups(groups: &GroupsView) -> Vec<String> {
     };
     let group = |row: &kafkarium_observer::view::GroupRow| {
         let unknown = if row.is_lag_awaited { "lag not known yet" } else { "lag unknown" };
-        let lag = row.lag.map_or_else(|| unknown.to_owned(), |lag| format!("lag {}", pluralize(lag, "record")));
+        let stale = row
+            .stale_lag
+            .map(|stale| format!("lag {} {} ago", pluralize(stale.records, "record"), format_duration(stale.age_ms)));
+        let lag = row
+            .lag
+            .map(|lag| format!("lag {}", pluralize(lag, "record")))
+            .or(stale)
+            .unwrap_or_else(|| unknown.to_owned());
         let doing = if row.is_stuck { "stuck, one of its members commits nothing" } else { state(row.state) };
         let members =
             row.members.map_or_else(|| "members unknown".to_owned(), |count| pluralize(count as u64, "member"));

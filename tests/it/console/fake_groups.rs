@@ -223,6 +223,7 @@ pub fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario) -> Gro
             state,
             members: Some(members),
             lag,
+            stale_lag: None,
             is_lag_awaited: false,
             is_stuck: false,
             lag_history: (0..request.spark_samples as u64).map(|n| n * n % 7 * lag.unwrap_or(0) / 7).collect(),

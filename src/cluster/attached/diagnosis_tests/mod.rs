@@ -60,6 +60,7 @@ impl DiagnosisCase {
             let [own, attached] = simulation.answers();
             for (console, answer) in [("hosted", &own), ("attached", &attached)] {
                 if !answer.diagnoses.iter().all(|one| self.is_right(one))
+                    || self.culprits.is_empty() && answer.headline.contains("fault")
                     || self.blamed_healthy_broker(answer).is_some()
                 {
                     return Some(format!(

@@ -1,8 +1,8 @@
-//! The state of the metadata quorum, from the reports of its members and the cut links.
+//! The state of the metadata quorum, from the reports of its members and the measured links.
 //!
 //! Invariants: the cost depends only on the number of brokers; records and epochs are ring buffers. A broker that is
-//! down keeps its last report. Whether two brokers can reach each other follows from the host's faults, never from a
-//! guess.
+//! down keeps its last report. Whether two brokers can reach each other follows from their messages, never from the
+//! injected faults.
 //!
 //! Not here: the texts for metadata records (`events/metadata_text`), and the explanation (`explain/quorum`).
 
@@ -230,11 +230,6 @@ impl Observer {
         }
     }
 
-    fn is_link_cut(&self, one: BrokerId, other: BrokerId) -> bool {
-        let cut = self.faults.iter().filter(|fault| fault.active.kind == FaultGlyphKind::Cut);
-        cut.into_iter().any(|fault| fault.active.links.iter().any(|link| [(one, other), (other, one)].contains(link)))
-    }
-
     /// How many voters a broker can reach, itself included if it votes.
     fn reachable_voter_count(
         &self,
@@ -255,7 +250,7 @@ impl Observer {
         match &broker.state {
             BrokerState::Suspended => QuorumReachability::Suspended,
             _ if !is_participating(broker) => QuorumReachability::Down,
-            _ if self.reachable_voter_count(broker.id, needed, |one, other| self.is_link_cut(one, other))
+            _ if self.reachable_voter_count(broker.id, needed, |one, other| self.io.is_link_silent(one, other))
                 > needed.len() / 2 =>
             {
                 QuorumReachability::Majority
@@ -265,7 +260,7 @@ impl Observer {
     }
 
     fn quorum_member_view(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumMemberView {
-        let cut_from = voters.iter().filter(|voter| **voter != broker.id && self.is_link_cut(broker.id, **voter));
+        let cut_from = voters.iter().filter(|voter| **voter != broker.id && self.io.is_link_silent(broker.id, **voter));
         let replica = QuorumMemberView {
             cut_from: cut_from.copied().collect(),
             ..QuorumMemberView::unreported(
@@ -415,7 +410,7 @@ impl Observer {
         match &broker.state {
             BrokerState::Suspended => Some("suspended"),
             _ if !is_participating(broker) => Some("down"),
-            _ if from != to && self.is_link_cut(from, to) => Some("link is cut"),
+            _ if from != to && self.io.is_link_silent(from, to) => Some("link is cut"),
             _ => None,
         }
     }

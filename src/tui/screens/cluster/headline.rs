@@ -1,4 +1,4 @@
-//! The headline of a healthy cluster: its load, and faults that have no effect.
+//! The headline of a healthy cluster: its load. A fault without a symptom does not change it.
 
 use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
@@ -20,28 +20,6 @@ fn rejoined_broker_without_leadership(view: &ClusterView) -> Option<BrokerId> {
 pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
     let partitions = pluralize(u64::from(view.totals.partitions), "partition");
     let rate = format_count(view.totals.records_in_per_s);
-    let faults = view.faults.len() as u64;
-    if faults > 0 {
-        let faults = pluralize(faults, "fault");
-        return new_headline(
-            "COPES",
-            HeadlineSeverity::Notice,
-            [
-                vec![strong_span(format!("All in sync, with {faults} active.")), key_hint_span(" H heals.")],
-                vec![
-                    strong_span(format!("{partitions}, all in sync, ")),
-                    plain_span(format!("with {faults} active.")),
-                    key_hint_span(" u undoes the last, H all."),
-                ],
-                vec![
-                    strong_span(format!("{partitions}, all replicas in sync, ")),
-                    plain_span(format!("{rate} records/s in, with {faults} active.")),
-                    key_hint_span(" u undoes the last one, H heals everything."),
-                ],
-            ],
-        )
-        .with_explanation_subject(ExplanationSubject::Faults);
-    }
     if let Some(back) = rejoined_broker_without_leadership(view) {
         return new_headline(
             "HEALTHY",

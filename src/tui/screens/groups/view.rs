@@ -220,7 +220,9 @@ fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rec
     pen.draw_text(area.x + 3, y, cells, &truncate_middle(&row.name, cells), style);
     let end = area.right();
     let unknown = if row.is_lag_awaited { LOADING } else { UNKNOWN };
-    let lag_text = row.lag.map_or(unknown.to_owned(), format_lag);
+    let stale =
+        row.stale_lag.map(|stale| format!("{}, {} ago", format_lag(stale.records), format_duration(stale.age_ms)));
+    let lag_text = row.lag.map(format_lag).or(stale).unwrap_or_else(|| unknown.to_owned());
     let style =
         theme.bold(if row.lag.is_some_and(|lag| lag >= LAG_WARNING) { ColorRole::Lag } else { ColorRole::Text });
     let from = pen.draw_text_right(state_at, end, y, &lag_text, style);

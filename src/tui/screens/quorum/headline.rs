@@ -274,7 +274,7 @@ pub(crate) fn no_spare_voter_headline(view: &ClusterView) -> Option<StatusHeadli
 
 /// On the Quorum screen, when nothing is wrong.
 pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
-    let quorum = view.quorum.as_ref().filter(|_| view.faults.is_empty())?;
+    let quorum = view.quorum.as_ref()?;
     let term = quorum.terms.last().filter(|term| term.until_ms.is_none())?;
     let since = format_duration(view.at_ms.saturating_sub(term.from_ms));
     // When its epoch began is unknown from outside.

@@ -4,7 +4,7 @@
 
 use super::{OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES, TopicAndPartition};
 use crate::meter::TimeSeriesRing;
-use crate::view::{BEHIND_MAX_MS, GroupState, PartitionName, STUCK_AFTER_MS};
+use crate::view::{BEHIND_MAX_MS, GroupState, PartitionName, STUCK_AFTER_MS, StaleLag};
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
 use std::sync::Arc;
@@ -77,6 +77,11 @@ impl ObservedGroups {
         self.known.get(name).is_some_and(|known| known.has_stale_offsets(now_ms))
     }
 
+    /// The last known lag of a group, if it is too old to describe the present.
+    pub(crate) fn stale_lag(&self, name: &str, now_ms: u64) -> Option<StaleLag> {
+        self.known.get(name).and_then(|known| known.stale_lag(known.lag, now_ms))
+    }
+
     /// At most `limit` groups whose lag grows, or with `any_lag` that have one: those with members first, then the largest lag.
     pub(crate) fn lagging_group_names(&self, limit: usize, any_lag: bool) -> Vec<Arc<str>> {
         let is_lagging = |known: &ObservedGroup| known.is_lag_growing || any_lag && known.lag > Some(0);
@@ -93,6 +98,12 @@ impl ObservedGroups {
 }
 
 impl ObservedGroup {
+    /// A lag from its last measurement with its age, if that is too old to describe the present.
+    pub(super) fn stale_lag(&self, records: Option<u64>, now_ms: u64) -> Option<StaleLag> {
+        let measured_ms = self.measured_ms.filter(|_| self.has_stale_offsets(now_ms))?;
+        Some(StaleLag { records: records?, age_ms: now_ms - measured_ms })
+    }
+
     /// Whether its offsets were reported too long ago to describe the present.
     pub(super) fn has_stale_offsets(&self, now_ms: u64) -> bool {
         self.measured_ms.is_some_and(|reported_ms| now_ms > reported_ms + OFFSETS_STALE_MS)

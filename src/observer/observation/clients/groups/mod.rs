@@ -325,6 +325,10 @@ impl ObservedGroups {
                 if known.has_stale_offsets(now_ms) {
                     // Against a newer high watermark, an old offset gives a lag that may be long gone.
                     waiting.records = None;
+                    waiting.stale = known.stale_lag(
+                        known.topic_lag_trends(topic).map(|trend| trend.lag).reduce(|sum, lag| sum + lag),
+                        now_ms,
+                    );
                     continue;
                 }
                 let trends: Vec<PartitionLagTrend> = known.topic_lag_trends(topic).collect();
@@ -555,6 +559,7 @@ impl ObservedGroup {
             state: self.current_state(context),
             members: Some(self.snapshot.members.len()),
             lag: self.lag,
+            stale_lag: None,
             is_lag_awaited: false,
             is_stuck: self.is_stuck && self.current_state(context) == GroupState::Stable,
             lag_history: self.lag_history.downsample_latest(window_ms, samples.max(1), most),
