@@ -16,7 +16,6 @@ use super::schemas::RegistryUrlArgs;
 use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
 use kafkarium_admin::permissions::RequiredAcl;
-use kafkarium_client::ConsumerError;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_client::member::GroupMemberClientEvent;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;

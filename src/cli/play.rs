@@ -120,6 +120,8 @@ impl PlayLessonArgs {
         }
         let options = ClusterOptions {
             brokers: lesson.brokers,
+            racks: Some(player::lesson_racks(lesson)),
+            timing: lesson.timing,
             first_port: 0,
             data_location: DataDirLocation::Ephemeral,
             durability: Durability::Memory,

@@ -5,8 +5,8 @@
 //!
 //! Not here: the broker at this moment, which the host finds when the command runs.
 
-use super::values::{PartitionArg, join_ids, parse_broker_id};
-use super::{BrokerCommand, ClockSkewCommand, Command, DiskFaultCommand};
+use super::values::{LinkSelector, PartitionArg, RackSelector, join_ids, parse_broker_id, split_rack};
+use super::{BrokerCommand, ClockSkewCommand, Command, DiskFaultCommand, LinkFaultCommand};
 use kafkarium_protocol::ids::BrokerId;
 use std::fmt;
 use std::str::FromStr;
@@ -22,6 +22,8 @@ pub enum BrokerSelector {
     Controller,
     /// `coordinator of GROUP`: its coordinator when the command runs.
     CoordinatorOf(String),
+    /// `rack a`, `outside rack a`.
+    Rack(RackSelector),
     /// `killed`: every broker that does not run, however it went down.
     Killed,
 }
@@ -30,8 +32,12 @@ impl FromStr for BrokerSelector {
     type Err = String;
     fn from_str(text: &str) -> Result<BrokerSelector, String> {
         let words: Vec<&str> = text.split_whitespace().collect();
+        if let Some((rack, [])) = split_rack(&words) {
+            return Ok(BrokerSelector::Rack(rack));
+        }
         match words.as_slice() {
-            [] => Err("the broker is missing: write 2, leader of orders-0, controller or killed".to_owned()),
+            ["rack" | "outside", ..] => Err("name one rack: write rack a, or outside rack a".to_owned()),
+            [] => Err("the broker is missing: write 2, leader of orders-0, controller, rack a or killed".to_owned()),
             ["controller"] => Ok(BrokerSelector::Controller),
             ["killed"] => Ok(BrokerSelector::Killed),
             ["leader", "of", partition] => partition.parse().map(BrokerSelector::LeaderOf),
@@ -42,14 +48,18 @@ impl FromStr for BrokerSelector {
                 let mut brokers = Vec::new();
                 for id in ids.iter().flat_map(|word| word.split(',')).filter(|id| !id.is_empty()) {
                     let id = parse_broker_id(id).map_err(|_| {
-                        format!("`{id}` is not a broker: write 2, 1 3, leader of orders-0, controller or killed")
+                        format!(
+                            "`{id}` is not a broker: write 2, 1 3, leader of orders-0, controller, rack a or killed"
+                        )
                     })?;
                     if !brokers.contains(&id) {
                         brokers.push(id);
                     }
                 }
                 if brokers.is_empty() {
-                    return Err("the broker is missing: write 2, leader of orders-0, controller or killed".to_owned());
+                    return Err(
+                        "the broker is missing: write 2, leader of orders-0, controller, rack a or killed".to_owned()
+                    );
                 }
                 Ok(BrokerSelector::Ids(brokers))
             }
@@ -64,6 +74,7 @@ impl fmt::Display for BrokerSelector {
             BrokerSelector::LeaderOf(partition) => write!(f, "leader of {partition}"),
             BrokerSelector::Controller => f.write_str("controller"),
             BrokerSelector::CoordinatorOf(group) => write!(f, "coordinator of {group}"),
+            BrokerSelector::Rack(rack) => rack.fmt(f),
             BrokerSelector::Killed => f.write_str("killed"),
         }
     }
@@ -95,16 +106,72 @@ fn selector_mut(command: &mut Command) -> Option<&mut BrokerSelector> {
     }
 }
 
+fn link_selector_mut(command: &mut LinkFaultCommand) -> &mut LinkSelector {
+    match command {
+        LinkFaultCommand::Cut { link }
+        | LinkFaultCommand::Delay { link, .. }
+        | LinkFaultCommand::Lose { link, .. }
+        | LinkFaultCommand::Reorder { link, .. }
+        | LinkFaultCommand::Hold { link }
+        | LinkFaultCommand::Release { link }
+        | LinkFaultCommand::Throttle { link, .. }
+        | LinkFaultCommand::Heal { link } => link,
+    }
+}
+
 /// Replaces the command's selector with broker ids, so that a later undo applies to the same brokers.
 ///
 /// # Errors
 /// The error of `resolve`.
 pub fn resolve_selector(
     mut command: Command,
-    resolve: impl FnOnce(&BrokerSelector) -> Result<Vec<BrokerId>, String>,
+    mut resolve: impl FnMut(&BrokerSelector) -> Result<Vec<BrokerId>, String>,
 ) -> Result<Command, String> {
     if let Some(selector) = selector_mut(&mut command) {
         *selector = BrokerSelector::Ids(resolve(selector)?);
     }
+    if let Command::Link(link) = &mut command {
+        let LinkSelector { from, to, racks, .. } = link_selector_mut(link);
+        for (side, rack) in [from, to].into_iter().zip(racks) {
+            if let Some(rack) = rack.take() {
+                *side = resolve(&BrokerSelector::Rack(rack))?;
+            }
+        }
+    }
     Ok(command)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rack_stands_wherever_brokers_do() {
+        let racks = || ["a", "b", "c", "a"].into_iter().zip(1..).map(|(rack, id)| (BrokerId(id), Some(rack)));
+        let resolve = |line: &str| {
+            let command = crate::parse_line(line).map_err(|error| error.to_string())?;
+            assert_eq!(crate::parse_line(&command.to_string()).as_ref(), Ok(&command));
+            let select = |selector: &BrokerSelector| match selector {
+                BrokerSelector::Rack(rack) => rack.select(racks()),
+                other => Err(other.to_string()),
+            };
+            resolve_selector(command, select).map(|command| command.to_string())
+        };
+        for (line, resolved) in [
+            ("kill rack a", "kill 1,4"),
+            ("disk slow outside rack a 1s", "disk slow 2,3 1s"),
+            ("link cut rack a", "link cut 1,4 2,3"),
+            ("link delay rack b 20ms", "link delay 2 1,3,4 20ms"),
+            ("link cut rack a to rack c", "link cut 1,4 to 3"),
+            ("link heal clients rack b", "link heal clients 2"),
+        ] {
+            assert_eq!(resolve(line).as_deref(), Ok(resolved));
+        }
+        assert_eq!(resolve("kill rack d"), Err("there is no rack d: the racks are a, b, c".to_owned()));
+        assert!(
+            resolve("kill rack").is_err()
+                && resolve("link cut rack").is_err()
+                && resolve("link cut rack a to").is_err()
+        );
+    }
 }

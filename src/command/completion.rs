@@ -180,14 +180,14 @@ fn argument_candidates(
     match (name, typed_words) {
         ("BROKER", []) => {
             let mut values = names.broker_candidates();
-            values.extend(words(&["leader", "controller", "coordinator", "killed"]));
+            values.extend(words(&["leader", "controller", "coordinator", "rack", "killed"]));
             values
         }
         ("BROKER", ["coordinator"]) => words(&["of"]),
         ("BROKER", ["coordinator", "of"]) => names.group_candidates(typed),
         ("BROKER", ["leader"]) => words(&["of"]),
         ("BROKER", ["leader", "of"]) => names.partition_candidates(typed),
-        ("BROKER", ["leader" | "coordinator" | "controller" | "killed", ..]) => Vec::new(),
+        ("BROKER", ["leader" | "coordinator" | "controller" | "rack" | "outside" | "killed", ..]) => Vec::new(),
         ("BROKER" | "ID" | "IDS", _) => names.broker_candidates(),
         ("BUG", _) => MutantArg::names().map(plain_candidate).collect(),
         ("LINK", _) => {
@@ -301,7 +301,7 @@ mod tests {
             completions("kill "),
             (
                 "BROKER".to_owned(),
-                ["1", "2", "3", "leader", "controller", "coordinator", "killed"].map(String::from).to_vec()
+                ["1", "2", "3", "leader", "controller", "coordinator", "rack", "killed"].map(String::from).to_vec()
             )
         );
         assert_eq!(texts("kill leader "), ["of"]);
@@ -334,6 +334,6 @@ mod tests {
         assert_eq!(texts("bogus 1 2 "), Vec::<String>::new());
         assert_eq!(texts("heal "), Vec::<String>::new());
         assert_eq!(texts("kill é"), Vec::<String>::new());
-        assert_eq!(texts("kill\u{3000}"), ["1", "2", "3", "leader", "controller", "coordinator", "killed"]);
+        assert_eq!(texts("kill\u{3000}"), ["1", "2", "3", "leader", "controller", "coordinator", "rack", "killed"]);
     }
 }

@@ -212,6 +212,7 @@ fn broker_command_line(command: &BrokerCommand) -> CommandLine {
     match command {
         BrokerCommand::Add => CommandLine::new("broker add"),
         BrokerCommand::Remove { who } => CommandLine::new("broker remove").with_words(who),
+        BrokerCommand::Metrics => CommandLine::new("broker metrics"),
         BrokerCommand::List => CommandLine::new("broker list"),
     }
 }
@@ -340,8 +341,19 @@ fn config_command_line(command: &ConfigCommand) -> CommandLine {
 }
 
 fn produce_command_line(records: &ProduceCommandArgs) -> CommandLine {
-    let ProduceCommandArgs { topic, value, tombstone, key, header, escapes, partition, acks, open_transaction, load } =
-        records;
+    let ProduceCommandArgs {
+        topic,
+        value,
+        tombstone,
+        key,
+        header,
+        escapes,
+        partition,
+        acks,
+        open_transaction,
+        transaction_timeout,
+        load,
+    } = records;
     let acks: Option<&str> = match acks {
         Acks::All => None,
         Acks::Leader => Some("1"),
@@ -360,6 +372,7 @@ fn produce_command_line(records: &ProduceCommandArgs) -> CommandLine {
         .optional_flag("--size", load.size)
         .optional_flag("--acks", acks)
         .optional_flag("--open-transaction", open_transaction.as_ref())
+        .optional_flag("--transaction-timeout", transaction_timeout.map(values::format_duration_arg))
         .optional_flag("--name", load.name.as_ref())
 }
 

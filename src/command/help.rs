@@ -23,7 +23,7 @@ const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "kill",
         "Its connections are reset, and its partitions get new leaders. Its log is still on its disk when it starts again. Records that it alone \
          had, acknowledged with acks=1, may be lost.",
-        &["kill 2", "kill leader of orders-0", "kill controller"],
+        &["kill 2", "kill leader of orders-0", "kill controller", "kill rack a"],
         &["start", "powerloss", "suspend"],
     ),
     define_help(
@@ -75,6 +75,12 @@ const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "The broker is stopped and unregistered, and its data is deleted. Refused while it has a replica or votes in the metadata quorum.",
         &["broker remove 4"],
         &["drain", "wipe"],
+    ),
+    define_help(
+        "broker metrics",
+        "Changes nothing. Brokers exchange messages only if one is the controller, or leads a partition of the other.",
+        &["broker metrics"],
+        &["broker list"],
     ),
     define_help("broker list", "Changes nothing.", &["broker list"], &["quorum describe"]),
     define_help(

@@ -354,7 +354,7 @@ impl Command {
             Command::Topic(topic) => !matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),
             Command::Config(config) => matches!(config, ConfigCommand::Alter { .. }),
             Command::Reassign(reassign) => !matches!(reassign, ReassignCommand::List),
-            Command::Broker(broker) => !matches!(broker, BrokerCommand::List),
+            Command::Broker(broker) => !matches!(broker, BrokerCommand::List | BrokerCommand::Metrics),
             Command::Acl(_) | Command::Quota(_) => !self.is_query(),
             _ => false,
         }
@@ -365,7 +365,7 @@ impl Command {
         match self {
             Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. } | Command::Quorum(_) => true,
             planned if planned.is_dry_run() => true,
-            Command::Broker(broker) => matches!(broker, BrokerCommand::List),
+            Command::Broker(broker) => matches!(broker, BrokerCommand::List | BrokerCommand::Metrics),
             Command::Topic(topic) => matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),
             Command::Config(config) => !matches!(config, ConfigCommand::Alter { .. }),
             Command::Reassign(reassign) => matches!(reassign, ReassignCommand::List),
@@ -467,6 +467,7 @@ impl Command {
                     BrokerSelector::LeaderOf(_)
                     | BrokerSelector::Controller
                     | BrokerSelector::CoordinatorOf(_)
+                    | BrokerSelector::Rack(_)
                     | BrokerSelector::Killed => None,
                 }
             }

@@ -60,6 +60,7 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ("log-end orders-0 on 2 = 12", "the log end offset"),
     ("log-start orders-0 = 0", "the log start offset"),
     ("lag billing < 10", "the lag of a consumer group, over all partitions"),
+    ("expired billing = 0", "the records that retention has deleted before the group committed them"),
     ("members billing = 2", "the members of a consumer group"),
     ("state billing = stable", "the state of a consumer group: stable, rebalancing or empty"),
     ("generation billing > 1", "the generation of a consumer group; its epoch with the consumer protocol"),

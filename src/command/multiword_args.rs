@@ -50,9 +50,14 @@ impl_multiword_arg!(
     BrokerSelector,
     "who",
     "BROKER",
-    "2, 1 3, leader of orders-0, controller, coordinator of GROUP or killed"
+    "2, 1 3, leader of orders-0, controller, coordinator of GROUP, rack a, outside rack a or killed"
 );
-impl_multiword_arg!(LinkSelector, "link", "LINK", "1 2 (both ways), 1 to 2 (one way), 1 2,3 (several), 1 clients");
+impl_multiword_arg!(
+    LinkSelector,
+    "link",
+    "LINK",
+    "1 2 (both ways), 1 to 2 (one way), 1 2,3 (several), 1 clients, rack a (to all others), rack a rack b"
+);
 impl_multiword_arg!(
     ClusterPredicate,
     "predicate",

@@ -141,6 +141,8 @@ impl PartitionMetric {
 pub enum GroupMetric {
     /// `lag orders-app`: records between its committed offsets and the high watermarks, over all partitions that it has committed.
     Lag,
+    /// `expired orders-app`: records that were deleted before it has committed them.
+    Expired,
     /// `members orders-app`.
     Members,
     /// `generation orders-app`: of a group of KIP-848 its epoch.
@@ -156,8 +158,9 @@ pub enum GroupMetric {
 }
 
 impl GroupMetric {
-    pub(super) const NAMES: [(&'static str, GroupMetric); 7] = [
+    pub(super) const NAMES: [(&'static str, GroupMetric); 8] = [
         ("lag", GroupMetric::Lag),
+        ("expired", GroupMetric::Expired),
         ("members", GroupMetric::Members),
         ("generation", GroupMetric::Generation),
         ("available", GroupMetric::Available),
@@ -170,8 +173,12 @@ impl GroupMetric {
         GroupMetric::NAMES.iter().find(|(_, metric)| *metric == self).expect("every metric has a name").0
     }
 
-    fn value_in(self, source: &GroupPredicateValues) -> Option<i64> {
+    fn value_in(self, source: &GroupPredicateValues, cluster: &dyn PredicateValueSource) -> Option<i64> {
+        let expired = |(partition, committed): &(PartitionArg, i64)| {
+            Some((cluster.partition_metric(PartitionMetric::LogStartOffset, partition, None)? - committed).max(0))
+        };
         match self {
+            GroupMetric::Expired => source.committed.iter().map(expired).sum(),
             GroupMetric::Lag => source.lag,
             GroupMetric::Members => i64::try_from(source.members).ok(),
             GroupMetric::Generation => source.generation.map(i64::from),
@@ -426,7 +433,7 @@ impl ClusterPredicate {
                 build_result(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
             ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
-                let observed = source.group_metrics(group).and_then(|source| metric.value_in(&source));
+                let observed = source.group_metrics(group).and_then(|values| metric.value_in(&values, source));
                 let subject_text = format!("{} {group}", metric.name());
                 build_result(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
@@ -515,7 +522,7 @@ impl ReplicaListKind {
 }
 
 /// What a predicate may be about, for errors and completion.
-pub(crate) const SUBJECTS: [&str; 28] = [
+pub(crate) const SUBJECTS: [&str; 29] = [
     "leader",
     "isr",
     "replicas",
@@ -524,6 +531,7 @@ pub(crate) const SUBJECTS: [&str; 28] = [
     "log-end",
     "log-start",
     "lag",
+    "expired",
     "available",
     "acquired",
     "acknowledged",

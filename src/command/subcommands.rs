@@ -30,6 +30,8 @@ pub enum BrokerCommand {
         #[command(flatten)]
         who: BrokerSelector,
     },
+    /// Show how long the brokers' writes take, and when they last got messages
+    Metrics,
     /// List the brokers and their state
     #[command(visible_alias = "ls")]
     List,
@@ -582,6 +584,9 @@ pub struct ProduceCommandArgs {
     #[arg(long, value_name = "TRANSACTIONAL-ID", conflicts_with_all = ["acks", "rate"])]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub open_transaction: Option<String>,
+    /// The time after which the coordinator aborts the open transaction (transaction.timeout.ms) [default: 1m]
+    #[arg(long, value_name = "DURATION", requires = "open_transaction", value_parser = parse_duration)]
+    pub transaction_timeout: Option<Duration>,
     /// How much, how fast.
     #[command(flatten)]
     pub load: ProduceLoadOptions,
@@ -610,6 +615,7 @@ impl ProduceCommandArgs {
             partition: draft.partition,
             acks: draft.acks,
             open_transaction: None,
+            transaction_timeout: None,
             load: ProduceLoadOptions { count: Some(u64::from(draft.count.max(1))), ..ProduceLoadOptions::default() },
         }
     }

@@ -50,7 +50,7 @@ fn a_broker_selector_takes_several_words() {
 
 #[test]
 fn links_are_one_way_or_both() {
-    let link = |from: &[i32], to: &[i32], one_way| LinkSelector { from: ids(from), to: ids(to), one_way };
+    let link = |from: &[i32], to: &[i32], one_way| LinkSelector::new(ids(from), ids(to), one_way);
     for (line, expected) in [
         ("link cut 1 2", link(&[1], &[2], false)),
         ("link cut 1>2", link(&[1], &[2], true)),
@@ -73,7 +73,7 @@ fn links_are_one_way_or_both() {
 
 #[test]
 fn faults_take_their_amount_last() {
-    let link = LinkSelector { from: ids(&[1]), to: ids(&[2]), one_way: false };
+    let link = LinkSelector::new(ids(&[1]), ids(&[2]), false);
     let by = Duration::from_millis(200);
     let delay = |jitter| Command::Link(LinkFaultCommand::Delay { link: link.clone(), by, jitter });
     assert_eq!(parsed("link delay 1 2 200ms"), delay(None));
@@ -403,7 +403,7 @@ fn any_selector() -> impl Strategy<Value = BrokerSelector> {
 fn any_link() -> impl Strategy<Value = LinkSelector> {
     let ends = || prop_oneof![4 => any_ids(), 1 => Just(ids(&[-1])), 1 => Just(ids(&[1, -1]))];
     (ends(), ends(), any::<bool>())
-        .prop_map(|(from, to, one_way)| LinkSelector { from, to, one_way })
+        .prop_map(|(from, to, one_way)| LinkSelector::new(from, to, one_way))
         .prop_filter("a link of its own", |link| !link.directed_links().is_empty())
 }
 
@@ -523,6 +523,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
                 partition,
                 acks,
                 escapes: open_transaction.is_some(),
+                transaction_timeout: open_transaction.as_ref().map(|_| Duration::from_secs(90)),
                 open_transaction,
                 load,
             }))

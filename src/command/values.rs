@@ -129,8 +129,56 @@ pub fn format_link_end(end: BrokerId) -> String {
     if end == link_faults::CLIENTS { CLIENTS_KEYWORD.to_owned() } else { end.to_string() }
 }
 
+/// The brokers of a rack (`broker.rack`), or all others.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RackSelector {
+    pub rack: String,
+    /// Whether it means the brokers that are not in the rack.
+    pub is_outside: bool,
+}
+
+impl RackSelector {
+    /// Its brokers, of all brokers with their racks.
+    ///
+    /// # Errors
+    /// If the rack does not exist, or no broker is outside it.
+    pub fn select<'a>(
+        &self,
+        brokers: impl Iterator<Item = (BrokerId, Option<&'a str>)>,
+    ) -> Result<Vec<BrokerId>, String> {
+        let (rack, brokers) = (self.rack.as_str(), brokers.collect::<Vec<_>>());
+        let racks: std::collections::BTreeSet<&str> = brokers.iter().filter_map(|(_, rack)| *rack).collect();
+        if racks.is_empty() {
+            return Err("the brokers have no racks: start the cluster with --racks a,b,c".to_owned());
+        }
+        if !racks.contains(rack) {
+            return Err(format!("there is no rack {rack}: the racks are {}", Vec::from_iter(racks).join(", ")));
+        }
+        let selected = brokers.iter().filter(|(_, own)| (*own == Some(rack)) != self.is_outside);
+        let ids: Vec<BrokerId> = selected.map(|(id, _)| *id).collect();
+        if ids.is_empty() { Err(format!("every broker is in rack {rack}")) } else { Ok(ids) }
+    }
+}
+
+impl fmt::Display for RackSelector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}rack {}", if self.is_outside { "outside " } else { "" }, self.rack)
+    }
+}
+
+/// Parses a rack at the beginning of the words. Returns it with the other words.
+pub(crate) fn split_rack<'a>(words: &'a [&'a str]) -> Option<(RackSelector, &'a [&'a str])> {
+    match words {
+        ["rack", rack, rest @ ..] => Some((RackSelector { rack: (*rack).to_owned(), is_outside: false }, rest)),
+        ["outside", "rack", rack, rest @ ..] => {
+            Some((RackSelector { rack: (*rack).to_owned(), is_outside: true }, rest))
+        }
+        _ => None,
+    }
+}
+
 /// Links between brokers, and between brokers and their clients: both ways (`1 2`) or one way (`1>2`, in a shell
-/// `1 to 2`). Each side may name several ends.
+/// `1 to 2`). Each side may name several ends, or a rack. A rack alone means its links to all other brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkSelector {
     /// The ends on one side; the senders, if it is one way. [`link_faults::CLIENTS`] stands for the clients.
@@ -139,9 +187,15 @@ pub struct LinkSelector {
     pub to: Vec<BrokerId>,
     /// Only what `from` sends to `to`.
     pub one_way: bool,
+    /// The rack that `from` or `to` stands for. That side is empty until a host has resolved it.
+    pub racks: [Option<RackSelector>; 2],
 }
 
 impl LinkSelector {
+    pub fn new(from: Vec<BrokerId>, to: Vec<BrokerId>, one_way: bool) -> LinkSelector {
+        LinkSelector { from, to, one_way, racks: [None, None] }
+    }
+
     /// Every directed link meant: sender and receiver, each pair once, never a broker with itself.
     pub fn directed_links(&self) -> Vec<(BrokerId, BrokerId)> {
         let mut links = std::collections::BTreeSet::new();
@@ -162,13 +216,23 @@ impl FromStr for LinkSelector {
     fn from_str(text: &str) -> Result<LinkSelector, String> {
         let spaced = text.replace("->", " > ").replace('>', " > ");
         let words: Vec<&str> = spaced.split_whitespace().collect();
-        let (from, to, one_way) = match words.as_slice() {
-            [from, ">" | "to", to] => (from, to, true),
-            [from, to] => (from, to, false),
-            _ => return Err(format!("`{text}` is not a link: write 1 2 (both ways), 1 to 2 (one way) or 1 clients")),
+        let invalid =
+            || format!("`{text}` is not a link: write 1 2 (both ways), 1 to 2 (one way), 1 clients or rack a");
+        let (from, from_rack, rest) = match (split_rack(&words), words.as_slice()) {
+            (Some((rack, rest)), _) => (Vec::new(), Some(rack), rest),
+            (None, [from, rest @ ..]) if !rest.is_empty() => (parse_link_side(from)?, None, rest),
+            (None, _) => return Err(invalid()),
         };
-        let link = LinkSelector { from: parse_link_side(from)?, to: parse_link_side(to)?, one_way };
-        if link.directed_links().is_empty() {
+        let one_way = matches!(rest, [">" | "to", _, ..]);
+        let rest = &rest[usize::from(one_way)..];
+        let (to, to_rack) = match (split_rack(rest), rest, &from_rack) {
+            (Some((rack, [])), ..) => (Vec::new(), Some(rack)),
+            (None, [to], _) => (parse_link_side(to)?, None),
+            (None, [], Some(rack)) => (Vec::new(), Some(RackSelector { is_outside: !rack.is_outside, ..rack.clone() })),
+            _ => return Err(invalid()),
+        };
+        let link = LinkSelector { from, to, one_way, racks: [from_rack, to_rack] };
+        if link.racks == [None, None] && link.directed_links().is_empty() {
             let message = if link.from.contains(&link_faults::CLIENTS) {
                 "clients have no link to each other"
             } else {
@@ -183,8 +247,11 @@ impl FromStr for LinkSelector {
 impl fmt::Display for LinkSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let between = if self.one_way { " to " } else { " " };
-        let side = |ends: &[BrokerId]| ends.iter().copied().map(format_link_end).collect::<Vec<_>>().join(",");
-        write!(f, "{}{between}{}", side(&self.from), side(&self.to))
+        let side = |ends: &[BrokerId], rack: &Option<RackSelector>| match rack {
+            Some(rack) => rack.to_string(),
+            None => ends.iter().copied().map(format_link_end).collect::<Vec<_>>().join(","),
+        };
+        write!(f, "{}{between}{}", side(&self.from, &self.racks[0]), side(&self.to, &self.racks[1]))
     }
 }
 

@@ -57,7 +57,7 @@ fn command_role(command: &Command) -> LessonCommandRole {
         | Command::Chaos { .. }
         | Command::Heal => LessonCommandRole::Fault,
         // The lesson does not recreate the groups and transactions of these, so it would fail there.
-        Command::Broker(BrokerCommand::List) | Command::Group(_) | Command::Transaction(_) => {
+        Command::Broker(BrokerCommand::List | BrokerCommand::Metrics) | Command::Group(_) | Command::Transaction(_) => {
             LessonCommandRole::Ignored
         }
         Command::Broker(_)

@@ -76,6 +76,8 @@ pub fn parse_lesson_with_plan(
         level: None,
         brokers: 3,
         settings: Vec::new(),
+        racks: String::new(),
+        timing: Timing::Lab,
         seed: 1,
         is_live: false,
         is_secure: false,
@@ -415,6 +417,17 @@ fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), String> {
         "title" => lesson.title = value.to_owned(),
         "teaches" => lesson.teaches = value.to_owned(),
         "set" => lesson.settings = parse_broker_settings(value)?,
+        "racks" if value.split(',').any(|name| name.split_whitespace().count() != 1) => {
+            return Err(format!("racks are names with commas between, as a,b,c, not `{value}`"));
+        }
+        "racks" => lesson.racks = value.to_owned(),
+        "timing" => {
+            lesson.timing = match value {
+                "lab" => Timing::Lab,
+                "kafka" => Timing::Kafka,
+                _ => return Err(format!("timing is lab or kafka, not `{value}`")),
+            }
+        }
         "level" => lesson.level = Some(value.parse()?),
         "seed" => lesson.seed = number(value)?,
         "live" => lesson.is_live = value.parse().map_err(|_| format!("live is true or false, not `{value}`"))?,
@@ -432,7 +445,7 @@ fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), String> {
         }
         other => {
             return Err(format!(
-                "`{other}` is no field of the header: title, teaches, level, needs, set, seed, live, secure"
+                "`{other}` is no field of the header: title, teaches, level, needs, racks, timing, set, seed, vary, live, secure"
             ));
         }
     }
@@ -577,7 +590,7 @@ mod tests {
         assert!(parse_error("```kafkarium\nsleep 1s\n```\n").ends_with("did you mean `run`?"));
         assert_eq!(
             parse_error("---\ntitle: a\nteaches: b\ncolour: red\n---\n"),
-            "a.md:4: `colour` is no field of the header: title, teaches, level, needs, set, seed, live, secure"
+            "a.md:4: `colour` is no field of the header: title, teaches, level, needs, racks, timing, set, seed, vary, live, secure"
         );
         let message = parse_error(&format!("{HEADER}```kafkarium\nrun 1s\nkil 2\n```\n"));
         assert_eq!(message, "a.md:10: no such command `kil`: did you mean `kill`?");

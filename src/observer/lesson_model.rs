@@ -8,6 +8,7 @@
 use crate::partition_name::PartitionName;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{ClusterPredicate, Command};
+use kafkarium_engine::config::Timing;
 use std::ops::Range;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -28,6 +29,10 @@ pub struct Lesson {
     pub brokers: u8,
     /// Settings of its brokers that differ from Kafka's defaults, by Kafka's names.
     pub settings: Vec<KeyValueArg>,
+    /// The names of racks, as for `--racks`; empty if its brokers have none.
+    pub racks: String,
+    /// The preset of its timeouts.
+    pub timing: Timing,
     /// The seed of its simulation.
     pub seed: u64,
     /// Whether it also runs on a live cluster.

@@ -129,7 +129,9 @@ impl OneShotProducer {
             ..ProducerOptions::default()
         };
         let producer = match &job.transaction {
-            Some(name) => OneShotProducerKind::Hanging(Box::new(OpenTxnProducer::new(name))),
+            Some(name) => {
+                OneShotProducerKind::Hanging(Box::new(OpenTxnProducer::new(name, job.template.transaction_timeout)))
+            }
             None => OneShotProducerKind::Plain(Box::new(Producer::new(options))),
         };
         OneShotProducer { job, producer, sent: 0, summary: ProduceSummary::default() }

@@ -9,11 +9,12 @@ use kafkarium_client::transaction::{TransactionalProducer, TxnProducerOptions};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::records::BatchBuilder;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// Of each partition: how many records were written, and the last one's offset.
 type WrittenPerPartition = BTreeMap<TopicPartition, (u64, i64)>;
 
-/// The coordinator aborts the transaction after this time, in milliseconds (`transaction.timeout.ms` of Kafka's producer).
+/// By default the coordinator aborts the transaction after this time, in milliseconds (`transaction.timeout.ms` of Kafka's producer).
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 /// How long a request may take, in milliseconds.
 const REQUEST_TIMEOUT_MS: u64 = 1_500;
@@ -33,10 +34,11 @@ pub(super) struct OpenTxnProducer {
 
 impl OpenTxnProducer {
     /// A producer of a transactional id that has begun nothing.
-    pub(super) fn new(transactional_id: &str) -> OpenTxnProducer {
+    pub(super) fn new(transactional_id: &str, timeout: Option<Duration>) -> OpenTxnProducer {
+        let to_ms = |timeout: Duration| i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX);
         let options = TxnProducerOptions {
             transactional_id: transactional_id.to_owned(),
-            transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
+            transaction_timeout_ms: timeout.map_or(TRANSACTION_TIMEOUT_MS, to_ms),
             request_timeout_ms: REQUEST_TIMEOUT_MS,
             retry_backoff_ms: RETRY_BACKOFF_MS,
         };

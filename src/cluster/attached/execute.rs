@@ -45,6 +45,7 @@ pub fn unsupported_reason(command: &Command) -> Option<&'static str> {
         | Command::Broker(BrokerCommand::Add | BrokerCommand::Remove { .. })
         | Command::Disk(_)
         | Command::Clock(_) => "that takes the machines that its brokers run on",
+        Command::Broker(BrokerCommand::Metrics) => "its brokers do not report their disks and links to clients",
         Command::Link(_) | Command::Drop(_) | Command::Message(_) | Command::Break { .. } => {
             "clients do not see the messages between its brokers"
         }

@@ -116,6 +116,7 @@ pub(super) fn execute_broker_command(host: &mut impl ClusterCommandHost, command
                 brokers_json(&ids),
             ))
         }
+        BrokerCommand::Metrics => Ok(super::status::observe(host, false)?.metrics_reply()),
         BrokerCommand::List => Ok(broker_list_reply(&host.list_brokers())),
     }
 }

@@ -16,7 +16,7 @@ mod status;
 pub use status::{ClusterStatus, StatusPartitionCounts, with_http_url};
 
 use kafkarium_admin::Transport;
-use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
+use kafkarium_command::predicate::{GroupMetric, PredicateResult, PredicateValueSource};
 use kafkarium_command::{
     BrokerSelector, ClockSkewCommand, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkFaultCommand,
     PartitionArg, ProduceCommand, Reply, TopicCommand, UserAccountCommand,
@@ -83,8 +83,9 @@ pub trait ClusterCommandHost {
     /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing, and may be out of
     /// date.
     fn query_state<T>(&mut self, scope: &ClusterReportScope, query: impl FnOnce(&dyn PredicateValueSource) -> T) -> T;
-    /// The causes of the present problems; `None` if nothing observes this cluster.
-    fn diagnose(&mut self) -> Option<ClusterDiagnosisReport>;
+    /// The causes of the present problems; `None` if nothing observes this cluster. With `needs_trends`, a host may first
+    /// observe it for a while.
+    fn diagnose(&mut self, needs_trends: bool) -> Option<ClusterDiagnosisReport>;
     /// What clients do with topics.
     fn pipeline_graph(&mut self) -> PipelineGraph;
     /// Reads existing records, `max` at most, and waits for none.
@@ -348,6 +349,7 @@ pub(super) fn required_report_scope(predicate: &ClusterPredicate) -> ClusterRepo
     match predicate {
         // Applications are distinguished by their groups.
         ClusterPredicate::Applications { .. } => ClusterReportScope::default(),
+        ClusterPredicate::GroupMetric { metric: GroupMetric::Expired, .. } => ClusterReportScope::default(),
         ClusterPredicate::PartitionMetric { partition, .. } => ClusterReportScope {
             partitions: ReportItemSelection::One(partition.topic.clone()),
             ..ClusterReportScope::BROKERS

@@ -6,6 +6,7 @@ use kafkarium_command::Reply;
 use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_observer::cluster_api::ClusterReportScope;
+use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_observer::view::BrokerState;
 use kafkarium_protocol::ids::BrokerId;
 use serde::Serialize;
@@ -69,9 +70,13 @@ pub fn with_http_url(status: Reply, url: Option<&str>) -> Reply {
 
 /// The status, and the cause of each problem.
 pub(super) fn execute_status_with_diagnosis(host: &mut impl ClusterCommandHost) -> CommandResult {
-    let report =
-        host.diagnose().ok_or_else(|| Reply::unavailable("this run has no observer: `kafkarium up --sim` has one"))?;
-    Ok(report.append_to(execute_status(host)))
+    Ok(observe(host, true)?.append_to(execute_status(host)))
+}
+
+/// The diagnoses and their measurements. With `needs_trends`, a host may first observe the cluster for a while.
+pub(super) fn observe(host: &mut impl ClusterCommandHost, needs_trends: bool) -> Result<ClusterDiagnosisReport, Reply> {
+    host.diagnose(needs_trends)
+        .ok_or_else(|| Reply::unavailable("this run has no observer: `kafkarium up --sim` has one"))
 }
 
 /// Brokers, partitions, faults, and the state of our own records.

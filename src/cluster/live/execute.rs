@@ -171,7 +171,7 @@ impl ClusterCommandHost for LiveCluster {
             BrokerSelector::LeaderOf(partition) => {
                 self.inner.host.lock_observer().observer.partition_id(partition).is_some()
             }
-            BrokerSelector::Ids(_) | BrokerSelector::Killed => false,
+            BrokerSelector::Ids(_) | BrokerSelector::Rack(_) | BrokerSelector::Killed => false,
         };
         let timeout = if is_elected { ELECTION_TIMEOUT } else { Duration::ZERO };
         let ids = self.poll_until(timeout, |cluster| {
@@ -189,11 +189,11 @@ impl ClusterCommandHost for LiveCluster {
         check(&self.inner.host.lock_observer().observer)
     }
 
-    fn diagnose(&mut self) -> Option<ClusterDiagnosisReport> {
+    fn diagnose(&mut self, needs_trends: bool) -> Option<ClusterDiagnosisReport> {
         let is_watched = self.inner.observer_thread.lock().is_ok_and(|thread| thread.strong_count() > 0);
         // Without a console, nothing has sampled offsets and I/O yet.
         let started_at = Instant::now();
-        Some(self.poll_until(if is_watched { Duration::ZERO } else { LAG_TREND }, |cluster| {
+        Some(self.poll_until(if is_watched || !needs_trends { Duration::ZERO } else { LAG_TREND }, |cluster| {
             cluster.inner.refresh_group_snapshots(None);
             let observer = &cluster.inner.host.lock_observer().observer;
             (

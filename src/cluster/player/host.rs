@@ -3,6 +3,7 @@
 //!
 //! Not here: the sequence of a lesson (`play`).
 
+use crate::racks::Racks;
 use crate::sim::run::SimRun;
 use crate::sim::run::plan_file::FaultPlanFile;
 use crate::sim::run::timeline::SimTimeline;
@@ -48,16 +49,27 @@ pub trait LessonHost {
     }
 }
 
+/// The racks of a lesson's brokers.
+pub fn lesson_racks(lesson: &Lesson) -> Racks {
+    lesson.racks.parse().expect("the parser has checked the racks")
+}
+
 /// The simulated run in which a lesson starts.
 pub fn initial_sim_run(lesson: &Lesson) -> SimRun {
     let mut run = match &lesson.plan {
         Some(plan) => FaultPlanFile::parse(plan).expect("a plan that was read with its demo").to_run(),
-        None => SimRun::interactive_with_config(lesson.seed, i32::from(lesson.brokers), |config| {
-            for setting in &lesson.settings {
-                set_static_config(config, &setting.key, &setting.value)
-                    .expect("settings that were read with their demo");
-            }
-        }),
+        None => SimRun::interactive_with_config(
+            lesson.seed,
+            i32::from(lesson.brokers),
+            lesson.timing,
+            &lesson_racks(lesson),
+            |config| {
+                for setting in &lesson.settings {
+                    set_static_config(config, &setting.key, &setting.value)
+                        .expect("settings that were read with their demo");
+                }
+            },
+        ),
     };
     if lesson.is_secure {
         run.world.expired_certs = Some(BTreeSet::new());

@@ -19,7 +19,7 @@ use crate::sim::run::plan_file::FaultPlanFile;
 use kafkarium_lessons::LessonParseError;
 use kafkarium_observer::lesson_model::Lesson;
 
-pub use host::{LessonHost, initial_timeline, is_same_output};
+pub use host::{LessonHost, initial_timeline, is_same_output, lesson_racks};
 #[cfg(not(target_family = "wasm"))]
 pub use lesson_backend::LessonBackend;
 pub use outputs::fill_in_outputs;

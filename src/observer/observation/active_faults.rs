@@ -92,7 +92,7 @@ pub fn describe_link_faults(links: &LinkFaultTable) -> Vec<ActiveFaultDescriptio
         if both && !listed.insert((from.min(to), from.max(to))) {
             continue;
         }
-        let spec = LinkSelector { from: vec![from], to: vec![to], one_way: !both };
+        let spec = LinkSelector::new(vec![from], vec![to], !both);
         let arrow = if both { "⇄" } else { "→" };
         for (kind, label) in fault_labels(faults, links.held_message_count((from, to))) {
             let text = format!("link {} {arrow} {} {label}", format_link_end(from), format_link_end(to));

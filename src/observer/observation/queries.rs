@@ -70,6 +70,9 @@ impl Observer {
                     .and_then(|id| self.partitions.get(id)?.reachable_leader(&self.liveness));
                 led_by.map(|broker| vec![broker]).ok_or_else(|| format!("{group} has no coordinator now"))
             }
+            BrokerSelector::Rack(rack) => {
+                rack.select(self.image.brokers.iter().map(|(id, broker)| (*id, broker.rack.as_deref())))
+            }
             BrokerSelector::Killed => {
                 let down = self.brokers.values().filter(|broker| broker.host_state.is_dead());
                 Ok(down.map(|broker| broker.id).collect())

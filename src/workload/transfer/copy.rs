@@ -10,7 +10,6 @@ use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, Offs
 use kafkarium_client::copying::TopicCopier;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::{TransactionOutcome, TransactionalProducer, TxnGroupOffsets};
-use kafkarium_client::{ConsumerError, ConsumerErrorKind};
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;

@@ -22,7 +22,7 @@ pub fn format_fault(fault: SimFault, brokers: i32) -> String {
 fn to_command(fault: SimFault, brokers: i32) -> Command {
     let who = |id| BrokerSelector::Ids(vec![id]);
     let all = || (1..=brokers).map(BrokerId).collect::<Vec<_>>();
-    let link = |from, to, one_way| LinkSelector { from, to, one_way };
+    let link = LinkSelector::new;
     match fault {
         SimFault::Kill(id) => Command::Kill { who: who(id) },
         SimFault::PowerLoss(id) => Command::Powerloss { who: who(id) },

@@ -236,7 +236,7 @@ impl SimRun {
         // Drawn even if it is given, so that the seed's other choices stay the same, and a written plan repeats its seed's run.
         let drawn = *choices.choose(&[3, 3, 3, 4, 5]).expect("a choice");
         let brokers = options.brokers.unwrap_or(drawn);
-        let mut world = new_world(options, brokers);
+        let mut world = new_world(options, brokers, Timing::Lab);
         randomize_size_limits(&mut world, &mut choices, options.seed);
         clients::configure_cluster(&mut world, stream("coordinators"));
         add_clock_drift(&mut world, stream("drift"));
@@ -299,20 +299,27 @@ impl SimRun {
 
     /// A cluster of so many brokers for commands, without load, faults or end.
     pub fn interactive(seed: u64, brokers: i32) -> SimRun {
-        SimRun::interactive_with_config(seed, brokers, |_| ())
+        SimRun::interactive_with_config(seed, brokers, Timing::Lab, &Racks::default(), |_| ())
     }
 
     /// The same with brokers in racks, each with so many log directories.
     pub fn interactive_in_racks(seed: u64, brokers: i32, racks: &Racks, log_dirs: u8) -> SimRun {
-        let mut world = new_world(SimOptions::for_seed(seed), brokers);
+        let mut world = new_world(SimOptions::for_seed(seed), brokers, Timing::Lab);
         world.set_log_dir_count(log_dirs);
         world.set_racks(racks);
         SimRun::start_interactive(world)
     }
 
     /// The same with brokers that have other settings.
-    pub fn interactive_with_config(seed: u64, brokers: i32, configure: impl Fn(&mut ClusterConfig)) -> SimRun {
-        let mut world = new_world(SimOptions::for_seed(seed), brokers);
+    pub fn interactive_with_config(
+        seed: u64,
+        brokers: i32,
+        timing: Timing,
+        racks: &Racks,
+        configure: impl Fn(&mut ClusterConfig),
+    ) -> SimRun {
+        let mut world = new_world(SimOptions::for_seed(seed), brokers, timing);
+        world.set_racks(racks);
         world.configure_brokers(configure);
         SimRun::start_interactive(world)
     }
@@ -508,8 +515,8 @@ fn add_clock_drift(world: &mut World, mut rng: Prng) {
 }
 
 /// The cluster of a run, before any broker has started.
-fn new_world(options: SimOptions, brokers: i32) -> World {
-    let mut world = World::new(options.seed, brokers, Timing::Lab);
+fn new_world(options: SimOptions, brokers: i32, timing: Timing) -> World {
+    let mut world = World::new(options.seed, brokers, timing);
     world.trace.is_printed = options.prints_trace;
     world.uses_codec = options.uses_codec;
     world.may_lose_records = options.may_lose_records;

@@ -10,9 +10,8 @@ use super::super::Observer;
 use super::super::metadata_text::{TopicNameResolver, describe_record};
 use super::broker::ObservedBroker;
 use crate::view::{
-    BrokerState, CandidateVotes, FaultGlyphKind, InFlightQuorumRequestView, MetadataRecordRow, NextBrokerTimer,
-    QuorumLeaderTerm, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry,
-    VoterAnswer,
+    BrokerState, CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, NextBrokerTimer, QuorumLeaderTerm,
+    QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
 };
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumNodeStatus, QuorumRole};
 use kafkarium_engine::quorum::{MetadataLogEntry, QuorumRequestSummary, VoteDecision, VoteRejection};

@@ -153,6 +153,11 @@ impl IoAnomalyDetector {
             .any(|one| one.kind == DiskOrNetworkAnomalyKind::Silent)
     }
 
+    /// The last measurements of each running broker.
+    pub(super) fn broker_metrics(&self) -> impl Iterator<Item = (BrokerId, &BrokerIoMetrics)> {
+        self.reports.iter().map(|(id, report)| (*id, &report.metrics))
+    }
+
     /// The brokers that producers have written to, each with the time of its last data request and of its last write.
     pub(super) fn producer_activity_by_broker(&self) -> impl Iterator<Item = (BrokerId, u64, u64)> {
         let activity = |(id, report): (&BrokerId, &BrokerIoReport)| {

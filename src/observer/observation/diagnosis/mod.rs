@@ -9,6 +9,7 @@
 mod cluster;
 mod io_anomalies;
 mod lag;
+mod measurements;
 mod symptoms;
 
 pub(super) use io_anomalies::IoAnomalyDetector;
@@ -16,6 +17,7 @@ pub(super) use io_anomalies::IoAnomalyDetector;
 use super::Observer;
 use crate::view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
 use kafkarium_command::Reply;
+use measurements::{BrokerMeasurements, measurements_reply};
 use serde::Serialize;
 
 /// The most groups in a [`ClusterDiagnosisReport`].
@@ -28,9 +30,16 @@ pub struct ClusterDiagnosisReport {
     pub cluster: Vec<ClusterProblemDiagnosis>,
     /// The groups that fall behind: those with members first, then by lag.
     pub groups: Vec<GroupLagDiagnosis>,
+    #[serde(skip)]
+    measurements: Vec<BrokerMeasurements>,
 }
 
 impl ClusterDiagnosisReport {
+    /// The reply of `broker metrics`.
+    pub fn metrics_reply(&self) -> Reply {
+        measurements_reply(&self.measurements)
+    }
+
     /// Appends the diagnoses to the reply of `status`.
     pub fn append_to(&self, status: Reply) -> Reply {
         let Reply::Done { mut text, mut data } = status else { return status };
@@ -51,7 +60,7 @@ impl Observer {
     pub fn diagnosis_report(&self) -> ClusterDiagnosisReport {
         let lagging = self.groups.lagging_group_names(GROUPS_MAX, self.partitions.health_counts().no_leader > 0);
         let groups = lagging.iter().filter_map(|name| self.diagnose_lag(name)).collect();
-        ClusterDiagnosisReport { cluster: self.cluster_diagnoses(), groups }
+        ClusterDiagnosisReport { cluster: self.cluster_diagnoses(), groups, measurements: self.broker_measurements() }
     }
 }
 

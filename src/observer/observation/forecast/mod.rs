@@ -104,6 +104,12 @@ impl Observer {
             Command::Start { who: selector } => self.predict_start(selector),
             Command::Resume { who: selector } => self.predict_resume(selector),
             Command::Broker(BrokerCommand::Remove { who: selector }) => self.predict_broker_removal(selector),
+            Command::Link(link) if link.link_selector().racks != [None, None] => {
+                match kafkarium_command::resolve_selector(command.clone(), |rack| self.resolve_brokers(rack)) {
+                    Ok(resolved) => self.predict_effect(&resolved),
+                    Err(reason) => rejection_effect(&reason),
+                }
+            }
             Command::Link(LinkFaultCommand::Cut { link } | LinkFaultCommand::Hold { link }) => {
                 self.predict_link_cut(link)
             }

@@ -116,10 +116,10 @@ fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> No
         lines.push(("waiting", text, ColorRole::Lag));
     }
     for (edge, stale) in one.reads.iter().filter_map(|edge| Some((edge, edge.stale_lag?))) {
-                let (records, age) = (format_count(stale.records), format_duration(stale.age_ms));
-                lines.push(("last lag", format!("{records} records in {}, {age} ago", edge.topic), ColorRole::Dim));
-            }
-            if one.throttle_ms > 0 {
+        let (records, age) = (format_count(stale.records), format_duration(stale.age_ms));
+        lines.push(("last lag", format!("{records} records in {}, {age} ago", edge.topic), ColorRole::Dim));
+    }
+    if one.throttle_ms > 0 {
         let text = format!("for up to {}: it has used up a quota", format_duration(one.throttle_ms));
         lines.push(("throttled", text, ColorRole::Lag));
     }

@@ -388,7 +388,7 @@ impl SimTimeline {
     pub fn execute(&mut self, command: Command) -> Reply {
         let is_read_only =
             matches!(command, Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. });
-        if is_read_only || command == Command::Broker(BrokerCommand::List) {
+        if is_read_only || matches!(command, Command::Broker(BrokerCommand::List | BrokerCommand::Metrics)) {
             return execute::execute(self, &command);
         }
         let command =

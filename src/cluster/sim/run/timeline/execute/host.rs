@@ -85,7 +85,7 @@ impl ClusterCommandHost for SimTimeline {
         query(self.world())
     }
 
-    fn diagnose(&mut self) -> Option<ClusterDiagnosisReport> {
+    fn diagnose(&mut self, _needs_trends: bool) -> Option<ClusterDiagnosisReport> {
         self.diagnosis_report()
     }
 

@@ -107,6 +107,9 @@ pub fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Result<Vec<B
             Some(broker) => vec![broker],
             None => return Err(format!("{group} has no coordinator now")),
         },
+        BrokerSelector::Rack(rack) => {
+            rack.select(world.nodes.iter().map(|(id, node)| (*id, node.config.rack.as_deref())))?
+        }
         BrokerSelector::Killed => {
             let dead = world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::Off);
             dead.map(|(id, _)| *id).collect()
@@ -146,7 +149,7 @@ pub(in crate::sim) fn awaits_election(world: &World, command: &Command) -> bool 
             BrokerSelector::CoordinatorOf(group) => {
                 group_coordinator(world, group).is_none() && has_offsets_topic(world)
             }
-            BrokerSelector::Ids(_) | BrokerSelector::Killed => false,
+            BrokerSelector::Ids(_) | BrokerSelector::Rack(_) | BrokerSelector::Killed => false,
         };
         resolve_brokers(world, selector)
     });
