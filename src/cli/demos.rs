@@ -8,7 +8,7 @@ use super::exit::CliResult;
 use super::output;
 use clap::Args;
 use kafkarium_lessons::course::{COURSES, Course, CourseItem, CourseItemKind};
-use kafkarium_lessons::{GLOSSARY, lessons};
+use kafkarium_lessons::{GLOSSARY, incidents, lessons};
 use kafkarium_observer::lesson_model::{Lesson, LessonAudience};
 use serde_json::{Value, json};
 use std::fmt::Write;
@@ -23,7 +23,10 @@ pub struct DemosArgs {
     /// List Kafka's terms, with the lesson that explains each
     #[arg(long, conflicts_with = "course")]
     terms: bool,
-    /// Print a course for a class, of 45 minutes or three hours: what to show, what to ask, and the usual answers
+    /// List only the incidents
+    #[arg(long, conflicts_with_all = ["terms", "course"])]
+    incidents: bool,
+    /// Print a course for a class, of 45 minutes or three hours: what to show, what to ask, and the tempting wrong answers
     #[arg(long, value_name = "LENGTH", value_parser = clap::builder::PossibleValuesParser::new(COURSES.each_ref().map(|course| course.name)))]
     course: Option<String>,
     /// The format of the list
@@ -41,6 +44,14 @@ impl DemosArgs {
                     course.items.iter().try_for_each(|item| output::print_json(&item_to_json(item)))
                 }
             };
+        }
+        if self.incidents {
+            return incidents().iter().try_for_each(|one| match self.output {
+                output::OutputFormat::Text => output::print_text(&format!("{:<24}  {}", one.name, one.title)),
+                output::OutputFormat::Json => output::print_json(
+                    &json!({ "name": one.name, "title": one.title, "brokers": one.brokers, "level": one.level.map(LessonAudience::name) }),
+                ),
+            });
         }
         match (self.terms, self.output) {
             (false, output::OutputFormat::Text) => output::print_text(&format_lessons()),
@@ -73,8 +84,11 @@ fn format_lessons() -> String {
         text.push_str(&format_definition_list(rows, width, "min  ".len() + 3));
         text.push('\n');
     }
-    text + "`kafkarium play NAME` plays one. `kafkarium demos --terms` explains Kafka's terms.\n\
-            `kafkarium demos --course 45m`, or `3h`, prints a course for a class."
+    text.push_str("Incidents, from easy to hard. You find the hidden cause, and repair it:\n");
+    let rows = incidents().iter().map(|incident| (incident.name.as_str(), incident.title.clone()));
+    text + &format_definition_list(rows, width, 0)
+        + "\n`kafkarium play NAME` plays one. `kafkarium lessons --terms` explains Kafka's terms.\n\
+           `kafkarium lessons --course 45m`, or `3h`, prints a course, and `kafkarium handout` its handout."
 }
 
 fn format_glossary() -> String {
@@ -106,7 +120,7 @@ fn format_course(course: &Course) -> String {
                         "A tempting wrong answer: {}. {}",
                         question.choices[usual].text, question.choices[usual].explanation
                     ),
-                    format!("Right is: {}. {}", right.text, right.explanation),
+                    format!("The right answer: {}. {}", right.text, right.explanation),
                     format!("To take home: {}", kafkarium_lessons::takeaway(lesson).unwrap_or_default()),
                 ]
             }

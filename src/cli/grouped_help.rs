@@ -33,7 +33,7 @@ pub const SECTIONS: &[ManualSection] = &[
             "quotas",
         ],
     },
-    ManualSection { title: "Learn", commands: &["play", "demos", "sim", "replay"] },
+    ManualSection { title: "Learn", commands: &["play", "demos", "handout", "sim", "replay"] },
     ManualSection { title: "This program", commands: &["completions", "man", "help"] },
 ];
 

@@ -21,8 +21,10 @@ pub mod exit;
 mod formulas;
 mod group;
 mod grouped_help;
+mod handout;
 mod host;
 mod http;
+mod incident;
 mod input;
 pub mod manual;
 mod mutant_search;
@@ -132,11 +134,13 @@ enum CliCommand {
     Clusters(clusters::ClustersArgs),
     /// Run simulated clusters with random faults, and check every rule
     Sim(sim::SimArgs),
-    /// Play a lesson, which runs on a cluster of its own
+    /// Play a lesson or an incident, which runs on a cluster of its own
     Play(play::PlayLessonArgs),
-    /// List the lessons, Kafka's terms, or a course for a class
+    /// List the lessons and incidents, Kafka's terms, or a course for a class
     #[command(visible_alias = "lessons")]
     Demos(demos::DemosArgs),
+    /// Print lessons, incidents or a course as one HTML file for printing
+    Handout(handout::HandoutArgs),
     /// Open a simulated run in the console, paused
     Replay(replay::ReplayArgs),
     /// Show, compact or delete the data folder
@@ -176,6 +180,7 @@ impl CliCommand {
             CliCommand::Sim(sim) => sim.run(),
             CliCommand::Play(play) => play.run(),
             CliCommand::Demos(demos) => demos.run(),
+            CliCommand::Handout(handout) => handout.run(),
             CliCommand::Replay(replay) => replay.run(),
             CliCommand::Open(open) => open.run(),
             CliCommand::Data(data) => data.run(),

@@ -10,18 +10,21 @@ use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::{HttpArgs, RegistryServerArgs};
 use super::input::InputTextFile;
-use super::{attach, output};
+use super::{attach, incident, output};
 use clap::Args;
 use kafkarium_cluster::attached::{AttachedLessonHost, BrokerControlShellCommand, unplayable_reason};
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster, LiveLesson, LiveLessonHost};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
-use kafkarium_cluster::player::{self, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
+use kafkarium_cluster::player::{
+    self, IncidentPlayer, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, initial_timeline,
+};
 use kafkarium_cluster::sim::backend::SimConsoleBackend;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::Command;
-use kafkarium_lessons::{LESSON_ALIASES, lessons, next_lesson, parse_builtin};
+use kafkarium_command::values::format_counted_noun;
+use kafkarium_lessons::{LESSON_ALIASES, lessons_and_incidents, next_lesson, parse_builtin};
 use kafkarium_observer::lesson_model::{Lesson, ShownLessonPart};
 use kafkarium_tui::plain::lesson;
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
@@ -41,12 +44,18 @@ const REQUEST_BUDGET: u32 = 100;
 /// Arguments of `play`.
 #[derive(Debug, Args)]
 pub struct PlayLessonArgs {
-    /// Lessons, by name (see `kafkarium demos`) or by file [default with --check: all]
-    #[arg(value_name = "DEMO", required_unless_present = "check")]
-    demos: Vec<String>,
+    /// Lessons or incidents, by name (see `kafkarium lessons`) or by file [default with --check: all]
+    #[arg(value_name = "LESSON", required_unless_present = "check")]
+    lessons: Vec<String>,
     /// Test the lesson: play it without pauses, and check every claim in it
     #[arg(long)]
     check: bool,
+    /// The seed of an incident, which varies its brokers and names [default: a new one; with --check 1]
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+    /// With --check, test each incident with this many seeds
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "check", value_parser = clap::value_parser!(u16).range(1..))]
+    seeds: u16,
     /// Write the cluster's output into the file, after `----`
     #[arg(long, conflicts_with_all = ["check", "live"])]
     update: bool,
@@ -78,20 +87,26 @@ pub struct PlayLessonArgs {
 impl PlayLessonArgs {
     /// Plays the lessons.
     pub fn run(&self) -> CliResult {
-        let demos = self.demos.iter().map(|name| find_lesson(name)).collect::<Result<Vec<Lesson>, CliError>>()?;
+        let lessons = self.lessons.iter().map(|name| find_lesson(name)).collect::<Result<Vec<Lesson>, CliError>>()?;
         self.validate_http()?;
         if self.check {
-            let all = || lessons().iter().map(|lesson| Lesson::clone(lesson)).collect();
-            let demos = if demos.is_empty() { all() } else { demos };
-            return if self.attached { self.check_lessons_attached(demos) } else { self.check_lessons(demos) };
+            // An incident takes half a minute on real brokers, so it is checked there only if it is named.
+            let all =
+                lessons_and_incidents().filter(|lesson| !self.live || lesson.is_live && lesson.incident.is_none());
+            let lessons = if lessons.is_empty() { all.map(|lesson| Lesson::clone(lesson)).collect() } else { lessons };
+            return if self.attached { self.check_lessons_attached(lessons) } else { self.check_lessons(lessons) };
         }
-        for lesson in demos {
-            if self.update {
-                update_lesson_outputs(lesson)?;
-            } else if self.console.is_line_mode() {
-                self.play_in_line_mode(lesson)?;
-            } else {
-                self.play_in_console(lesson)?;
+        for lesson in lessons {
+            let lesson = incident::with_seed(lesson, self.seed)?;
+            if lesson.incident.is_some() && (self.update || self.live || self.http.is_enabled()) {
+                let reason = "an incident takes none of --update, --live and --http: `kafkarium serve --incident` runs it on real brokers";
+                return Err(CliError::usage(reason));
+            }
+            match (self.update, self.console.is_line_mode()) {
+                (true, _) => update_lesson_outputs(lesson)?,
+                (false, true) if lesson.incident.is_some() => incident::play_in_line_mode(lesson)?,
+                (false, true) => self.play_in_line_mode(lesson)?,
+                (false, false) => self.play_in_console(lesson)?,
             }
         }
         Ok(())
@@ -124,7 +139,8 @@ impl PlayLessonArgs {
             timing: lesson.timing,
             first_port: 0,
             data_location: DataDirLocation::Ephemeral,
-            durability: Durability::Memory,
+            // Faults of disks need a journal.
+            durability: if lesson.incident.is_some() { Durability::Process } else { Durability::Memory },
             demo_load: false,
             settings: lesson.settings.clone(),
             listeners: lesson.is_secure.then(|| ExtraListenerOptions::sasl_ssl(None, 0)).into_iter().collect(),
@@ -146,13 +162,30 @@ impl PlayLessonArgs {
         Ok(hosted)
     }
 
-    /// Whether every demo holds.
+    /// Tests an incident with each seed, and prints whether it holds.
+    fn check_incident(&self, incident: &Lesson) -> Result<bool, CliError> {
+        let (first, started_at) = (self.seed.unwrap_or(1), Instant::now());
+        for seed in (0..self.seeds).map(|offset| first.wrapping_add(offset.into())) {
+            let varied = Arc::new(incident::with_seed(incident.clone(), Some(seed))?);
+            let player = IncidentPlayer::new(&varied).expect("the caller has an incident");
+            if let Err(mismatch) = player.verify(&mut *self.start_cluster(&varied)?.host) {
+                return output::print_text(&format!("NO  {}\n{mismatch}", incident.name)).map(|()| false);
+            }
+        }
+        let (seeds, took) = (format_counted_noun(self.seeds.into(), "seed"), started_at.elapsed().as_secs_f64());
+        output::print_text(&format!("ok  {:<28} an incident, {seeds} in {took:.2} s", incident.name)).map(|()| true)
+    }
+
+    /// Checks whether every lesson holds.
     fn check_lessons(&self, lessons: Vec<Lesson>) -> CliResult {
         let started_at = Instant::now();
         let (mut passed, mut failed) = (0, 0);
-        for lesson in lessons.into_iter().filter(|lesson| !self.live || lesson.is_live) {
-            let mut hosted = self.start_cluster(&lesson)?;
-            match check_lesson(lesson, &mut *hosted.host)? {
+        for lesson in lessons.into_iter().filter(|lesson| !self.live || lesson.is_live || lesson.incident.is_some()) {
+            let holds = match lesson.incident {
+                Some(_) => self.check_incident(&lesson)?,
+                None => check_lesson(lesson.clone(), &mut *self.start_cluster(&lesson)?.host)?,
+            };
+            match holds {
                 true => passed += 1,
                 false => failed += 1,
             }
@@ -171,7 +204,7 @@ impl PlayLessonArgs {
             output::print_text(&format!("--  {:<28} {reason}", lesson.name))
         };
         for lesson in lessons {
-            // What a demo's own clients have written is counted from its beginning.
+            // What a lesson's own clients have written is counted from its beginning.
             let cluster = attach::attach_cluster(&self.cluster, None, REQUEST_BUDGET, true)?;
             if !cluster.wait_for_brokers(ATTACH_TIMEOUT) {
                 return Err(CliError::new(ExitStatus::Unreachable, attach::reply_text(&cluster.status().1)));
@@ -312,7 +345,7 @@ fn play_to_end(
 }
 
 /// Finds a lesson by its name or its file.
-fn find_lesson(name: &str) -> Result<Lesson, CliError> {
+pub fn find_lesson(name: &str) -> Result<Lesson, CliError> {
     let is_file = name.ends_with(".md") || name.contains('/');
     if let Some(lesson) = parse_builtin(name).filter(|_| !is_file) {
         return Ok(lesson);
@@ -322,7 +355,7 @@ fn find_lesson(name: &str) -> Result<Lesson, CliError> {
             let hint =
                 kafkarium_lessons::nearest_lesson_name(name).map(|nearest| format!("did you mean `{nearest}`? "));
             let reason =
-                format!("there is no lesson `{name}`: {}`kafkarium demos` lists them", hint.unwrap_or_default());
+                format!("there is no lesson `{name}`: {}`kafkarium lessons` lists them", hint.unwrap_or_default());
             CliError::new(ExitStatus::NoInput, reason)
         }
         _ => failure,

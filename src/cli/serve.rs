@@ -6,18 +6,20 @@
 
 use super::buffered_output::BackgroundOutputWriter;
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::host::LiveClusterArgs;
+use super::host::{DurabilityArg, LiveClusterArgs};
 use super::ready_file::ReadyFile;
 use super::signals::register_shutdown_flag;
-use super::{output, ports};
+use super::{incident, output, play, ports};
 use clap::Args;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::events::{self, JsonEventEncoder};
 use kafkarium_cluster::live::{BrokerHostEvent, BrokerOrHostEvent, ClusterStartError, LiveCluster};
 use kafkarium_cluster::options::ClusterOptions;
+use kafkarium_cluster::player::lesson_racks;
 use kafkarium_http::HttpServer;
 use kafkarium_observer::cluster_api::ClusterApi;
+use kafkarium_observer::lesson_model::Lesson;
 use kafkarium_text::escape;
 use serde_json::{Value, json};
 use std::io;
@@ -44,6 +46,13 @@ pub struct ServeArgs {
     /// Stop when standard input closes, so that the cluster ends with the process that has started it
     #[arg(long, help_heading = "Control")]
     end_with_stdin: bool,
+    /// Run an incident for a class, by its name or file, on the brokers that it needs and with temporary data
+    #[arg(long, value_name = "INCIDENT", help_heading = "Teaching")]
+    #[arg(conflicts_with_all = ["data", "brokers", "controllers", "racks", "timing"])]
+    incident: Option<String>,
+    /// The seed of the incident, which varies its brokers and names [default: a new one]
+    #[arg(long, value_name = "N", requires = "incident", help_heading = "Teaching")]
+    seed: Option<u64>,
 }
 
 /// A running cluster and the socket for its commands.
@@ -138,9 +147,34 @@ fn to_cli_error(error: ClusterStartError) -> CliError {
 }
 
 impl ServeArgs {
+    /// The incident of `--incident`, with its seed.
+    fn load_incident(&self) -> Result<Option<Arc<Lesson>>, CliError> {
+        let Some(name) = &self.incident else { return Ok(None) };
+        match play::find_lesson(name)? {
+            lesson if lesson.incident.is_some() => Ok(Some(Arc::new(incident::with_seed(lesson, self.seed)?))),
+            _ => Err(CliError::usage(format!("{name} is a lesson: `kafkarium lessons` lists the incidents"))),
+        }
+    }
+
+    fn cluster_options(&self, incident: Option<&Lesson>) -> Result<ClusterOptions, CliError> {
+        let Some(incident) = incident else { return self.host.build_options(false) };
+        let host = LiveClusterArgs {
+            brokers: incident.brokers,
+            racks: Some(lesson_racks(incident)),
+            settings: [&incident.settings[..], &self.host.settings].concat(),
+            secure: self.host.secure.or(incident.is_secure.then_some(None)),
+            ephemeral: true,
+            // Faults of disks need a journal.
+            durability: self.host.durability.or(Some(DurabilityArg::Process)),
+            ..self.host.clone()
+        };
+        Ok(ClusterOptions { timing: incident.timing, ..host.build_options(false)? })
+    }
+
     /// Runs until a signal comes.
     pub fn run(&self) -> CliResult {
-        let options = self.host.build_options(false)?;
+        let incident = self.load_incident()?;
+        let options = self.cluster_options(incident.as_deref())?;
         let shutdown = register_shutdown_flag()?;
         if self.end_with_stdin {
             stop_on_stdin_close(Arc::clone(&shutdown))?;
@@ -158,7 +192,12 @@ impl ServeArgs {
         }
         cluster.wait_for_leaders();
         cluster.create_users().map_err(CliError::failed)?;
-        cluster.spawn_preferred_leader_restore();
+        match &incident {
+            Some(incident) => {
+                incident::start_on_live_cluster(incident, cluster).inspect_err(|_| cluster.shut_down())?
+            }
+            None => cluster.spawn_preferred_leader_restore(),
+        }
         let mut ready_event = json!({ "event": "ready", "bootstrap_servers": bootstrap });
         for (name, url) in [("http", hosted.http_url()), ("schema_registry", hosted.registry_url())] {
             if let Some(url) = url {

@@ -41,6 +41,7 @@ pub const BUILTIN_LESSONS: &[(&str, &str)] = &[
     ("add-a-broker", include_str!("../../demos/add-a-broker.md")),
     ("kill-the-controller", include_str!("../../demos/kill-the-controller.md")),
     ("lose-the-quorum", include_str!("../../demos/lose-the-quorum.md")),
+    ("a-zone-dies", include_str!("../../demos/a-zone-dies.md")),
     ("the-group-that-died", include_str!("../../demos/the-group-that-died.md")),
     ("five-alarms", include_str!("../../demos/five-alarms.md")),
     ("open-transaction", include_str!("../../demos/open-transaction.md")),
@@ -51,17 +52,35 @@ pub const BUILTIN_LESSONS: &[(&str, &str)] = &[
     ("split-vote", include_str!("../../demos/split-vote.md")),
 ];
 
+/// The name and text of each incident, from easy to hard. A name has the symptom, never the cause.
+const BUILTIN_INCIDENTS: &[(&str, &str)] = &[
+    ("checkout-times-out", include_str!("../../demos/incidents/checkout-times-out.md")),
+    ("writes-are-refused", include_str!("../../demos/incidents/writes-are-refused.md")),
+    ("nothing-can-change", include_str!("../../demos/incidents/nothing-can-change.md")),
+    ("reports-have-gaps", include_str!("../../demos/incidents/reports-have-gaps.md")),
+    ("the-import-is-slow", include_str!("../../demos/incidents/the-import-is-slow.md")),
+    ("invoices-come-late", include_str!("../../demos/incidents/invoices-come-late.md")),
+    ("billing-stands-still", include_str!("../../demos/incidents/billing-stands-still.md")),
+    ("payments-are-slow", include_str!("../../demos/incidents/payments-are-slow.md")),
+    ("new-pods-cannot-write", include_str!("../../demos/incidents/new-pods-cannot-write.md")),
+    ("one-replica-is-missing", include_str!("../../demos/incidents/one-replica-is-missing.md")),
+    ("shipping-stutters", include_str!("../../demos/incidents/shipping-stutters.md")),
+    ("a-long-night", include_str!("../../demos/incidents/a-long-night.md")),
+];
+
 /// Old names of lessons that are now part of another one, and its name: they still work.
 pub const LESSON_ALIASES: &[(&str, &str)] = &[("not-enough-replicas", "acks-all-is-not-enough")];
 
-/// Parses a shipped lesson, by its name or an old one; `None` if there is none.
+/// Parses a shipped lesson or incident, by its name or an old one; `None` if there is none.
 ///
 /// # Panics
 /// If it has an error, which a test prevents.
 pub fn parse_builtin(name: &str) -> Option<Lesson> {
     let name = LESSON_ALIASES.iter().find(|(old, _)| *old == name).map_or(name, |(_, now)| now);
-    let (name, source) = BUILTIN_LESSONS.iter().find(|(known, _)| *known == name)?;
-    let file = format!("demos/{name}.md");
+    let find = |folder: &str, all: &[(&str, &'static str)]| {
+        all.iter().find(|(known, _)| *known == name).map(|(_, source)| (format!("{folder}/{name}.md"), *source))
+    };
+    let (file, source) = find("demos", BUILTIN_LESSONS).or_else(|| find("demos/incidents", BUILTIN_INCIDENTS))?;
     Some(crate::parse_lesson(&file, source).unwrap_or_else(|error| panic!("{error}")))
 }
 
@@ -72,24 +91,41 @@ pub fn lessons() -> &'static [Arc<Lesson>] {
     &LESSONS
 }
 
-/// A shipped lesson, by its name or an old one.
+/// All shipped incidents, from easy to hard, each with the seed of its file.
+pub fn incidents() -> &'static [Arc<Lesson>] {
+    static INCIDENTS: LazyLock<Vec<Arc<Lesson>>> =
+        LazyLock::new(|| BUILTIN_INCIDENTS.iter().filter_map(|(name, _)| parse_builtin(name)).map(Arc::new).collect());
+    &INCIDENTS
+}
+
+/// All shipped lessons, and then the incidents.
+pub fn lessons_and_incidents() -> impl Iterator<Item = &'static Arc<Lesson>> + Clone {
+    lessons().iter().chain(incidents())
+}
+
+/// A shipped lesson or incident, by its name or an old one.
 pub fn lesson(name: &str) -> Option<&'static Arc<Lesson>> {
     let name = LESSON_ALIASES.iter().find(|(old, _)| *old == name).map_or(name, |(_, now)| now);
-    lessons().iter().find(|lesson| lesson.name == name)
+    lessons_and_incidents().find(|lesson| lesson.name == name)
 }
 
 /// The built-in lesson that a mistyped name probably means.
 pub fn nearest_lesson_name(typed: &str) -> Option<&'static str> {
-    let names = || BUILTIN_LESSONS.iter().map(|(name, _)| *name).filter(|_| (3..100).contains(&typed.len()));
+    let names = || {
+        BUILTIN_LESSONS
+            .iter()
+            .chain(BUILTIN_INCIDENTS)
+            .map(|(name, _)| *name)
+            .filter(|_| (3..100).contains(&typed.len()))
+    };
     let nearest = names().map(|name| (strsim::osa_distance(typed, name), name)).min();
     let nearest = nearest.filter(|(distance, _)| *distance <= 1 + typed.len() / 5).map(|(_, name)| name);
     nearest.or_else(|| names().find(|name| name.contains(typed)))
 }
 
-/// The lesson after a shipped one; `None` after the last one, and after a user's own lesson.
+/// The lesson or incident after a shipped one; `None` after the last one, and after a user's own lesson.
 pub fn next_lesson(name: &str) -> Option<&'static Lesson> {
-    let index = lessons().iter().position(|lesson| lesson.name == name)?;
-    lessons().get(index + 1).map(|lesson| &**lesson)
+    lessons_and_incidents().skip_while(|lesson| lesson.name != name).nth(1).map(|lesson| &**lesson)
 }
 
 #[cfg(test)]
@@ -107,6 +143,7 @@ mod tests {
         let known = BUILTIN_LESSONS.iter().map(|(name, _)| name).chain(LESSON_ALIASES.iter().map(|(old, _)| old));
         let known: BTreeSet<String> = known.map(|name| (*name).to_owned()).collect();
         assert_eq!(files, known);
+        assert_eq!(std::fs::read_dir(format!("{folder}/incidents")).expect("the folder").count(), incidents().len());
         for (name, _) in BUILTIN_LESSONS {
             let parsed = parse_builtin(name).expect("it ships");
             let has_question = parsed

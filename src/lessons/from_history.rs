@@ -7,7 +7,7 @@
 //!
 //! Not here: the file (the console writes it), and explanations, which the user adds.
 
-use kafkarium_command::values::format_duration_arg;
+use kafkarium_command::values::{format_counted_noun, format_duration_arg};
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClockSkewCommand, Command, ConfigCommand, ConfigEntity, ConsumeCommand, DEMO_TOPICS,
     DiskFaultCommand, PartitionArg, ProduceCommand, TopicCommand, UserAccountCommand, command_docs,
@@ -251,13 +251,13 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
     let mut text = format_lesson_header(history, name, &lines.join(", "));
     write_setup_commands(&mut text, &made, done[0].started_at);
     let mut until = done[0].started_at;
-    text.push_str("\n## What was done\n");
     for entry in &done {
         write_history_entry(&mut text, entry, entry.started_at.saturating_sub(until), history.seed.is_some());
         until = entry.ended_at;
     }
     if let Some(line) = format_run_line(history.now.saturating_sub(until)) {
-        write!(text, "\n## Afterwards\n\nTime passes.\n\n```kafkarium\n{line}\n```\n").expect("a string takes it");
+        write!(text, "\n## Afterwards\n\nThe cluster continues.\n\n```kafkarium\n{line}\n```\n")
+            .expect("a string takes it");
     }
     Ok(text)
 }
@@ -271,17 +271,26 @@ pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
 }
 
 fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str) -> String {
-    let title = name.replace(['-', '_'], " ");
-    let (seed, live) = (history.seed.unwrap_or(1), if history.seed.is_none() { "live: true\n" } else { "" });
-    let brokers = history.brokers;
-    let on = match history.seed {
-        Some(seed) => format!("the simulated world of seed {seed}"),
-        None => "a live cluster".to_owned(),
-    };
+    let (title, seed) = (capitalize(&name.replace(['-', '_'], " ")), history.seed.unwrap_or(1));
+    let (brokers, live) = (
+        format_counted_noun(history.brokers.into(), "broker"),
+        if history.seed.is_none() { "live: true\n" } else { "" },
+    );
     format!(
-        "---\ntitle: {title}\nteaches: what comes of {lines}\nneeds: {brokers} brokers\nseed: \
-         {seed}\n{live}---\nSaved from {on}. Explain here what the reader sees.\n"
+        "---\ntitle: {title}\nteaches: how a cluster reacts to {lines}\nneeds: {brokers}\nseed: {seed}\n{live}---\n\
+         A cluster of {brokers} starts.\n"
     )
+}
+
+/// A user's text, so that Markdown shows it as it is.
+fn escape_markdown(text: &str) -> String {
+    let needs_escape = |letter: &char| "\\`*_[]<>&#!".contains(*letter);
+    text.chars().flat_map(|letter| needs_escape(&letter).then_some('\\').into_iter().chain([letter])).collect()
+}
+
+fn capitalize(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
 /// Writes the commands before the first fault, at most two seconds apart.
@@ -301,17 +310,12 @@ fn write_setup_commands(text: &mut String, set_up: &[CommandHistoryEntry], end: 
 }
 
 fn write_history_entry(text: &mut String, entry: &CommandHistoryEntry, after: Duration, has_output: bool) {
-    let summary = command_summary(&entry.command);
-    match format_run_line(after) {
-        Some(_) => writeln!(text, "\nAfter {}: {summary}.\n", format_elapsed(after)),
-        None => writeln!(text, "\nAnd: {summary}.\n"),
-    }
-    .expect("a string takes it");
-    text.push_str("```kafkarium\n");
     if let Some(line) = format_run_line(after) {
-        writeln!(text, "{line}").expect("a string takes it");
+        writeln!(text, "\n{} pass.\n\n```kafkarium\n{line}\n```", format_elapsed(after)).expect("a string takes it");
     }
-    writeln!(text, "{}", entry.command).expect("a string takes it");
+    let (title, summary) = (capitalize(&entry.command.to_string()), command_summary(&entry.command));
+    writeln!(text, "\n## {}\n\nWe {summary}.\n\n```kafkarium\n{}", escape_markdown(&title), entry.command)
+        .expect("a string takes it");
     if has_output {
         writeln!(text, "----\n{OUTPUT_PLACEHOLDER}").expect("a string takes it");
     }

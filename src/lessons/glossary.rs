@@ -1,4 +1,4 @@
-//! Kafka's terms, each with a sentence and the lesson that explains it, for `kafkarium demos --terms`, the manual and
+//! Kafka's terms, each with a sentence and the lesson that explains it, for `kafkarium lessons --terms`, the manual and
 //! the console's help.
 //!
 //! Invariants: the lesson has the term in bold where it explains it, and no earlier lesson uses the term (tested).
@@ -38,6 +38,11 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "Each record is processed, and after a crash some are processed twice.",
     ),
     define_term("at most once", "at-most-at-least", "Each record is processed once or, after a crash, not at all."),
+    define_term(
+        "bootstrap server",
+        "cannot-connect",
+        "The broker that a client asks first, to get the addresses of all brokers.",
+    ),
     define_term("broker", "what-kafka-is-for", "One of Kafka's servers. Several brokers together are a cluster."),
     define_term(
         "broker epoch",
@@ -50,6 +55,11 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "committed",
         "follow-one-record",
         "Every replica in sync has the record, and enough are in sync: consumers can read it.",
+    ),
+    define_term(
+        "committed offset",
+        "at-most-at-least",
+        "The offset at which a group continues in a partition after a restart or a rebalance.",
     ),
     define_term("compaction", "compaction", "Kafka deletes a record when a newer one has the same key."),
     define_term("consumer", "what-kafka-is-for", "A program that reads records."),
@@ -83,6 +93,11 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "eligible leader replica, ELR",
         "all-replicas-down",
         "A replica that is not in sync now, but is known to have every committed record: it may lead.",
+    ),
+    define_term(
+        "failover",
+        "what-kafka-is-for",
+        "Another broker becomes the leader of a partition, because its leader has failed.",
     ),
     define_term(
         "fenced",
@@ -148,6 +163,11 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "quota",
         "noisy-neighbour",
         "How much a client may write, read or ask for per second before brokers let it wait.",
+    ),
+    define_term(
+        "rack",
+        "power-cut",
+        "A zone whose brokers can fail together. Kafka puts the replicas of a partition into different racks.",
     ),
     define_term("reassignment", "add-a-broker", "Moving a partition's replicas to other brokers."),
     define_term(

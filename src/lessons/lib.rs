@@ -11,13 +11,18 @@ mod builtin;
 pub mod course;
 mod from_history;
 mod glossary;
+mod header;
 mod parse;
 #[cfg(test)]
 mod style_tests;
 mod summary;
+mod variables;
 
-pub use builtin::{BUILTIN_LESSONS, LESSON_ALIASES, lesson, lessons, nearest_lesson_name, next_lesson, parse_builtin};
+pub use builtin::{
+    BUILTIN_LESSONS, LESSON_ALIASES, incidents, lesson, lessons, lessons_and_incidents, nearest_lesson_name,
+    next_lesson, parse_builtin,
+};
 pub use from_history::{OUTPUT_PLACEHOLDER, lesson_duration, lesson_from_history};
 pub use glossary::{GLOSSARY, GlossaryTerm};
-pub use parse::{FaultPlanValidator, LessonParseError, parse_lesson, parse_lesson_with_plan};
+pub use parse::{FaultPlanValidator, LessonParseError, parse_lesson, parse_lesson_with_plan, reseed_incident};
 pub use summary::{duration_minutes, takeaway};

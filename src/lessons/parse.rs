@@ -7,17 +7,21 @@
 //! span is a claim. A comment `<!-- kafkarium … -->` has hidden commands that run on a copy of the cluster. A block
 //! with the tag `plan` is a fault plan (`sim --emit-plan`): the lesson plays in the run of that seed.
 //!
+//! An incident has blocks with a second word in their tag (`kafkarium setup`), a question `[!CAUSE]`, and quotes `[!HINT]`.
+//!
 //! Invariant: errors are found here, before anything starts, and have a line number.
 //!
 //! Not here: the grammars of Markdown (`pulldown-cmark`) and of the command language.
 
-use kafkarium_command::values::{KeyValueArg, SpeedFactor, parse_duration};
+use crate::header::parse_header_line;
+use crate::variables::{draw_variables, replace_variables};
+use kafkarium_command::values::{SpeedFactor, parse_duration};
 use kafkarium_command::{ClusterPredicate, Command, CommandParseError, parse_line};
-use kafkarium_engine::config::{ClusterConfig, Timing};
-use kafkarium_engine::controller::static_config::set_static_config;
+use kafkarium_engine::config::Timing;
+use kafkarium_engine::prng::Prng;
 use kafkarium_observer::lesson_model::{
-    ExpectedLessonOutput, Lesson, LessonCommandBlock, LessonFocus, LessonScene, LessonSceneElement, LessonScriptAction,
-    LessonScriptLine, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion,
+    ExpectedLessonOutput, Incident, Lesson, LessonCommandBlock, LessonFocus, LessonScene, LessonSceneElement,
+    LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion, RepairCheck,
 };
 use pulldown_cmark::{CodeBlockKind, Event, MetadataBlockKind, Options, Parser, Tag, TagEnd};
 use std::ops::Range;
@@ -35,6 +39,10 @@ const MUST_FAIL_PREFIX: &str = "! ";
 const HIDDEN_BLOCK_MARKERS: (&str, &str) = ("<!-- kafkarium", "-->");
 /// The beginning of a question.
 const QUESTION_MARKER: &str = "[!PREDICT]";
+/// The beginning of the question of an incident.
+const CAUSE_MARKER: &str = "[!CAUSE]";
+/// The beginning of a hint.
+const HINT_MARKER: &str = "[!HINT]";
 
 /// An error in a lesson, with its line.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -67,6 +75,23 @@ pub fn parse_lesson_with_plan(
     source: &str,
     read_plan: FaultPlanValidator,
 ) -> Result<Lesson, LessonParseError> {
+    parse_with_seed(file, source, read_plan, None)
+}
+
+/// The same incident with another seed, and so with other values of its variables.
+///
+/// # Errors
+/// If one of these values makes a line invalid.
+pub fn reseed_incident(incident: &Lesson, seed: u64) -> Result<Lesson, LessonParseError> {
+    parse_with_seed(&incident.file, &incident.source, |_| Err("an incident has none".to_owned()), Some(seed))
+}
+
+fn parse_with_seed(
+    file: &str,
+    source: &str,
+    read_plan: FaultPlanValidator,
+    seed: Option<u64>,
+) -> Result<Lesson, LessonParseError> {
     let name = file.rsplit(['/', '\\']).next().unwrap_or(file);
     let lesson = Lesson {
         name: name.strip_suffix(".md").unwrap_or(name).to_owned(),
@@ -83,15 +108,36 @@ pub fn parse_lesson_with_plan(
         is_secure: false,
         plan: None,
         scenes: Vec::new(),
+        incident: None,
         source: source.to_owned(),
     };
+    let error_at = |line, reason| LessonParseError { file: file.to_owned(), line, reason };
+    let header =
+        || source.lines().zip(1..).skip(1).take_while(|(line, _)| source.starts_with("---") && line.trim() != "---");
+    let field = |key: &'static str| {
+        header().filter_map(move |(line, number)| Some((line.trim().strip_prefix(key)?.trim(), number)))
+    };
+    let seed = seed.or_else(|| field("seed:").last()?.0.parse().ok());
+    let (mut random, mut variables) = (Prng::new(seed.unwrap_or(lesson.seed)), Vec::new());
+    for (line, number) in field("vary:") {
+        variables.extend(draw_variables(line, &mut random).map_err(|reason| error_at(number, reason))?);
+    }
+    let text = replace_variables(source, &variables);
     let options = Options::ENABLE_YAML_STYLE_METADATA_BLOCKS | Options::ENABLE_TASKLISTS;
-    let events = Parser::new_ext(source, options).into_offset_iter().peekable();
-    let line_ends = source.match_indices('\n').map(|(at, _)| at).collect();
-    let mut reader = LessonParser { source, line_ends, events, read_plan, lesson };
-    let read = reader.parse();
-    read.map_err(|(at, reason)| LessonParseError { file: file.to_owned(), line: reader.line_number_at(at), reason })?;
-    Ok(reader.lesson)
+    let events = Parser::new_ext(&text, options).into_offset_iter().peekable();
+    let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
+    let mut reader = LessonParser { source: &text, line_ends, events, read_plan, lesson };
+    reader.parse().map_err(|(at, reason)| error_at(reader.line_number_at(at), reason))?;
+    let mut lesson = reader.lesson;
+    match (&mut lesson.incident, field("vary:").next()) {
+        (Some(incident), _) => {
+            random.shuffle(&mut incident.question.choices);
+            lesson.seed = seed.unwrap_or(lesson.seed);
+        }
+        (None, Some((_, number))) => return Err(error_at(number, "only an incident has variables".to_owned())),
+        (None, None) => {}
+    }
+    Ok(lesson)
 }
 
 /// An error, at a byte of the source.
@@ -117,9 +163,6 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         }
         if self.lesson.title.is_empty() {
             self.lesson.title.clone_from(&self.lesson.name);
-        }
-        if self.lesson.teaches.is_empty() {
-            "what these commands do".clone_into(&mut self.lesson.teaches);
         }
         self.lesson.scenes.push(LessonScene { title: self.lesson.title.clone(), parts: Vec::new() });
         let mut item_depth = 0_u32;
@@ -152,14 +195,14 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == PLAN_BLOCK_TAG => {
                     self.parse_fault_plan().map_err(|reason| (range.start, format!("in the plan: {reason}")))?;
                 }
+                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.starts_with(COMMAND_BLOCK_TAG) => {
+                    self.parse_incident_block(tag[COMMAND_BLOCK_TAG.len()..].trim(), &range)?;
+                }
                 Event::Start(Tag::HtmlBlock) => {
                     let block = self.parse_hidden_block(&range)?;
                     self.push_scene_element(LessonSceneElement::HiddenCommands(block));
                 }
-                Event::Start(Tag::BlockQuote(_)) => {
-                    let question = self.parse_question(&range)?;
-                    self.push_scene_element(LessonSceneElement::Question(question));
-                }
+                Event::Start(Tag::BlockQuote(_)) => self.parse_quote(&range)?,
                 _ => {
                     return Err((
                         range.start,
@@ -169,8 +212,67 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             }
         }
         self.lesson.scenes.retain(|scene| !scene.parts.is_empty());
-        if self.lesson.command_lines().next().is_none() {
-            return Err((self.source.len(), format!("nothing happens: no block is tagged `{COMMAND_BLOCK_TAG}`")));
+        let (problem, teaches) = match &self.lesson.incident {
+            Some(incident) => {
+                (incident_problem(&self.lesson, incident), "to find the cause of an incident, and to repair it")
+            }
+            None => {
+                let is_empty = self.lesson.command_lines().next().is_none();
+                (
+                    is_empty.then(|| format!("nothing happens: no block is tagged `{COMMAND_BLOCK_TAG}`")),
+                    "what these commands do",
+                )
+            }
+        };
+        if self.lesson.teaches.is_empty() {
+            teaches.clone_into(&mut self.lesson.teaches);
+        }
+        problem.map_or(Ok(()), |reason| Err((self.source.len(), reason)))
+    }
+
+    /// Parses a block of an incident. `role` is the second word of its tag.
+    fn parse_incident_block(&mut self, role: &str, range: &Range<usize>) -> Result<(), ParseErrorAtOffset> {
+        let commands = self.parse_command_block(range)?;
+        let incident = self.lesson.incident.get_or_insert_default();
+        match role {
+            "setup" => incident.setup.lines.extend(commands.lines),
+            "cause" => incident.cause.lines.extend(commands.lines),
+            "solution" => incident.solution.lines.extend(commands.lines),
+            "wrong" => incident.wrong_repairs.push(commands),
+            "check" => {
+                let comment = self.source[range.clone()].lines().nth(1).and_then(|line| line.trim().strip_prefix('#'));
+                let missing =
+                    || (range.start, "a check begins with its requirement: `# No record is lost.`".to_owned());
+                incident
+                    .checks
+                    .push(RepairCheck { requirement: comment.ok_or_else(missing)?.trim().to_owned(), commands });
+            }
+            _ => {
+                return Err((
+                    range.start,
+                    format!("`{role}` is no block of an incident: setup, cause, check, solution, wrong"),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Parses a question, or a hint.
+    fn parse_quote(&mut self, range: &Range<usize>) -> Result<(), ParseErrorAtOffset> {
+        let text = self.source[range.clone()].trim_start_matches(['>', ' ']);
+        if text.starts_with(CAUSE_MARKER) {
+            self.lesson.incident.get_or_insert_default().question = self.parse_question(range, CAUSE_MARKER)?;
+        } else if text.starts_with(HINT_MARKER) {
+            self.events.next();
+            let mut spans = self.parse_spans(MarkdownEndTag::Paragraph)?;
+            if let Some(LessonTextSpan::Plain(first)) = spans.first_mut() {
+                *first = first.replacen(HINT_MARKER, "", 1);
+            }
+            let hint = Paragraph { line: self.line_number_at(range.start), is_item: false, spans };
+            self.lesson.incident.get_or_insert_default().hints.push(hint);
+        } else {
+            let question = self.parse_question(range, QUESTION_MARKER)?;
+            self.push_scene_element(LessonSceneElement::Question(question));
         }
         Ok(())
     }
@@ -342,7 +444,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses a question and its choices.
-    fn parse_question(&mut self, outer: &Range<usize>) -> Result<QuizQuestion, ParseErrorAtOffset> {
+    fn parse_question(&mut self, outer: &Range<usize>, marker: &str) -> Result<QuizQuestion, ParseErrorAtOffset> {
         let line = self.line_number_at(outer.start);
         let mut question = QuizQuestion { line, text: String::new(), choices: Vec::new() };
         let mut is_right = None;
@@ -372,7 +474,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 _ => {}
             }
         }
-        let Some(text) = question.text.strip_prefix(QUESTION_MARKER) else {
+        let Some(text) = question.text.strip_prefix(marker) else {
             return Err((outer.start, format!("a quote is a question: it begins with `{QUESTION_MARKER}`")));
         };
         question.text = text.trim().to_owned();
@@ -382,6 +484,23 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         }
         Ok(question)
     }
+}
+
+/// What an incident lacks, or has and must not.
+fn incident_problem(lesson: &Lesson, incident: &Incident) -> Option<String> {
+    let is_text = |part: &LessonSceneElement| matches!(part, LessonSceneElement::Text(_));
+    let requirements = [
+        (!incident.cause.lines.is_empty(), "a block `kafkarium cause`"),
+        (!incident.question.choices.is_empty(), "a question `> [!CAUSE]`"),
+        (!incident.checks.is_empty(), "a block `kafkarium check`"),
+        (!incident.solution.lines.is_empty(), "a block `kafkarium solution`"),
+        (lesson.scenes.len() >= 2, "its symptom, and then a heading with what happened"),
+        (
+            lesson.scenes.iter().flat_map(|scene| &scene.parts).all(is_text),
+            "a second word in every tag, and no [!PREDICT]",
+        ),
+    ];
+    requirements.into_iter().find(|(is_met, _)| !is_met).map(|(_, what)| format!("an incident needs {what}"))
 }
 
 /// The tag that ends a text.
@@ -403,66 +522,6 @@ impl MarkdownEndTag {
     }
 }
 
-/// Parses a line of the header: `seed: 7`.
-fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), String> {
-    if line.is_empty() {
-        return Ok(());
-    }
-    let Some((key, value)) = line.split_once(':') else {
-        return Err(format!("`{line}` is no line of a header: write `seed: 7`"));
-    };
-    let value = value.trim();
-    let number = |text: &str| text.parse::<u64>().map_err(|_| format!("`{text}` is no number"));
-    match key.trim() {
-        "title" => lesson.title = value.to_owned(),
-        "teaches" => lesson.teaches = value.to_owned(),
-        "set" => lesson.settings = parse_broker_settings(value)?,
-        "racks" if value.split(',').any(|name| name.split_whitespace().count() != 1) => {
-            return Err(format!("racks are names with commas between, as a,b,c, not `{value}`"));
-        }
-        "racks" => lesson.racks = value.to_owned(),
-        "timing" => {
-            lesson.timing = match value {
-                "lab" => Timing::Lab,
-                "kafka" => Timing::Kafka,
-                _ => return Err(format!("timing is lab or kafka, not `{value}`")),
-            }
-        }
-        "level" => lesson.level = Some(value.parse()?),
-        "seed" => lesson.seed = number(value)?,
-        "live" => lesson.is_live = value.parse().map_err(|_| format!("live is true or false, not `{value}`"))?,
-        "secure" => {
-            lesson.is_secure = value.parse().map_err(|_| format!("secure is true or false, not `{value}`"))?;
-            // A simulated cluster has neither TLS nor users.
-            lesson.is_live |= lesson.is_secure;
-        }
-        "needs" => {
-            let count = value.split_whitespace().next().unwrap_or_default();
-            lesson.brokers = u8::try_from(number(count)?)
-                .ok()
-                .filter(|brokers| (1..=9).contains(brokers))
-                .ok_or("a cluster has 1 to 9 brokers: needs: 3 brokers")?;
-        }
-        other => {
-            return Err(format!(
-                "`{other}` is no field of the header: title, teaches, level, needs, racks, timing, set, seed, vary, live, secure"
-            ));
-        }
-    }
-    Ok(())
-}
-
-/// Settings of the brokers, separated by spaces: each as for `--set`.
-fn parse_broker_settings(text: &str) -> Result<Vec<KeyValueArg>, String> {
-    let mut config = ClusterConfig::for_timing(Timing::Lab, "", 3);
-    let setting = |text: &str| {
-        let setting = KeyValueArg::from_str(text)?;
-        set_static_config(&mut config, &setting.key, &setting.value).map_err(|error| error.to_string())?;
-        Ok(setting)
-    };
-    text.split_whitespace().map(setting).collect()
-}
-
 /// Parses a line of a block.
 fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
     let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
@@ -473,7 +532,7 @@ fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
             parse_duration(rest).map(LessonScriptAction::Advance)
         }
         "run" | "pause" | "step" | "rewind" | "branch" if !rest.starts_with("until") => {
-            Err(format!("`{verb}` is the reader's, not the demo's: write `run 2s`"))
+            Err(format!("`{verb}` is for the reader of a lesson: write `run 2s`"))
         }
         "pace" => SpeedFactor::from_str(rest)
             .map(|speed| LessonScriptAction::Pace(speed.permille))
@@ -580,6 +639,22 @@ mod tests {
         assert!(wrong("<!-- note -->").starts_with("a.md:9: a comment holds commands that no reader sees"));
         assert!(wrong("<!-- kafkarium\nfocus cluster\n-->").contains("an aside has no reader"));
         assert!(wrong("<!-- kafkarium\n-->").contains("a block without commands"));
+    }
+
+    #[test]
+    fn an_incident_that_lacks_a_part_is_refused_with_its_name() {
+        let source = &crate::incidents()[0].source;
+        let error = |from: &str, to: &str| parse_error(&source.replacen(from, to, 1));
+        assert!(
+            error("kafkarium solution", "kafkarium wrong").ends_with("an incident needs a block `kafkarium solution`")
+        );
+        assert!(error("kafkarium setup", "kafkarium").ends_with("a second word in every tag, and no [!PREDICT]"));
+        assert!(error("kafkarium setup", "kafkarium start").contains("`start` is no block of an incident"));
+        assert!(error("check\n#", "check\n\n#").contains("a check begins with its requirement"));
+        assert_eq!(
+            parse_error("---\nvary: a from 1\n---\n```kafkarium\nkill {a}\n```\n"),
+            "a.md:2: only an incident has variables"
+        );
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Tests for the style of lessons: short sentences, correct times, existing titles.
 
-use super::lessons;
+use super::{lessons, lessons_and_incidents};
 use kafkarium_client::member::GroupMemberClientOptions;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_command::{Command, ConsumeCommand};
@@ -13,6 +13,10 @@ const WORDS_MAX: usize = 24;
 /// Every text that readers see.
 fn texts(lesson: &Lesson) -> Vec<String> {
     let mut texts = vec![lesson.title.clone(), lesson.teaches.clone()];
+    if let Some(incident) = &lesson.incident {
+        texts.extend(incident.hints.iter().map(|hint| hint.text()));
+        texts.extend(incident.question.choices.iter().map(|choice| choice.explanation.clone()));
+    }
     for scene in &lesson.scenes {
         texts.push(scene.title.clone());
         for part in &scene.parts {
@@ -38,7 +42,7 @@ fn assert_no_problems(problems: &[String]) {
 #[test]
 fn sentences_are_short() {
     let mut problems = Vec::new();
-    for lesson in lessons() {
+    for lesson in lessons_and_incidents() {
         for text in texts(lesson) {
             let sentences = text.split_inclusive(['.', '?', '!', ':']).collect::<Vec<_>>();
             let mut sentence = String::new();
@@ -107,7 +111,7 @@ fn times_that_are_shorter_than_kafkas_are_stated_correctly() {
 #[test]
 fn every_lesson_that_is_named_is_there_and_each_ends_with_what_to_remember() {
     let mut problems = Vec::new();
-    for lesson in lessons() {
+    for lesson in lessons_and_incidents() {
         let texts = texts(lesson);
         for text in &texts {
             for (at, _) in text.match_indices("lesson “") {

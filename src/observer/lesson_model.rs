@@ -44,8 +44,38 @@ pub struct Lesson {
     pub plan: Option<Arc<str>>,
     /// Its scenes, one per heading. The text before the first heading has the lesson's title.
     pub scenes: Vec<LessonScene>,
+    /// Its hidden cause, if it is an incident. Then the first scene has the symptom, and the others explain what happened.
+    pub incident: Option<Box<Incident>>,
     /// The text of its file.
     pub source: String,
+}
+
+/// The parts of a lesson in which the learner finds a hidden cause and repairs it.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Incident {
+    /// Builds the healthy cluster.
+    pub setup: LessonCommandBlock,
+    /// Injects the fault, and lets time pass until the symptom shows.
+    pub cause: LessonCommandBlock,
+    /// The possible causes, in an order that depends on the seed.
+    pub question: QuizQuestion,
+    /// From the vaguest to the most specific.
+    pub hints: Vec<Paragraph>,
+    /// What has to hold after a repair.
+    pub checks: Vec<RepairCheck>,
+    /// A repair that passes every check.
+    pub solution: LessonCommandBlock,
+    /// Tempting repairs, each of which fails a check.
+    pub wrong_repairs: Vec<LessonCommandBlock>,
+}
+
+/// One requirement for the repair of an incident.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RepairCheck {
+    /// In a sentence for the learner.
+    pub requirement: String,
+    /// Commands that all have to succeed.
+    pub commands: LessonCommandBlock,
 }
 
 /// The audience of a lesson, in the order of learning.
@@ -115,6 +145,12 @@ pub struct Paragraph {
 }
 
 impl Paragraph {
+    /// A paragraph that is not in a file: an emphasized label, and a text after it.
+    pub fn labelled(label: impl Into<String>, text: &str) -> Paragraph {
+        let spans = vec![LessonTextSpan::Strong(label.into()), LessonTextSpan::Plain(format!(" {text}"))];
+        Paragraph { spans, ..Paragraph::default() }
+    }
+
     /// Its text without markup.
     pub fn text(&self) -> String {
         self.spans.iter().map(LessonTextSpan::text).collect()
@@ -251,7 +287,7 @@ pub struct ExpectedLessonOutput {
 }
 
 /// A question that asks the reader for a prediction.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct QuizQuestion {
     /// Its line in the file, from 1.
     pub line: usize,
@@ -270,6 +306,12 @@ pub struct QuizChoice {
     pub is_right: bool,
     /// The explanation: it is shown after this answer, and with the right one.
     pub explanation: String,
+}
+
+impl LessonScene {
+    pub fn paragraphs(&self) -> impl Iterator<Item = &Paragraph> {
+        self.parts.iter().filter_map(|part| if let LessonSceneElement::Text(text) = part { Some(text) } else { None })
+    }
 }
 
 impl Lesson {

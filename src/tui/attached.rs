@@ -213,8 +213,14 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedClusterSta
 
 /// Draws the page that explains why there is no data. False: there is some.
 pub fn draw_no_data_page(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, body: Rect) -> bool {
-    let Some(attached) = &view.host.attached else { return false };
-    let Some((title, lines)) = no_data_text(model, view, attached) else { return false };
+    let is_concealed =
+        model.screen == Screen::Faults && view.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause());
+    let concealed = || {
+        let commands = "An operator's commands work: :broker metrics, :start 2, :disk heal 2, :link heal 1 2.";
+        ("The faults are hidden until the incident is solved.".to_owned(), vec![commands.to_owned()])
+    };
+    let of_attached = || no_data_text(model, view, view.host.attached.as_ref()?);
+    let Some((title, lines)) = is_concealed.then(concealed).or_else(of_attached) else { return false };
     let theme = pen.theme;
     let cells = PAGE_CELLS.min(body.width.saturating_sub(2));
     let rows: Vec<String> = lines.iter().flat_map(|line| wrap(line, cells)).collect();

@@ -8,7 +8,7 @@ use kafkarium_command::{
     ClientLibrary, Command, CommandDoc, CompletionCandidate, ConsoleCommand, LineCompletion, OnOff, PartitionSortArg,
     parse_line, parse_words, split_words,
 };
-use kafkarium_lessons::{lesson, lessons};
+use kafkarium_lessons::{lesson, lessons_and_incidents};
 use kafkarium_observer::lesson_model::Lesson;
 use kafkarium_observer::view::{PartitionName, PartitionRowOrder};
 use std::path::{Path, PathBuf};
@@ -146,7 +146,7 @@ pub fn complete_arguments(line: &str) -> Option<LineCompletion> {
     let (verb, _) = line.split_once(' ')?;
     let values: Vec<&str> = match verb {
         "theme" => ThemeName::ALL.iter().map(|theme| theme.name()).chain(["16"]).collect(),
-        "learn" => lessons().iter().map(|lesson| lesson.name.as_str()).collect(),
+        "learn" => lessons_and_incidents().map(|lesson| lesson.name.as_str()).collect(),
         _ => return None,
     };
     let from = verb.len() + 1;

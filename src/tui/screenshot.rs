@@ -125,6 +125,14 @@ fn cell_colors(cell: &Cell) -> (String, String) {
     if cell.modifier.contains(Modifier::REVERSED) { (bg, fg) } else { (fg, bg) }
 }
 
+/// Removes the rows at the end that have no text.
+pub fn without_blank_last_rows(mut buffer: Buffer) -> Buffer {
+    let last = buffer.content.iter().rposition(|cell| !cell.symbol().trim().is_empty()).unwrap_or(0);
+    let height = buffer.pos_of(last).1 - buffer.area.y + 1;
+    buffer.resize(ratatui::layout::Rect { height, ..buffer.area });
+    buffer
+}
+
 /// The buffer as a picture.
 pub fn to_svg(buffer: &Buffer) -> String {
     let (columns, rows) = (u32::from(buffer.area.width), u32::from(buffer.area.height));
@@ -214,7 +222,7 @@ fn write_text(out: &mut String, text: &str, x: u32, y: u32, color: &str, modifie
 }
 
 /// Escapes a text for XML. Characters that XML forbids, even escaped, become the replacement character.
-fn escape_xml(text: &str) -> String {
+pub fn escape_xml(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
         match character {

@@ -22,7 +22,10 @@ pub fn lesson_matches(lesson: &Lesson, query: &str) -> bool {
 pub fn lesson_mentions(lesson: &Lesson, query: &str) -> bool {
     let phrase = query.trim().to_lowercase();
     let terms = GLOSSARY.iter().filter(|term| term.lesson == lesson.name).map(|term| term.name);
-    terms.chain([lesson.source.as_str()]).any(|text| text.to_lowercase().contains(&phrase))
+    // The text of an incident has its cause.
+    terms
+        .chain([if lesson.incident.is_some() { "incidents, exercises" } else { lesson.source.as_str() }])
+        .any(|text| text.to_lowercase().contains(&phrase))
 }
 
 #[cfg(test)]

@@ -183,7 +183,9 @@ fn require_no_members(name: &str, coordinator: BrokerId, transport: &mut dyn Tra
     match describe::describe_group(name, coordinator, transport) {
         Ok(group) if !group.members.is_empty() => {
             let members = format_counted_noun(group.members.len(), "member");
-            Err(AdminError::new(format!("{name} has {members}: stop them first, or they commit over it")))
+            Err(AdminError::new(format!(
+                "{name} has {members}: stop its consumers first, or they overwrite the new offsets"
+            )))
         }
         Ok(group) => Ok(group.protocol_type == SHARE_GROUP_TYPE),
         // A group that does not exist yet can get start offsets.
@@ -308,7 +310,7 @@ fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError
         }
         ErrorCode::NonEmptyGroup => Err(AdminError::from_code_and_reason(
             ErrorCode::NonEmptyGroup,
-            format!("{name} has members: stop them first"),
+            format!("{name} has members: stop its consumers first"),
         )),
         _ => check_error(name, error, None)
             .map(|()| Reply::success_with_data(format!("{name} is deleted."), json!({"group": name}))),

@@ -90,7 +90,7 @@ fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
         list("With Kafka's meaning and default, changeable at any time", &|def| is_listed(def, ANY_TIME));
     }
     list("Accepted and shown, but without effect", &|def| has_no_effect(def) && !is_cluster_assigned(def));
-    list("Set by the cluster for each broker, and read-only", &is_cluster_assigned);
+    list("Set for each broker at the start, and read-only afterwards", &is_cluster_assigned);
     text
 }
 

@@ -8,11 +8,20 @@ use std::fmt::Write as _;
 
 const HEAD: &str = "# Terms
 
-Kafka's terms, each with the lesson that explains it. `kafkarium play NAME` plays a lesson, and `kafkarium demos --terms`
+Kafka's terms, each with the lesson that explains it. `kafkarium play NAME` plays a lesson, and `kafkarium lessons --terms`
 prints this list.
 
 | term | meaning | lesson |
 |---|---|---|
+";
+
+const TAIL: &str = "
+No lesson explains these two:
+
+| term | meaning | page |
+|---|---|---|
+| ACL | A rule that allows or denies a user an operation on a topic, a group or the cluster. | [Access](access.md) |
+| ledger | kafkarium's count of the records that its own producers got acknowledged, and of those that are lost. | [Console](console.md) |
 ";
 
 /// The whole page.
@@ -23,5 +32,5 @@ pub(super) fn render_page() -> String {
         // Writing into a string cannot fail.
         let _ = writeln!(text, "| {name} | {meaning} | [{lesson}](../demos/{lesson}.md) |");
     }
-    text
+    text + TAIL
 }

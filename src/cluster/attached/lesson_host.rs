@@ -116,6 +116,12 @@ pub fn unplayable_reason(lesson: &Lesson, brokers: usize, has_nodes: bool) -> Op
     if lesson.plan.is_some() {
         return Some("it is a run of the simulator".to_owned());
     }
+    if lesson.incident.is_some() {
+        return Some("it is an incident".to_owned());
+    }
+    if !lesson.racks.is_empty() {
+        return Some(format!("its brokers are in the racks {}", lesson.racks));
+    }
     if let Some(setting) = lesson.settings.first() {
         return Some(format!("its brokers have {setting}"));
     }

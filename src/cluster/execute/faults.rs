@@ -1,7 +1,7 @@
 //! Commands that inject and remove faults of links and disks.
 
 use super::{
-    ClusterCommandHost, CommandResult, DiskFault, brokers_json, for_each_broker, format_ids, lifecycle,
+    ClusterCommandHost, CommandResult, DiskFault, brokers_json, for_each_broker, format_done_on, lifecycle,
     resolve_partition,
 };
 use kafkarium_command::link_faults::CLIENTS;
@@ -53,11 +53,7 @@ fn execute_corrupt(
         ids.iter().map(|id| host.corrupt_data(*id, partition, offset)).collect::<Result<_, _>>()?;
     let mut data = brokers_json(&ids);
     data["damaged"] = json!(damaged);
-    let text = if damaged.iter().all(String::is_empty) {
-        format!("Done on {}.", format_ids(&ids))
-    } else {
-        damaged.join("\n")
-    };
+    let text = if damaged.iter().all(String::is_empty) { format_done_on(&ids) } else { damaged.join("\n") };
     Ok(Reply::success_with_data(text, data))
 }
 
@@ -73,7 +69,7 @@ pub(super) fn execute_cert_command(host: &mut impl ClusterCommandHost, command: 
     };
     let ids = host.resolve_brokers(selector)?;
     host.reissue_certificates(Some(&ids), is_expired)?;
-    Ok(Reply::success_with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
+    Ok(Reply::success_with_data(format_done_on(&ids), brokers_json(&ids)))
 }
 
 /// Executes `heal`, and starts brokers that are down.

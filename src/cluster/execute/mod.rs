@@ -13,6 +13,7 @@ pub mod pipelines;
 mod record_sample;
 mod status;
 
+pub(crate) use status::without_fault_count;
 pub use status::{ClusterStatus, StatusPartitionCounts, with_http_url};
 
 use kafkarium_admin::Transport;
@@ -381,7 +382,7 @@ fn for_each_broker<H: ClusterCommandHost>(
     for id in &ids {
         act(host, *id)?;
     }
-    Ok(Reply::success_with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
+    Ok(Reply::success_with_data(format_done_on(&ids), brokers_json(&ids)))
 }
 
 fn resolve_partition(host: &mut impl ClusterCommandHost, named: &PartitionArg) -> Result<PartitionId, String> {
@@ -396,6 +397,11 @@ fn resolve_partition(host: &mut impl ClusterCommandHost, named: &PartitionArg) -
 /// `1, 2, 3`.
 fn format_ids(ids: &[BrokerId]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+/// `Done on broker 1.`, `Done on brokers 1, 3.`
+fn format_done_on(ids: &[BrokerId]) -> String {
+    format!("Done on broker{} {}.", if ids.len() == 1 { "" } else { "s" }, format_ids(ids))
 }
 
 /// `Broker 1 is`, `Brokers 1, 3 are`.

@@ -57,6 +57,22 @@ impl ClusterStatus<'_> {
     }
 }
 
+fn format_fault_count(faults: u64) -> String {
+    match faults {
+        0 => "no active fault".to_owned(),
+        1 => "1 active fault: `heal` ends it".to_owned(),
+        faults => format!("{faults} active faults: `heal` ends them"),
+    }
+}
+
+/// Removes the number of active faults from the reply of `status`.
+pub(crate) fn without_fault_count(status: Reply) -> Reply {
+    let Reply::Done { text, mut data } = status else { return status };
+    let hidden = data["faults"].take().as_u64().map(format_fault_count);
+    let lines: Vec<&str> = text.lines().filter(|line| Some(*line) != hidden.as_deref()).collect();
+    Reply::Done { text: lines.join("\n"), data }
+}
+
 /// Adds the address of the HTTP API.
 pub fn with_http_url(status: Reply, url: Option<&str>) -> Reply {
     match (status, url) {
@@ -112,11 +128,7 @@ pub(super) fn execute_status(host: &mut impl ClusterCommandHost) -> Reply {
         None => format!("{up} of {all} brokers are up, there is no controller"),
     };
     let (mut lines, mut data) = status.describe(headline, BrokerState::description);
-    lines.push(match faults {
-        0 => "no active fault".to_owned(),
-        1 => "1 active fault: `heal` ends it".to_owned(),
-        faults => format!("{faults} active faults: `heal` ends them"),
-    });
+    lines.push(format_fault_count(faults));
     lines.extend(ledger.map(|(acked, [lost, duplicated, reordered])| {
         format!("{acked} records acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order")
     }));

@@ -7,7 +7,7 @@
 use crate::player::build_interactive_sim;
 use crate::sim::backend::SimConsoleBackend;
 use kafkarium_command::{Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply};
-use kafkarium_lessons::lessons;
+use kafkarium_lessons::{lesson, reseed_incident};
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::lesson_model::Lesson;
@@ -17,8 +17,22 @@ use kafkarium_observer::view::{
     ViewRequest, ViewUpdateKind,
 };
 use serde_json::Value;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
+
+/// A seed that differs between neighbours, and is short enough to read out.
+pub fn new_incident_seed() -> u64 {
+    RandomState::new().hash_one(0) % 10_000
+}
+
+fn builtin_with_new_seed(name: &str) -> Result<Arc<Lesson>, String> {
+    let lesson = lesson(name).ok_or_else(|| format!("there is no lesson {name}"))?;
+    match lesson.incident {
+        Some(_) => reseed_incident(lesson, new_incident_seed()).map(Arc::new).map_err(|error| error.to_string()),
+        None => Ok(Arc::clone(lesson)),
+    }
+}
 
 /// A console backend that forwards to the open lesson's simulated cluster, or else to the user's cluster.
 pub struct LessonBackend<P> {
@@ -229,14 +243,13 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
 
     fn apply_lesson_action(&mut self, action: LessonReaderAction) {
         match action {
-            LessonReaderAction::Open(name) => match lessons().iter().find(|lesson| *lesson.name == *name) {
-                Some(lesson) => {
-                    if let Err(error) = self.open_lesson(Arc::clone(lesson), false) {
-                        self.push_error_reply(format!("learn {name}"), error.to_string());
-                    }
+            LessonReaderAction::Open(name) => {
+                let opened = builtin_with_new_seed(&name)
+                    .and_then(|lesson| self.open_lesson(lesson, false).map_err(|error| error.to_string()));
+                if let Err(reason) = opened {
+                    self.push_error_reply(format!("learn {name}"), reason);
                 }
-                None => self.push_error_reply(format!("learn {name}"), format!("there is no lesson {name}")),
-            },
+            }
             LessonReaderAction::Leave if self.lesson_sim.is_some() => {
                 self.lesson_sim = None;
                 self.switch_api(None);

@@ -6,6 +6,7 @@
 //! Not here: the lessons themselves (`kafkarium_lessons`), and how they are shown (`cli`, `tui`).
 
 mod host;
+mod incident;
 #[cfg(test)]
 mod interactive_tests;
 #[cfg(not(target_family = "wasm"))]
@@ -13,6 +14,7 @@ mod lesson_backend;
 mod outputs;
 mod play;
 mod progress;
+mod sim_incident;
 mod sim_lesson;
 
 use crate::sim::run::plan_file::FaultPlanFile;
@@ -20,8 +22,9 @@ use kafkarium_lessons::LessonParseError;
 use kafkarium_observer::lesson_model::Lesson;
 
 pub use host::{LessonHost, initial_timeline, is_same_output, lesson_racks};
+pub use incident::{IncidentPlayer, UnmetRequirement};
 #[cfg(not(target_family = "wasm"))]
-pub use lesson_backend::LessonBackend;
+pub use lesson_backend::{LessonBackend, new_incident_seed};
 pub use outputs::fill_in_outputs;
 pub use play::{LessonMismatch, LessonPlayer, LessonStepKind};
 pub use progress::LessonSession;

@@ -235,6 +235,20 @@ impl LessonPlayer {
         Ok(())
     }
 
+    /// Plays a block that is not one of the lesson's steps.
+    ///
+    /// # Errors
+    /// At the first line that the cluster contradicts.
+    pub(super) fn play_block(
+        &mut self,
+        block: &LessonCommandBlock,
+        host: &mut dyn LessonHost,
+    ) -> Result<(), LessonMismatch> {
+        (0..block.lines.len()).try_for_each(|at| {
+            self.play_line(block, at, host).and_then(|shown| self.fail_on_violation(shown, host)).map(drop)
+        })
+    }
+
     /// The lesson's source with the recorded outputs.
     pub fn updated_source(&self) -> String {
         let mut source = self.lesson.source.clone();

@@ -168,6 +168,7 @@ impl LessonSession {
             is_away: false,
             allows_experiments: false,
             stopped_at_ms: None,
+            incident: None,
         }
     }
 }

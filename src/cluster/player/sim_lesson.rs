@@ -6,7 +6,9 @@
 //! Not here: live clusters, which cannot go back (`live_lesson`).
 
 use super::host::initial_sim_run;
+use super::incident::IncidentPlayer;
 use super::progress::LessonSession;
+use super::sim_incident::SimIncident;
 use crate::sim::interactive::{InteractiveSim, SimLessonDriver};
 use crate::sim::run::SimPhase;
 use crate::sim::run::timeline::SimTimeline;
@@ -49,10 +51,13 @@ pub struct SimLesson {
     allows_changes: bool,
 }
 
-/// Creates an interactive simulation that plays a lesson.
+/// Creates an interactive simulation that plays a lesson or an incident.
 pub fn build_interactive_sim(lesson: Arc<Lesson>) -> InteractiveSim {
     let (run, seed) = (initial_sim_run(&lesson), lesson.seed);
-    InteractiveSim::with_lesson(run, seed, |timeline| Box::new(SimLesson::open(lesson, timeline)))
+    InteractiveSim::with_lesson(run, seed, |timeline| match IncidentPlayer::new(&lesson) {
+        Some(player) => Box::new(SimIncident::open(player, timeline)),
+        None => Box::new(SimLesson::open(lesson, timeline)),
+    })
 }
 
 impl SimLesson {
@@ -191,7 +196,10 @@ impl SimLessonDriver for SimLesson {
                 self.restore_checkpoint(timeline);
             }
             LessonReaderAction::Replay => self.replay_last_step(timeline),
-            LessonReaderAction::TryOut | LessonReaderAction::Open(_) | LessonReaderAction::Leave => {}
+            LessonReaderAction::TryOut
+            | LessonReaderAction::Hint
+            | LessonReaderAction::Open(_)
+            | LessonReaderAction::Leave => {}
         }
     }
 

@@ -29,12 +29,40 @@ pub struct LessonView {
     pub allows_experiments: bool,
     /// The moment of cluster time at which it waits for its reader; `None` while time passes.
     pub stopped_at_ms: Option<u64>,
+    /// The learner's progress, if the lesson is an incident.
+    pub incident: Option<IncidentPhase>,
+}
+
+/// How far the learner of an incident is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum IncidentPhase {
+    /// The cause has to be named.
+    Diagnosing,
+    /// The cause is named, and the repair has to pass its checks.
+    Repairing,
+    /// The cause is no secret any more.
+    Solved,
+    /// The timeline replays the time from the fault to the symptom.
+    Replaying,
+    Replayed,
+}
+
+impl IncidentPhase {
+    /// Whether the console hides faults and diagnoses.
+    pub fn conceals_cause(self) -> bool {
+        self < IncidentPhase::Solved
+    }
 }
 
 impl LessonView {
+    /// Whether it is an incident that is not solved yet.
+    pub fn conceals_cause(&self) -> bool {
+        self.incident.is_some_and(IncidentPhase::conceals_cause)
+    }
+
     /// Whether it waits for its reader, and the reader has not left it for another time.
     pub fn is_waiting(&self) -> bool {
-        !self.is_away && matches!(self.state, LessonState::Waiting | LessonState::Asking)
+        !self.is_away && !self.conceals_cause() && matches!(self.state, LessonState::Waiting | LessonState::Asking)
     }
 }
 
@@ -76,6 +104,8 @@ pub enum LessonReaderAction {
     Restart,
     /// Change the lesson's cluster at a stop, or end that.
     TryOut,
+    /// Show the next hint of an incident.
+    Hint,
     /// Leave the lesson.
     Leave,
     /// Choose an answer, by its index.

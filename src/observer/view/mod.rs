@@ -12,6 +12,7 @@ mod attached;
 mod backend;
 mod brokers;
 mod clock;
+mod conceal;
 mod diagnosis;
 mod faults;
 mod groups;
@@ -41,7 +42,7 @@ pub use groups::{
     SharePartitionView, StaleLag, StuckGroup, TransactionRow, shorten_member_ids,
 };
 pub use kafkarium_protocol::ids::BrokerId;
-pub use lesson::{LessonPage, LessonReaderAction, LessonState, LessonView};
+pub use lesson::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView};
 pub use messages::{
     CapturedMessageEndpoint, NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState,
     NetworkMessagesRequest, NetworkMessagesView, short_client_id,

@@ -32,6 +32,10 @@ const RECENT_MS: u64 = 30_000;
 
 /// The headline of the cluster.
 pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
+    if let Some(incident) = view.lesson.as_ref().filter(|lesson| lesson.conceals_cause()) {
+        let sentence = vec![strong_span(format!("{}.", incident.lesson.title)), key_hint_span(" 9 returns to it.")];
+        return new_headline("INCIDENT", HeadlineSeverity::Bad, [sentence.clone(), sentence.clone(), sentence]);
+    }
     let mut selected = select_headline(view);
     if view.host.attached.is_some() {
         // The keys that heal a fault work only on the user's own cluster.
@@ -439,7 +443,7 @@ fn stalled_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let blocker = worst.waits_for.map(|broker| format!("broker {broker}"));
     let blocker = blocker.as_deref().unwrap_or("a replica in the ISR");
     Some(new_headline(
-        "HW STALLED",
+        "STALLED",
         HeadlineSeverity::Notice,
         [
             vec![waiting_span(format!("{name} waits for {blocker}."))],

@@ -194,7 +194,7 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
         ("NO LEADER", with(HealthSummary { worst: offline(), ..none() }, totals(14, 1, 0))),
         ("CATCHING UP", with(HealthSummary { catching_up: back(0), ..none() }, totals(0, 0, 5))),
         ("CATCHING UP", with(HealthSummary { catching_up: back(14), ..none() }, totals(0, 0, 5))),
-        ("HW STALLED", with(HealthSummary { worst: stalled(), ..none() }, totals(0, 3, 0))),
+        ("STALLED", with(HealthSummary { worst: stalled(), ..none() }, totals(0, 3, 0))),
         ("COMMITS NOTHING", with(HealthSummary { stuck: Some(stuck()), ..none() }, totals(0, 0, 28))),
         ("REASSIGNING", with(none(), PartitionHealthCounts { moving: 1, ..totals(0, 0, 2) })),
         (
@@ -288,7 +288,7 @@ fn w_explains_the_subject_of_the_headline() {
         let expected = match chip {
             "NO BROKER" | "STARTING" => broker(broker_id_of(&about)),
             "BROKER 2 DOWN" | "FAILOVER" => broker(2),
-            "NO LEADER" | "HW STALLED" => partition(),
+            "NO LEADER" | "STALLED" => partition(),
             "COMMITS NOTHING" => ExplanationSubject::Group("orders-app".into()),
             "OPEN TRANSACTION" => ExplanationSubject::Transaction("payments-1".into()),
             "NO SPARE VOTER" => broker(3),

@@ -132,7 +132,7 @@ impl ActionMenu {
             let again = [
                 styled("press ", theme.fg(ColorRole::Dim)),
                 styled(glyphs::ENTER, theme.badge_style(ColorRole::Focus)),
-                styled(format!(" again to {line}"), theme.bold(ColorRole::Text)),
+                styled(format!(" again to run: {line}"), theme.bold(ColorRole::Text)),
             ];
             pen.draw_styled(inside.x, y + 1, inside.width, &again);
             y += 1;

@@ -303,7 +303,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             "sql" if !rest.is_empty() => self.run_sql(rest),
             "learn" => self
                 .out
-                .print_line("kafkarium play NAME prints a lesson in lines like these; kafkarium demos lists them."),
+                .print_line("kafkarium play NAME prints a lesson in lines like these; kafkarium lessons lists them."),
             verb if sentences::is_screen_command(verb) => {
                 self.out.print_line(format!("{verb} changes a screen, and there is none here."))
             }

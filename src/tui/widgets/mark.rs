@@ -112,41 +112,7 @@ pub enum TimelineLane {
 
 /// The lane of an event.
 pub fn timeline_lane(kind: TimelineEventKind) -> TimelineLane {
-    use TimelineEventKind as K;
-    match kind {
-        K::BrokerDied
-        | K::BrokerStopped
-        | K::Suspended
-        | K::Resumed
-        | K::LinkCut
-        | K::LinkSlow
-        | K::LinkLossy
-        | K::DiskSlow
-        | K::DiskFault
-        | K::Healed
-        | K::Clock
-        | K::Access
-        | K::Mark => TimelineLane::Faults,
-        K::BrokerStarting
-        | K::BrokerUp
-        | K::Fenced
-        | K::LeaderElected
-        | K::LeaderLost
-        | K::CandidateStands
-        | K::ControllerElected
-        | K::ControllerLost
-        | K::IsrShrunk
-        | K::IsrExpanded
-        | K::HighWatermarkStalled
-        | K::Truncated
-        | K::RecordsLost
-        | K::RuleBroken
-        | K::TopicChanged
-        | K::ConfigChanged
-        | K::GroupRebalances
-        | K::GroupStable
-        | K::Throttled => TimelineLane::Control,
-    }
+    if kind.is_intervention() { TimelineLane::Faults } else { TimelineLane::Control }
 }
 
 /// The importance of an event among others of the same time.

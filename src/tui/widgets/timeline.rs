@@ -5,7 +5,7 @@
 //! Timeline ───────────────────────────────────────────── 60 s window  { } event  Space pause
 //! Faults            ≈ broker 5 disk +200 ms ───────────────────────── kill −9 broker 2 ✕──┃
 //! Control                                 ▼ clicks-1 ISR 2,5 → 2    fenced 2, 3 leaders ⊘◆┃
-//! HW stalls   ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▇▇▇▇┃
+//! Stalls      ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▇▇▇▇┃
 //! MB/s in     ▃▃▃▂▂▂▃▃▃▃▃▃▂▂▂▂▂▃▃▃▃▃▃▃▃▃▃▃▂▂▂▂▂▂▃▃▃▃▃▃▃▃▃▃▃▃▂▂▂▂▂▂▂▃▃▃▃▃▃▃▃▃▃▃▂▂┃
 //!             ⊥ −60 s ────────── ⊥ −40 s ────────── ⊥ −20 s ──────────────────────── now
 //! ```
@@ -303,7 +303,7 @@ fn draw_event_text(
 fn draw_metrics(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, axis: TimeAxis) {
     let theme = pen.theme;
     let (stalls_y, bytes_y) = (area.y + 3, area.y + 4);
-    pen.draw_text(area.x + 1, stalls_y, 10, "HW stalls", theme.fg(ColorRole::Dim));
+    pen.draw_text(area.x + 1, stalls_y, 10, "Stalls", theme.fg(ColorRole::Dim));
     let stalls: Vec<u64> = view.timeline.stalls.iter().map(|&count| u64::from(count)).collect();
     let most = stalls.iter().copied().max().unwrap_or(0);
     let style = |value: u64| match value {

@@ -2,6 +2,7 @@
 
 mod environment;
 mod files;
+mod teaching;
 mod text;
 
 use kafkarium::cli::exit::ExitStatus;

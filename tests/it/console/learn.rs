@@ -26,14 +26,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A reader of a lesson. The test steps its cluster, so that every picture is the same on every machine.
-struct LessonConsole {
-    model: Model,
-    stage: InteractiveSim,
+pub(super) struct LessonConsole {
+    pub(super) model: Model,
+    pub(super) stage: InteractiveSim,
 }
 
 impl LessonConsole {
-    fn new(name: &str, theme: ThemeName, columns: u16, rows: u16) -> LessonConsole {
-        let lesson = kafkarium_lessons::lessons().iter().find(|lesson| lesson.name == name).expect("it ships");
+    pub(super) fn new(name: &str, theme: ThemeName, columns: u16, rows: u16) -> LessonConsole {
+        let lesson = kafkarium_lessons::lesson(name).expect("it ships");
         let stage = build_interactive_sim(Arc::clone(lesson));
         let palette = Arc::from(commands::palette_commands(stage.command_docs()));
         let mut model = Model::new(Theme::new(theme), palette, Rect::new(0, 0, columns, rows));
@@ -43,7 +43,7 @@ impl LessonConsole {
         reader
     }
 
-    fn refresh(&mut self) {
+    pub(super) fn refresh(&mut self) {
         for _ in 0..3 {
             let view = self.stage.view(&self.model.view_request());
             update(&mut self.model, Msg::View(view));
@@ -65,16 +65,16 @@ impl LessonConsole {
         others
     }
 
-    fn press(&mut self, code: KeyCode) {
+    pub(super) fn press(&mut self, code: KeyCode) {
         self.send(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
     }
 
-    fn state(&self) -> LessonState {
+    pub(super) fn state(&self) -> LessonState {
         self.model.view.lesson.as_ref().expect("a lesson").state.clone()
     }
 
     /// Real time passes until the lesson waits again.
-    fn wait_for_step(&mut self) {
+    pub(super) fn wait_for_step(&mut self) {
         while matches!(self.state(), LessonState::Running(_)) {
             self.stage.advance(Duration::from_millis(50));
             self.refresh();
@@ -93,7 +93,7 @@ impl LessonConsole {
         panic!("{:?}:\n{}", self.state(), self.snapshot());
     }
 
-    fn buffer(&mut self) -> Buffer {
+    pub(super) fn buffer(&mut self) -> Buffer {
         self.refresh();
         let mut buffer = Buffer::empty(self.model.area);
         draw_console(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);

@@ -172,8 +172,10 @@ fn an_administrator_sees_resets_and_deletes_a_group() {
     assert!(described.starts_with("billing: Stable · range · coordinator "), "{described}");
     assert!(described.contains("orders/5   10         10   0    "), "{described}");
     let refused = group_command(&server, "reset billing orders --to earliest --execute").expect_err("it has a member");
-    assert!(refused.contains("billing has 1 member: stop them first"), "{refused}");
-    assert!(group_command(&server, "delete billing").expect_err("it has a member").contains("stop them first"));
+    assert!(refused.contains("billing has 1 member: stop its consumers first"), "{refused}");
+    assert!(
+        group_command(&server, "delete billing").expect_err("it has a member").contains("stop its consumers first")
+    );
     drop(members);
     eventually("the group is empty", || {
         group_command(&server, "describe billing").ok()?.contains("Empty").then_some(())

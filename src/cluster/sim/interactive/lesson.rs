@@ -6,6 +6,7 @@
 //! Not here: the text of a lesson (`lessons`).
 
 use super::{InteractiveSim, NORMAL_SPEED};
+use crate::execute::without_fault_count;
 use crate::sim::run::SimRun;
 use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::{Command, Reply, RunCommandDuration};
@@ -22,6 +23,14 @@ pub trait SimLessonDriver: Send {
     fn is_suspended(&self) -> bool;
     /// Whether its reader may change the cluster now.
     fn allows_changes(&self) -> bool;
+    /// Whether views and replies have to hide faults and diagnoses.
+    fn conceals_cause(&self) -> bool {
+        false
+    }
+    /// Why its reader must not run a command now, even if changes are allowed.
+    fn refusal(&self, _command: &Command) -> Option<&'static str> {
+        None
+    }
     /// Keeps the present state for the lesson, before its reader goes to another time or changes something.
     fn save_state_and_suspend(&mut self, timeline: &SimTimeline);
     /// Handles an action of the reader. What the reader tried is discarded when the lesson continues or goes back.
@@ -46,7 +55,23 @@ impl InteractiveSim {
     ) -> InteractiveSim {
         let mut sim = InteractiveSim::new_paused(run, seed);
         sim.lesson = Some(open(&mut sim.timeline));
+        (sim.is_paused, sim.target_time) = (!sim.conceals_cause(), sim.timeline.now());
         sim
+    }
+
+    /// Whether an incident is open that is not solved yet.
+    pub(super) fn conceals_cause(&self) -> bool {
+        self.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause())
+    }
+
+    /// Runs a query. An incident's `status` does not count the faults.
+    pub(super) fn execute_query(&self, query: Command) -> Reply {
+        if let Some(reason) = self.lesson.as_ref().and_then(|lesson| lesson.refusal(&query)) {
+            return Reply::failed(reason);
+        }
+        let hides_faults = self.conceals_cause() && matches!(query, Command::Status { .. });
+        let reply = self.timeline.execute_query(query);
+        if hides_faults { without_fault_count(reply) } else { reply }
     }
 
     /// Handles an action of the lesson's reader.
@@ -55,8 +80,8 @@ impl InteractiveSim {
         lesson.handle_action(action, &mut self.timeline);
         if !lesson.is_suspended() {
             self.is_paused = lesson.should_pause();
-            self.target_time = self.timeline.now();
         }
+        self.target_time = self.timeline.now();
         self.last_view = None;
     }
 
@@ -94,6 +119,9 @@ impl InteractiveSim {
     /// Checks whether a command is allowed during a lesson, and leaves the lesson if the command requires it.
     pub(super) fn admit_command_during_lesson(&mut self, command: &Command) -> Result<(), Reply> {
         let Some(lesson) = &mut self.lesson else { return Ok(()) };
+        if lesson.conceals_cause() {
+            return lesson.refusal(command).map_or(Ok(()), |reason| Err(Reply::failed(reason)));
+        }
         let is_clock = matches!(command, Command::Pause | Command::Speed { .. } | Command::Break { .. });
         let resumes = matches!(command, Command::Run { far: RunCommandDuration::Unlimited });
         if is_clock || command.is_query() || (resumes && !lesson.should_pause()) {

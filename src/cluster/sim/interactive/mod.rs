@@ -235,8 +235,8 @@ impl InteractiveSim {
                 Reply::success(format!("Time runs ×{speed}."))
             }
             Command::Speed { .. } => Reply::failed("a simulated world runs 0.01 to 1000 times as fast as real time"),
-            Command::Status { .. } => with_http_url(self.timeline.execute_query(command), self.http_url.as_deref()),
-            command if command.is_query() => self.timeline.execute_query(command),
+            Command::Status { .. } => with_http_url(self.execute_query(command), self.http_url.as_deref()),
+            command if command.is_query() => self.execute_query(command),
             command if command.needs_running_clock() && self.is_paused => Reply::failed("paused: `run` continues"),
             command => {
                 let reply = self.timeline.execute(command);
@@ -501,10 +501,16 @@ impl ConsoleBackend for InteractiveSim {
         });
         view.host.http.clone_from(&self.http_url);
         view.lesson = self.lesson_view();
+        if self.conceals_cause() {
+            view.conceal_causes(request.explain.as_ref());
+        }
         Arc::new(view)
     }
 
     fn command_history(&self) -> Result<ClusterCommandHistory, String> {
+        if self.conceals_cause() {
+            return Err("the commands so far include the cause: solve the incident first".to_owned());
+        }
         if self.timeline.has_seeded_plan() {
             let seed = self.seed;
             return Err(format!("this world's faults are its plan's: `kafkarium sim --seed {seed} --emit-demo FILE`"));
@@ -544,7 +550,9 @@ impl ConsoleBackend for InteractiveSim {
     }
 
     fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
-        self.observer().predict_effect(&parse_line(line).ok()?)
+        let command = parse_line(line).ok()?;
+        // The effect of other commands depends on the active faults.
+        self.observer().predict_effect(&command).filter(|_| !self.conceals_cause() || command.is_irreversible())
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {
@@ -569,7 +577,7 @@ impl ConsoleBackend for InteractiveSim {
     /// A query is independent of a lesson, and does not wait for it.
     fn submit_read_only(&mut self, line: &str) {
         let reply = match parse_line(line) {
-            Ok(command) if command.is_query() => self.timeline.execute_query(command),
+            Ok(command) if command.is_query() => self.execute_query(command),
             Ok(command) => Reply::failed(format!("`{command}` is no question")),
             Err(error) => Reply::failed(error.to_string()),
         };

@@ -208,7 +208,7 @@ impl Observer {
         if let Some(group) = known.filter(|group| group.members > 0) {
             return predicted_effect(
                 CommandEffectSeverity::Refused,
-                format!("{name} has {}: stop them first.", format_member_count(group.members)),
+                format!("{name} has {}: stop its consumers first.", format_member_count(group.members)),
             );
         }
         let committed = |topic: &str| known.and_then(|group| group.committed.get(topic)).copied().unwrap_or(0);

@@ -54,7 +54,7 @@ fn groups_are_completed_and_their_commands_predicted() {
     let expected = [("audit", "empty"), ("billing", "stable")];
     assert_eq!(values(&host), expected.map(|(name, note)| (name.to_owned(), note.to_owned())));
     for (line, severity, text) in [
-        ("group delete billing", CommandEffectSeverity::Refused, "billing has 2 members: stop them first."),
+        ("group delete billing", CommandEffectSeverity::Refused, "billing has 2 members: stop its consumers first."),
         (
             "group delete audit",
             CommandEffectSeverity::Severe,

@@ -21,7 +21,9 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("r", "repeat this step", update::replay_step)
         .overriding_global()
         .with_hint(4, "r", |model| rewind_hint(model, "again")),
-    help_only_binding("g", "start again"),
+    key_binding("i", "a hint, in an incident", update::show_hint)
+        .with_hint(3, "i", |model| incident_hint(model, "hint")),
+    help_only_binding("g", "start again").with_hint(7, "g", |model| incident_hint(model, "start again")),
     help_only_binding("1 – 8", "other screens; 9 returns")
         .with_hint(6, "1–8", |model| hint_if_lesson_open(model, |_| "look around")),
     key_binding("t", "try it yourself", update::toggle_free_play).with_hint(7, "t", free_play_hint),
@@ -59,6 +61,11 @@ fn hint_if_lesson_open(model: &Model, word: impl Fn(&LessonView) -> &'static str
     model.view.lesson.as_ref().map_or("", word)
 }
 
+/// The hint, in an incident that is not solved yet.
+fn incident_hint(model: &Model, word: &'static str) -> &'static str {
+    hint_if_lesson_open(model, |lesson| if lesson.conceals_cause() { word } else { "" })
+}
+
 /// The hint, if the lesson can go back.
 fn rewind_hint(model: &Model, word: &'static str) -> &'static str {
     hint_if_lesson_open(model, |lesson| if lesson.can_go_back { word } else { "" })
@@ -70,6 +77,10 @@ fn enter_hint(model: &Model) -> &'static str {
     match &lesson.state {
         LessonState::Broken(_) => "",
         _ if lesson.is_away => "return",
+        LessonState::Asking if lesson.incident.is_some() => "answer",
+        LessonState::Waiting if lesson.conceals_cause() => "check the repair",
+        LessonState::Waiting if lesson.incident.is_some() => "replay what happened",
+        LessonState::Finished if lesson.incident.is_some() => "next incident",
         LessonState::Asking => "show what happens",
         LessonState::Running(_) => "hurry",
         LessonState::Finished => "next lesson",
@@ -79,7 +90,7 @@ fn enter_hint(model: &Model) -> &'static str {
 
 fn free_play_hint(model: &Model) -> &'static str {
     let is_simulated = model.view.host.world.is_some();
-    hint_if_lesson_open(model, |lesson| match (is_simulated, lesson.allows_experiments) {
+    hint_if_lesson_open(model, |lesson| match (is_simulated && lesson.incident.is_none(), lesson.allows_experiments) {
         (false, _) => "",
         (true, true) => "hands off",
         (true, false) => "try it yourself",

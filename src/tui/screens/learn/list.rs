@@ -9,7 +9,7 @@ use crate::numbers::pluralize;
 use crate::pen::{Pen, truncate_middle, wrap};
 use crate::screens::FilterPrompt;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
-use kafkarium_lessons::lessons as all;
+use kafkarium_lessons::lessons_and_incidents;
 use kafkarium_observer::lesson_model::Lesson;
 use ratatui::layout::Rect;
 
@@ -71,19 +71,13 @@ pub(super) fn draw_lesson_list(pen: &mut Pen<'_>, screen: &LearnScreen, frame: S
         let read = screen.scores.get(lesson.name.as_str());
         let glyph = if read.is_some() { glyphs::DONE } else { " " };
         pen.draw_text(list.x + 1, y, 1, glyph, theme.fg(ColorRole::Sync));
-        let number = all().iter().position(|other| other.name == lesson.name).unwrap_or(0) + 1;
+        let number = lessons_and_incidents().position(|other| other.name == lesson.name).unwrap_or(0) + 1;
         pen.draw_text_right(list.x + 2, list.x + 5, y, &number.to_string(), theme.fg(ColorRole::Dim));
         let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };
         let at = pen.draw_text(list.x + 7, y, list.width.saturating_sub(16), &lesson.title, style);
-        let is_first = index == 0 || lessons[index - 1].level != lesson.level;
-        if let Some(level) = lesson.level.filter(|_| is_first) {
-            pen.draw_text(
-                at + 2,
-                y,
-                (list.right() - 10).saturating_sub(at + 2),
-                &format!("for {}", level.name()),
-                theme.fg(ColorRole::Dim),
-            );
+        if index == 0 || section_label(lessons[index - 1]) != section_label(lesson) {
+            let cells = (list.right() - 10).saturating_sub(at + 2);
+            pen.draw_text(at + 2, y, cells, &section_label(lesson), theme.fg(ColorRole::Dim));
         }
         if let Some((right, answered)) = read.filter(|(_, answered)| *answered > 0) {
             pen.draw_text_right(
@@ -98,6 +92,14 @@ pub(super) fn draw_lesson_list(pen: &mut Pen<'_>, screen: &LearnScreen, frame: S
     pen.draw_hidden_row_count(list.x + 7, list.bottom().saturating_sub(1), list.width.saturating_sub(7), shown.below);
     if let Some(lesson) = screen.selected_lesson() {
         draw_description(pen, lesson, detail, frame.width == WidthBreakpoint::Narrow);
+    }
+}
+
+/// The label beside the first lesson of a level, and beside the first incident.
+fn section_label(lesson: &Lesson) -> String {
+    match (&lesson.incident, lesson.level) {
+        (Some(_), _) => "incidents".to_owned(),
+        (None, level) => level.map_or_else(String::new, |level| format!("for {}", level.name())),
     }
 }
 
@@ -118,14 +120,17 @@ fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bo
         }
     };
     let audience = lesson.level.map_or_else(String::new, |level| format!("For {}, ", level.name()));
-    line(
-        pen,
-        &format!("You learn {}. {audience}{} min.", lesson.teaches, kafkarium_lessons::duration_minutes(lesson)),
-        ColorRole::Text,
-    );
+    let summary = match lesson.incident {
+        Some(_) => format!(
+            "An incident for {}: you find its hidden cause, and repair it.",
+            lesson.level.map_or("everyone", |level| level.name())
+        ),
+        None => format!("You learn {}. {audience}{} min.", lesson.teaches, kafkarium_lessons::duration_minutes(lesson)),
+    };
+    line(pen, &summary, ColorRole::Text);
     if !is_short {
         line(pen, "", ColorRole::Text);
-        for (at, scene) in lesson.scenes.iter().enumerate() {
+        for (at, scene) in lesson.scenes.iter().enumerate().filter(|_| lesson.incident.is_none()) {
             line(pen, &truncate_middle(&format!("{}  {}", at + 1, scene.title), area.width), ColorRole::Dim);
         }
         line(pen, "", ColorRole::Text);
@@ -137,7 +142,8 @@ fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bo
         line(pen, "", ColorRole::Text);
     }
     if y < area.bottom() {
-        let keys = theme.styled_key_hint(glyphs::ENTER, " reads it");
+        let keys =
+            theme.styled_key_hint(glyphs::ENTER, if lesson.incident.is_some() { " starts it" } else { " reads it" });
         pen.draw_styled(area.x, y, area.width, &keys);
     }
 }

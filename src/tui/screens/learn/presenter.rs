@@ -13,7 +13,7 @@ use crate::pen::{Pen, styled, styled_width, wrap};
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
 use crate::widgets::styled_text::StyledLine;
-use kafkarium_observer::lesson_model::{QuizQuestion, ShownLessonPart};
+use kafkarium_observer::lesson_model::{LessonTextSpan, QuizQuestion, ShownLessonPart};
 use kafkarium_observer::view::{ClusterView, LessonPage, LessonState, LessonView};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -88,8 +88,17 @@ impl PresenterFooter<'_> {
             Some(page) => match &page.part {
                 ShownLessonPart::Question(question) => PresenterFooter::Choices(question, page),
                 ShownLessonPart::Text(paragraph) => {
-                    let text = paragraph.text();
+                    // A claim is a condition for the player, and no sentence for a class.
+                    let prose = paragraph.spans.iter().take_while(|span| !matches!(span, LessonTextSpan::Claim(..)));
+                    let text: String = prose.map(LessonTextSpan::text).collect();
                     let first = text.split_inclusive(['.', '?']).next().unwrap_or_default();
+                    let is_complete = first.trim_end().ends_with(['.', '?', ':']) || first == paragraph.text();
+                    let first = first.trim_end().trim_end_matches(':');
+                    let first = if is_complete {
+                        first
+                    } else {
+                        first.rsplit_once([',', ':']).map_or("", |(clauses, _)| clauses)
+                    };
                     PresenterFooter::Line(leading_clauses(first, letters).to_owned())
                 }
                 ShownLessonPart::Command { .. } | ShownLessonPart::LessonScene(_) => {
@@ -129,6 +138,10 @@ pub(crate) fn draw_presenter_mode(
         PresenterFooter::Choices(question, _) => last_sentence(&question.text),
         _ => title,
     };
+    let inside = match &footer {
+        PresenterFooter::Choices(question, _) => draw_question_context(pen, &question.text, inside),
+        _ => inside,
+    };
     // Letters shrink until the described part has its rows.
     let sizes: &[(bool, bool)] =
         if model.learn.small_letters { &[(false, false)] } else { &[(true, true), (true, false), (false, false)] };
@@ -161,6 +174,18 @@ pub(crate) fn draw_presenter_mode(
         super::view::draw_embedded_screen(pen, model, view, lesson, ScreenLayout::for_lesson_pane(stage));
     }
     draw_key_hints(pen, model, lesson, area);
+}
+
+/// Draws the sentences of a question before its last one, in small letters. Returns the area below them.
+fn draw_question_context(pen: &mut Pen<'_>, question: &str, area: Rect) -> Rect {
+    let context = question.rsplit_once(last_sentence(question)).map_or("", |(context, _)| context.trim());
+    if context.is_empty() {
+        return area;
+    }
+    let text = PresenterWrappedText::new(context, area.width, false);
+    text.draw(pen, area, pen.theme.fg(ColorRole::Text));
+    let rows = text.height().min(area.height);
+    Rect { y: area.y + rows, height: area.height - rows, ..area }
 }
 
 /// A choice in letters of one size. The complete text is below in small ones, if large letters shorten it.

@@ -3,9 +3,9 @@
 use super::votes::QuizVotes;
 use crate::list::ListState;
 use crate::search::{lesson_matches, lesson_mentions};
-use kafkarium_lessons::lessons;
+use kafkarium_lessons::lessons_and_incidents;
 use kafkarium_observer::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
-use kafkarium_observer::view::LessonView;
+use kafkarium_observer::view::{IncidentPhase, LessonView};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -27,6 +27,8 @@ pub struct LearnScreen {
     pub first_unread_page: usize,
     /// The part that the lesson showed when the selections followed it.
     pub focus: Option<LessonFocus>,
+    /// The phase of an incident at the last view.
+    pub incident: Option<IncidentPhase>,
     /// Presenter mode has small letters.
     pub small_letters: bool,
     /// The votes of a class.
@@ -37,8 +39,7 @@ impl LearnScreen {
     /// The lessons that match the filter.
     pub fn matching_lessons(&self) -> Vec<&'static Lesson> {
         let filter = self.list.active_filter();
-        lessons()
-            .iter()
+        lessons_and_incidents()
             .map(|lesson| &**lesson)
             .filter(|lesson| lesson_matches(lesson, filter) || lesson_mentions(lesson, filter))
             .collect()
@@ -52,7 +53,7 @@ impl LearnScreen {
 
     /// Selects a lesson, and removes the filter.
     pub fn select_lesson(&mut self, name: &str) {
-        let index = lessons().iter().position(|lesson| lesson.name == name);
+        let index = lessons_and_incidents().position(|lesson| lesson.name == name);
         if let Some(index) = index {
             self.list.filter.clear();
             (self.list.filter_input, self.list.index) = (None, index);
@@ -69,7 +70,7 @@ impl LearnScreen {
 
     /// Another lesson starts, or this one again: its text is new.
     pub fn reset_lesson_state(&mut self) {
-        (self.focus, self.votes) = (None, QuizVotes::default());
+        (self.focus, self.incident, self.votes) = (None, None, QuizVotes::default());
         (self.scroll, self.last_text_state, self.first_unread_page) = (0, (0, 0, false), 0);
     }
 }

@@ -18,6 +18,7 @@ use kafkarium_observer::view::{LessonPage, LessonState, LessonView};
 const OUTPUT_ROWS: usize = 12;
 /// Longer lines are hard to read.
 pub(crate) const MAX_WIDTH: u16 = 60;
+const INCIDENT_MAX_WIDTH: u16 = 78;
 
 /// The text of a lesson, in rows.
 #[derive(Debug, Clone, Default)]
@@ -39,7 +40,8 @@ pub(crate) fn choice_letter(index: usize) -> char {
 impl RenderedLesson {
     /// The rows of the present scene, so far.
     pub fn new(lesson: &LessonView, theme: &Theme, cells: u16) -> RenderedLesson {
-        let cells = cells.clamp(8, MAX_WIDTH);
+        // The symptom and the possible causes of an incident have to fit a small terminal.
+        let cells = cells.clamp(8, if lesson.incident.is_some() { INCIDENT_MAX_WIDTH } else { MAX_WIDTH });
         let mut text = RenderedLesson::default();
         for page in lesson.pages.iter() {
             text.pages.push(text.rows.len());
@@ -47,7 +49,13 @@ impl RenderedLesson {
                 ShownLessonPart::LessonScene(_) => {}
                 ShownLessonPart::Text(paragraph) => text.push_paragraph(paragraph, theme, cells),
                 ShownLessonPart::Command { line, output } => text.push_command(line, output, theme, cells),
-                ShownLessonPart::Question(question) => text.push_question(question, page, theme, cells),
+                ShownLessonPart::Question(question) => {
+                    text.push_blank_row();
+                    if lesson.incident.is_none() {
+                        text.rows.push(vec![styled(" Predict ", theme.badge_style(ColorRole::Focus))]);
+                    }
+                    text.push_question(question, page, theme, cells);
+                }
             }
         }
         text.push_lesson_status(lesson, theme, cells);
@@ -132,8 +140,6 @@ impl RenderedLesson {
     }
 
     fn push_question(&mut self, question: &QuizQuestion, page: &LessonPage, theme: &Theme, cells: u16) {
-        self.push_blank_row();
-        self.rows.push(vec![styled(" Predict ", theme.badge_style(ColorRole::Focus))]);
         self.push_wrapped(
             styled("", theme.bold(ColorRole::Text)),
             &[styled(question.text.as_str(), theme.bold(ColorRole::Text))],
@@ -170,6 +176,7 @@ impl RenderedLesson {
     /// The activity of the lesson, if that is not text.
     fn push_lesson_status(&mut self, lesson: &LessonView, theme: &Theme, cells: u16) {
         match &lesson.state {
+            LessonState::Running(_) if lesson.incident.is_some() => {}
             LessonState::Running(line) => {
                 let role = ColorRole::Lag;
                 self.push_wrapped(
@@ -193,7 +200,7 @@ impl RenderedLesson {
                 self.push_blank_row();
                 self.rows.push(vec![styled(" The end ", theme.badge_style(ColorRole::Sync))]);
                 let (right, answered) = lesson.score;
-                if answered > 0 {
+                if answered > 0 && lesson.incident.is_none() {
                     let score = format!("You predicted {right} of {answered} right.");
                     self.push_wrapped(
                         styled("", theme.fg(ColorRole::Text)),

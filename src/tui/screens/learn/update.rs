@@ -16,9 +16,9 @@ use crate::overlays::confirm::ConfirmDialog;
 use crate::screen::Screen;
 use crate::screens::{MouseClick, partition};
 use crate::update::actions::{dismiss_notices, open_help};
-use kafkarium_lessons::lessons;
+use kafkarium_lessons::next_lesson;
 use kafkarium_observer::lesson_model::{Lesson, LessonFocus};
-use kafkarium_observer::view::{LessonReaderAction, LessonState, LessonView};
+use kafkarium_observer::view::{ExplanationSubject, IncidentPhase, LessonReaderAction, LessonState, LessonView};
 use std::sync::Arc;
 
 /// A key of this screen alone: the letter of an answer, or the size of the presenter's letters.
@@ -101,13 +101,14 @@ pub(super) fn open_search(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
-        return model.learn.selected_lesson().map_or_else(Vec::new, |demo| open_lesson(model, demo));
+        return model.learn.selected_lesson().map_or_else(Vec::new, |lesson| open_lesson(model, lesson));
     };
-    if !lesson.is_away && try_page_down(model, lesson) {
+    if !lesson.is_away && !(lesson.conceals_cause() && chosen_answer(lesson).is_some()) && try_page_down(model, lesson)
+    {
         return Vec::new();
     }
     if lesson.state == LessonState::Finished && !lesson.is_away {
-        let next = lessons().iter().skip_while(|demo| demo.name != lesson.lesson.name).nth(1);
+        let next = next_lesson(&lesson.lesson.name);
         return next.map_or_else(|| vec![Cmd::Lesson(LessonReaderAction::Leave)], |next| open_lesson(model, next));
     }
     if !lesson.is_away && !matches!(lesson.state, LessonState::Running(_)) {
@@ -120,6 +121,11 @@ pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
 /// Shows this step again.
 pub(super) fn replay_step(model: &mut Model) -> Vec<Cmd> {
     run_if_lesson_open(model, |_| vec![Cmd::Lesson(LessonReaderAction::Replay)])
+}
+
+/// Shows the next hint of an incident.
+pub(super) fn show_hint(model: &mut Model) -> Vec<Cmd> {
+    run_if_lesson_open(model, |_| vec![Cmd::Lesson(LessonReaderAction::Hint)])
 }
 
 /// Gives the lesson's cluster to the reader, or takes it back.
@@ -137,7 +143,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
         return leave_lesson(model, lesson);
     }
     match model.learn.selected_lesson().filter(|_| !model.learn.list.filter.is_empty()) {
-        Some(demo) => model.learn.select_lesson(&demo.name),
+        Some(lesson) => model.learn.select_lesson(&lesson.name),
         None if !model.learn.list.filter.is_empty() => model.learn.list.filter.clear(),
         None => model.screen = Screen::Cluster,
     }
@@ -169,13 +175,17 @@ fn chosen_answer(lesson: &LessonView) -> Option<usize> {
 /// In the middle of a lesson, the user has to confirm.
 fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
     let cmd = Cmd::Lesson(LessonReaderAction::Leave);
-    if lesson.state == LessonState::Finished || !lesson.can_go_back {
+    if !lesson.conceals_cause() && (lesson.state == LessonState::Finished || !lesson.can_go_back) {
         return vec![cmd];
     }
     let (step, steps) = (lesson.scene + 1, lesson.lesson.scenes.len());
+    let (title, position) = match lesson.incident {
+        Some(_) => ("Leave the incident?", "It is not solved yet".to_owned()),
+        None => ("Leave the lesson?", format!("You are at step {step} of {steps}")),
+    };
     model.overlays.push(Dialog::Confirm(ConfirmDialog {
-        title: "Leave the lesson?".into(),
-        text: format!("You are at step {step} of {steps}. It starts over when you open it again."),
+        title: title.into(),
+        text: format!("{position}. It starts over when you open it again."),
         kafka_command: String::new(),
         key: 'q',
         verb: "leave",
@@ -188,7 +198,7 @@ fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
 
 /// The text as it is drawn, and the number of visible rows.
 fn render_lesson(model: &Model, lesson: &LessonView) -> Option<(RenderedLesson, usize)> {
-    let area = look::layout(model.layout()?, lesson.lesson.scenes.len()).text;
+    let area = look::layout_for_lesson(model.layout()?, lesson).text;
     Some((RenderedLesson::new(lesson, &model.theme, area.width), usize::from(area.height)))
 }
 
@@ -226,7 +236,11 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
 }
 
 fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
-    if lesson.state == LessonState::Finished {
+    let phase_before = std::mem::replace(&mut model.learn.incident, lesson.incident);
+    if lesson.incident == Some(IncidentPhase::Replaying) && phase_before != lesson.incident {
+        model.overlays.push(Dialog::Explain(ExplanationSubject::for_focus(&lesson.focus), 0));
+    }
+    if lesson.state == LessonState::Finished || lesson.incident >= Some(IncidentPhase::Solved) {
         model.learn.scores.insert(lesson.lesson.name.as_str().into(), lesson.score);
     }
     // A lesson may show a partition before it exists: until then another one is selected.
@@ -243,11 +257,15 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     let revealed = lesson.pages.last().is_some_and(|page| page.is_revealed);
     let now = (lesson.scene, lesson.pages.len(), revealed);
     let before = std::mem::replace(&mut model.learn.last_text_state, now);
-    if before == now {
+    if before == now && phase_before == lesson.incident {
         return;
     }
     let is_later = before.0 == now.0 && before.1 <= now.1;
-    if !is_later {
+    if lesson.incident.is_some() {
+        // Hints, feedback and the result are at the end of the text.
+        let is_new_text = phase_before.is_none() || before.0 != now.0;
+        model.learn.first_unread_page = if is_new_text { 0 } else { lesson.pages.len() };
+    } else if !is_later {
         model.learn.first_unread_page = 0;
     }
     let Some((text, height)) = render_lesson(model, lesson) else { return };
@@ -275,7 +293,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
         model.learn.list.index = list::lesson_index_at(&model.learn, frame, click.at)?;
         return Some(if click.is_double { open_or_advance_lesson(model) } else { Vec::new() });
     };
-    let area = look::layout(frame, lesson.lesson.scenes.len()).text;
+    let area = look::layout_for_lesson(frame, lesson).text;
     if !awaits_answer(lesson) || !area.contains(click.at.into()) {
         return Some(Vec::new());
     }

@@ -28,6 +28,7 @@ use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
 use kafkarium_observer::lesson_model::{LessonFocus, ShownLessonPart};
 use kafkarium_observer::view::{ClusterView, LessonState, LessonView};
+use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 
 /// The areas of a lesson.
@@ -83,6 +84,20 @@ pub(super) fn layout(frame: ScreenLayout, steps: usize) -> LessonLayout {
     }
 }
 
+/// The areas of an open lesson. An incident has no steps, and on a narrow terminal its text needs all rows.
+pub(super) fn layout_for_lesson(frame: ScreenLayout, lesson: &LessonView) -> LessonLayout {
+    if lesson.incident.is_none() {
+        return layout(frame, lesson.lesson.scenes.len());
+    }
+    let areas = layout(frame, 0);
+    if frame.width > WidthBreakpoint::Narrow {
+        return areas;
+    }
+    let (text, cluster_pane) =
+        (Rect { height: frame.body.height, ..areas.text }, Rect { height: 0, ..areas.cluster_pane });
+    LessonLayout { panel: frame.body, text, cluster_pane, ..areas }
+}
+
 /// The frame of the described part, below its title.
 pub fn cluster_pane_layout(frame: ScreenLayout, steps: usize) -> ScreenLayout {
     let stage = layout(frame, steps).cluster_pane;
@@ -107,13 +122,15 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         list::draw_lesson_list(pen, &model.learn, frame);
         return;
     };
-    let layout = layout(frame, lesson.lesson.scenes.len());
+    let layout = layout_for_lesson(frame, lesson);
     if frame.width > WidthBreakpoint::Narrow {
         pen.draw_pane_border(layout.panel, &lesson.lesson.title, &[], true);
         draw_steps(pen, lesson, layout.steps);
     }
     draw_text(pen, lesson, model.learn.scroll, layout.text);
-    draw_cluster_pane(pen, model, view, lesson, layout.cluster_pane, frame);
+    if layout.cluster_pane.height > 0 {
+        draw_cluster_pane(pen, model, view, lesson, layout.cluster_pane, frame);
+    }
     if layout.activity.height > 1 {
         activity::draw_client_activity(pen, view, layout.activity);
     }
@@ -190,8 +207,9 @@ pub(super) fn draw_embedded_screen(
     inner: ScreenLayout,
 ) {
     let theme = pen.theme;
-    let has_begun =
-        lesson.scene > 0 || lesson.pages.iter().any(|page| matches!(page.part, ShownLessonPart::Command { .. }));
+    let has_begun = lesson.scene > 0
+        || lesson.incident.is_some()
+        || lesson.pages.iter().any(|page| matches!(page.part, ShownLessonPart::Command { .. }));
     if !has_begun && !lesson.is_away {
         let brokers = view.brokers.len() as u64;
         let are = if brokers == 1 { "is" } else { "are" };
@@ -208,11 +226,33 @@ pub(super) fn draw_embedded_screen(
     (screen_for_focus(&lesson.focus).spec().draw)(pen, model, view, inner);
 }
 
+/// Only the described part of a lesson's cluster, for a handout. The model has to be in presenter mode, whose views fit the whole area.
+pub fn lesson_picture(model: &Model) -> Buffer {
+    let mut buffer = Buffer::empty(model.area);
+    let mut pen = Pen { buffer: &mut buffer, theme: &model.theme };
+    pen.clear(model.area, ThemeBackgroundRole::Canvas);
+    if let Some(lesson) = &model.view.lesson {
+        draw_embedded_screen(&mut pen, model, &model.view, lesson, ScreenLayout::for_lesson_pane(model.area));
+    }
+    buffer
+}
+
 /// `2 / 5  The leader dies   Who leads now? ━━━━━━───`, in the row of the headline.
 pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: ScreenLayout) {
     let theme = pen.theme;
     let (x, y, end) =
         (frame.area.x + u16::from(frame.width != WidthBreakpoint::Narrow), frame.headline, frame.area.right() - 1);
+    if let Some(phase) = lesson.incident {
+        let (chip, role) =
+            if phase.conceals_cause() { (" INCIDENT ", ColorRole::Dead) } else { (" SOLVED ", ColorRole::Sync) };
+        let pieces = [
+            styled(chip, theme.badge_style(role)),
+            styled(format!(" {}", lesson.lesson.title), theme.bold(ColorRole::Text)),
+            styled(format!("   seed {}", lesson.lesson.seed), theme.fg(ColorRole::Dim)),
+        ];
+        pen.draw_styled(x, y, end.saturating_sub(x), &pieces);
+        return;
+    }
     let (step, steps) = (lesson.scene + 1, lesson.lesson.scenes.len());
     let title = lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
     let mut pieces: Vec<StyledText<'_>> =
@@ -250,7 +290,7 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, f
     let letters = asking.map(|lesson| text::choice_letter(model.learn.choice_count(lesson).saturating_sub(1)));
     let letters = letters.map(|last| format!("a–{last}"));
     if let Some(letters) = &letters {
-        hints.insert(0, (letters, "predict"));
+        hints.insert(0, (letters, if asking.is_some_and(LessonView::conceals_cause) { "choose" } else { "predict" }));
     }
     row.draw_keys(pen, &hints);
 }

@@ -81,7 +81,7 @@ fn healthy_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
     let rate: u64 = pipelines.topics.iter().map(|topic| topic.records_per_s).sum();
     let short = || strong_span(format!("{applications}, {topics}, {} records/s.", format_count(rate)));
     Some(new_headline(
-        "FLOWS",
+        "HEALTHY",
         HeadlineSeverity::Good,
         [
             vec![short()],

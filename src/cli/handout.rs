@@ -1,0 +1,220 @@
+//! `kafkarium handout`: lessons, incidents or a course as one HTML file for printing.
+//!
+//! Invariants: the file loads nothing. Its pictures come from playing the lesson. Answers, hints and solutions are only in
+//! the last section, which starts on a new page.
+//!
+//! No template engine: the page has six kinds of element, and every text goes through `escape_xml`.
+
+use super::exit::{CliError, CliResult};
+use super::{incident, output, play};
+use clap::Args;
+use kafkarium_cluster::player::build_interactive_sim;
+use kafkarium_command::Command;
+use kafkarium_lessons::course::{COURSES, Course, CourseItemKind};
+use kafkarium_observer::lesson_model::{
+    Incident, Lesson, LessonCommandBlock, LessonScriptAction, LessonTextSpan, Paragraph, QuizQuestion, ShownLessonPart,
+};
+use kafkarium_observer::view::{LessonReaderAction, LessonState};
+use kafkarium_tui::driver::ConsoleModelDriver;
+use kafkarium_tui::model::{Model, Screen};
+use kafkarium_tui::screens::learn::lesson_picture;
+use kafkarium_tui::screenshot::{escape_xml, to_svg, without_blank_last_rows};
+use kafkarium_tui::theme::{Theme, ThemeName};
+use std::sync::Arc;
+
+/// The columns and the most rows of a picture.
+const PICTURE_SIZE: (u16, u16) = (100, 18);
+
+const STYLE: &str = "\
+body { font: 11pt/1.4 system-ui, sans-serif; color: #111; max-width: 46em; margin: 2em auto; padding: 0 1em }
+section + section { break-before: page }
+h1, h2, h3 { break-after: avoid; line-height: 1.2 }
+h2 { font-size: 13pt; margin-bottom: 0.3em }
+p { margin: 0.45em 0 }
+pre, code { font-family: ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace; font-size: 9pt }
+pre { margin: 0; padding: 0.1em 0.8em; border-left: 3px solid #bbb; white-space: pre-wrap; break-inside: avoid }
+figure { margin: 0.6em 0; break-inside: avoid }
+svg { width: 100%; height: auto; border: 1px solid #ccc }
+.item { margin-left: 1.2em; display: list-item }
+.question { border: 1px solid #888; padding: 0.2em 0.8em; margin: 0.8em 0; break-inside: avoid }
+.question ol { list-style: lower-alpha; margin: 0.3em 0 }
+@page { margin: 18mm }
+@media print { body { margin: 0; padding: 0; max-width: none } }";
+
+/// Arguments of `handout`.
+#[derive(Debug, Args)]
+#[command(after_help = "Example: kafkarium handout leader-failover > handout.html")]
+pub struct HandoutArgs {
+    /// Lessons or incidents, by name (see `kafkarium lessons`) or by file
+    #[arg(value_name = "LESSON", required_unless_present = "course")]
+    lessons: Vec<String>,
+    /// Begin with the lessons of a course
+    #[arg(long, value_name = "LENGTH", value_parser = clap::builder::PossibleValuesParser::new(COURSES.each_ref().map(|course| course.name)))]
+    course: Option<String>,
+    /// The seed of incidents, as for `play` and `serve` [default: a new one]
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+}
+
+impl HandoutArgs {
+    /// Plays the lessons, and prints the page.
+    pub fn run(&self) -> CliResult {
+        let course = self.course.as_deref().and_then(Course::by_name).into_iter().flat_map(|course| course.items);
+        let of_course = course.filter_map(|item| match item.content {
+            CourseItemKind::Lesson { name, .. } => Some(name),
+            CourseItemKind::Other(_) => None,
+        });
+        let names = of_course.chain(self.lessons.iter().map(String::as_str));
+        let lessons = names.map(play::find_lesson).collect::<Result<Vec<Lesson>, CliError>>()?;
+        let title = if let [only] = &lessons[..] { escape_xml(&only.title) } else { "A Kafka course".to_owned() };
+        let mut handout = HandoutPage::default();
+        for lesson in lessons {
+            let seed = self.seed.filter(|_| lesson.incident.is_some());
+            handout.add_section(incident::with_seed(lesson, seed)?)?;
+        }
+        if !handout.answers.is_empty() {
+            handout.body.push(format!("<section>\n<h1>Answers</h1>\n{}\n</section>", handout.answers.join("\n")));
+        }
+        output::print_text(&format!(
+            "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>{title}</title>\n<style>\n{STYLE}\n</style>\n{}\n</html>",
+            handout.body.join("\n")
+        ))
+    }
+}
+
+/// The elements of a handout, as HTML.
+#[derive(Default)]
+struct HandoutPage {
+    body: Vec<String>,
+    answers: Vec<String>,
+    question_count: usize,
+}
+
+impl HandoutPage {
+    fn add_section(&mut self, lesson: Lesson) -> CliResult {
+        self.body.push(format!("<section>\n<h1>{}</h1>", escape_xml(&lesson.title)));
+        match &lesson.incident {
+            Some(incident) => self.add_incident(&lesson, incident),
+            None => self.add_lesson(Arc::new(lesson))?,
+        }
+        self.body.push("</section>".to_owned());
+        Ok(())
+    }
+
+    /// Plays a lesson, with a picture after the commands of each step.
+    fn add_lesson(&mut self, lesson: Arc<Lesson>) -> CliResult {
+        let mut sim = build_interactive_sim(lesson);
+        let mut console = ConsoleModelDriver::new(&sim, Theme::new(ThemeName::Light), PICTURE_SIZE.0, PICTURE_SIZE.1);
+        (console.model.screen, console.model.is_presenting, console.model.theme.reduced_motion) =
+            (Screen::Learn, true, true);
+        // The scene, and how many of its pages are in the handout.
+        let (mut added, mut last_picture) = ((0, 0), String::new());
+        loop {
+            (0..2).for_each(|_| console.refresh_view(&mut sim));
+            let view = console.model.view.lesson.clone().expect("the simulation has a lesson");
+            if !matches!(view.state, LessonState::Running(_)) {
+                let pages = &view.pages[if added.0 == view.scene { added.1 } else { 0 }..];
+                added = (view.scene, view.pages.len());
+                let last_command = pages.iter().rposition(|page| matches!(page.part, ShownLessonPart::Command { .. }));
+                for (index, page) in pages.iter().enumerate() {
+                    self.add_part(&page.part, view.scene);
+                    if last_command == Some(index) {
+                        self.add_picture(&console.model, &mut last_picture);
+                    }
+                }
+            }
+            match view.state {
+                LessonState::Finished => return Ok(()),
+                LessonState::Broken(reason) => return Err(CliError::failed(reason)),
+                _ => sim.handle_lesson_action(&LessonReaderAction::Next),
+            }
+        }
+    }
+
+    /// Adds the picture of this moment, unless the last one is the same.
+    fn add_picture(&mut self, model: &Model, last: &mut String) {
+        let picture = to_svg(&without_blank_last_rows(lesson_picture(model)));
+        if picture != *last {
+            self.body.push(format!("<figure>{picture}</figure>"));
+            *last = picture;
+        }
+    }
+
+    fn add_part(&mut self, part: &ShownLessonPart, scene: usize) {
+        match part {
+            // The first scene has the lesson's title.
+            ShownLessonPart::LessonScene(_) if scene == 0 => {}
+            ShownLessonPart::LessonScene(title) => self.body.push(format!("<h2>{}</h2>", escape_xml(title))),
+            ShownLessonPart::Text(paragraph) => self.body.push(paragraph_html(paragraph)),
+            ShownLessonPart::Question(question) => self.add_question(question),
+            ShownLessonPart::Command { line, output } => {
+                let output = match &line.action {
+                    LessonScriptAction::Command(command)
+                        if command.is_query() || line.must_fail || matches!(**command, Command::Consume(_)) =>
+                    {
+                        output
+                    }
+                    LessonScriptAction::Command(_) | LessonScriptAction::Advance(_) => "",
+                    LessonScriptAction::Pace(_) | LessonScriptAction::LessonFocus(_) | LessonScriptAction::Mark(_) => {
+                        return;
+                    }
+                };
+                let lines = format!("<b>$ {}</b>\n{}", escape_xml(&line.text), escape_xml(output));
+                self.body.push(format!("<pre>{}</pre>", lines.trim_end()));
+            }
+        }
+    }
+
+    fn add_question(&mut self, question: &QuizQuestion) {
+        self.question_count += 1;
+        let heading = format!("<p><b>Question {}.</b> {}</p>", self.question_count, escape_xml(&question.text));
+        let choices: Vec<String> =
+            question.choices.iter().map(|choice| format!("<li>{}</li>", escape_xml(&choice.text))).collect();
+        self.body.push(format!("<div class=\"question\">{heading}<ol>{}</ol></div>", choices.concat()));
+        let answers = question.choices.iter().map(|choice| {
+            let (text, explanation) = (escape_xml(choice.text.trim_end_matches('.')), escape_xml(&choice.explanation));
+            match choice.is_right {
+                true => format!("<li><b>Right: {text}.</b> {explanation}</li>"),
+                false => format!("<li>Wrong: {text}. {explanation}</li>"),
+            }
+        });
+        self.answers.push(format!("<div class=\"question\">{heading}<ol>{}</ol></div>", answers.collect::<String>()));
+    }
+
+    fn add_incident(&mut self, lesson: &Lesson, incident: &Incident) {
+        self.body.push(format!(
+            "<pre><b>$ kafkarium play {} --seed {}</b></pre>",
+            escape_xml(&lesson.name),
+            lesson.seed
+        ));
+        self.body.extend(lesson.scenes[0].paragraphs().map(paragraph_html));
+        self.add_question(&incident.question);
+        self.answers.push("<h3>Hints</h3>".to_owned());
+        self.answers
+            .extend(incident.hints.iter().map(|hint| paragraph_html(&Paragraph { is_item: true, ..hint.clone() })));
+        self.answers.push(format!("<h3>Repair</h3>\n{}\n<h3>Checks</h3>", commands_html(&incident.solution)));
+        let checks = incident.checks.iter();
+        self.answers.extend(
+            checks.map(|check| format!("<p>{}</p>{}", escape_xml(&check.requirement), commands_html(&check.commands))),
+        );
+        for scene in &lesson.scenes[1..] {
+            self.answers.push(format!("<h3>{}</h3>", escape_xml(&scene.title)));
+            self.answers.extend(scene.paragraphs().map(paragraph_html));
+        }
+    }
+}
+
+fn commands_html(block: &LessonCommandBlock) -> String {
+    let lines: Vec<String> = block.lines.iter().map(|line| escape_xml(&line.text)).collect();
+    format!("<pre>{}</pre>", lines.join("\n"))
+}
+
+fn paragraph_html(paragraph: &Paragraph) -> String {
+    let span_html = |span: &LessonTextSpan| match span {
+        LessonTextSpan::Plain(text) => escape_xml(text),
+        LessonTextSpan::Strong(text) => format!("<b>{}</b>", escape_xml(text)),
+        LessonTextSpan::Code(text) | LessonTextSpan::Claim(_, text) => format!("<code>{}</code>", escape_xml(text)),
+    };
+    let class = if paragraph.is_item { " class=\"item\"" } else { "" };
+    format!("<p{class}>{}</p>", paragraph.spans.iter().map(span_html).collect::<String>())
+}

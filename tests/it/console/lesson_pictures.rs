@@ -1,0 +1,149 @@
+//! The picture beside a lesson shows what the page names.
+
+use super::learn::LessonConsole;
+use crate::support::on_all_cores;
+use kafkarium_command::values::LinkSelector;
+use kafkarium_command::{BrokerCommand, BrokerSelector, ClusterPredicate, Command, GroupCommand, resolve_selector};
+use kafkarium_lessons::lessons;
+use kafkarium_observer::lesson_model::{LessonScriptAction, LessonTextSpan, ShownLessonPart};
+use kafkarium_observer::view::LessonState;
+use kafkarium_tui::input::KeyCode;
+use kafkarium_tui::screens::learn::cluster_pane_layout;
+use kafkarium_tui::screenshot;
+use kafkarium_tui::theme::ThemeName;
+
+/// Something that a command or claim names.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Named {
+    Broker(i32),
+    PartitionOrGroup(String),
+}
+
+impl Named {
+    fn is_in(&self, picture: &str) -> bool {
+        let words: Vec<&str> = picture.split_whitespace().map(|word| word.trim_matches([',', ':', '▍'])).collect();
+        match self {
+            // A broker follows the word, or the glyph of its state.
+            Named::Broker(id) => {
+                let is_label =
+                    |word: &str| word.eq_ignore_ascii_case("broker") || word.chars().count() == 1 && !word.is_ascii();
+                words.windows(2).any(|pair| is_label(pair[0]) && pair[1] == id.to_string())
+            }
+            Named::PartitionOrGroup(name) => words.contains(&name.as_str()),
+        }
+    }
+}
+
+fn named_by_predicate(predicate: &ClusterPredicate) -> Vec<Named> {
+    let names = predicate.partition().map(ToString::to_string).into_iter().chain(predicate.group().map(str::to_owned));
+    names.map(Named::PartitionOrGroup).collect()
+}
+
+fn named_by_command(command: &Command) -> Vec<Named> {
+    let mut named = match command {
+        Command::Wait { predicate, .. } | Command::Expect { predicate } => named_by_predicate(predicate),
+        Command::Group(GroupCommand::Describe { name, .. }) => vec![Named::PartitionOrGroup(name.clone())],
+        // The picture shows that it is gone.
+        Command::Broker(BrokerCommand::Remove { .. }) => return Vec::new(),
+        Command::Link(link) => {
+            // Several far ends stand for the rest of the cluster.
+            let LinkSelector { from, to, .. } = link.link_selector();
+            let ends = from.iter().chain(to.iter().filter(|_| to.len() == 1));
+            ends.filter(|end| end.0 > 0).map(|end| Named::Broker(end.0)).collect()
+        }
+        _ => Vec::new(),
+    };
+    let _ = resolve_selector(command.clone(), |selector| {
+        match selector {
+            BrokerSelector::Ids(ids) => named.extend(ids.iter().map(|id| Named::Broker(id.0))),
+            BrokerSelector::LeaderOf(partition) => named.push(Named::PartitionOrGroup(partition.to_string())),
+            _ => {}
+        }
+        Ok(Vec::new())
+    });
+    named
+}
+
+fn named_by_part(part: &ShownLessonPart) -> Vec<Named> {
+    match part {
+        ShownLessonPart::Command { line, .. } => match &line.action {
+            LessonScriptAction::Command(command) => named_by_command(command),
+            _ => Vec::new(),
+        },
+        ShownLessonPart::Text(paragraph) => {
+            let claims = paragraph.spans.iter().filter_map(|span| match span {
+                LessonTextSpan::Claim(claim, _) => Some(claim),
+                _ => None,
+            });
+            claims.flat_map(named_by_predicate).collect()
+        }
+        ShownLessonPart::LessonScene(_) | ShownLessonPart::Question(_) => Vec::new(),
+    }
+}
+
+/// The rows of the screen from the title of the picture to its end.
+fn picture(reader: &mut LessonConsole) -> String {
+    let steps = reader.model.view.lesson.as_ref().expect("a lesson").lesson.scenes.len();
+    let pane = cluster_pane_layout(reader.model.layout().expect("large enough"), steps).body;
+    let screen = screenshot::to_text(&reader.buffer());
+    screen.lines().skip(usize::from(pane.y) - 1).take(usize::from(pane.height) + 1).collect::<Vec<_>>().join("\n")
+}
+
+/// Reads a lesson at 80x24. Returns what a page names and its picture lacks.
+fn missing_in_pictures(name: &str) -> Vec<String> {
+    let mut reader = LessonConsole::new(name, ThemeName::Dark, 80, 24);
+    let (mut checked, mut problems) = ((0, 0), Vec::new());
+    loop {
+        let lesson = reader.model.view.lesson.clone().expect("a lesson");
+        let pages = &lesson.pages[if checked.0 == lesson.scene { checked.1 } else { 0 }..];
+        checked = (lesson.scene, lesson.pages.len());
+        let (mut missing, picture) =
+            (Vec::from_iter(pages.iter().flat_map(|page| named_by_part(&page.part))), picture(&mut reader));
+        missing.retain(|named| !named.is_in(&picture));
+        missing.sort();
+        missing.dedup();
+        if !missing.is_empty() {
+            problems.push(format!("{name}, “{}”: {missing:?}\n{picture}", lesson.lesson.scenes[lesson.scene].title));
+        }
+        if matches!(lesson.state, LessonState::Finished | LessonState::Broken(_)) {
+            return problems;
+        }
+        // The first press starts a step, and further ones skip its waiting.
+        reader.press(KeyCode::Enter);
+        while matches!(reader.state(), LessonState::Running(_)) {
+            reader.press(KeyCode::Enter);
+        }
+    }
+}
+
+#[test]
+fn what_a_page_names_is_in_its_picture_on_a_small_terminal() {
+    let problems = std::sync::Mutex::new(Vec::new());
+    on_all_cores(lessons(), |lesson| {
+        let missing = missing_in_pictures(&lesson.name);
+        problems.lock().expect("no thread panics with it").extend(missing);
+    });
+    let problems = problems.into_inner().expect("no thread has panicked");
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+#[test]
+fn the_first_lesson_shows_the_record_the_death_and_the_new_leader() {
+    for is_presenting in [false, true] {
+        let mut reader = LessonConsole::new("what-kafka-is-for", ThemeName::Dark, 80, 24);
+        reader.model.is_presenting = is_presenting;
+        let mut states: Vec<String> = Vec::new();
+        while reader.state() != LessonState::Finished {
+            reader.press(KeyCode::Enter);
+            reader.wait_for_step();
+            let screen = screenshot::to_text(&reader.buffer());
+            let tracks = screen.lines().filter(|row| {
+                row.split_whitespace().nth(1) == Some("broker") && !row.trim().starts_with(char::is_alphabetic)
+            });
+            states.push(tracks.filter_map(|row| row.trim().chars().next()).collect());
+        }
+        states.retain(|glyphs| !glyphs.is_empty());
+        states.dedup();
+        assert_eq!(states, ["◆●●", "✕●●", "✕◆●", "●◆●"], "presenting: {is_presenting}");
+    }
+}
