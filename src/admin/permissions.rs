@@ -150,13 +150,11 @@ pub fn required_acls(request: &Request) -> Vec<RequiredAcl> {
         Request::ListOffsets(body) => body.topics.iter().map(|entry| topic("Describe")(&entry.name.0)).collect(),
         Request::DescribeProducers(body) => body.topics.iter().map(|entry| topic("Read")(&entry.name.0)).collect(),
         Request::DescribeConfigs(body) => {
-            let resources =
-                body.resources.iter().map(|body| config_acl_resource(body.resource_type, &body.resource_name));
+            let resources = body.resources.iter().map(|one| config_acl_resource(one.resource_type, &one.resource_name));
             resources.map(|resource| RequiredAcl::new("DescribeConfigs", resource)).collect()
         }
         Request::IncrementalAlterConfigs(body) => {
-            let resources =
-                body.resources.iter().map(|body| config_acl_resource(body.resource_type, &body.resource_name));
+            let resources = body.resources.iter().map(|one| config_acl_resource(one.resource_type, &one.resource_name));
             resources.map(|resource| RequiredAcl::new("AlterConfigs", resource)).collect()
         }
         Request::DescribeGroups(body) => describe_groups(&body.groups),

@@ -33,7 +33,7 @@ h2 { font-size: 13pt; margin-bottom: 0.3em }
 p { margin: 0.45em 0 }
 pre, code { font-family: ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace; font-size: 9pt }
 pre { margin: 0; padding: 0.1em 0.8em; border-left: 3px solid #bbb; white-space: pre-wrap; break-inside: avoid }
-figure { margin: 0.6em 0; break-inside: avoid }
+figure { margin: 0.6em 0; break-inside: avoid; break-before: avoid }
 svg { width: 100%; height: auto; border: 1px solid #ccc }
 .item { margin-left: 1.2em; display: list-item }
 .question { border: 1px solid #888; padding: 0.2em 0.8em; margin: 0.8em 0; break-inside: avoid }
@@ -190,8 +190,13 @@ impl HandoutPage {
         self.body.extend(lesson.scenes[0].paragraphs().map(paragraph_html));
         self.add_question(&incident.question);
         self.answers.push("<h3>Hints</h3>".to_owned());
-        self.answers
-            .extend(incident.hints.iter().map(|hint| paragraph_html(&Paragraph { is_item: true, ..hint.clone() })));
+        self.answers.extend(
+            incident
+                .hints
+                .iter()
+                .chain(&incident.repair_hints)
+                .map(|hint| paragraph_html(&Paragraph { is_item: true, ..hint.clone() })),
+        );
         self.answers.push(format!("<h3>Repair</h3>\n{}\n<h3>Checks</h3>", commands_html(&incident.solution)));
         let checks = incident.checks.iter();
         self.answers.extend(

@@ -97,12 +97,16 @@ fn handle_line(sim: &mut InteractiveSim, view: &LessonView, line: &str) -> CliRe
         }
     };
     actions.iter().for_each(|action| sim.handle_lesson_action(action));
+    while sim.has_lesson_timer() {
+        sim.advance(LINE_TIME);
+    }
     Ok(())
 }
 
 /// Replays the fault at once, and prints what `w` shows at its end.
 fn print_explanation(sim: &mut InteractiveSim, focus: &LessonFocus) -> CliResult {
-    (0..2).for_each(|_| sim.handle_lesson_action(&LessonReaderAction::Next));
+    sim.handle_lesson_action(&LessonReaderAction::Replay);
+    sim.handle_lesson_action(&LessonReaderAction::Next);
     let view = sim.view(&ViewRequest { explain: Some(ExplanationSubject::for_focus(focus)), ..ViewRequest::default() });
     let Some(explanation) = &view.explanation else { return Ok(()) };
     output::print_text(&explanation.question)?;

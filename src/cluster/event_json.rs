@@ -56,12 +56,9 @@ pub fn name_and_fields<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Opt
         ReassignmentDone { partition, replicas } => {
             ("reassignment_done", json!({"partition": name(partition), "replicas": replicas}))
         }
-        BecameLeader { partition, leader_epoch, log_end, high_watermark } => (
+        BecameLeader { partition, leader_epoch: epoch, log_end, high_watermark: hw } => (
             "became_leader",
-            json!({
-                "partition": name(partition), "leader_epoch": leader_epoch, "log_end": log_end,
-                "high_watermark": high_watermark,
-            }),
+            json!({"partition": name(partition), "leader_epoch": epoch, "log_end": log_end, "high_watermark": hw}),
         ),
         BecameFollower { partition, leader_epoch, leader } => {
             ("became_follower", json!({"partition": name(partition), "leader_epoch": leader_epoch, "leader": leader}))

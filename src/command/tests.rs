@@ -292,9 +292,9 @@ fn a_line_is_stored_without_secrets() {
 fn errors_are_one_sentence_with_the_usage() {
     for (line, reason, usage) in [
         ("kill", "the following required arguments were not provided: <BROKER>...", "kill <BROKER>..."),
-        ("kill bob", "`bob` is not a broker: write 2, 1 3, leader of orders-0, controller or killed", ""),
+        ("kill bob", "`bob` is not a broker: write 2, 1 3, leader of orders-0, controller, rack a or killed", ""),
         ("kill leader", "the partition is missing: write leader of orders-0", ""),
-        ("kill -- -1", "`-1` is not a broker: write 2, 1 3, leader of orders-0, controller or killed", ""),
+        ("kill -- -1", "`-1` is not a broker: write 2, 1 3, leader of orders-0, controller, rack a or killed", ""),
         ("link cut 1 1", "a broker has no link to itself", ""),
         ("link cut 1", "`1` is not a link: write 1 2 (both ways), 1 to 2 (one way) or 1 clients", ""),
         ("wait", "the following required arguments were not provided: <CONDITION>...", "wait <CONDITION>..."),

@@ -15,6 +15,7 @@ pub mod api;
 pub mod broker;
 pub mod config;
 pub mod controller;
+mod controller_routing;
 pub mod coordinator;
 pub mod data_loss;
 pub mod group;

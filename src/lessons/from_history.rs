@@ -77,7 +77,7 @@ fn command_role(command: &Command) -> LessonCommandRole {
 }
 
 /// The commands, with each `undo` replaced by the command that it ran.
-fn resolve_undos(entries: &[CommandHistoryEntry]) -> Vec<CommandHistoryEntry> {
+fn replace_undos_with_commands(entries: &[CommandHistoryEntry]) -> Vec<CommandHistoryEntry> {
     let mut undo: Vec<Command> = Vec::new();
     let mut all = Vec::new();
     for entry in entries {
@@ -231,7 +231,7 @@ fn command_summary(command: &Command) -> String {
 /// # Errors
 /// If there was no fault yet.
 pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Result<String, String> {
-    let all = resolve_undos(&history.entries);
+    let all = replace_undos_with_commands(&history.entries);
     let begin = lesson_start_index(&all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
     let first = since.iter().position(|entry| command_role(&entry.command) == LessonCommandRole::Fault).unwrap_or(0);
@@ -264,7 +264,7 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
 
 /// The approximate duration of the lesson, in the cluster's time.
 pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
-    let all = resolve_undos(&history.entries);
+    let all = replace_undos_with_commands(&history.entries);
     let since = &all[lesson_start_index(&all).unwrap_or(0)..];
     let first = since.iter().find(|entry| command_role(&entry.command) == LessonCommandRole::Fault);
     history.now.saturating_sub(first.map_or(Duration::ZERO, |entry| entry.started_at))

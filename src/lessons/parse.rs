@@ -7,7 +7,7 @@
 //! span is a claim. A comment `<!-- kafkarium … -->` has hidden commands that run on a copy of the cluster. A block
 //! with the tag `plan` is a fault plan (`sim --emit-plan`): the lesson plays in the run of that seed.
 //!
-//! An incident has blocks with a second word in their tag (`kafkarium setup`), a question `[!CAUSE]`, and quotes `[!HINT]`.
+//! An incident has blocks with a second word in their tag (`kafkarium setup`), a question `[!CAUSE]`, and quotes `[!HINT]` and `[!REPAIR]`.
 //!
 //! Invariant: errors are found here, before anything starts, and have a line number.
 //!
@@ -41,8 +41,8 @@ const HIDDEN_BLOCK_MARKERS: (&str, &str) = ("<!-- kafkarium", "-->");
 const QUESTION_MARKER: &str = "[!PREDICT]";
 /// The beginning of the question of an incident.
 const CAUSE_MARKER: &str = "[!CAUSE]";
-/// The beginning of a hint.
-const HINT_MARKER: &str = "[!HINT]";
+/// The beginning of a hint at the cause, and of one at the repair.
+const HINT_MARKERS: [&str; 2] = ["[!HINT]", "[!REPAIR]"];
 
 /// An error in a lesson, with its line.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -262,14 +262,16 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         let text = self.source[range.clone()].trim_start_matches(['>', ' ']);
         if text.starts_with(CAUSE_MARKER) {
             self.lesson.incident.get_or_insert_default().question = self.parse_question(range, CAUSE_MARKER)?;
-        } else if text.starts_with(HINT_MARKER) {
+        } else if let Some(marker) = HINT_MARKERS.into_iter().find(|marker| text.starts_with(marker)) {
             self.events.next();
             let mut spans = self.parse_spans(MarkdownEndTag::Paragraph)?;
             if let Some(LessonTextSpan::Plain(first)) = spans.first_mut() {
-                *first = first.replacen(HINT_MARKER, "", 1);
+                *first = first.replacen(marker, "", 1);
             }
             let hint = Paragraph { line: self.line_number_at(range.start), is_item: false, spans };
-            self.lesson.incident.get_or_insert_default().hints.push(hint);
+            let incident = self.lesson.incident.get_or_insert_default();
+            let hints = if marker == HINT_MARKERS[0] { &mut incident.hints } else { &mut incident.repair_hints };
+            hints.push(hint);
         } else {
             let question = self.parse_question(range, QUESTION_MARKER)?;
             self.push_scene_element(LessonSceneElement::Question(question));

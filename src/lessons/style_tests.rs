@@ -14,7 +14,7 @@ const WORDS_MAX: usize = 24;
 fn texts(lesson: &Lesson) -> Vec<String> {
     let mut texts = vec![lesson.title.clone(), lesson.teaches.clone()];
     if let Some(incident) = &lesson.incident {
-        texts.extend(incident.hints.iter().map(|hint| hint.text()));
+        texts.extend(incident.hints.iter().chain(&incident.repair_hints).map(|hint| hint.text()));
         texts.extend(incident.question.choices.iter().map(|choice| choice.explanation.clone()));
     }
     for scene in &lesson.scenes {

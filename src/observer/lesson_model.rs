@@ -59,8 +59,10 @@ pub struct Incident {
     pub cause: LessonCommandBlock,
     /// The possible causes, in an order that depends on the seed.
     pub question: QuizQuestion,
-    /// From the vaguest to the most specific.
+    /// Hints at the cause, from the vaguest to the most specific.
     pub hints: Vec<Paragraph>,
+    /// Hints at the repair, for a learner who has named the cause.
+    pub repair_hints: Vec<Paragraph>,
     /// What has to hold after a repair.
     pub checks: Vec<RepairCheck>,
     /// A repair that passes every check.

@@ -139,7 +139,8 @@ const SCRIPT: &str = "
     broker list";
 
 /// Verbs that only one of them has, or that are about a console: `tests/it/cli` and the console's own tests have them.
-const HOST_SPECIFIC: [&str; 35] = [
+const HOST_SPECIFIC: [&str; 36] = [
+    "broker metrics",
     "plant",
     "pause",
     "run",

@@ -152,7 +152,7 @@ fn all_output_is_escaped_for_terminals() {
     let may = ["src/text/escape.rs", "src/tui/terminal/mod.rs", "src/tui/terminal/recording.rs", "src/kit/lib.rs"];
     let is_exempt =
         |path: &Path| may.iter().any(|file| path.ends_with(file)) || path.to_string_lossy().contains("tests");
-    let allowed = ["escape::stdout()", "escape::stderr()", "().is_terminal()", "use_stderr()"];
+    let allowed = ["escape::sanitized_stdout()", "escape::sanitized_stderr()", "().is_terminal()", "use_stderr()"];
     let mut found = Vec::new();
     for (path, text) in rust_files("src").iter().filter(|(path, _)| !is_exempt(path)) {
         for (number, line) in text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//")) {

@@ -193,7 +193,7 @@ impl ReassignmentStateMachine {
     }
 
     /// Starts no further moves.
-    pub fn cancel_pending_moves(&mut self) {
+    pub fn cancel_unstarted_moves(&mut self) {
         for state in self.states.iter_mut().filter(|state| **state == PartitionMoveState::Pending) {
             *state = PartitionMoveState::Cancelled;
         }
@@ -255,7 +255,7 @@ impl ReassignmentStateMachine {
             };
         }
         if !started.is_empty() && started.iter().all(|index| self.states[*index] == PartitionMoveState::Cancelled) {
-            self.cancel_pending_moves();
+            self.cancel_unstarted_moves();
         }
         Ok(())
     }
@@ -396,10 +396,10 @@ impl ReassignmentRunner {
     }
 
     /// Starts no further moves.
-    pub fn cancel_pending_moves(&mut self) {
+    pub fn cancel_unstarted_moves(&mut self) {
         // The next check finds the results of the interrupted one again.
         self.last_request_id = self.runner.take().map_or(self.last_request_id, |runner| runner.next_request_id());
-        self.reassigner.cancel_pending_moves();
+        self.reassigner.cancel_unstarted_moves();
     }
 
     /// The time of the next check, in milliseconds; `None` during a check.

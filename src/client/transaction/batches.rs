@@ -12,7 +12,8 @@ use kafkarium_protocol::batch::Batch;
 use std::collections::BTreeMap;
 
 impl TransactionalProducer {
-    /// Starts a transaction that writes these batches, in order within a partition, and then waits for [`set_offsets_to_commit`](Self::set_offsets_to_commit). It commits.
+    /// Starts a transaction that writes these batches, in order within a partition, and then waits for
+    /// [`set_offsets_to_commit`](Self::set_offsets_to_commit). It commits.
     ///
     /// # Panics
     /// If another transaction has not ended.

@@ -109,7 +109,7 @@ impl LessonHost for SimTimeline {
     }
 
     fn fork(&self) -> Option<SimTimeline> {
-        Some(self.clone())
+        Some(self.clone_without_history())
     }
 }
 

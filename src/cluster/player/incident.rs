@@ -35,6 +35,8 @@ pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnmetRequirement {
     pub requirement: String,
+    /// The commands of its check, up to the one that has failed.
+    pub commands: String,
     /// What the cluster shows instead.
     pub observed: String,
 }
@@ -79,7 +81,9 @@ impl IncidentPlayer {
         let host = copy.as_mut().map_or(host, |copy| copy);
         self.incident().checks.iter().find_map(|check| {
             let mismatch = self.play_block(&check.commands, host).err()?;
-            Some(UnmetRequirement { requirement: check.requirement.clone(), observed: mismatch.actual })
+            let played = check.commands.lines.iter().filter(|line| line.number <= mismatch.line);
+            let commands = played.map(|line| line.text.as_str()).collect::<Vec<_>>().join("; ");
+            Some(UnmetRequirement { requirement: check.requirement.clone(), commands, observed: mismatch.actual })
         })
     }
 

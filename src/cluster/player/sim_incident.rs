@@ -5,7 +5,7 @@
 //!
 //! Not here: the blocks and checks of an incident (`incident`).
 
-use super::incident::{IncidentPlayer, refusal_in_incident};
+use super::incident::{IncidentPlayer, UnmetRequirement, refusal_in_incident};
 use crate::sim::interactive::SimLessonDriver;
 use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::Command;
@@ -19,6 +19,20 @@ use std::time::Duration;
 const REPLAY_LEAD: Duration = Duration::from_secs(1);
 /// The longest real time that the replay takes, in milliseconds.
 const REPLAY_MAX_MS: u128 = 8_000;
+/// A check blocks the console for up to seconds. It starts after this real time, so that a frame announces it.
+const CHECK_DELAY: Duration = Duration::from_millis(250);
+/// For this real time after a check, `↵` does nothing: it was pressed during the check.
+const KEY_DELAY: Duration = Duration::from_millis(700);
+
+/// The real time around a check of the repair.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum RepairCheckTimer {
+    Idle,
+    /// The check starts after this time.
+    Before(Duration),
+    /// `↵` works again after this time.
+    After(Duration),
+}
 
 /// A learner's progress in an incident on a simulated cluster.
 pub(super) struct SimIncident {
@@ -31,7 +45,9 @@ pub(super) struct SimIncident {
     failure: Option<String>,
     chosen: Option<usize>,
     wrong_answers: u32,
+    /// How many hints of this phase are shown.
     hints_shown: usize,
+    check_timer: RepairCheckTimer,
     /// The response to the learner's last answer, check or restart.
     feedback: Option<Paragraph>,
     /// Whether the learner controls the clock of the solved incident.
@@ -51,9 +67,16 @@ impl SimIncident {
             chosen: None,
             wrong_answers: 0,
             hints_shown: 0,
+            check_timer: RepairCheckTimer::Idle,
             feedback: None,
             is_exploring: false,
         }
+    }
+
+    /// The hints of the present phase.
+    fn hints(&self) -> &[Paragraph] {
+        let incident = self.player.incident();
+        if self.phase == IncidentPhase::Diagnosing { &incident.hints } else { &incident.repair_hints }
     }
 
     fn check_answer(&mut self) {
@@ -61,7 +84,7 @@ impl SimIncident {
         self.feedback = match choice {
             None => Some(Paragraph::labelled("Choose a cause first:", "press its letter.")),
             Some(choice) if choice.is_right => {
-                self.phase = IncidentPhase::Repairing;
+                (self.phase, self.hints_shown) = (IncidentPhase::Repairing, 0);
                 None
             }
             Some(choice) => {
@@ -75,7 +98,10 @@ impl SimIncident {
         match self.player.unmet_requirement(timeline) {
             None => self.phase = IncidentPhase::Solved,
             Some(unmet) => {
-                let text = format!("This has to hold: {} The check saw: {}", unmet.requirement, unmet.observed);
+                let UnmetRequirement { requirement, commands, observed } = unmet;
+                let text = format!(
+                    "This has to hold: {requirement} On a copy of the cluster, the check ran “{commands}”: {observed}."
+                );
                 self.feedback = Some(Paragraph::labelled("Not repaired yet.", &text));
             }
         }
@@ -104,8 +130,8 @@ impl SimIncident {
                 "the cluster runs, and takes commands such as status and broker metrics.",
             ));
         }
-        for (number, hint) in (1..).zip(&incident.hints[..self.hints_shown]) {
-            let label = LessonTextSpan::Strong(format!("Hint {number} of {}:", incident.hints.len()));
+        for (number, hint) in (1..).zip(&self.hints()[..self.hints_shown]) {
+            let label = LessonTextSpan::Strong(format!("Hint {number} of {}:", self.hints().len()));
             texts.push(Paragraph { spans: [label].into_iter().chain(hint.spans.clone()).collect(), ..hint.clone() });
         }
         let question =
@@ -159,8 +185,7 @@ impl SimLessonDriver for SimIncident {
                 self.chosen = Some(*choice)
             }
             (Hint, Diagnosing | Repairing) => {
-                (self.hints_shown, self.feedback) =
-                    (self.player.incident().hints.len().min(self.hints_shown + 1), None);
+                (self.hints_shown, self.feedback) = (self.hints().len().min(self.hints_shown + 1), None);
             }
             (Restart, Diagnosing | Repairing) => {
                 timeline.clone_from(&self.start);
@@ -168,11 +193,36 @@ impl SimLessonDriver for SimIncident {
                     Some(Paragraph::labelled("The incident starts again.", "Your commands are taken back."));
             }
             (Next, Diagnosing) => self.check_answer(),
-            (Next, Repairing) => self.check_repair(timeline),
+            (Next, _) if matches!(self.check_timer, RepairCheckTimer::After(_)) => {}
+            (Next, Repairing) if self.check_timer == RepairCheckTimer::Idle => {
+                self.check_timer = RepairCheckTimer::Before(CHECK_DELAY);
+                self.feedback = Some(Paragraph::labelled(
+                    "Checking the repair",
+                    "on a copy of the cluster. This can take some seconds.",
+                ));
+            }
             (Next, Solved) | (Replay, Solved | Replaying | Replayed) => self.start_replay(timeline),
             (Next, Replaying) => self.advance_to(self.start.now(), timeline),
             _ => {}
         }
+    }
+
+    fn on_real_time(&mut self, real: Duration, timeline: &mut SimTimeline) -> bool {
+        self.check_timer = match self.check_timer {
+            RepairCheckTimer::Before(left) if left > real => RepairCheckTimer::Before(left.saturating_sub(real)),
+            RepairCheckTimer::Before(_) => {
+                self.check_repair(timeline);
+                self.check_timer = RepairCheckTimer::After(KEY_DELAY);
+                return true;
+            }
+            RepairCheckTimer::After(left) if left > real => RepairCheckTimer::After(left.saturating_sub(real)),
+            RepairCheckTimer::After(_) | RepairCheckTimer::Idle => RepairCheckTimer::Idle,
+        };
+        false
+    }
+
+    fn has_timer(&self) -> bool {
+        self.check_timer != RepairCheckTimer::Idle
     }
 
     fn speed_permille(&self, _now: Instant) -> u32 {
@@ -193,7 +243,13 @@ impl SimLessonDriver for SimIncident {
         let (lesson, is_concealed) = (self.player.lesson(), self.phase.conceals_cause());
         let explanation =
             || lesson.scenes[1..].iter().flat_map(|scene| scene.paragraphs().cloned().map(ShownLessonPart::Text));
-        let parts = if is_concealed { self.investigation_parts() } else { explanation().collect() };
+        let parts = match self.phase {
+            IncidentPhase::Diagnosing | IncidentPhase::Repairing => self.investigation_parts(),
+            IncidentPhase::Solved => explanation().collect(),
+            // The console shows `w` instead, and at the end the sentence to remember.
+            IncidentPhase::Replaying => Vec::new(),
+            IncidentPhase::Replayed => explanation().last().into_iter().collect(),
+        };
         let state = match (&self.failure, self.phase) {
             (Some(reason), _) => LessonState::Broken(reason.clone()),
             (None, IncidentPhase::Diagnosing) => LessonState::Asking,

@@ -168,6 +168,7 @@ fn clock_loop(shared: &SharedSim) {
         let sleep = match (is_behind, sim.time_to_next_event()) {
             (true, _) => MIN_SLEEP,
             (false, Some(sleep)) => sleep.clamp(MIN_SLEEP, MAX_SLEEP),
+            (false, None) if sim.has_lesson_timer() => MAX_SLEEP,
             (false, None) => PAUSED_SLEEP,
         };
         sim = shared.woken.wait_timeout(sim, sleep).unwrap_or_else(PoisonError::into_inner).0;

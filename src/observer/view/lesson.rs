@@ -55,6 +55,11 @@ impl IncidentPhase {
 }
 
 impl LessonView {
+    /// Whether it is an incident whose replay runs or has ended.
+    pub fn is_in_replay(&self) -> bool {
+        self.incident >= Some(IncidentPhase::Replaying)
+    }
+
     /// Whether it is an incident that is not solved yet.
     pub fn conceals_cause(&self) -> bool {
         self.incident.is_some_and(IncidentPhase::conceals_cause)

@@ -698,8 +698,6 @@ pub struct LedgerView {
 pub enum ExplanationSubject {
     /// The worst problem; without one, the course of the latest loss.
     Headline,
-    /// The active faults.
-    Faults,
     /// Time that is paused.
     Clock,
     /// An open transaction, by its transactional id.

@@ -101,11 +101,9 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
         repair
     };
     let spare = if older > 0 { meta.clone() } else { BTreeMap::new() };
-    let (mut repair, mut journal) = match RecoveredJournalSegments::from_headers(options, begin(meta), &heads[..older])?
-    {
-        Some(replayed) => replayed,
-        None => (begin(spare), RecoveredJournalSegments::new(options, flushed_op)),
-    };
+    let replayed = RecoveredJournalSegments::from_headers(options, begin(meta), &heads[..older])?;
+    let (mut repair, mut journal) =
+        replayed.unwrap_or_else(|| (begin(spare), RecoveredJournalSegments::new(options, flushed_op)));
     journal.add_remaining_segments(&mut repair, &heads)?;
     obsolete.append(&mut journal.obsolete);
     let is_damaged = repair.finish(clean_mark.map(|mark| mark.last_op));

@@ -305,8 +305,9 @@ fn w_explains_the_subject_of_the_headline() {
         links: Vec::new(),
     };
     assert_eq!(
-        cluster_headline(&ClusterView { faults: vec![fault], ..healthy_view() }).subject,
-        ExplanationSubject::Faults
+        cluster_headline(&ClusterView { faults: vec![fault], ..healthy_view() }).to_text(),
+        cluster_headline(&healthy_view()).to_text(),
+        "a fault without a symptom has no headline"
     );
 }
 

@@ -59,7 +59,6 @@ pub fn draw_explanation(
     let question = match (explanation, subject) {
         (Some(explanation), _) => explanation.question.clone(),
         (None, ExplanationSubject::Headline) => "Why is it like this?".into(),
-        (None, ExplanationSubject::Faults) => "What do the active faults do?".into(),
         (None, ExplanationSubject::Clock) => "Why is time paused?".into(),
         (None, ExplanationSubject::Transaction(id)) => format!("Why is a transaction of {id} still open?"),
         (None, ExplanationSubject::Partition(name)) => format!("Why is {name} like this?"),
@@ -87,7 +86,7 @@ pub fn draw_explanation(
 }
 
 /// The chain of causes, or that there is none.
-fn build_lines(
+pub(crate) fn build_lines(
     theme: &Theme,
     subject: &ExplanationSubject,
     view: &ClusterView,

@@ -68,7 +68,7 @@ pub fn fault_indicator(kind: FaultGlyphKind) -> StatusIndicator {
 pub fn partition_health_indicator(severity: PartitionSeverity) -> StatusIndicator {
     match severity {
         PartitionSeverity::NoLeader => new_indicator(ColorRole::Dead, glyphs::DEAD, "no leader"),
-        PartitionSeverity::Stalled => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "HW stalled"),
+        PartitionSeverity::Stalled => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "stalled"),
         PartitionSeverity::MissingCopy => new_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "under-replicated"),
         PartitionSeverity::Healthy => new_indicator(ColorRole::Sync, glyphs::ALIVE, "all in sync"),
     }
@@ -156,7 +156,7 @@ pub fn event_indicator(kind: TimelineEventKind) -> StatusIndicator {
         K::ControllerLost => new_indicator(ColorRole::Dead, glyphs::VOTER, "no controller"),
         K::IsrShrunk => new_indicator(ColorRole::Lag, glyphs::SHRUNK, "ISR shrank"),
         K::IsrExpanded => new_indicator(ColorRole::Sync, glyphs::ATTENTION, "ISR grew"),
-        K::HighWatermarkStalled => new_indicator(ColorRole::Lag, glyphs::HALTED, "HW stalled"),
+        K::HighWatermarkStalled => new_indicator(ColorRole::Lag, glyphs::HALTED, "stalled"),
         K::Truncated => new_indicator(ColorRole::Lag, glyphs::CUT, "truncated"),
         K::RecordsLost => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "records lost"),
         K::RuleBroken => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "rule broken"),

@@ -66,7 +66,7 @@ async fn run_reassigner(
     let mut driver = TcpClientDriver::from_config(ReassignmentRunner::new(reassigner, 0), config);
     while !driver.client.is_done() {
         if stopped.has_changed().unwrap_or(false) && *stopped.borrow_and_update() {
-            driver.client.cancel_pending_moves();
+            driver.client.cancel_unstarted_moves();
         }
         driver.step(POLL_TIMEOUT).await;
     }

@@ -22,7 +22,7 @@ fn an_incident_is_solved_with_lines_of_text() {
     assert_eq!(code, Some(0), "{text}");
     let expected = [
         "(seed 3)",
-        "Hint 1 of 3",
+        "Hint 1 of 2",
         "Name the cause first",
         "Not repaired yet",
         "Remember:",

@@ -170,7 +170,7 @@ fn a_menu_previews_its_command_before_it_runs_it() {
     console.keys("lX");
     console.press(KeyCode::Enter);
     assert!(console.cluster.submitted.is_empty());
-    assert!(console.text().contains("again to link cut 2 1"), "{}", console.text());
+    assert!(console.text().contains("again to run: link cut 2 1"), "{}", console.text());
     console.press(KeyCode::Down);
     console.press(KeyCode::Enter);
     assert!(console.cluster.submitted.is_empty(), "another line is told anew");

@@ -227,7 +227,7 @@ fn one_fault_of_the_list_is_undone_alone() {
     console.press(KeyCode::Enter);
     console.press(KeyCode::Enter);
     assert!(
-        console.cluster.submitted.is_empty() && console.text().contains("again to link heal 3 4"),
+        console.cluster.submitted.is_empty() && console.text().contains("again to run: link heal 3 4"),
         "{}",
         console.text()
     );

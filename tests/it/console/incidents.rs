@@ -39,10 +39,25 @@ fn answer(learner: &mut LessonConsole, is_right: bool) {
     learner.press(KeyCode::Enter);
 }
 
+/// Has the repair checked. An impatient second `↵` changes nothing.
+fn check_repair(learner: &mut LessonConsole) {
+    learner.press(KeyCode::Enter);
+    assert!(screen(learner).contains("Checking the repair"), "{}", screen(learner));
+    while learner.stage.has_lesson_timer() {
+        learner.press(KeyCode::Enter);
+        learner.stage.advance(Duration::from_millis(100));
+    }
+    learner.refresh();
+}
+
 #[test]
 fn each_solution_passes_and_doing_nothing_and_each_wrong_repair_fail() {
     on_all_cores(incidents(), |incident| {
-        assert!(incident.incident.as_ref().is_some_and(|one| !one.wrong_repairs.is_empty() && one.hints.len() >= 3));
+        assert!(
+            incident.incident.as_ref().is_some_and(|one| !one.wrong_repairs.is_empty()
+                && one.hints.len() >= 2
+                && one.repair_hints.len() >= 2)
+        );
         let verified = IncidentPlayer::new(incident).expect("an incident").verify(&mut initial_timeline(incident));
         verified.unwrap_or_else(|mismatch| panic!("{mismatch}"));
     });
@@ -113,17 +128,17 @@ fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
         screen(&mut learner).contains("That is not the cause.") && phase(&learner) == Some(IncidentPhase::Diagnosing)
     );
     learner.press(KeyCode::Char('i'));
-    assert!(screen(&mut learner).contains("Hint 1 of 3") && !screen(&mut learner).contains("Hint 2"));
+    assert!(screen(&mut learner).contains("Hint 1 of 2") && !screen(&mut learner).contains("Hint 2"));
     answer(&mut learner, true);
     for line in &incident.wrong_repairs[0].lines {
         run(&mut learner, &line.text).expect("an operator's command");
         let _ = run(&mut learner, "run");
     }
-    learner.press(KeyCode::Enter);
+    check_repair(&mut learner);
     assert!(screen(&mut learner).contains("No acknowledged record is lost."), "{}", screen(&mut learner));
     learner.press(KeyCode::Char('g'));
     incident.solution.lines.iter().for_each(|line| drop(run(&mut learner, &line.text).expect("an operator's command")));
-    learner.press(KeyCode::Enter);
+    check_repair(&mut learner);
     assert!(screen(&mut learner).contains("Remember: before an unclean election"), "{}", screen(&mut learner));
     learner.press(KeyCode::Enter);
     assert!(learner.model.view.faults.is_empty(), "the replay begins before the fault");
@@ -131,5 +146,9 @@ fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
         learner.stage.advance(Duration::from_millis(500));
         learner.refresh();
     }
-    assert!(screen(&mut learner).contains("its disk failed"), "{}", screen(&mut learner));
+    assert!(
+        screen(&mut learner).contains("its disk failed") && screen(&mut learner).contains("Remember:"),
+        "{}",
+        screen(&mut learner)
+    );
 }

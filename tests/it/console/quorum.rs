@@ -152,10 +152,9 @@ fn isolated_controller() -> QuorumFixture {
     let mut fixture = QuorumFixture::new(3, 3);
     let leader = fixture.leader();
     fixture.execute(&format!("link cut {leader} {}", other_voters(&leader)));
-    fixture.step_until("a vote asked for", |view| {
+    fixture.step_until("the silence of its links is measured", |view| {
         let quorum = view.quorum.as_ref().expect("it was asked for");
-        let is_requested = |vote: &(BrokerId, VoterAnswer)| vote.1 == VoterAnswer::Requested;
-        quorum.ballots.iter().any(|ballot| !ballot.is_pre_vote && ballot.votes.iter().any(is_requested))
+        quorum.replicas.iter().any(|replica| replica.reach == QuorumReachability::Minority)
     });
     fixture
 }
@@ -372,5 +371,6 @@ fn an_observer_needs_to_reach_the_controller_alone() {
     };
     assert_eq!(reach_of_4(&mut fixture), (QuorumState::Observer, QuorumReachability::Majority));
     fixture.execute(&format!("link cut 4 {leader}"));
+    fixture.advance(1_000);
     assert_eq!(reach_of_4(&mut fixture).1, QuorumReachability::Minority);
 }

@@ -28,10 +28,8 @@ impl ClusterPoller {
         let shows_groups = self.scope.groups.is_some();
         let alone = |to: RequestTarget, request: Request| Some((to, request, Vec::new()));
         let hosted = |broker, timestamp| {
-            alone(
-                RequestTarget::Broker(broker),
-                some(self.hosted_partitions_in_view(broker), DEBUGGING_REPLICA_ID, timestamp)?,
-            )
+            let request = some(self.hosted_partitions_in_view(broker), DEBUGGING_REPLICA_ID, timestamp)?;
+            alone(RequestTarget::Broker(broker), request)
         };
         match poll_kind {
             Kind::Metadata => alone(self.any_broker(), ClientMetadataCache::build_request(None, false)),

@@ -195,14 +195,19 @@ fn find_partition_blocker(world: &World, image: &MetadataImage, down: Option<Bro
         if ends.windows(2).any(|pair| pair[0] != pair[1]) {
             return Some(format!("{name} ends differently: {ends:?}"));
         }
-        if let Some(missing) = find_leader_blocker(&world.nodes[&leader], partition, &name, may_be_open) {
+        if let Some(missing) = unsettled_leader_reason(&world.nodes[&leader], partition, &name, may_be_open) {
             return Some(missing);
         }
     }
     None
 }
 
-fn find_leader_blocker(leader: &SimBroker, partition: PartitionId, name: &str, may_be_open: bool) -> Option<String> {
+fn unsettled_leader_reason(
+    leader: &SimBroker,
+    partition: PartitionId,
+    name: &str,
+    may_be_open: bool,
+) -> Option<String> {
     let scope = BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
     let replica = leader.broker.as_ref()?.replica_manager().snapshot(&scope).pop()?;
     if replica.role != ReplicaRole::Leader {

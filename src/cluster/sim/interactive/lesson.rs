@@ -35,6 +35,14 @@ pub trait SimLessonDriver: Send {
     fn save_state_and_suspend(&mut self, timeline: &SimTimeline);
     /// Handles an action of the reader. What the reader tried is discarded when the lesson continues or goes back.
     fn handle_action(&mut self, action: &LessonReaderAction, timeline: &mut SimTimeline);
+    /// Reports real time, also while the cluster is paused. True if the lesson has changed.
+    fn on_real_time(&mut self, _real: Duration, _timeline: &mut SimTimeline) -> bool {
+        false
+    }
+    /// Whether it waits for real time to pass.
+    fn has_timer(&self) -> bool {
+        false
+    }
     /// How fast time should pass now, in thousandths of real time.
     fn speed_permille(&self, now: Instant) -> u32;
     /// Advances time up to a moment, as far as the lesson allows.
@@ -78,7 +86,24 @@ impl InteractiveSim {
     pub fn handle_lesson_action(&mut self, action: &LessonReaderAction) {
         let Some(lesson) = &mut self.lesson else { return };
         lesson.handle_action(action, &mut self.timeline);
-        if !lesson.is_suspended() {
+        self.follow_lesson();
+    }
+
+    /// Reports real time to the lesson.
+    pub(super) fn advance_lesson_timer(&mut self, real: Duration) {
+        if self.lesson.as_mut().is_some_and(|lesson| lesson.on_real_time(real, &mut self.timeline)) {
+            self.follow_lesson();
+        }
+    }
+
+    /// Whether the lesson needs calls of `advance`, even if the cluster is paused.
+    pub fn has_lesson_timer(&self) -> bool {
+        self.lesson.as_ref().is_some_and(|lesson| lesson.has_timer())
+    }
+
+    /// Sets the clock as the lesson needs it after a change.
+    fn follow_lesson(&mut self) {
+        if let Some(lesson) = self.lesson.as_ref().filter(|lesson| !lesson.is_suspended()) {
             self.is_paused = lesson.should_pause();
         }
         self.target_time = self.timeline.now();

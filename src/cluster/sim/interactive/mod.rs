@@ -175,6 +175,7 @@ impl InteractiveSim {
 
     /// Advances virtual time by real time multiplied by the speed. True if more is due than one round handles.
     pub fn advance(&mut self, real: Duration) -> bool {
+        self.advance_lesson_timer(real);
         if self.is_paused || self.advance_lesson(real) {
             return false;
         }
@@ -551,8 +552,8 @@ impl ConsoleBackend for InteractiveSim {
 
     fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
         let command = parse_line(line).ok()?;
-        // The effect of other commands depends on the active faults.
-        self.observer().predict_effect(&command).filter(|_| !self.conceals_cause() || command.is_irreversible())
+        let reveals_faults = matches!(command, Command::Start { .. } | Command::Restart { .. } | Command::Heal);
+        self.observer().predict_effect(&command).filter(|_| !(reveals_faults && self.conceals_cause()))
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {

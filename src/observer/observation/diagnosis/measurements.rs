@@ -8,6 +8,9 @@ use serde::Serialize;
 use serde_json::json;
 use std::collections::BTreeMap;
 
+/// A link is idle if its last message is this old, in milliseconds, and no later one was sent.
+const IDLE_MS: u64 = 1_000;
+
 /// The last measurements of a running broker. All times are milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct BrokerMeasurements {
@@ -27,24 +30,27 @@ struct LastReceivedMessage {
     age_ms: u64,
     /// How many messages of that broker have not arrived.
     missing: u64,
+    /// Whether that broker has sent a later message.
+    is_outdated: bool,
 }
 
 impl Observer {
     /// The measurements of every broker that reports some.
     pub(super) fn broker_measurements(&self) -> Vec<BrokerMeasurements> {
         let age = |at_ms: u64| self.time.at_ms.saturating_sub(at_ms);
+        let senders: BTreeMap<BrokerId, &BrokerIoMetrics> = self.io.broker_metrics().collect();
         let measure = |(broker, metrics): (BrokerId, &BrokerIoMetrics)| {
             let last_write_ms = metrics.last_write_ms.map(|(started_ms, ended_ms)| ended_ms.saturating_sub(started_ms));
-            let received = metrics.received.iter().filter(|(from, _)| **from != broker);
+            let received = metrics.received.iter().filter(|(from, _)| **from != broker).map(|(from, last)| {
+                let sent = senders.get(from).and_then(|sender| sender.sent.get(&broker));
+                let is_outdated = sent.is_some_and(|sent| sent.sent_at_ms > last.newest.sent_at_ms);
+                (*from, LastReceivedMessage { age_ms: age(last.arrived_at_ms), missing: last.missing, is_outdated })
+            });
             BrokerMeasurements {
                 broker,
                 write_ms: last_write_ms.max(metrics.oldest_pending_write_ms.map(age)),
                 client_request_age_ms: metrics.last_data_request_ms.map(age),
-                received: received
-                    .map(|(from, last)| {
-                        (*from, LastReceivedMessage { age_ms: age(last.arrived_at_ms), missing: last.missing })
-                    })
-                    .collect(),
+                received: received.collect(),
             }
         };
         self.io.broker_metrics().map(measure).collect()
@@ -53,15 +59,24 @@ impl Observer {
 
 /// The reply of `broker metrics`.
 pub(super) fn measurements_reply(brokers: &[BrokerMeasurements]) -> Reply {
-    let time = |ms: u64| if ms < 1_000 { format!("{ms} ms") } else { format!("{} s", ms / 1_000) };
-    let row = |[broker, write, client, peers]: [&str; 4]| format!("{broker:<6}  {write:<10}  {client:<11}  {peers}");
-    let mut lines = vec![row(["BROKER", "DISK WRITE", "LAST CLIENT", "LAST MESSAGE FROM BROKER"])];
+    let time = |ms: Option<u64>| match ms {
+        None => "–".to_owned(),
+        Some(ms @ ..1_000) => format!("{ms} ms"),
+        Some(ms) => format!("{} s", ms / 1_000),
+    };
+    let row = |first: [String; 3], peers: Vec<String>| {
+        first.iter().chain(&peers).map(|cell| format!("{cell:<7}")).collect::<Vec<_>>().join(" ").trim_end().to_owned()
+    };
+    let headings = brokers.iter().map(|from| format!("FROM {}", from.broker)).collect();
+    let mut lines = vec![row(["BROKER", "DISK", "CLIENTS"].map(str::to_owned), headings)];
     for one in brokers {
-        let write = one.write_ms.map_or_else(|| "–".to_owned(), time);
-        let client = one.client_request_age_ms.map_or_else(|| "–".to_owned(), |ms| format!("{} ago", time(ms)));
-        let peers: Vec<String> =
-            one.received.iter().map(|(from, last)| format!("{from}: {} ago", time(last.age_ms))).collect();
-        lines.push(row([&one.broker.to_string(), &write, &client, &peers.join(", ")]));
+        let last_message = |from: &BrokerMeasurements| match one.received.get(&from.broker) {
+            Some(last) if last.age_ms >= IDLE_MS && !last.is_outdated => "idle".to_owned(),
+            last => time(last.map(|last| last.age_ms)),
+        };
+        let own = [one.broker.to_string(), time(one.write_ms), time(one.client_request_age_ms)];
+        lines.push(row(own, brokers.iter().map(last_message).collect()));
     }
+    lines.push("DISK: how long a write takes. Others: the time since the last message.".to_owned());
     Reply::success_with_data(lines.join("\n"), json!(brokers))
 }

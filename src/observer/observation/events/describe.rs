@@ -142,6 +142,12 @@ impl Observer {
             }
             kind => self.on_broker_event(event.id, at_ms, kind),
         };
+        self.record_event(event, cause, line);
+    }
+
+    /// Adds an event to the timeline. Of one without a description, only the cause is kept.
+    fn record_event(&mut self, event: &BrokerEvent, cause: Option<CausalEventId>, line: Option<EventDescription>) {
+        let at_ms = event.at.as_millis();
         let Some(EventDescription { kind, text, broker, partition, is_ongoing }) = line else {
             self.events.link_cause(event.id, cause);
             return;

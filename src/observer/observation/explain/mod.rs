@@ -45,7 +45,6 @@ impl Observer {
             ExplanationSubject::Group(name) => self.explain_group(name)?,
             ExplanationSubject::Application(name) => self.explain_application(name)?,
             ExplanationSubject::Quorum => self.explain_quorum(),
-            ExplanationSubject::Faults => self.explain_faults()?,
             ExplanationSubject::Clock => self.explain_paused_clock(),
             ExplanationSubject::Transaction(id) => self.explain_transaction(id)?,
         };

@@ -12,6 +12,7 @@ use super::coordinators::format_member_count;
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use crate::view::{BrokerState, CommandEffectSeverity, FaultGlyphKind, PredictedCommandEffect};
 use kafkarium_command::link_faults::CLIENTS;
+use kafkarium_command::resolve_selector;
 use kafkarium_command::values::{LinkSelector, format_duration_arg, join_ids};
 use kafkarium_command::{
     AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, DiskFaultCommand, ElectCommand, GroupCommand,
@@ -95,8 +96,7 @@ impl Observer {
     /// The effect of a command now. `None`: none worth a mention.
     pub fn predict_effect(&self, command: &Command) -> Option<PredictedCommandEffect> {
         match command {
-            Command::Kill { who: selector } => self.predict_outage(selector, "dead"),
-            Command::Powerloss { who: selector } => self.predict_outage(selector, "dead"),
+            Command::Kill { who } | Command::Powerloss { who } => self.predict_outage(who, "dead"),
             Command::Suspend { who: selector } => self.predict_outage(selector, "suspended"),
             Command::Stop { who: selector } => self.predict_outage(selector, "down"),
             Command::Restart { who: selector } => self.predict_restart(selector),
@@ -104,14 +104,11 @@ impl Observer {
             Command::Start { who: selector } => self.predict_start(selector),
             Command::Resume { who: selector } => self.predict_resume(selector),
             Command::Broker(BrokerCommand::Remove { who: selector }) => self.predict_broker_removal(selector),
-            Command::Link(link) if link.link_selector().racks != [None, None] => {
-                match kafkarium_command::resolve_selector(command.clone(), |rack| self.resolve_brokers(rack)) {
-                    Ok(resolved) => self.predict_effect(&resolved),
-                    Err(reason) => rejection_effect(&reason),
+            Command::Link(LinkFaultCommand::Cut { .. } | LinkFaultCommand::Hold { .. }) => {
+                match resolve_selector(command.clone(), |rack| self.resolve_brokers(rack)) {
+                    Ok(Command::Link(resolved)) => self.predict_link_cut(resolved.link_selector()),
+                    other => rejection_effect(&other.err()?),
                 }
-            }
-            Command::Link(LinkFaultCommand::Cut { link } | LinkFaultCommand::Hold { link }) => {
-                self.predict_link_cut(link)
             }
             Command::Disk(DiskFaultCommand::Slow { who: selector, by }) => self.predict_slow_disk(selector, *by),
             Command::Disk(DiskFaultCommand::Full { who: selector }) => self.predict_outage(selector, "dead"),
@@ -122,17 +119,7 @@ impl Observer {
             ),
             Command::User(UserAccountCommand::Scram(_)) => None,
             Command::Cert(_) | Command::User(_) => self.predict_security_command(command),
-            Command::Heal => match self.faults.len() {
-                0 => predicted_effect(CommandEffectSeverity::Harmless, "There is nothing to heal."),
-                1 => predicted_effect(
-                    CommandEffectSeverity::Harmless,
-                    format!("Ends one fault: {}.", self.faults[0].active.text),
-                ),
-                faults => predicted_effect(
-                    CommandEffectSeverity::Harmless,
-                    format!("Ends {faults} faults, and starts brokers that are down."),
-                ),
-            },
+            Command::Heal => self.predict_heal(),
             Command::Topic(TopicCommand::Replicate { .. }) => self.predict_replica_moves(command),
             Command::Topic(topic) => self.predict_topic_command(topic),
             Command::Elect(ElectCommand::Unclean { partitions }) => self.predict_unclean_election(partitions),
@@ -530,6 +517,20 @@ impl Observer {
             "Controller {controller} reaches no majority then: another is elected and fences it after {after}; what it leads moves."
         );
         predicted_effect(CommandEffectSeverity::Notice, text)
+    }
+
+    fn predict_heal(&self) -> Option<PredictedCommandEffect> {
+        match self.faults.len() {
+            0 => predicted_effect(CommandEffectSeverity::Harmless, "There is nothing to heal."),
+            1 => predicted_effect(
+                CommandEffectSeverity::Harmless,
+                format!("Ends one fault: {}.", self.faults[0].active.text),
+            ),
+            faults => predicted_effect(
+                CommandEffectSeverity::Harmless,
+                format!("Ends {faults} faults, and starts brokers that are down."),
+            ),
+        }
     }
 
     fn predict_link_cut(&self, link: &LinkSelector) -> Option<PredictedCommandEffect> {

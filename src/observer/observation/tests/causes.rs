@@ -214,10 +214,9 @@ fn tolerated_faults_are_each_explained_with_their_effect() {
     let cut = ActiveFaultDescription::new(FaultGlyphKind::Cut, "link 1 ⇄ 3 cut".into(), "link heal 1 3");
     host.observer
         .set_faults(active_faults::to_displayed_faults(vec![skewed, cut], |text| u64::from(text.starts_with("link"))));
-    for about in [ExplanationSubject::Faults, ExplanationSubject::Headline] {
-        let steps = host.explain(about);
-        assert_eq!(steps[0], "What do the 2 active faults do?");
-        assert!(steps[1].starts_with("Clock of 2 +5 s: it stamps records"), "{steps:?}");
-        assert!(steps[2].starts_with("Link 1 ⇄ 3 cut: messages over it are lost"), "{steps:?}");
-    }
+    let about = ExplanationSubject::Headline;
+    let steps = host.explain(about);
+    assert_eq!(steps[0], "What do the 2 active faults do?");
+    assert!(steps[1].starts_with("Clock of 2 +5 s: it stamps records"), "{steps:?}");
+    assert!(steps[2].starts_with("Link 1 ⇄ 3 cut: messages over it are lost"), "{steps:?}");
 }

@@ -20,6 +20,7 @@ pub(crate) use view::draw_headline;
 use super::{ScreenSpec, wire};
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::screen::Screen;
+use kafkarium_observer::view::ExplanationSubject;
 
 /// The name, keys and handlers of the Learn screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
@@ -32,6 +33,9 @@ pub const SPEC: ScreenSpec = ScreenSpec {
             (model.displayed_screen().spec().request)(model, want);
             // A lesson shows the status of its clients.
             (wire::SPEC.request)(model, want);
+        }
+        if let Some(lesson) = model.view.lesson.as_ref().filter(|lesson| lesson.is_in_replay()) {
+            want.explain.get_or_insert_with(|| ExplanationSubject::for_focus(&lesson.focus));
         }
     },
     on_view: update::on_view,

@@ -176,7 +176,7 @@ impl RenderedLesson {
     /// The activity of the lesson, if that is not text.
     fn push_lesson_status(&mut self, lesson: &LessonView, theme: &Theme, cells: u16) {
         match &lesson.state {
-            LessonState::Running(_) if lesson.incident.is_some() => {}
+            LessonState::Running(_) | LessonState::Finished if lesson.incident.is_some() => {}
             LessonState::Running(line) => {
                 let role = ColorRole::Lag;
                 self.push_wrapped(
@@ -200,7 +200,7 @@ impl RenderedLesson {
                 self.push_blank_row();
                 self.rows.push(vec![styled(" The end ", theme.badge_style(ColorRole::Sync))]);
                 let (right, answered) = lesson.score;
-                if answered > 0 && lesson.incident.is_none() {
+                if answered > 0 {
                     let score = format!("You predicted {right} of {answered} right.");
                     self.push_wrapped(
                         styled("", theme.fg(ColorRole::Text)),

@@ -18,7 +18,7 @@ use crate::screens::{MouseClick, partition};
 use crate::update::actions::{dismiss_notices, open_help};
 use kafkarium_lessons::next_lesson;
 use kafkarium_observer::lesson_model::{Lesson, LessonFocus};
-use kafkarium_observer::view::{ExplanationSubject, IncidentPhase, LessonReaderAction, LessonState, LessonView};
+use kafkarium_observer::view::{IncidentPhase, LessonReaderAction, LessonState, LessonView};
 use std::sync::Arc;
 
 /// A key of this screen alone: the letter of an answer, or the size of the presenter's letters.
@@ -237,9 +237,6 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
 
 fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     let phase_before = std::mem::replace(&mut model.learn.incident, lesson.incident);
-    if lesson.incident == Some(IncidentPhase::Replaying) && phase_before != lesson.incident {
-        model.overlays.push(Dialog::Explain(ExplanationSubject::for_focus(&lesson.focus), 0));
-    }
     if lesson.state == LessonState::Finished || lesson.incident >= Some(IncidentPhase::Solved) {
         model.learn.scores.insert(lesson.lesson.name.as_str().into(), lesson.score);
     }

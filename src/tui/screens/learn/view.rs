@@ -21,13 +21,14 @@ use crate::key_binding::ScreenKeymap;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::numbers::{format_cluster_time, pluralize};
+use crate::overlays::explain;
 use crate::pen::{Pen, StyledText, styled, styled_width};
 use crate::screen::Screen;
 use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
 use kafkarium_observer::lesson_model::{LessonFocus, ShownLessonPart};
-use kafkarium_observer::view::{ClusterView, LessonState, LessonView};
+use kafkarium_observer::view::{ClusterView, ExplanationSubject, LessonState, LessonView};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 
@@ -84,13 +85,13 @@ pub(super) fn layout(frame: ScreenLayout, steps: usize) -> LessonLayout {
     }
 }
 
-/// The areas of an open lesson. An incident has no steps, and on a narrow terminal its text needs all rows.
+/// The areas of an open lesson. An incident has no steps, and on a narrow terminal its text needs all rows until the replay.
 pub(super) fn layout_for_lesson(frame: ScreenLayout, lesson: &LessonView) -> LessonLayout {
     if lesson.incident.is_none() {
         return layout(frame, lesson.lesson.scenes.len());
     }
     let areas = layout(frame, 0);
-    if frame.width > WidthBreakpoint::Narrow {
+    if frame.width > WidthBreakpoint::Narrow || lesson.is_in_replay() {
         return areas;
     }
     let (text, cluster_pane) =
@@ -127,7 +128,11 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         pen.draw_pane_border(layout.panel, &lesson.lesson.title, &[], true);
         draw_steps(pen, lesson, layout.steps);
     }
-    draw_text(pen, lesson, model.learn.scroll, layout.text);
+    if lesson.is_in_replay() {
+        draw_replay_text(pen, view, lesson, layout.text);
+    } else {
+        draw_text(pen, lesson, model.learn.scroll, layout.text);
+    }
     if layout.cluster_pane.height > 0 {
         draw_cluster_pane(pen, model, view, lesson, layout.cluster_pane, frame);
     }
@@ -149,6 +154,24 @@ fn draw_steps(pen: &mut Pen<'_>, lesson: &LessonView, area: Rect) {
         let done = if at < lesson.scene { theme.fg(ColorRole::Sync) } else { style };
         pen.draw_text(area.x, y, 1, glyph, done);
         pen.draw_text(area.x + 2, y, area.width.saturating_sub(2), &format!("{}  {}", at + 1, scene.title), style);
+    }
+}
+
+/// What `w` shows at this moment of an incident's replay, and below it the sentence to remember.
+fn draw_replay_text(pen: &mut Pen<'_>, view: &ClusterView, lesson: &LessonView, area: Rect) {
+    let (theme, subject) = (pen.theme, ExplanationSubject::for_focus(&lesson.focus));
+    let takeaway = RenderedLesson::new(lesson, theme, area.width).rows;
+    let question = view.explanation.as_ref().map_or("", |explanation| &explanation.question);
+    let mut rows = vec![vec![
+        styled(" Why? ", theme.badge_style(ColorRole::Focus)),
+        styled(format!(" {question}"), theme.bold(ColorRole::Text)),
+    ]];
+    // Without a border, the lines have its columns too.
+    rows.extend(explain::build_lines(theme, &subject, view, area.width + 4));
+    rows.truncate(usize::from(area.height).saturating_sub(takeaway.len() + 1));
+    rows.push(Vec::new());
+    for (row, y) in rows.iter().chain(&takeaway).zip(area.y..area.bottom()) {
+        pen.draw_styled(area.x, y, area.width, row);
     }
 }
 
@@ -207,7 +230,7 @@ pub(super) fn draw_embedded_screen(
     inner: ScreenLayout,
 ) {
     let theme = pen.theme;
-    let has_begun = lesson.scene > 0
+    let has_begun = lesson.scene > 0 && !view.health.no_topics
         || lesson.incident.is_some()
         || lesson.pages.iter().any(|page| matches!(page.part, ShownLessonPart::Command { .. }));
     if !has_begun && !lesson.is_away {

@@ -236,13 +236,8 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayou
     if replica.epochs.is_empty() && matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete) {
         let columns = axis.columns_of(replica.log_start, end);
         let available = columns.end.saturating_sub(columns.start + 1);
-        pen.draw_text(
-            columns.start + 1,
-            track.y + track.height / 2,
-            available,
-            dead,
-            theme.badge_style(ColorRole::Faint),
-        );
+        let style = theme.badge_style(ColorRole::Faint);
+        pen.draw_text(columns.start + 1, track.y + track.height / 2, available, dead, style);
     }
     for (epoch, from, to) in &known {
         let columns = axis.columns_of(*from, *to);

@@ -5,7 +5,9 @@ use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,
 };
 use crate::numbers::{format_duration, pluralize};
-use kafkarium_observer::view::{BrokerId, ClusterView, ExplanationSubject, QuorumOutage, QuorumReachability};
+use kafkarium_observer::view::{
+    BrokerId, ClusterView, ExplanationSubject, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState,
+};
 
 /// How long the headline reports an election.
 const RECENT_ELECTION_MS: u64 = 5_000;
@@ -274,7 +276,9 @@ pub(crate) fn no_spare_voter_headline(view: &ClusterView) -> Option<StatusHeadli
 
 /// On the Quorum screen, when nothing is wrong.
 pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
-    let quorum = view.quorum.as_ref()?;
+    let is_electing =
+        |replica: &QuorumMemberView| matches!(replica.state, QuorumState::Prospective | QuorumState::Candidate);
+    let quorum = view.quorum.as_ref().filter(|quorum| !quorum.replicas.iter().any(is_electing))?;
     let term = quorum.terms.last().filter(|term| term.until_ms.is_none())?;
     let since = format_duration(view.at_ms.saturating_sub(term.from_ms));
     // When its epoch began is unknown from outside.

@@ -171,7 +171,7 @@ fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area:
 fn topic_health(row: &TopicRow) -> (&'static str, ColorRole, String) {
     match row.severity {
         PartitionSeverity::NoLeader => (glyphs::DEAD, ColorRole::Dead, format!("{} without leader", row.no_leader)),
-        PartitionSeverity::Stalled => (glyphs::ATTENTION, ColorRole::Lag, format!("HW stalled on {}", row.stalled)),
+        PartitionSeverity::Stalled => (glyphs::ATTENTION, ColorRole::Lag, format!("stalled on {}", row.stalled)),
         PartitionSeverity::MissingCopy => {
             (glyphs::OUT_OF_SYNC, ColorRole::Lag, format!("{} under-replicated", row.under_replicated))
         }

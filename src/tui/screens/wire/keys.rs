@@ -16,7 +16,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Frames)
         .overriding_global()
         .with_hint(2, ".", |model| if model.view.host.can.step { "next" } else { "" }),
-    key_binding(">", "deliver it now", update::deliver_message)
+    key_binding(">", "deliver it now", update::deliver_selected_message)
         .with_requirement(KeyBindingRequirement::Step)
         .with_hint(3, ">", |model| hint_if_in_flight(model, "deliver")),
     key_binding("d", "drop it", update::drop_message).with_requirement(KeyBindingRequirement::Step).with_hint(

@@ -82,7 +82,7 @@ pub(super) fn step_to_next_message(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Delivers the message now.
-pub(super) fn deliver_message(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn deliver_selected_message(model: &mut Model) -> Vec<Cmd> {
     run_on_selected_message(model, |_, message| format!("message deliver {}", message.id))
 }
 

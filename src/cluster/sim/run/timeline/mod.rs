@@ -117,6 +117,11 @@ impl SimTimeline {
         }
     }
 
+    /// A copy of this moment that cannot go back, and has no observer.
+    pub fn clone_without_history(&self) -> SimTimeline {
+        SimTimeline { undo: self.undo.clone(), ..SimTimeline::new(self.run.clone()) }
+    }
+
     /// A timeline at its beginning, with an observer.
     pub fn with_observer(mut run: SimRun) -> SimTimeline {
         let observer = Some(Box::new(SimObserver::new(&mut run.world)));

@@ -197,7 +197,7 @@ impl WorkloadClientControl for SimWorkloadControl<'_> {
         let world = &mut self.0.run_mut().world;
         for client in world.clients.values_mut() {
             if let Some(SimWorkloadClient::Reassignment(inner)) = client.as_workload_mut() {
-                inner.cancel_pending_moves();
+                inner.cancel_unstarted_moves();
             }
         }
     }
