@@ -15,7 +15,7 @@ use kafka_protocol::messages::{
     CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest, DescribeAclsResponse, DescribeConfigsRequest,
 };
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_command::access::{
     AclChangeArgs, AclJson, AclOperations, AclResource, AclResourceFilter, resource_type_name,
@@ -126,7 +126,7 @@ fn describe_acls(
     transport: &mut dyn Transport,
 ) -> Result<AclListing, AdminError> {
     let response =
-        send_request!(transport, RequestTarget::Any, DescribeAcls, build_describe_request(filter, principal))?;
+        send_request!(transport, DestinationBroker::Any, DescribeAcls, build_describe_request(filter, principal))?;
     check_acl_error(response.error_code, response.error_message.as_ref())?;
     Ok(AclListing::from_response(&response))
 }
@@ -178,7 +178,8 @@ impl DescribedAuthorizerConfig {
     }
 
     fn fetch(transport: &mut dyn Transport) -> Result<DescribedAuthorizerConfig, AdminError> {
-        let brokers = match transport.send(RequestTarget::Any, ClientMetadataCache::build_request(Some(&[]), false)) {
+        let brokers = match transport.send(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false))
+        {
             Ok(Response::Metadata(response)) => response.brokers,
             Ok(_) => Vec::new(),
             Err(decision_reason) => return Err(AdminError::no_response(decision_reason)),
@@ -189,7 +190,8 @@ impl DescribedAuthorizerConfig {
             .with_resource_name(str_bytes(&broker.0.to_string()))
             .with_configuration_keys(Some([SUPER_USERS, ALLOW_EVERYONE].map(str_bytes).to_vec()));
         let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-        let response = send_request!(transport, RequestTarget::Broker(BrokerId(broker.0)), DescribeConfigs, request)?;
+        let response =
+            send_request!(transport, DestinationBroker::Broker(BrokerId(broker.0)), DescribeConfigs, request)?;
         let mut standing = DescribedAuthorizerConfig::default();
         for result in &response.results {
             super::check_error("the settings of brokers", result.error_code, result.error_message.as_ref())?;
@@ -377,7 +379,7 @@ pub fn to_acl_creation(acl: &Acl) -> AclCreation {
 fn add(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let acls = change.acls();
     let request = CreateAclsRequest::default().with_creations(acls.iter().map(to_acl_creation).collect());
-    let response = send_request!(transport, RequestTarget::Any, CreateAcls, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, CreateAcls, request)?;
     for result in &response.results {
         check_acl_error(result.error_code, result.error_message.as_ref())?;
     }
@@ -400,7 +402,7 @@ fn remove(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<Reply
             .with_permission_type(acl.permission.code())
     };
     let request = DeleteAclsRequest::default().with_filters(existing.iter().map(filter).collect());
-    let response = send_request!(transport, RequestTarget::Any, DeleteAcls, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, DeleteAcls, request)?;
     for result in &response.filter_results {
         check_acl_error(result.error_code, result.error_message.as_ref())?;
         for acl in &result.matching_acls {

@@ -8,9 +8,9 @@ use super::{AdminError, Transport, check_error, format_counted_noun, send_reques
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_command::{ConfigEntity, Reply};
+use kafkarium_command::{ConfigResourceArg, Reply};
 use serde_json::{Value, json};
 
 /// Kafka's `ConfigResource.Type`.
@@ -26,13 +26,13 @@ const DEFAULT_CONFIG: i8 = 5;
 /// Its `DYNAMIC_TOPIC_CONFIG`.
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 
-fn resolve_config_resource(entity: &ConfigEntity) -> (i8, String, RequestTarget) {
+fn resolve_config_resource(entity: &ConfigResourceArg) -> (i8, String, DestinationBroker) {
     match entity {
-        ConfigEntity::Topic(name) => (TOPIC, name.clone(), RequestTarget::Any),
-        ConfigEntity::Group(name) => (GROUP, name.clone(), RequestTarget::Any),
-        ConfigEntity::ClientMetrics(name) => (CLIENT_METRICS, name.clone(), RequestTarget::Any),
-        ConfigEntity::Broker(id) => (BROKER, id.to_string(), RequestTarget::Broker(*id)),
-        ConfigEntity::Brokers => (BROKER, String::new(), RequestTarget::Any),
+        ConfigResourceArg::Topic(name) => (TOPIC, name.clone(), DestinationBroker::Any),
+        ConfigResourceArg::Group(name) => (GROUP, name.clone(), DestinationBroker::Any),
+        ConfigResourceArg::ClientMetrics(name) => (CLIENT_METRICS, name.clone(), DestinationBroker::Any),
+        ConfigResourceArg::Broker(id) => (BROKER, id.to_string(), DestinationBroker::Broker(*id)),
+        ConfigResourceArg::Brokers => (BROKER, String::new(), DestinationBroker::Any),
     }
 }
 
@@ -51,7 +51,11 @@ fn config_source_name(code: i8) -> &'static str {
     }
 }
 
-pub(super) fn describe(entity: &ConfigEntity, all: bool, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+pub(super) fn describe(
+    entity: &ConfigResourceArg,
+    all: bool,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
     let (kind, name, to) = resolve_config_resource(entity);
     let resource = DescribeConfigsResource::default()
         .with_resource_type(kind)
@@ -100,7 +104,7 @@ pub(super) fn fetch_topic_overrides(
         .with_resource_name(str_bytes(topic))
         .with_configuration_keys(None);
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-    let response = send_request!(transport, RequestTarget::Any, DescribeConfigs, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, DescribeConfigs, request)?;
     let mut overrides = Vec::new();
     for result in &response.results {
         check_error(topic, result.error_code, result.error_message.as_ref())?;
@@ -115,7 +119,7 @@ pub(super) fn fetch_topic_overrides(
 }
 
 pub(super) fn alter(
-    entity: &ConfigEntity,
+    entity: &ConfigResourceArg,
     changed: &[KeyValueArg],
     deleted: &[String],
     transport: &mut dyn Transport,
@@ -127,11 +131,11 @@ pub(super) fn alter(
 }
 
 /// An entity, the settings to set, and those to reset to their defaults.
-pub(super) type EntityConfigChange = (ConfigEntity, Vec<KeyValueArg>, Vec<String>);
+pub(super) type EntityConfigChange = (ConfigResourceArg, Vec<KeyValueArg>, Vec<String>);
 
 /// Changes settings.
 pub(super) fn alter_entity(
-    entity: &ConfigEntity,
+    entity: &ConfigResourceArg,
     changed: &[KeyValueArg],
     deleted: &[String],
     transport: &mut dyn Transport,

@@ -3,7 +3,7 @@
 use crate::{AdminError, Transport};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest};
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::consumer::last_records::{LastRecordsSearch, LastRecordsSearchStep};
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_protocol::codec::{Request, Response};
@@ -37,8 +37,9 @@ pub(crate) fn find_start_offset(
             .with_isolation_level(1)
             .with_session_epoch(-1)
             .with_topics(vec![topic.with_partitions(vec![part.with_partition_max_bytes(FETCH_BYTES)])]);
-        let response =
-            transport.send(RequestTarget::Broker(leader), Request::Fetch(request)).map_err(AdminError::no_response)?;
+        let response = transport
+            .send(DestinationBroker::Broker(leader), Request::Fetch(request))
+            .map_err(AdminError::no_response)?;
         let part = match &response {
             Response::Fetch(reply) if reply.throttle_time_ms == 0 => {
                 reply.topics.first().and_then(|one| one.partitions.first())

@@ -27,11 +27,11 @@ use kafka_protocol::messages as m;
 use kafka_protocol::messages::MetadataResponse;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::ClientMetadataCache;
-use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, RequestTarget};
+use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, DestinationBroker};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{
     Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, ScramUserCommand, TopicCommand,
-    UserAccountCommand,
+    UserLoginFaultCommand,
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -41,10 +41,10 @@ use std::time::Duration;
 /// Sends requests to a cluster and returns the responses.
 pub trait Transport {
     /// Sends a request and waits for the response. An error describes the connection.
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError>;
+    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError>;
 
     /// The same for a response that the command can do without: it does not wait for a broker that is down.
-    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
+    fn send_best_effort(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
         self.send(to, request)
     }
 
@@ -116,7 +116,7 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
         Command::Group(command) => return Some(groups::run(command, transport)),
         Command::Transaction(command) => return Some(transactions::run(command, transport)),
         Command::Acl(command) => return Some(acls::run(command, transport)),
-        Command::User(UserAccountCommand::Scram(command)) => return Some(transport.run_scram_command(command)),
+        Command::User(UserLoginFaultCommand::Scram(command)) => return Some(transport.run_scram_command(command)),
         Command::Quota(command) => return Some(quotas::run(command, transport)),
         _ => return None,
     };
@@ -242,7 +242,7 @@ use send_request;
 /// Metadata of one topic, or of all.
 fn fetch_metadata(topic: Option<&str>, transport: &mut dyn Transport) -> Result<MetadataResponse, AdminError> {
     let names = topic.map(|name| vec![name.to_owned()]);
-    match transport.send(RequestTarget::Any, ClientMetadataCache::build_request(names.as_deref(), false)) {
+    match transport.send(DestinationBroker::Any, ClientMetadataCache::build_request(names.as_deref(), false)) {
         Ok(Response::Metadata(response)) => Ok(response),
         Ok(_) => Err(AdminError::new("the answer to Metadata is of another kind")),
         Err(reason) => Err(AdminError::no_response(reason)),

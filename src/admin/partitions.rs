@@ -12,7 +12,7 @@ use kafka_protocol::messages::list_partition_reassignments_response::OngoingTopi
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, DeleteRecordsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
 };
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{PartitionArg, Reply};
@@ -73,7 +73,7 @@ pub(super) fn alter_reassignments(
         .map(|(name, parts)| ReassignableTopic::default().with_name(to_topic_name(name)).with_partitions(parts));
     let request =
         AlterPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(topics.collect());
-    let response = send_request!(transport, RequestTarget::Any, AlterPartitionReassignments, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, AlterPartitionReassignments, request)?;
     check_error("reassign", response.error_code, response.error_message.as_ref())?;
     let (mut rejected, mut first) = (RejectedMoves::new(), None);
     for topic in &response.responses {
@@ -114,7 +114,7 @@ pub(super) fn start_or_cancel_moves(
 /// The moves in progress.
 pub(super) fn list_reassignments(transport: &mut dyn Transport) -> Result<Vec<OngoingTopicReassignment>, AdminError> {
     let request = ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
-    let response = send_request!(transport, RequestTarget::Any, ListPartitionReassignments, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, ListPartitionReassignments, request)?;
     check_error("reassign list", response.error_code, response.error_message.as_ref())?;
     Ok(response.topics)
 }
@@ -144,7 +144,7 @@ pub(super) fn elect_leaders(
         .with_election_type(kind)
         .with_timeout_ms(TIMEOUT_MS)
         .with_topic_partitions((!topics.is_empty()).then_some(topics));
-    let response = send_request!(transport, RequestTarget::Any, ElectLeaders, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, ElectLeaders, request)?;
     check_error("elect", response.error_code, None)?;
     let (mut elected, mut unchanged) = (Vec::new(), 0_usize);
     for topic in &response.replica_election_results {
@@ -183,7 +183,7 @@ pub(super) fn delete_records(
         DeleteRecordsPartition::default().with_partition_index(partition.partition).with_offset(before.unwrap_or(-1));
     let topic = DeleteRecordsTopic::default().with_name(to_topic_name(&partition.topic)).with_partitions(vec![part]);
     let request = DeleteRecordsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
-    let response = send_request!(transport, RequestTarget::Broker(leader), DeleteRecords, request)?;
+    let response = send_request!(transport, DestinationBroker::Broker(leader), DeleteRecords, request)?;
     let mut start = -1;
     for part in response.topics.iter().flat_map(|topic| &topic.partitions) {
         check_error(&partition.to_string(), part.error_code, None)?;

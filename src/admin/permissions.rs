@@ -8,7 +8,7 @@
 use super::Transport;
 use kafka_protocol::messages::GroupId;
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -242,7 +242,7 @@ pub fn find_missing_acl(rights: Vec<RequiredAcl>, transport: &mut dyn Transport)
     let names: Vec<String> = rights.iter().map(|right| right.resource.name().to_owned()).collect();
     let Request::Metadata(request) = ClientMetadataCache::build_request(Some(&names), false) else { return None };
     let request = Request::Metadata(request.with_include_topic_authorized_operations(true));
-    let Ok(Response::Metadata(response)) = transport.send(RequestTarget::Any, request) else { return None };
+    let Ok(Response::Metadata(response)) = transport.send(DestinationBroker::Any, request) else { return None };
     let may = |right: &RequiredAcl| {
         let is_it = |name: &str| name == right.resource.name();
         let topic = response.topics.iter().find(|topic| topic.name.as_ref().is_some_and(|name| is_it(&name.0)))?;

@@ -6,7 +6,7 @@ use super::{AdminError, Transport, check_error, format_table, send_request};
 use kafka_protocol::messages::DescribeQuorumRequest;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::describe_quorum_response::ReplicaState;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::Reply;
 use serde_json::{Value, json};
@@ -19,7 +19,7 @@ pub(super) fn describe(transport: &mut dyn Transport) -> Result<Reply, AdminErro
         .with_topic_name(to_topic_name(METADATA_TOPIC))
         .with_partitions(vec![PartitionData::default().with_partition_index(0)]);
     let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
-    let response = send_request!(transport, RequestTarget::Any, DescribeQuorum, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, DescribeQuorum, request)?;
     check_error("quorum", response.error_code, response.error_message.as_ref())?;
     let part = response.topics.iter().flat_map(|topic| &topic.partitions).next();
     let part = part.ok_or_else(|| AdminError::new("the quorum is not described"))?;

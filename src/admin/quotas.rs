@@ -6,7 +6,7 @@ use super::{AdminError, Transport, check_error, format_table, send_request, str_
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_command::access::{QuotaJson, QuotaTarget};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{QuotaCommand, Reply};
@@ -32,7 +32,7 @@ pub fn run(command: &QuotaCommand, transport: &mut dyn Transport) -> Reply {
 
 fn describe_quotas(transport: &mut dyn Transport) -> Result<Vec<QuotaJson>, AdminError> {
     let request = DescribeClientQuotasRequest::default();
-    let response = send_request!(transport, RequestTarget::Any, DescribeClientQuotas, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, DescribeClientQuotas, request)?;
     check_error("quotas", response.error_code, response.error_message.as_ref())?;
     let mut found = Vec::new();
     for entry in response.entries.iter().flatten() {
@@ -77,7 +77,7 @@ fn alter_quotas(
     let entry = EntryData::default().with_entity(target.entity_parts().map(part).collect());
     let entry = entry.with_ops(values.iter().map(op).collect());
     let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
-    let response = send_request!(transport, RequestTarget::Any, AlterClientQuotas, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, AlterClientQuotas, request)?;
     for entry in &response.entries {
         check_error(&target.to_string(), entry.error_code, entry.error_message.as_ref())?;
     }

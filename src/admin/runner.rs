@@ -7,7 +7,7 @@
 use super::{Transport, run};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{
-    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, OutgoingClientRequest, RequestTarget,
+    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, OutgoingClientRequest,
 };
 use kafkarium_command::{Command, Reply};
 use kafkarium_protocol::codec::{Request, Response};
@@ -29,7 +29,7 @@ enum CompletedAdminCommandStep {
 /// What the command needs next.
 #[derive(Debug, Clone)]
 enum NextAdminCommandStep {
-    Send(RequestTarget, Box<Request>),
+    Send(DestinationBroker, Box<Request>),
     Pause(Duration),
 }
 
@@ -41,7 +41,7 @@ struct AdminReplayTransport<'a> {
 }
 
 impl Transport for AdminReplayTransport<'_> {
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
+    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
         match self.steps.next() {
             Some(CompletedAdminCommandStep::Response(response)) => return Ok((**response).clone()),
             Some(CompletedAdminCommandStep::Waited) => panic!("the same responses lead to the same requests"),
@@ -60,7 +60,7 @@ impl Transport for AdminReplayTransport<'_> {
 }
 
 /// Work that only sends requests and can be repeated: the same responses lead to the same requests.
-pub trait AdminOperation {
+pub trait ReplayableAdminOperation {
     /// Its result.
     type Outcome;
     fn execute(&self, transport: &mut dyn Transport) -> Self::Outcome;
@@ -68,7 +68,7 @@ pub trait AdminOperation {
     fn failure_outcome(&self, reason: String) -> Self::Outcome;
 }
 
-impl AdminOperation for Command {
+impl ReplayableAdminOperation for Command {
     type Outcome = Reply;
 
     fn execute(&self, transport: &mut dyn Transport) -> Reply {
@@ -82,7 +82,7 @@ impl AdminOperation for Command {
 
 /// Runs an admin operation as a non-blocking client, by replaying it with the responses received so far.
 #[derive(Debug, Clone)]
-pub struct AdminRunner<D: AdminOperation = Command> {
+pub struct NonBlockingAdminClient<D: ReplayableAdminOperation = Command> {
     operation: D,
     steps: Vec<CompletedAdminCommandStep>,
     deadline_ms: u64,
@@ -94,11 +94,11 @@ pub struct AdminRunner<D: AdminOperation = Command> {
     pub reply: Option<D::Outcome>,
 }
 
-impl<D: AdminOperation> AdminRunner<D> {
+impl<D: ReplayableAdminOperation> NonBlockingAdminClient<D> {
     /// A runner that retries until a deadline. `first_request_id` numbers its first request.
-    pub fn new(operation: D, first_request_id: u64, deadline_ms: u64) -> AdminRunner<D> {
+    pub fn new(operation: D, first_request_id: u64, deadline_ms: u64) -> NonBlockingAdminClient<D> {
         let (steps, addresses, request_id) = (Vec::new(), Vec::new(), first_request_id);
-        AdminRunner {
+        NonBlockingAdminClient {
             operation,
             steps,
             deadline_ms,
@@ -120,7 +120,7 @@ impl<D: AdminOperation> AdminRunner<D> {
     }
 }
 
-impl<D: AdminOperation> Client for AdminRunner<D> {
+impl<D: ReplayableAdminOperation> Client for NonBlockingAdminClient<D> {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = ClientStateMachineOutput {
             addresses: std::mem::take(&mut self.addresses),

@@ -1,6 +1,6 @@
 //! Commands against a cluster with scripted responses: the requests, their targets, and the output.
 
-use super::runner::AdminRunner;
+use super::runner::NonBlockingAdminClient;
 use super::*;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
@@ -19,12 +19,12 @@ use std::collections::VecDeque;
 /// Returns responses, and keeps the requests.
 struct ScriptedTransport {
     responses: VecDeque<Response>,
-    requests: Vec<(RequestTarget, Request)>,
+    requests: Vec<(DestinationBroker, Request)>,
     waits: u32,
 }
 
 impl Transport for ScriptedTransport {
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
+    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
         self.requests.push((to, request));
         self.responses.pop_front().ok_or_else(|| ClientRequestError::connection_failed("nobody answers"))
     }
@@ -103,7 +103,7 @@ fn a_topic_is_described_with_the_offsets_its_leaders_report() {
     assert_eq!(lines[2], "orders-1 · leader none · epoch 3 · isr 1,3 · replicas 1,2,3 · offsets – to –");
     assert_eq!(data["partitions"][1]["leader"], Value::Null);
     assert_eq!(data["partitions"][0]["high_watermark"], 120);
-    assert_eq!(script.requests[1].0, RequestTarget::Broker(kafkarium_protocol::ids::BrokerId(1)));
+    assert_eq!(script.requests[1].0, DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(1)));
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn settings_of_a_broker_are_requested_from_that_broker() {
     let response = || Response::DescribeConfigs(DescribeConfigsResponse::default().with_results(vec![result.clone()]));
     let (reply, script) = run_script("config describe broker 2", vec![response()]);
     assert_eq!(expect_done(reply).0, "a = 1 (broker)\nb = 1 (start-up)");
-    assert_eq!(script.requests[0].0, RequestTarget::Broker(kafkarium_protocol::ids::BrokerId(2)));
+    assert_eq!(script.requests[0].0, DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(2)));
     assert_eq!(expect_done(run_script("config describe broker 2 --all", vec![response()]).0).0.lines().count(), 3);
 }
 
@@ -208,7 +208,7 @@ fn records_are_deleted_at_the_leader() {
     let response = Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
     let (reply, script) = run_script("topic delete-records orders-1 --before 40", vec![orders_metadata(2), response]);
     assert_eq!(expect_done(reply).0, "orders-1 begins at offset 40 now.");
-    assert_eq!(script.requests[1].0, RequestTarget::Broker(kafkarium_protocol::ids::BrokerId(2)));
+    assert_eq!(script.requests[1].0, DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(2)));
 }
 
 #[test]
@@ -271,16 +271,19 @@ fn a_polled_command_has_the_same_requests_and_output() {
     let topic = DeleteRecordsTopicResult::default().with_partitions(vec![part]);
     let deleted = Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
     let respond = |response| ClientRequestResult::Response(Box::new(response));
-    let leader = |id| RequestTarget::Broker(kafkarium_protocol::ids::BrokerId(id));
-    let mut runner =
-        AdminRunner::new(parse_line("topic delete-records orders-1 --before 40").expect("a command"), 7, 5_000);
+    let leader = |id| DestinationBroker::Broker(kafkarium_protocol::ids::BrokerId(id));
+    let mut runner = NonBlockingAdminClient::new(
+        parse_line("topic delete-records orders-1 --before 40").expect("a command"),
+        7,
+        5_000,
+    );
     let mut now_ms = 0;
     let mut ends = vec![
-        (RequestTarget::Any, respond(orders_metadata(-1))),
-        (RequestTarget::Any, respond(orders_metadata(2))),
+        (DestinationBroker::Any, respond(orders_metadata(-1))),
+        (DestinationBroker::Any, respond(orders_metadata(2))),
         (leader(2), ClientRequestResult::Failed(ClientRequestError::connection_failed("connection reset"))),
         // Another may lead now: all requests are repeated.
-        (RequestTarget::Any, respond(orders_metadata(3))),
+        (DestinationBroker::Any, respond(orders_metadata(3))),
         (leader(3), respond(deleted)),
     ]
     .into_iter();
@@ -299,7 +302,8 @@ fn a_polled_command_has_the_same_requests_and_output() {
 
 #[test]
 fn a_polled_command_ends_at_its_deadline() {
-    let mut runner = AdminRunner::new(parse_line("topic delete-records orders-1").expect("a command"), 0, 5_000);
+    let mut runner =
+        NonBlockingAdminClient::new(parse_line("topic delete-records orders-1").expect("a command"), 0, 5_000);
     let mut now_ms = 0;
     while runner.reply.is_none() {
         let output = runner.poll(now_ms);

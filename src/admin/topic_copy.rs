@@ -20,7 +20,7 @@ use kafka_protocol::messages::{
     CreateTopicsRequest, DescribeConfigsRequest, FindCoordinatorRequest, InitProducerIdRequest, ListOffsetsRequest,
     ProducerId, TransactionalId,
 };
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_command::Reply;
@@ -175,7 +175,7 @@ fn fetch_config_chunk(
         resource.with_configuration_keys(None)
     };
     let request = DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
-    let response = send_request!(transport, RequestTarget::Any, DescribeConfigs, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, DescribeConfigs, request)?;
     let mut found = Vec::new();
     for result in response.results {
         let name = result.resource_name.to_string();
@@ -243,7 +243,7 @@ pub fn last_records_start_offsets(
         let mut offsets = try_list_offsets(&topics, OffsetSpec::LastStable, transport)?;
         let mut metadata = ClientMetadataCache::default();
         let request = ClientMetadataCache::build_request(Some(names), false);
-        metadata.update(&transport.send(RequestTarget::Any, request).map_err(AdminError::no_response)?);
+        metadata.update(&transport.send(DestinationBroker::Any, request).map_err(AdminError::no_response)?);
         for (at, offset) in &mut offsets {
             let leader = metadata.leader(at).ok_or_else(|| AdminError::new_retriable(format!("{at} has no leader")))?;
             *offset = crate::last_records::find_start_offset((at, leader), starts[at]..*offset, count, transport)?;
@@ -292,7 +292,7 @@ fn try_list_offsets(
             .with_topics(wanted.into_iter().map(topic).collect());
         let response = send_request!(
             transport,
-            RequestTarget::Broker(from_wire_broker_id(m::BrokerId(leader))),
+            DestinationBroker::Broker(from_wire_broker_id(m::BrokerId(leader))),
             ListOffsets,
             request
         )?;
@@ -358,7 +358,7 @@ fn validate_topic_creation(
         .with_configs(settings.iter().map(config).collect());
     let request =
         CreateTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_validate_only(true).with_topics(vec![topic]);
-    let response = send_request!(transport, RequestTarget::Any, CreateTopics, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, CreateTopics, request)?;
     let error = response.topics.first().map_or(ErrorCode::None, |topic| ErrorCode::from_code(topic.error_code));
     match AdminError::from_code(name, error, None) {
         failure if failure.is_retriable => Err(failure),
@@ -398,7 +398,7 @@ fn fence_producer(
     let request = FindCoordinatorRequest::default()
         .with_key_type(TRANSACTION_KEY_TYPE)
         .with_coordinator_keys(vec![str_bytes(transactional_id)]);
-    let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next();
     let found = found.ok_or_else(|| AdminError::new("no coordinator was named"))?;
     let denied = ErrorCode::TransactionalIdAuthorizationFailed;
@@ -411,8 +411,12 @@ fn fence_producer(
         .with_transaction_timeout_ms(timeout_ms)
         .with_producer_id(ProducerId(-1))
         .with_producer_epoch(-1);
-    let response =
-        send_request!(transport, RequestTarget::Broker(from_wire_broker_id(found.node_id)), InitProducerId, request)?;
+    let response = send_request!(
+        transport,
+        DestinationBroker::Broker(from_wire_broker_id(found.node_id)),
+        InitProducerId,
+        request
+    )?;
     match ErrorCode::from_code(response.error_code) {
         ErrorCode::ConcurrentTransactions => {
             Err(AdminError::new_retriable(format!("{transactional_id}: its open transaction is being aborted")))

@@ -19,10 +19,10 @@ use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, Met
 use kafka_protocol::messages::{
     BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, ListOffsetsRequest,
 };
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg};
-use kafkarium_command::{ConfigEntity, PartitionArg, Reply};
+use kafkarium_command::{ConfigResourceArg, PartitionArg, Reply};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -161,7 +161,7 @@ fn map_partition_metadata<T>(
 ) -> Result<BTreeMap<PartitionArg, T>, AdminError> {
     let request = ClientMetadataCache::build_request(Some(names), false);
     let Request::Metadata(request) = request else { return Ok(BTreeMap::new()) };
-    let response = send_request!(transport, RequestTarget::Any, Metadata, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, Metadata, request)?;
     let mut found = BTreeMap::new();
     for topic in &response.topics {
         for part in &topic.partitions {
@@ -223,8 +223,8 @@ pub(super) fn list_offsets(
             ListOffsetsTopic::default().with_name(to_topic_name(&topic_name_of(topic))).with_partitions(partitions);
         let request = ListOffsetsRequest::default().with_replica_id(WireBrokerId(-1)).with_topics(vec![topic]);
         // If a leader does not answer, its offsets are unknown: the rest is still useful.
-        let result =
-            transport.send_best_effort(RequestTarget::Broker(BrokerId(leader_as_list)), Request::ListOffsets(request));
+        let result = transport
+            .send_best_effort(DestinationBroker::Broker(BrokerId(leader_as_list)), Request::ListOffsets(request));
         let Ok(Response::ListOffsets(response)) = result else { continue };
         let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
         found.extend(partitions.filter(|part| part.error_code == 0).map(|part| (part.partition_index, part.offset)));
@@ -254,7 +254,7 @@ pub(super) fn create(
         .with_assignments(manual.collect())
         .with_configs(config.collect());
     let request = CreateTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
-    let response = send_request!(transport, RequestTarget::Any, CreateTopics, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, CreateTopics, request)?;
     for topic in &response.topics {
         check_error(name, topic.error_code, topic.error_message.as_ref())?;
     }
@@ -289,7 +289,7 @@ fn create_partitions(
         CreatePartitionsTopic::default().with_name(to_topic_name(name)).with_count(wanted).with_assignments(None);
     let request = CreatePartitionsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
     let response =
-        send_request!(transport, RequestTarget::Any, CreatePartitions, request.with_validate_only(validate_only))?;
+        send_request!(transport, DestinationBroker::Any, CreatePartitions, request.with_validate_only(validate_only))?;
     response.results.iter().try_for_each(|topic| check_error(name, topic.error_code, topic.error_message.as_ref()))
 }
 
@@ -305,7 +305,7 @@ pub(super) fn alter(
         create_partitions(name, wanted, true, transport)?;
     }
     if !config.is_empty() {
-        super::configs::alter_entity(&ConfigEntity::Topic(name.to_owned()), config, &[], transport)?;
+        super::configs::alter_entity(&ConfigResourceArg::Topic(name.to_owned()), config, &[], transport)?;
         output.push(format!("{} changed", format_counted_noun(config.len(), "setting")));
     }
     if let Some(wanted) = partitions {
@@ -319,7 +319,7 @@ pub(super) fn alter(
 pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let topic = DeleteTopicState::default().with_name(Some(to_topic_name(name)));
     let request = DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
-    let response = send_request!(transport, RequestTarget::Any, DeleteTopics, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, DeleteTopics, request)?;
     for topic in &response.responses {
         if ErrorCode::from_code(topic.error_code) == ErrorCode::UnknownTopicOrPartition {
             return Err(AdminError::from_code_and_reason(

@@ -18,7 +18,7 @@ use kafka_protocol::messages::{
     DescribeProducersRequest, DescribeTransactionsRequest, FindCoordinatorRequest, InitProducerIdRequest,
     ListTransactionsRequest, ProducerId, TransactionalId, WriteTxnMarkersRequest,
 };
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{PartitionArg, Reply, TransactionCommand};
 use kafkarium_engine::time::format_duration;
@@ -53,7 +53,7 @@ pub fn run(command: &TransactionCommand, transport: &mut dyn Transport) -> Reply
 fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let mut found = Vec::new();
     for broker in fetch_metadata(None, transport)?.brokers {
-        let to = RequestTarget::Broker(from_wire_broker_id(broker.node_id));
+        let to = DestinationBroker::Broker(from_wire_broker_id(broker.node_id));
         let response = send_request!(transport, to, ListTransactions, ListTransactionsRequest::default())?;
         check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
         found.extend(response.transaction_states.into_iter().map(|state| (state, broker.node_id.0)));
@@ -91,7 +91,7 @@ fn find_coordinator(name: &str, transport: &mut dyn Transport) -> Result<BrokerI
     let request = FindCoordinatorRequest::default()
         .with_key_type(TRANSACTION_KEY_TYPE)
         .with_coordinator_keys(vec![str_bytes(name)]);
-    let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
     check_error(name, found.error_code, None)?;
     Ok(from_wire_broker_id(found.node_id))
@@ -103,7 +103,7 @@ fn describe_transaction(
     transport: &mut dyn Transport,
 ) -> Result<TransactionState, AdminError> {
     let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![to_transactional_id(name)]);
-    let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeTransactions, request)?;
+    let response = send_request!(transport, DestinationBroker::Broker(coordinator), DescribeTransactions, request)?;
     let found = response.transaction_states.into_iter().next();
     let found = found.ok_or_else(|| AdminError::new("the transactional id is not described"))?;
     match ErrorCode::from_code(found.error_code) {
@@ -175,7 +175,8 @@ fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError>
         .with_producer_id(ProducerId(-1))
         .with_producer_epoch(-1);
     loop {
-        let response = send_request!(transport, RequestTarget::Broker(coordinator), InitProducerId, request.clone())?;
+        let response =
+            send_request!(transport, DestinationBroker::Broker(coordinator), InitProducerId, request.clone())?;
         match ErrorCode::from_code(response.error_code) {
             // The abort is in progress.
             ErrorCode::ConcurrentTransactions if transport.wait_before_retry(RETRY_BACKOFF) => {}
@@ -201,7 +202,7 @@ fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Trans
     if leader.0 < 0 {
         return Err(AdminError::new_retriable(format!("{name} has no leader")));
     }
-    let to = RequestTarget::Broker(from_wire_broker_id(leader));
+    let to = DestinationBroker::Broker(from_wire_broker_id(leader));
     let topic = TopicRequest::default()
         .with_name(to_topic_name(&partition.topic))
         .with_partition_indexes(vec![partition.partition]);

@@ -11,7 +11,7 @@ use clap::{ArgMatches, Args, FromArgMatches};
 use kafkarium_admin::Transport;
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::reassignment::{self, ReassignmentOutcome, ReassignmentStateMachine};
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_command::{Command, Reply};
 use kafkarium_net::client_config::clusters::ClustersFile;
@@ -224,7 +224,7 @@ impl ConnectionArgs {
     /// A connection to a cluster that answers, so that an unreachable cluster has its own exit code.
     pub fn connect(&self) -> Result<TcpTransport, CliError> {
         let mut transport = self.open_transport()?;
-        let response = transport.send(RequestTarget::Any, ClientMetadataCache::build_request(Some(&[]), false));
+        let response = transport.send(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false));
         response.map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
         Ok(transport)
     }
@@ -275,7 +275,7 @@ impl ConnectionArgs {
         loop {
             let request = ClientMetadataCache::build_request(Some(&[topic.to_owned()]), is_creating);
             let response = transport
-                .send(RequestTarget::Any, request)
+                .send(DestinationBroker::Any, request)
                 .map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
             let Response::Metadata(response) = response else {
                 return Err(CliError::failed("the answer to Metadata is of another kind"));
@@ -302,7 +302,7 @@ impl ConnectionArgs {
 
     /// Fails unless the cluster supports this read-only request.
     pub fn check_request_supported(&self, request: Request) -> Result<(), CliError> {
-        let response = self.open_transport()?.send(RequestTarget::Any, request);
+        let response = self.open_transport()?.send(DestinationBroker::Any, request);
         response.map(drop).map_err(CliError::failed)
     }
 

@@ -20,7 +20,7 @@ use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_client::member::GroupMemberClientEvent;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_command::values::{ConsumeStartPosition, unescape};
-use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocol};
+use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocolArg};
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::Request;
 use kafkarium_schemas::cache::SchemaCache;
@@ -91,11 +91,11 @@ impl ConsumeArgs {
         self.cluster.require_topic(&self.wanted.topic, false)?;
         let GroupMembershipArgs { group, protocol, .. } = &self.wanted.membership;
         match protocol {
-            GroupProtocol::Consumer if group.is_some() => {
+            GroupProtocolArg::Consumer if group.is_some() => {
                 self.cluster
                     .check_request_supported(Request::ConsumerGroupDescribe(ConsumerGroupDescribeRequest::default()))?;
             }
-            GroupProtocol::Share if group.is_some() => {
+            GroupProtocolArg::Share if group.is_some() => {
                 self.cluster
                     .check_request_supported(Request::ShareGroupDescribe(ShareGroupDescribeRequest::default()))?;
             }

@@ -142,7 +142,7 @@ enum CliCommand {
     /// Print lessons, incidents or a course as one HTML file for printing
     Handout(handout::HandoutArgs),
     /// Open a simulated run in the console, paused
-    Replay(replay::ReplayArgs),
+    Replay(replay::SimReplayArgs),
     /// Show, compact or delete the data folder
     Data(data::DataDirCommandArgs),
     /// Print a completion script for a shell

@@ -12,7 +12,7 @@ use super::http::{HttpArgs, RegistryServerArgs};
 use super::input::InputTextFile;
 use super::{attach, incident, output};
 use clap::Args;
-use kafkarium_cluster::attached::{AttachedLessonHost, BrokerControlShellCommand, unplayable_reason};
+use kafkarium_cluster::attached::{AttachedLessonHost, ExternalBrokerControlScript, unplayable_reason};
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster, LiveLesson, LiveLessonHost};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
@@ -67,7 +67,7 @@ pub struct PlayLessonArgs {
     attached: bool,
     /// With --attached, the shell command that acts on a broker's machine: {verb} is kill, stop, suspend, resume or start, {id} is the broker
     #[arg(long, value_name = "COMMAND", requires = "attached")]
-    node_command: Option<BrokerControlShellCommand>,
+    node_command: Option<ExternalBrokerControlScript>,
     #[command(flatten)]
     cluster: ConnectionArgs,
     /// Show the lesson to a class: large letters, and only the presenter's keys

@@ -4,7 +4,7 @@
 //! Invariants: with acks=all the producer is idempotent, so no record is written twice. The number of records in memory
 //! is bounded, however fast the input is. The exit code is 0 only if every record was acknowledged.
 //!
-//! The language's `produce` (`kafkarium_command::ProduceCommandArgs`) has nine options of the same names. Their help texts,
+//! The language's `produce` (`kafkarium_command::ProduceRecordsCommandArgs`) has nine options of the same names. Their help texts,
 //! conflicts and order differ, so the two share only the parsers of values.
 //!
 //! Not here: the producer (`client::producer`) and the input format (`records`).

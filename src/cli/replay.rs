@@ -35,7 +35,7 @@ enum SimReplayStart {
 
 /// Open a simulated run in the console, paused.
 #[derive(Debug, Clone, Args)]
-pub struct ReplayArgs {
+pub struct SimReplayArgs {
     /// The seed of the run, as `sim` prints it
     #[arg(value_name = "SEED", required_unless_present = "plan", conflicts_with = "plan")]
     seed: Option<u64>,
@@ -54,7 +54,7 @@ pub struct ReplayArgs {
     console: ConsoleArgs,
 }
 
-impl ReplayArgs {
+impl SimReplayArgs {
     /// Shows the run until the user quits.
     pub fn run(&self) -> CliResult {
         let (options, plan, which) = match &self.plan {

@@ -13,10 +13,10 @@ use super::signals::register_shutdown_flag;
 use clap::Args;
 use kafkarium_admin::groups::offsets;
 use kafkarium_admin::topic_copy::{self, OffsetSpec};
-use kafkarium_client::dead_letter::ProcessedOffsets;
+use kafkarium_client::dead_letter::ResentDeadLetterOffsets;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::record_filter;
-use kafkarium_net::topic_lock::{GroupMembershipTopicLock, TopicLockAcquireError};
+use kafkarium_net::topic_lock::{GroupBackedTopicLock, TopicLockAcquireError};
 use kafkarium_net::wall_ms;
 use kafkarium_workload::transfer::resend::{
     self, DeadLetterResendOptions, DeadLetterResendProgress, DeadLetterResendStats, ResentDeadLetter,
@@ -122,8 +122,8 @@ impl DeadLetterResendArgs {
             committed.ok_or_else(|| CliError::failed(format!("{}: a transaction is under way", self.group)))?;
         let resend_partition = |(at, start): (TopicPartition, i64)| {
             let known = committed.get(&at).map_or_else(
-                || Some(ProcessedOffsets::default()),
-                |(offset, note)| ProcessedOffsets::new(*offset, note),
+                || Some(ResentDeadLetterOffsets::default()),
+                |(offset, note)| ResentDeadLetterOffsets::new(*offset, note),
             );
             let mut done = known.ok_or_else(|| {
                 CliError::failed(format!(
@@ -140,21 +140,19 @@ impl DeadLetterResendArgs {
     }
 
     /// A lock, so that no other process sends dead letters of the topic.
-    fn acquire_lock(&self) -> Result<GroupMembershipTopicLock, CliError> {
+    fn acquire_lock(&self) -> Result<GroupBackedTopicLock, CliError> {
         let starts = topic_copy::list_offsets(
             std::slice::from_ref(&self.topic),
             OffsetSpec::Earliest,
             &mut self.cluster.open_transport()?,
         );
         let partitions: Vec<TopicPartition> = starts.map_err(CliError::failed)?.into_keys().collect();
-        GroupMembershipTopicLock::acquire(self.cluster.connection_config()?, &self.group, &partitions).map_err(
-            |error| {
-                CliError::failed(match error {
-                    TopicLockAcquireError::HeldByOthers => format!("another `resend` is at work on {}", self.topic),
-                    TopicLockAcquireError::Other(reason) => reason,
-                })
-            },
-        )
+        GroupBackedTopicLock::acquire(self.cluster.connection_config()?, &self.group, &partitions).map_err(|error| {
+            CliError::failed(match error {
+                TopicLockAcquireError::HeldByOthers => format!("another `resend` is at work on {}", self.topic),
+                TopicLockAcquireError::Other(reason) => reason,
+            })
+        })
     }
 
     fn resend_dead_letters(
@@ -182,7 +180,7 @@ impl DeadLetterResendArgs {
         let mut lock = None;
         for attempt in 1.. {
             if !self.dry_run {
-                if !lock.as_ref().is_some_and(GroupMembershipTopicLock::is_held) {
+                if !lock.as_ref().is_some_and(GroupBackedTopicLock::is_held) {
                     lock = Some(self.acquire_lock()?);
                 }
                 // An earlier process may still have a transaction open.

@@ -14,7 +14,7 @@ use clap::Args;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::events::{self, JsonEventEncoder};
-use kafkarium_cluster::live::{BrokerHostEvent, BrokerOrHostEvent, ClusterStartError, LiveCluster};
+use kafkarium_cluster::live::{BrokerOrHostEvent, ClusterStartError, HostHistoryEvent, LiveCluster};
 use kafkarium_cluster::options::ClusterOptions;
 use kafkarium_cluster::player::lesson_racks;
 use kafkarium_http::HttpServer;
@@ -56,14 +56,14 @@ pub struct ServeArgs {
 }
 
 /// A running cluster and the socket for its commands.
-pub struct HostedCluster {
+pub struct LiveClusterWithServers {
     pub cluster: LiveCluster,
     http_server: Option<HttpServer>,
     registry: Option<HttpServer>,
     _control: ControlSocketServer,
 }
 
-impl HostedCluster {
+impl LiveClusterWithServers {
     /// Where HTTP is answered, if it is.
     pub fn http_url(&self) -> Option<String> {
         self.http_server.as_ref().map(HttpServer::url)
@@ -99,7 +99,7 @@ impl HostedCluster {
 ///
 /// # Errors
 /// If a port or the data are taken, or a setting is wrong: each with what the user can do.
-pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<HostedCluster, CliError> {
+pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<LiveClusterWithServers, CliError> {
     let (listener, registry_listener) = (args.http.bind()?, args.registry.bind(&args.http)?);
     let mut data = DataDir::open(&options.data_location).map_err(CliError::from)?;
     let socket = args.socket.clone().unwrap_or_else(|| data.default_socket_path());
@@ -114,7 +114,7 @@ pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<
         .inspect_err(|_| cluster.shut_down())?;
     let registry = registry_listener.map(|listener| listener.serve_registry(&cluster)).transpose();
     let registry = registry.inspect_err(|_| cluster.shut_down())?;
-    Ok(HostedCluster { cluster, http_server, registry, _control: control })
+    Ok(LiveClusterWithServers { cluster, http_server, registry, _control: control })
 }
 
 /// Listens for the commands of other processes.
@@ -291,7 +291,7 @@ impl EventPrinter<'_> {
                 }
             }
             *last_event = event.number;
-            if let BrokerOrHostEvent::Host(BrokerHostEvent::Warning { text }) = &event.kind {
+            if let BrokerOrHostEvent::Host(HostHistoryEvent::Warning { text }) = &event.kind {
                 output::print_notice(&format!("kafkarium: warning: {text}"));
             }
             if let Some(line) = line {

@@ -4,7 +4,7 @@ use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::host::LiveClusterArgs;
 use super::ready_file::ReadyFile;
-use super::serve::HostedCluster;
+use super::serve::LiveClusterWithServers;
 use super::signals::register_shutdown_flag;
 use super::{output, ports, replay, serve};
 use clap::Args;
@@ -65,7 +65,7 @@ pub struct UpArgs {
 
 /// Creates the users of a secured cluster, and writes the ready file, beside the console when the brokers serve: they may take long to recover their
 /// logs, or have a slow clock.
-fn announce_when_ready(hosted: &HostedCluster, ready: Option<&ReadyFile>, stopped: &Receiver<()>) {
+fn announce_when_ready(hosted: &LiveClusterWithServers, ready: Option<&ReadyFile>, stopped: &Receiver<()>) {
     let cluster = &hosted.cluster;
     while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         if cluster.wait_ready(Duration::ZERO).err().is_none_or(|error| error.has_serving_brokers()) {

@@ -11,7 +11,7 @@ use super::remote_args::AdminCommandArgs;
 use clap::{Subcommand, ValueEnum};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
-use kafkarium_command::{Command, ScramUserCommand, UserAccountCommand};
+use kafkarium_command::{Command, ScramUserCommand, UserLoginFaultCommand};
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_observer::view::NewScramCredential;
 use std::io::{IsTerminal, Read};
@@ -90,7 +90,7 @@ impl UsersArgs {
             UsersSubcommand::Spoken(verb) => {
                 return self
                     .cluster
-                    .execute_command(&Command::User(UserAccountCommand::Scram(verb.clone())), self.output);
+                    .execute_command(&Command::User(UserLoginFaultCommand::Scram(verb.clone())), self.output);
             }
             UsersSubcommand::Add { name, password_file, mechanism, iterations } => {
                 (name, password_file, mechanism, iterations)

@@ -1,7 +1,7 @@
 //! One admin request and its response, repeated while the error is retriable.
 
 use crate::{
-    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, OutgoingClientRequest, RequestTarget,
+    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, OutgoingClientRequest,
 };
 use kafkarium_protocol::codec::{Request, Response};
 
@@ -14,7 +14,7 @@ const TIMEOUT_MS: u64 = 10_000;
 #[derive(Debug, Clone)]
 pub struct RetryingAdminRequest {
     request: Request,
-    to: RequestTarget,
+    to: DestinationBroker,
     deadline_ms: u64,
     not_before_ms: u64,
     call: u64,
@@ -25,7 +25,7 @@ pub struct RetryingAdminRequest {
 
 impl RetryingAdminRequest {
     /// A request that is repeated until a moment.
-    pub fn new(to: RequestTarget, request: Request, deadline_ms: u64) -> RetryingAdminRequest {
+    pub fn new(to: DestinationBroker, request: Request, deadline_ms: u64) -> RetryingAdminRequest {
         RetryingAdminRequest { request, to, deadline_ms, not_before_ms: 0, call: 0, is_in_flight: false, outcome: None }
     }
 }

@@ -91,18 +91,18 @@ pub fn is_error_header(name: &str) -> bool {
 
 /// The processed records of a partition, also if earlier ones are missing: an offset, and ranges after it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ProcessedOffsets {
+pub struct ResentDeadLetterOffsets {
     /// All records before this offset are processed.
     pub before: i64,
     /// The first offset of each range, and the offset after it; in order, with a gap before each.
     ranges: Vec<(i64, i64)>,
 }
 
-impl ProcessedOffsets {
+impl ResentDeadLetterOffsets {
     /// Everything before an offset, and the ranges in commit metadata; `None` if the text is other metadata.
-    pub fn new(before: i64, metadata: &str) -> Option<ProcessedOffsets> {
+    pub fn new(before: i64, metadata: &str) -> Option<ResentDeadLetterOffsets> {
         let Some(metadata) = metadata.strip_prefix(METADATA_PREFIX) else {
-            return metadata.is_empty().then(|| ProcessedOffsets::all_before(before));
+            return metadata.is_empty().then(|| ResentDeadLetterOffsets::all_before(before));
         };
         let number = |text: &str| i64::from_str_radix(text, 16).ok().filter(|number| *number >= 0);
         let (mut end, mut ranges) = (before, Vec::new());
@@ -112,11 +112,11 @@ impl ProcessedOffsets {
             end = first.checked_add(number(length)?)?;
             ranges.push((first, end));
         }
-        Some(ProcessedOffsets { before, ranges })
+        Some(ResentDeadLetterOffsets { before, ranges })
     }
 
-    fn all_before(before: i64) -> ProcessedOffsets {
-        ProcessedOffsets { before, ranges: Vec::new() }
+    fn all_before(before: i64) -> ResentDeadLetterOffsets {
+        ResentDeadLetterOffsets { before, ranges: Vec::new() }
     }
 
     /// Whether the record at this offset was processed.
@@ -143,7 +143,7 @@ impl ProcessedOffsets {
         }
     }
 
-    /// The metadata for the committed offset, for [`ProcessedOffsets::new`].
+    /// The metadata for the committed offset, for [`ResentDeadLetterOffsets::new`].
     pub fn to_metadata(&self) -> String {
         if self.ranges.is_empty() {
             return String::new();
@@ -219,14 +219,14 @@ mod tests {
             before in 0..20_i64,
             ranges in proptest::collection::vec((0..80_i64, 0..6_i64), 0..20),
         ) {
-            let (mut done, mut plain) = (ProcessedOffsets::all_before(before), (0..before).collect::<BTreeSet<i64>>());
+            let (mut done, mut plain) = (ResentDeadLetterOffsets::all_before(before), (0..before).collect::<BTreeSet<i64>>());
             for (first, length) in ranges {
                 done.add_range(first, first + length);
                 plain.extend(first..first + length);
                 let known: BTreeSet<i64> = (0..100).filter(|offset| done.contains(*offset)).collect();
                 prop_assert_eq!(&known, &plain);
                 prop_assert!(!done.contains(done.before), "the offset is the first that is not");
-                prop_assert_eq!(ProcessedOffsets::new(done.before, &done.to_metadata()), Some(done.clone()));
+                prop_assert_eq!(ResentDeadLetterOffsets::new(done.before, &done.to_metadata()), Some(done.clone()));
             }
         }
     }
@@ -234,7 +234,7 @@ mod tests {
     #[test]
     fn foreign_commit_metadata_is_not_read() {
         for metadata in ["hello", "kafkarium-done-1 5", "kafkarium-done-1 x,1", "kafkarium-done-1 1,-1"] {
-            assert_eq!(ProcessedOffsets::new(5, metadata), None, "{metadata}");
+            assert_eq!(ResentDeadLetterOffsets::new(5, metadata), None, "{metadata}");
         }
     }
 }

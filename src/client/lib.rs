@@ -30,7 +30,7 @@ use std::collections::BTreeMap;
 
 /// The receiver of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RequestTarget {
+pub enum DestinationBroker {
     /// Any broker that responds.
     Any,
     /// This one.
@@ -46,7 +46,7 @@ pub struct OutgoingClientRequest {
     /// Its id, which the state machine never repeats.
     pub id: u64,
     /// The receiver.
-    pub to: RequestTarget,
+    pub to: DestinationBroker,
     pub request: Request,
     /// How long to wait for the response, in milliseconds.
     pub timeout_ms: u64,
@@ -70,7 +70,7 @@ pub struct ClientStateMachineOutput {
     pub requests: Vec<OutgoingClientRequest>,
     /// When its next timer expires, in milliseconds of the driver's clock.
     pub wake_at_ms: Option<u64>,
-    /// Brokers with new addresses, for [`RequestTarget::Broker`].
+    /// Brokers with new addresses, for [`DestinationBroker::Broker`].
     pub addresses: Vec<(BrokerId, String, u16)>,
 }
 
@@ -98,7 +98,7 @@ impl<P> InFlightRequests<P> {
     fn send(
         &mut self,
         output: &mut ClientStateMachineOutput,
-        to: RequestTarget,
+        to: DestinationBroker,
         request: Request,
         timeout_ms: u64,
         purpose: Option<P>,

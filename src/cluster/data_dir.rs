@@ -103,7 +103,7 @@ impl DataDirLockOwner {
 }
 
 #[derive(Serialize, Deserialize)]
-struct DataDirMarker {
+struct DataDirFormatFile {
     format: u32,
     /// The program's version.
     #[serde(default)]
@@ -255,8 +255,8 @@ impl Drop for DataDir {
 
 fn check_marker(folder: &Path) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
-    match durable_file::read_json_or_backup::<DataDirMarker>(&path) {
-        Ok(Some(DataDirMarker { format, written_by })) if format > JBOD_FORMAT => {
+    match durable_file::read_json_or_backup::<DataDirFormatFile>(&path) {
+        Ok(Some(DataDirFormatFile { format, written_by })) if format > JBOD_FORMAT => {
             Err(DataDirError::NewerFormat { folder: folder.to_owned(), format, written_by })
         }
         Ok(Some(_)) => Ok(()),
@@ -283,7 +283,8 @@ fn has_foreign_files(folder: &Path) -> Result<bool, DataDirError> {
 /// Marks a folder with its layout, unless it is. With several log directories, or if there are some, the mark never falls.
 fn ensure_marker(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
-    let known = durable_file::read_json_or_backup::<DataDirMarker>(&path).ok().flatten().map(|marker| marker.format);
+    let known =
+        durable_file::read_json_or_backup::<DataDirFormatFile>(&path).ok().flatten().map(|marker| marker.format);
     let has_log_dirs = has_log_dirs || known == Some(JBOD_FORMAT) || known.is_none() && has_multiple_log_dirs(folder);
     let format = if has_log_dirs { JBOD_FORMAT } else { FORMAT };
     if known == Some(format) && durable_file::matches_backup(&path) {
@@ -294,7 +295,7 @@ fn ensure_marker(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> 
 
 fn write_marker(folder: &Path, format: u32) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
-    let marker = DataDirMarker { format, written_by: Some(env!("CARGO_PKG_VERSION").to_owned()) };
+    let marker = DataDirFormatFile { format, written_by: Some(env!("CARGO_PKG_VERSION").to_owned()) };
     durable_file::write_json_with_backup(&path, &marker).map_err(io_error_mapper(&path))
 }
 
@@ -457,7 +458,7 @@ mod tests {
         assert!(matches!(in_folder(temporary.path()), Err(DataDirError::ForeignFiles { .. })));
         fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
         drop(in_folder(temporary.path()).expect("ours"));
-        let marker = durable_file::read_json_or_backup::<DataDirMarker>(&temporary.path().join(MARKER_FILE))
+        let marker = durable_file::read_json_or_backup::<DataDirFormatFile>(&temporary.path().join(MARKER_FILE))
             .expect("readable")
             .expect("written anew");
         assert_eq!(marker.format, FORMAT);
@@ -476,7 +477,7 @@ mod tests {
     fn only_several_log_directories_raise_the_mark_and_a_reset_lowers_it() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         let format = || {
-            durable_file::read_json_or_backup::<DataDirMarker>(&temporary.path().join(MARKER_FILE))
+            durable_file::read_json_or_backup::<DataDirFormatFile>(&temporary.path().join(MARKER_FILE))
                 .ok()
                 .flatten()
                 .map(|marker| marker.format)

@@ -12,8 +12,8 @@ use kafkarium_observer::observation::Observer;
 use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, HostCapabilities, PredictedCommandEffect,
-    TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewTimeMode, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, HostCapabilities, PredictedCommandEffect, SubmittedCommandId,
+    TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::sync::Arc;
 
@@ -40,9 +40,9 @@ impl PlaybackBackend {
         PlaybackBackend { recorder, present, commands: commands.collect(), last_id: 0, replies: Vec::new() }
     }
 
-    fn reject_command(&mut self, line: &str) -> ConsoleCommandId {
+    fn reject_command(&mut self, line: &str) -> SubmittedCommandId {
         self.last_id += 1;
-        let (id, reason) = (ConsoleCommandId(self.last_id), READ_ONLY_ERROR.to_owned());
+        let (id, reason) = (SubmittedCommandId(self.last_id), READ_ONLY_ERROR.to_owned());
         let outcome = ConsoleCommandOutcome::Failed { reason, hint: String::new() };
         self.replies.push(ConsoleCommandReply { id, line: line.to_owned(), outcome });
         id
@@ -61,11 +61,11 @@ impl ConsoleBackend for PlaybackBackend {
         Arc::new(view)
     }
 
-    fn poll_change(&mut self) -> ViewUpdateKind {
+    fn poll_change(&mut self) -> ViewChangeLevel {
         self.present.change_since_last_view()
     }
 
-    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
+    fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
         self.reject_command(line)
     }
 
@@ -93,7 +93,7 @@ impl ConsoleBackend for PlaybackBackend {
         self.present.topic_summaries(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         self.reject_command(&format!("produce {}", draft.topic))
     }
 

@@ -7,7 +7,7 @@
 //! Not here: commands (each host's `execute`), and the view (`observation`).
 
 use kafkarium_command::{Command, ConsoleCommandOutcome, ProduceFormInput, Reply, execute_line};
-use kafkarium_observer::view::{ConsoleCommandId, ConsoleCommandReply, SqlQueryState, TailId, TopicTailRequest};
+use kafkarium_observer::view::{ConsoleCommandReply, SqlQueryState, SubmittedCommandId, TailId, TopicTailRequest};
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_sql::system_tables::EventRowsFn;
 use kafkarium_workload::WorkloadTasks;
@@ -45,13 +45,13 @@ pub(super) struct ConsoleClientTasks {
 }
 
 impl ConsoleClientTasks {
-    fn next_id(&mut self) -> ConsoleCommandId {
+    fn next_id(&mut self) -> SubmittedCommandId {
         self.last_id += 1;
-        ConsoleCommandId(self.last_id)
+        SubmittedCommandId(self.last_id)
     }
 
     /// Replies to a line at once.
-    pub(super) fn reply_now(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> ConsoleCommandId {
+    pub(super) fn reply_now(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> SubmittedCommandId {
         let id = self.next_id();
         drop(self.replies.0.send(ConsoleCommandReply { id, line: line.to_owned(), outcome }));
         id
@@ -62,7 +62,7 @@ impl ConsoleClientTasks {
         &mut self,
         line: &str,
         work: impl FnOnce() -> ConsoleCommandOutcome + Send + 'static,
-    ) -> ConsoleCommandId {
+    ) -> SubmittedCommandId {
         let (id, sender, owned_line) = (self.next_id(), self.replies.0.clone(), line.to_owned());
         let thread = Builder::new().name("command".to_owned()).spawn(move || {
             let outcome = work();
@@ -82,7 +82,7 @@ impl ConsoleClientTasks {
         workload: &WorkloadTasks,
         draft: &ProduceFormInput,
         error: Option<String>,
-    ) -> ConsoleCommandId {
+    ) -> SubmittedCommandId {
         let line = format!("produce {}", draft.topic);
         if let Some(reason) = error {
             return self.reply_now(&line, ConsoleCommandOutcome::Failed { reason, hint: String::new() });

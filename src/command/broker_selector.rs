@@ -5,7 +5,7 @@
 //!
 //! Not here: the broker at this moment, which the host finds when the command runs.
 
-use super::values::{LinkSelector, PartitionArg, RackSelector, join_ids, parse_broker_id, split_rack};
+use super::values::{LinkSelector, PartitionArg, RackBrokersArg, join_ids, parse_broker_id, split_rack};
 use super::{BrokerCommand, ClockSkewCommand, Command, DiskFaultCommand, LinkFaultCommand};
 use kafkarium_protocol::ids::BrokerId;
 use std::fmt;
@@ -23,7 +23,7 @@ pub enum BrokerSelector {
     /// `coordinator of GROUP`: its coordinator when the command runs.
     CoordinatorOf(String),
     /// `rack a`, `outside rack a`.
-    Rack(RackSelector),
+    Rack(RackBrokersArg),
     /// `killed`: every broker that does not run, however it went down.
     Killed,
 }

@@ -7,7 +7,7 @@
 
 use super::display::CommandLine;
 use super::reply::Reply;
-use super::subcommands::{ConsumeOptions, GroupProtocol};
+use super::subcommands::{ConsumeOptions, GroupProtocolArg};
 use super::values::RecordRate;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand, ValueEnum};
 use serde_json::json;
@@ -191,7 +191,7 @@ impl BackgroundConsumerSpec {
     pub fn started_message(&self) -> String {
         let group = self.consume.membership.group.as_deref().unwrap_or_default();
         let (name, topic) = (&self.name, &self.consume.topic);
-        let kind = if self.consume.membership.protocol == GroupProtocol::Share { "share group" } else { "group" };
+        let kind = if self.consume.membership.protocol == GroupProtocolArg::Share { "share group" } else { "group" };
         format!("{name} reads {topic} in the {kind} {group}; `consume stop {name}` ends it")
     }
 }

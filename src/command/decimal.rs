@@ -63,7 +63,7 @@ impl Decimal {
             return signs;
         }
         let longest = one.count.max(two.count);
-        let filled = |digits: &DecimalLiteralDigits<'_>| {
+        let filled = |digits: &DecimalSignificantDigits<'_>| {
             digits.significant_digits().chain(std::iter::repeat(b'0')).take(longest).collect::<Vec<u8>>()
         };
         let sizes = one.first_exponent.cmp(&two.first_exponent).then_with(|| filled(&one).cmp(&filled(&two)));
@@ -74,7 +74,7 @@ impl Decimal {
     pub fn is_multiple_of(&self, step: &Decimal) -> Option<bool> {
         let (value, step) = (self.split_digits(), step.split_digits());
         let lowest = value.last_digit_exponent().min(step.last_digit_exponent());
-        let scaled = |digits: &DecimalLiteralDigits<'_>| {
+        let scaled = |digits: &DecimalSignificantDigits<'_>| {
             let zeros = u32::try_from(digits.last_digit_exponent().checked_sub(lowest)?).ok()?;
             let value = digits
                 .significant_digits()
@@ -84,7 +84,7 @@ impl Decimal {
         Some(value.count == 0 || scaled(&value)?.checked_rem(scaled(&step)?)? == 0)
     }
 
-    fn split_digits(&self) -> DecimalLiteralDigits<'_> {
+    fn split_digits(&self) -> DecimalSignificantDigits<'_> {
         let (is_negative, text) = self.0.strip_prefix('-').map_or((false, &*self.0), |text| (true, text));
         let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
         // An exponent beyond 64 bits is as good as the largest one.
@@ -94,7 +94,7 @@ impl Decimal {
         let zeros = integer.bytes().chain(fraction.bytes()).take_while(|digit| *digit == b'0').count();
         let count = integer.len() + fraction.len() - zeros;
         let places = |count: usize| i64::try_from(count).expect("no text is so long");
-        DecimalLiteralDigits {
+        DecimalSignificantDigits {
             is_negative,
             integer,
             fraction,
@@ -106,7 +106,7 @@ impl Decimal {
 }
 
 /// The significant digits of a [`Decimal`], with their sign and exponent.
-struct DecimalLiteralDigits<'a> {
+struct DecimalSignificantDigits<'a> {
     is_negative: bool,
     integer: &'a str,
     fraction: &'a str,
@@ -117,7 +117,7 @@ struct DecimalLiteralDigits<'a> {
     first_exponent: i64,
 }
 
-impl DecimalLiteralDigits<'_> {
+impl DecimalSignificantDigits<'_> {
     fn significant_digits(&self) -> impl Iterator<Item = u8> {
         self.integer.bytes().chain(self.fraction.bytes()).skip(self.zeros)
     }

@@ -6,9 +6,9 @@
 
 use super::subcommands::{
     AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConsumeOptions, DiskFaultCommand,
-    DropMessageCommand, ElectCommand, GroupCommand, GroupMembershipArgs, GroupProtocol, InFlightMessageCommand,
-    LinkFaultCommand, OnOff, ProduceCommand, ProduceCommandArgs, QuorumCommand, ReassignCommand, ReassignOptions,
-    TopicCommand, TransactionCommand,
+    DropMessageCommand, ElectCommand, GroupCommand, GroupMembershipArgs, GroupProtocolArg, InFlightMessageCommand,
+    LinkFaultCommand, OnOff, ProduceOrStopCommand, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
+    ReassignOptions, TopicCommand, TransactionCommand,
 };
 use super::values::{KeyValueArg, LinkSelector, format_duration_arg};
 use super::{ClientLibrary, Command, ConsoleCommand, PartitionArg, values};
@@ -168,10 +168,10 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Acl(command) => command.to_line(),
         Command::Quota(command) => command.to_line(),
         Command::Quorum(QuorumCommand::Describe) => CommandLine::new("quorum describe"),
-        Command::Produce(ProduceCommand::Stop { name }) => {
+        Command::Produce(ProduceOrStopCommand::Stop { name }) => {
             with_optional_arg(CommandLine::new("produce stop"), name.as_deref())
         }
-        Command::Produce(ProduceCommand::Records(records)) => produce_command_line(records),
+        Command::Produce(ProduceOrStopCommand::Records(records)) => produce_command_line(records),
         Command::Consume(command) => command.to_line(),
         Command::Wait { predicate, within } => {
             CommandLine::new("wait").with_words(predicate).flag("--within", format_duration_arg(*within))
@@ -340,8 +340,8 @@ fn config_command_line(command: &ConfigCommand) -> CommandLine {
     }
 }
 
-fn produce_command_line(records: &ProduceCommandArgs) -> CommandLine {
-    let ProduceCommandArgs {
+fn produce_command_line(records: &ProduceRecordsCommandArgs) -> CommandLine {
+    let ProduceRecordsCommandArgs {
         topic,
         value,
         tombstone,
@@ -397,10 +397,10 @@ pub(super) fn consume_command_line(command: &ConsumeOptions) -> CommandLine {
         AutoOffsetReset::None => Some("none"),
     };
     let protocol = match protocol {
-        GroupProtocol::Classic => None,
-        GroupProtocol::Cooperative => Some("cooperative"),
-        GroupProtocol::Consumer => Some("consumer"),
-        GroupProtocol::Share => Some("share"),
+        GroupProtocolArg::Classic => None,
+        GroupProtocolArg::Cooperative => Some("cooperative"),
+        GroupProtocolArg::Consumer => Some("consumer"),
+        GroupProtocolArg::Share => Some("share"),
     };
     let session_timeout = (*session_timeout != GroupMembershipArgs::SESSION_TIMEOUT)
         .then(|| values::format_duration_arg(*session_timeout));

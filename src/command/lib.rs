@@ -48,24 +48,24 @@ pub use documentation::{ArgumentDoc, CommandDoc};
 pub use help::{add_help_texts, build_grammar, command_docs};
 pub use json_reply::{CommandReplyJson, execute_line};
 pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
-pub use pipeline_records::PipelineRecordsArgs;
+pub use pipeline_records::ShowPipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
 pub use records::{Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, decode_byte_escapes};
 pub use reply::{ConsoleCommandOutcome, Reply};
-pub use security::{CertCommand, UserAccountCommand};
+pub use security::{CertCommand, UserLoginFaultCommand};
 pub use subcommands::{
-    ApiMessageSelector, AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConfigEntity,
-    ConsumeOptions, DiskFaultCommand, DropMessageCommand, ElectCommand, GroupCommand, GroupMembershipArgs,
-    GroupProtocol, InFlightMessageCommand, LinkFaultCommand, OnOff, ProduceCommand, ProduceCommandArgs,
-    ProduceLoadOptions, QuorumCommand, ReassignCommand, ReassignOptions, RequestOrResponse, RunCommandDuration,
-    TopicCommand, TransactionCommand, parse_acks,
+    ApiMessageSelector, AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand,
+    ConfigResourceArg, ConsumeOptions, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection, ElectCommand,
+    GroupCommand, GroupMembershipArgs, GroupProtocolArg, InFlightMessageCommand, LinkFaultCommand, OnOff,
+    ProduceLoadOptions, ProduceOrStopCommand, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
+    ReassignOptions, RunCommandDuration, TopicCommand, TransactionCommand, parse_acks,
 };
 pub use values::PartitionArg;
 
 use clap::Subcommand;
 use kafkarium_engine::controller::secrets;
 use std::time::Duration;
-use values::{MessageApiName, MutantArg, SpeedFactor};
+use values::{ApiNameArg, MutantArg, SpeedFactor};
 
 /// The topics of the demo workload, with their numbers of partitions.
 pub const DEMO_TOPICS: [(&str, i32); 3] = [("clicks", 4), ("orders", 6), ("payments", 4)];
@@ -180,7 +180,7 @@ pub enum Command {
     Break {
         /// The API; without it, --off removes every breakpoint
         #[arg(value_name = "API", required_unless_present = "off")]
-        api: Option<MessageApiName>,
+        api: Option<ApiNameArg>,
         /// Remove the breakpoint
         #[arg(long)]
         off: bool,
@@ -196,7 +196,7 @@ pub enum Command {
     Cert(CertCommand),
     /// List, remove and lock users, or change their passwords
     #[command(subcommand, visible_alias = "users")]
-    User(UserAccountCommand),
+    User(UserLoginFaultCommand),
     /// Bring back a bug from Kafka's history in a simulated cluster
     Plant {
         /// The bug, as `kafkarium sim --mutants` lists it; `none` removes it
@@ -265,7 +265,7 @@ pub enum Command {
     #[command(subcommand, visible_alias = "quotas")]
     Quota(QuotaCommand),
     /// Write records, once or at a steady rate
-    Produce(ProduceCommand),
+    Produce(ProduceOrStopCommand),
     /// Read records, once or as a member of a consumer group
     Consume(ConsumeCommand),
     /// Start the demo workload: producers, and a group of two consumers
@@ -283,7 +283,7 @@ pub enum Command {
         name: Option<String>,
         /// Which of its records.
         #[command(flatten)]
-        tapping: PipelineRecordsArgs,
+        tapping: ShowPipelineRecordsArgs,
     },
     /// Wait until a condition is true
     Wait {
@@ -350,7 +350,7 @@ impl Command {
             | Command::Spread { .. }
             | Command::Elect(_)
             | Command::Wait { .. } => true,
-            Command::Produce(produce) => !matches!(produce, ProduceCommand::Stop { .. }),
+            Command::Produce(produce) => !matches!(produce, ProduceOrStopCommand::Stop { .. }),
             Command::Topic(topic) => !matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),
             Command::Config(config) => matches!(config, ConfigCommand::Alter { .. }),
             Command::Reassign(reassign) => !matches!(reassign, ReassignCommand::List),
@@ -372,7 +372,7 @@ impl Command {
             Command::Transaction(transaction) => !matches!(transaction, TransactionCommand::Abort { .. }),
             Command::Group(group) => !group.is_mutating(),
             Command::Acl(acl) => !acl.is_mutating(),
-            Command::User(user) => matches!(user, UserAccountCommand::Scram(ScramUserCommand::List)),
+            Command::User(user) => matches!(user, UserLoginFaultCommand::Scram(ScramUserCommand::List)),
             Command::Quota(quota) => matches!(quota, QuotaCommand::List),
             _ => false,
         }
@@ -400,7 +400,7 @@ impl Command {
             Command::Transaction(transaction) => matches!(transaction, TransactionCommand::Abort { .. }),
             // Clients that work today may be refused from then on.
             Command::Acl(acl) => matches!(acl, AclCommand::Remove(_)),
-            Command::User(user) => matches!(user, UserAccountCommand::Scram(ScramUserCommand::Remove { .. })),
+            Command::User(user) => matches!(user, UserLoginFaultCommand::Scram(ScramUserCommand::Remove { .. })),
             Command::Quota(quota) => matches!(quota, QuotaCommand::Remove { .. }),
             _ => false,
         }
@@ -429,7 +429,7 @@ impl Command {
     /// The command with the values of a broker's secret settings hidden, for output and storage.
     pub fn redacted(mut self) -> Command {
         if let Command::Config(ConfigCommand::Alter {
-            entity: ConfigEntity::Broker(_) | ConfigEntity::Brokers,
+            entity: ConfigResourceArg::Broker(_) | ConfigResourceArg::Brokers,
             set,
             ..
         }) = &mut self
@@ -495,14 +495,14 @@ impl Command {
                 let skew = values::SkewMillis { millis: 0 };
                 Some(Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers: brokers.clone(), skew })))
             }
-            Command::Produce(ProduceCommand::Records(ProduceCommandArgs { topic, load, .. }))
+            Command::Produce(ProduceOrStopCommand::Records(ProduceRecordsCommandArgs { topic, load, .. }))
                 if load.rate.is_some() =>
             {
                 let name = load.name.clone().unwrap_or_else(|| topic.clone());
-                Some(Command::Produce(ProduceCommand::Stop { name: Some(name) }))
+                Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) }))
             }
             Command::Consume(consume) => consume.undo_command().map(Command::Consume),
-            Command::Demo => Some(Command::Produce(ProduceCommand::Stop { name: Some("demo".to_owned()) })),
+            Command::Demo => Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some("demo".to_owned()) })),
             Command::Cert(cert) => cert.undo_command().map(Command::Cert),
             Command::User(user) => user.undo_command().map(Command::User),
             Command::Plant { bug: MutantArg(Some(_)) } => Some(Command::Plant { bug: MutantArg(None) }),

@@ -9,8 +9,8 @@ use super::access::{AclResource, AclResourceFilter};
 use super::broker_selector::BrokerSelector;
 use super::predicate::ClusterPredicate;
 use super::subcommands::{
-    ApiMessageSelector, ClockSkewArgs, ConfigEntity, ProduceCommand, ProduceCommandArgs, RequestOrResponse,
-    RunCommandDuration,
+    ApiMessageSelector, ClockSkewArgs, ConfigResourceArg, DroppedMessageDirection, ProduceOrStopCommand,
+    ProduceRecordsCommandArgs, RunCommandDuration,
 };
 use super::values::{ApiKeyArg, LinkSelector, SkewMillis, format_duration_arg, parse_broker_id, parse_duration};
 use clap::error::ErrorKind;
@@ -66,7 +66,7 @@ impl_multiword_arg!(
 );
 impl_multiword_arg!(ApiMessageSelector, "traffic", "MESSAGE", "response of Produce, request of AlterPartition");
 impl_multiword_arg!(
-    ConfigEntity,
+    ConfigResourceArg,
     "entity",
     "ENTITY",
     "topic orders, group billing, broker 2, brokers (the default for all brokers), or client-metrics kafkarium"
@@ -122,8 +122,8 @@ impl FromStr for ApiMessageSelector {
             return Err(format!("`{text}` is not a message: write response of Produce"));
         };
         let direction = match *direction {
-            "request" => RequestOrResponse::Request,
-            "response" => RequestOrResponse::Response,
+            "request" => DroppedMessageDirection::Request,
+            "response" => DroppedMessageDirection::Response,
             other => return Err(format!("`{other}` of {api}: write request or response")),
         };
         Ok(ApiMessageSelector { direction, api: api.parse::<ApiKeyArg>()? })
@@ -133,22 +133,22 @@ impl FromStr for ApiMessageSelector {
 impl fmt::Display for ApiMessageSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let direction = match self.direction {
-            RequestOrResponse::Request => "request",
-            RequestOrResponse::Response => "response",
+            DroppedMessageDirection::Request => "request",
+            DroppedMessageDirection::Response => "response",
         };
         write!(f, "{direction} of {}", self.api)
     }
 }
 
-impl FromStr for ConfigEntity {
+impl FromStr for ConfigResourceArg {
     type Err = String;
-    fn from_str(text: &str) -> Result<ConfigEntity, String> {
+    fn from_str(text: &str) -> Result<ConfigResourceArg, String> {
         match text.split_whitespace().collect::<Vec<_>>().as_slice() {
-            ["topic", name] => Ok(ConfigEntity::Topic((*name).to_owned())),
-            ["group", name] => Ok(ConfigEntity::Group((*name).to_owned())),
-            ["client-metrics", name] => Ok(ConfigEntity::ClientMetrics((*name).to_owned())),
-            ["broker", id] => parse_broker_id(id).map(ConfigEntity::Broker),
-            ["brokers"] => Ok(ConfigEntity::Brokers),
+            ["topic", name] => Ok(ConfigResourceArg::Topic((*name).to_owned())),
+            ["group", name] => Ok(ConfigResourceArg::Group((*name).to_owned())),
+            ["client-metrics", name] => Ok(ConfigResourceArg::ClientMetrics((*name).to_owned())),
+            ["broker", id] => parse_broker_id(id).map(ConfigResourceArg::Broker),
+            ["brokers"] => Ok(ConfigResourceArg::Brokers),
             _ => Err(format!(
                 "`{text}` has no settings: write topic orders, group billing, broker 2, brokers or client-metrics NAME"
             )),
@@ -156,14 +156,14 @@ impl FromStr for ConfigEntity {
     }
 }
 
-impl fmt::Display for ConfigEntity {
+impl fmt::Display for ConfigResourceArg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ConfigEntity::Topic(name) => write!(f, "topic {name}"),
-            ConfigEntity::Group(name) => write!(f, "group {name}"),
-            ConfigEntity::ClientMetrics(name) => write!(f, "client-metrics {name}"),
-            ConfigEntity::Broker(id) => write!(f, "broker {id}"),
-            ConfigEntity::Brokers => f.write_str("brokers"),
+            ConfigResourceArg::Topic(name) => write!(f, "topic {name}"),
+            ConfigResourceArg::Group(name) => write!(f, "group {name}"),
+            ConfigResourceArg::ClientMetrics(name) => write!(f, "client-metrics {name}"),
+            ConfigResourceArg::Broker(id) => write!(f, "broker {id}"),
+            ConfigResourceArg::Brokers => f.write_str("brokers"),
         }
     }
 }
@@ -207,27 +207,27 @@ enum ProduceSubcommand {
     },
 }
 
-impl Args for ProduceCommand {
+impl Args for ProduceOrStopCommand {
     fn augment_args(command: Command) -> Command {
-        ProduceSubcommand::augment_subcommands(ProduceCommandArgs::augment_args(command))
+        ProduceSubcommand::augment_subcommands(ProduceRecordsCommandArgs::augment_args(command))
             .args_conflicts_with_subcommands(true)
             .subcommand_negates_reqs(true)
     }
     fn augment_args_for_update(command: Command) -> Command {
-        ProduceCommand::augment_args(command)
+        ProduceOrStopCommand::augment_args(command)
     }
 }
 
-impl FromArgMatches for ProduceCommand {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<ProduceCommand, Error> {
+impl FromArgMatches for ProduceOrStopCommand {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<ProduceOrStopCommand, Error> {
         if matches.subcommand_name().is_none() {
-            return ProduceCommandArgs::from_arg_matches(matches).map(ProduceCommand::Records);
+            return ProduceRecordsCommandArgs::from_arg_matches(matches).map(ProduceOrStopCommand::Records);
         }
         let ProduceSubcommand::Stop { name } = ProduceSubcommand::from_arg_matches(matches)?;
-        Ok(ProduceCommand::Stop { name })
+        Ok(ProduceOrStopCommand::Stop { name })
     }
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
-        *self = ProduceCommand::from_arg_matches(matches)?;
+        *self = ProduceOrStopCommand::from_arg_matches(matches)?;
         Ok(())
     }
 }

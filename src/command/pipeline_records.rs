@@ -8,7 +8,7 @@ const DEFAULT_MAX: usize = 20;
 
 /// The arguments of `pipelines APPLICATION --records`.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct PipelineRecordsArgs {
+pub struct ShowPipelineRecordsArgs {
     /// Show its last input and output records, paired by key
     #[arg(long, requires = "name")]
     pub records: bool,
@@ -23,13 +23,13 @@ pub struct PipelineRecordsArgs {
     pub max: usize,
 }
 
-impl Default for PipelineRecordsArgs {
-    fn default() -> PipelineRecordsArgs {
-        PipelineRecordsArgs { records: false, reads: Vec::new(), writes: Vec::new(), max: DEFAULT_MAX }
+impl Default for ShowPipelineRecordsArgs {
+    fn default() -> ShowPipelineRecordsArgs {
+        ShowPipelineRecordsArgs { records: false, reads: Vec::new(), writes: Vec::new(), max: DEFAULT_MAX }
     }
 }
 
-impl PipelineRecordsArgs {
+impl ShowPipelineRecordsArgs {
     pub(super) fn append_args(&self, line: CommandLine) -> CommandLine {
         if !self.records {
             return line;

@@ -1,7 +1,7 @@
 //! CONDITION, for `wait` and `expect`.
 //!
 //! Invariants: `FromStr` and `Display` are inverse. All hosts use the same evaluation ([`ClusterPredicate::evaluate_on`]) of a few
-//! values ([`PredicateValueSource`]). A condition on an unknown value is false, also with `!=`.
+//! values ([`ClusterPredicateValueSource`]). A condition on an unknown value is false, also with `!=`.
 //!
 //! Not here: waiting, and the source of the values.
 
@@ -173,7 +173,7 @@ impl GroupMetric {
         GroupMetric::NAMES.iter().find(|(_, metric)| *metric == self).expect("every metric has a name").0
     }
 
-    fn value_in(self, source: &GroupPredicateValues, cluster: &dyn PredicateValueSource) -> Option<i64> {
+    fn value_in(self, source: &GroupPredicateValues, cluster: &dyn ClusterPredicateValueSource) -> Option<i64> {
         let expired = |(partition, committed): &(PartitionArg, i64)| {
             Some((cluster.partition_metric(PartitionMetric::LogStartOffset, partition, None)? - committed).max(0))
         };
@@ -260,19 +260,19 @@ pub enum ReplicaListKind {
 
 /// What applications do with a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TopicAccessKind {
+pub enum PipelinePredicateDirection {
     /// `reads orders = billing,audit`.
     Read,
     /// `writes orders = shop`.
     Write,
 }
 
-impl TopicAccessKind {
-    const NAMES: [(&'static str, TopicAccessKind); 2] =
-        [("reads", TopicAccessKind::Read), ("writes", TopicAccessKind::Write)];
+impl PipelinePredicateDirection {
+    const NAMES: [(&'static str, PipelinePredicateDirection); 2] =
+        [("reads", PipelinePredicateDirection::Read), ("writes", PipelinePredicateDirection::Write)];
 
     fn name(self) -> &'static str {
-        TopicAccessKind::NAMES.iter().find(|(_, access)| *access == self).expect("each has a name").0
+        PipelinePredicateDirection::NAMES.iter().find(|(_, access)| *access == self).expect("each has a name").0
     }
 }
 
@@ -325,7 +325,7 @@ pub enum ClusterPredicate {
     Committed { group: String, partition: PartitionArg, comparison: ComparisonOp, value: i64 },
     /// `reads orders = billing,audit`: exactly these applications do.
     Applications {
-        access: TopicAccessKind,
+        access: PipelinePredicateDirection,
         topic: String,
         /// `!=` instead of `=`.
         negated: bool,
@@ -338,7 +338,7 @@ pub enum ClusterPredicate {
 
 /// The values of a cluster that predicates are evaluated on. `None` from a method means that the value is unknown (no
 /// such partition, no ledger).
-pub trait PredicateValueSource {
+pub trait ClusterPredicateValueSource {
     /// The leader of a partition; `Some(None)` if it has none.
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>>;
     /// The active controller.
@@ -353,7 +353,7 @@ pub trait PredicateValueSource {
         None
     }
     /// The applications that write or read a topic, by name; `None` if there is no such topic.
-    fn applications_using_topic(&self, _access: TopicAccessKind, _topic: &str) -> Option<Vec<String>> {
+    fn applications_using_topic(&self, _access: PipelinePredicateDirection, _topic: &str) -> Option<Vec<String>> {
         None
     }
 }
@@ -398,7 +398,7 @@ impl ClusterPredicate {
     }
 
     /// Evaluates the predicate on the current state of a cluster.
-    pub fn evaluate_on(&self, source: &dyn PredicateValueSource) -> PredicateResult {
+    pub fn evaluate_on(&self, source: &dyn ClusterPredicateValueSource) -> PredicateResult {
         match self {
             ClusterPredicate::Leader { partition, negated, broker } => {
                 let observed = source.leader(partition);
@@ -581,7 +581,11 @@ impl FromStr for ClusterPredicate {
                 phase: parse_group_state(value)?,
             }),
             [word @ ("reads" | "writes"), topic] => Ok(ClusterPredicate::Applications {
-                access: if *word == "reads" { TopicAccessKind::Read } else { TopicAccessKind::Write },
+                access: if *word == "reads" {
+                    PipelinePredicateDirection::Read
+                } else {
+                    PipelinePredicateDirection::Write
+                },
                 topic: (*topic).to_owned(),
                 negated: parse_negation(comparison, text).map_err(|error| error.replace("brokers", "applications"))?,
                 names: parse_names(value)?,

@@ -28,7 +28,7 @@ pub enum CertCommand {
 
 /// Verbs about the users of a secured cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum UserAccountCommand {
+pub enum UserLoginFaultCommand {
     /// Lock a user
     Lock {
         /// The user
@@ -78,34 +78,34 @@ impl CertCommand {
     }
 }
 
-impl UserAccountCommand {
+impl UserLoginFaultCommand {
     /// The user; empty: all of them.
     pub fn user_name(&self) -> &str {
         match self {
-            UserAccountCommand::Lock { name }
-            | UserAccountCommand::Password { name }
-            | UserAccountCommand::Restore { name }
-            | UserAccountCommand::Scram(ScramUserCommand::Remove { name }) => name,
-            UserAccountCommand::Scram(ScramUserCommand::List) => "",
+            UserLoginFaultCommand::Lock { name }
+            | UserLoginFaultCommand::Password { name }
+            | UserLoginFaultCommand::Restore { name }
+            | UserLoginFaultCommand::Scram(ScramUserCommand::Remove { name }) => name,
+            UserLoginFaultCommand::Scram(ScramUserCommand::List) => "",
         }
     }
 
     /// The command that reverts this one.
-    pub fn undo_command(&self) -> Option<UserAccountCommand> {
+    pub fn undo_command(&self) -> Option<UserLoginFaultCommand> {
         match self {
-            UserAccountCommand::Lock { name } | UserAccountCommand::Password { name } => {
-                Some(UserAccountCommand::Restore { name: name.clone() })
+            UserLoginFaultCommand::Lock { name } | UserLoginFaultCommand::Password { name } => {
+                Some(UserLoginFaultCommand::Restore { name: name.clone() })
             }
-            UserAccountCommand::Restore { .. } | UserAccountCommand::Scram(_) => None,
+            UserLoginFaultCommand::Restore { .. } | UserLoginFaultCommand::Scram(_) => None,
         }
     }
 
     pub(super) fn to_line(&self) -> CommandLine {
         let verb = match self {
-            UserAccountCommand::Lock { .. } => "user lock",
-            UserAccountCommand::Password { .. } => "user password",
-            UserAccountCommand::Restore { .. } => "user restore",
-            UserAccountCommand::Scram(command) => return command.to_line(),
+            UserLoginFaultCommand::Lock { .. } => "user lock",
+            UserLoginFaultCommand::Password { .. } => "user password",
+            UserLoginFaultCommand::Restore { .. } => "user restore",
+            UserLoginFaultCommand::Scram(command) => return command.to_line(),
         };
         CommandLine::new(verb).arg(self.user_name())
     }

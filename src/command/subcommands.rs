@@ -142,7 +142,7 @@ impl LinkFaultCommand {
 
 /// Selects the request or the response of an API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RequestOrResponse {
+pub enum DroppedMessageDirection {
     /// The request does not arrive.
     Request,
     /// The request is executed, and its response does not arrive.
@@ -153,7 +153,7 @@ pub enum RequestOrResponse {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ApiMessageSelector {
     /// Which half of the exchange.
-    pub direction: RequestOrResponse,
+    pub direction: DroppedMessageDirection,
     /// Of which request.
     pub api: ApiKeyArg,
 }
@@ -413,7 +413,7 @@ pub enum TopicCommand {
 
 /// What has settings: `topic orders`, `group billing`, `broker 2`, `brokers`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ConfigEntity {
+pub enum ConfigResourceArg {
     Topic(String),
     /// A consumer group (KIP-848).
     Group(String),
@@ -431,7 +431,7 @@ pub enum ConfigCommand {
     Describe {
         /// Whose.
         #[command(flatten)]
-        entity: ConfigEntity,
+        entity: ConfigResourceArg,
         /// Include defaults
         #[arg(long)]
         all: bool,
@@ -441,7 +441,7 @@ pub enum ConfigCommand {
     Alter {
         /// Whose.
         #[command(flatten)]
-        entity: ConfigEntity,
+        entity: ConfigResourceArg,
         /// Set a value; repeat the option for more
         #[arg(long, value_name = "KEY=VALUE")]
         set: Vec<KeyValueArg>,
@@ -544,9 +544,9 @@ pub enum OnOff {
 
 /// `produce TOPIC …` or `produce stop`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ProduceCommand {
+pub enum ProduceOrStopCommand {
     /// Write records.
-    Records(ProduceCommandArgs),
+    Records(ProduceRecordsCommandArgs),
     /// End a steady load; without a name, all of them.
     Stop {
         /// The load's name: `--name`, or else the topic.
@@ -556,7 +556,7 @@ pub enum ProduceCommand {
 
 /// Records to write. A topic of the name `stop` has to be written to by other means.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct ProduceCommandArgs {
+pub struct ProduceRecordsCommandArgs {
     /// The topic
     pub topic: String,
     /// The value; %n is the record's number [default: generated values]
@@ -592,9 +592,9 @@ pub struct ProduceCommandArgs {
     pub load: ProduceLoadOptions,
 }
 
-impl ProduceCommandArgs {
+impl ProduceRecordsCommandArgs {
     /// The options for the records of the console's produce form.
-    pub fn from_form(draft: &ProduceFormInput) -> ProduceCommandArgs {
+    pub fn from_form(draft: &ProduceFormInput) -> ProduceRecordsCommandArgs {
         let RawRecordFields { key, value, headers } = &draft.record;
         let is_literal = |bytes: &Vec<u8>| std::str::from_utf8(bytes).is_ok_and(|text| !text.contains("%n"));
         let escapes = !key.iter().chain(value).all(is_literal)
@@ -605,7 +605,7 @@ impl ProduceCommandArgs {
             key: text(name.as_bytes()),
             value: value.as_deref().map_or_else(|| NULL_ESCAPE.to_owned(), text),
         };
-        ProduceCommandArgs {
+        ProduceRecordsCommandArgs {
             topic: draft.topic.clone(),
             value: value.as_deref().map(text),
             tombstone: value.is_none(),
@@ -705,7 +705,7 @@ impl ConsumeOptions {
     /// If such an option is set, or the condition is invalid.
     pub fn validate(&self) -> Result<(), String> {
         self.parse_filter(0)?;
-        let GroupMembershipArgs { group: Some(group), reset, instance_id, protocol: GroupProtocol::Share, .. } =
+        let GroupMembershipArgs { group: Some(group), reset, instance_id, protocol: GroupProtocolArg::Share, .. } =
             &self.membership
         else {
             return Ok(());
@@ -749,7 +749,7 @@ pub struct GroupMembershipArgs {
     /// The group protocol
     #[arg(long, value_enum, value_name = "PROTOCOL", default_value_t, requires = "group")]
     #[arg(help_heading = "Consumer group")]
-    pub protocol: GroupProtocol,
+    pub protocol: GroupProtocolArg,
 }
 
 impl GroupMembershipArgs {
@@ -764,7 +764,7 @@ impl Default for GroupMembershipArgs {
             reset: AutoOffsetReset::default(),
             instance_id: None,
             session_timeout: GroupMembershipArgs::SESSION_TIMEOUT,
-            protocol: GroupProtocol::default(),
+            protocol: GroupProtocolArg::default(),
         }
     }
 }
@@ -783,7 +783,7 @@ pub enum AutoOffsetReset {
 
 /// How members of a group agree on who reads what (`group.protocol`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
-pub enum GroupProtocol {
+pub enum GroupProtocolArg {
     /// Classic protocol, eager: every rebalance revokes all partitions
     #[default]
     Classic,

@@ -2,11 +2,11 @@
 
 use super::access::{AclChangeArgs, AclOperations, AclResource, QuotaTarget};
 use super::predicate::{
-    ClusterMetric, ComparisonOp, GroupMetric, GroupPredicateValues, PartitionMetric, PredicateGroupState,
-    PredicateResult, PredicateValueSource, ReplicaListKind, ShareRecordCounts, TopicAccessKind,
+    ClusterMetric, ClusterPredicateValueSource, ComparisonOp, GroupMetric, GroupPredicateValues, PartitionMetric,
+    PipelinePredicateDirection, PredicateGroupState, PredicateResult, ReplicaListKind, ShareRecordCounts,
 };
 use super::values::{
-    ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, MessageApiName, Percentage,
+    ApiKeyArg, ApiNameArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, Percentage,
     RateTimeUnit, RecordRate, ReplicaAssignmentArg, SkewMillis, SpeedFactor,
 };
 use super::*;
@@ -92,7 +92,7 @@ fn faults_take_their_amount_last() {
     assert_eq!(parsed("clock skew 2 -500ms"), skew(-500));
     let slow = DiskFaultCommand::Slow { who: BrokerSelector::LeaderOf(orders(0)), by: Duration::from_millis(50) };
     assert_eq!(parsed("disk slow leader of orders-0 50ms"), Command::Disk(slow));
-    let traffic = ApiMessageSelector { direction: RequestOrResponse::Response, api: ApiKeyArg(ApiKey::Produce) };
+    let traffic = ApiMessageSelector { direction: DroppedMessageDirection::Response, api: ApiKeyArg(ApiKey::Produce) };
     assert_eq!(
         parsed("drop next response of produce"),
         Command::Drop(DropMessageCommand::Next { traffic, broker: None, count: 1 })
@@ -127,7 +127,7 @@ fn predicates_of_every_kind() {
 #[test]
 fn predicate_results_name_the_observed_value() {
     struct FakeCluster;
-    impl PredicateValueSource for FakeCluster {
+    impl ClusterPredicateValueSource for FakeCluster {
         fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
             (partition == &orders(0)).then_some(None)
         }
@@ -157,9 +157,9 @@ fn predicate_results_name_the_observed_value() {
                 share_stats,
             })
         }
-        fn applications_using_topic(&self, does: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
+        fn applications_using_topic(&self, does: PipelinePredicateDirection, topic: &str) -> Option<Vec<String>> {
             let readers = vec!["audit".to_owned(), "billing".to_owned()];
-            (topic == "orders").then(|| if does == TopicAccessKind::Read { readers } else { Vec::new() })
+            (topic == "orders").then(|| if does == PipelinePredicateDirection::Read { readers } else { Vec::new() })
         }
     }
     for (predicate, holds, observed) in [
@@ -198,21 +198,22 @@ fn predicate_results_name_the_observed_value() {
 
 #[test]
 fn produce_writes_or_stops() {
-    let Command::Produce(ProduceCommand::Records(produce)) = parsed("produce orders --rate 50/s --acks 1 --name shop")
+    let Command::Produce(ProduceOrStopCommand::Records(produce)) =
+        parsed("produce orders --rate 50/s --acks 1 --name shop")
     else {
         panic!("no records")
     };
     assert_eq!((produce.topic.as_str(), produce.acks), ("orders", Acks::Leader));
     assert_eq!(produce.load.rate, Some(RecordRate { count: 50, per: RateTimeUnit::Second }));
     assert_eq!(produce.load.rate.map(RecordRate::interval), Some(Duration::from_millis(20)));
-    let stop = |name: Option<&str>| Command::Produce(ProduceCommand::Stop { name: name.map(str::to_owned) });
+    let stop = |name: Option<&str>| Command::Produce(ProduceOrStopCommand::Stop { name: name.map(str::to_owned) });
     assert_eq!(parsed("produce stop"), stop(None));
     assert_eq!(parsed("produce stop shop"), stop(Some("shop")));
 }
 
 #[test]
 fn a_line_is_split_like_a_shell_does() {
-    let Command::Produce(ProduceCommand::Records(produce)) =
+    let Command::Produce(ProduceOrStopCommand::Records(produce)) =
         parsed(r#"produce orders --value "two words" --key='a b' # a comment"#)
     else {
         panic!("no records")
@@ -474,7 +475,7 @@ fn any_predicate() -> impl Strategy<Value = ClusterPredicate> {
         ),
         (any::<bool>(), any_name(), any::<bool>(), proptest::collection::btree_set(any_name(), 0..3)).prop_map(
             |(reads, topic, negated, names)| ClusterPredicate::Applications {
-                access: if reads { TopicAccessKind::Read } else { TopicAccessKind::Write },
+                access: if reads { PipelinePredicateDirection::Read } else { PipelinePredicateDirection::Write },
                 topic,
                 negated,
                 names: names.into_iter().filter(|name| name != "none").collect()
@@ -514,7 +515,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
             let open_transaction = (acks == Acks::All && rate.is_none()).then(|| name.clone()).flatten();
             let load = ProduceLoadOptions { count, rate, size, name };
             let topic = if topic == "stop" || topic == "help" { "halt".to_owned() } else { topic };
-            Command::Produce(ProduceCommand::Records(ProduceCommandArgs {
+            Command::Produce(ProduceOrStopCommand::Records(ProduceRecordsCommandArgs {
                 topic,
                 tombstone: value.is_none() && load.size.is_none() && key.is_some(),
                 value,
@@ -535,10 +536,10 @@ fn any_membership() -> impl Strategy<Value = GroupMembershipArgs> {
     let reset =
         prop_oneof![Just(AutoOffsetReset::Earliest), Just(AutoOffsetReset::Latest), Just(AutoOffsetReset::None)];
     let protocol = prop_oneof![
-        Just(GroupProtocol::Classic),
-        Just(GroupProtocol::Cooperative),
-        Just(GroupProtocol::Consumer),
-        Just(GroupProtocol::Share)
+        Just(GroupProtocolArg::Classic),
+        Just(GroupProtocolArg::Cooperative),
+        Just(GroupProtocolArg::Consumer),
+        Just(GroupProtocolArg::Share)
     ];
     (".{1,12}", reset, proptest::option::of(".{1,8}"), any_duration(), protocol).prop_map(
         |(group, reset, instance_id, session_timeout, protocol)| GroupMembershipArgs {
@@ -578,7 +579,7 @@ fn any_topic_command() -> impl Strategy<Value = TopicCommand> {
 
 fn any_fault() -> impl Strategy<Value = Command> {
     let api = proptest::sample::select(ApiKey::iter().collect::<Vec<_>>()).prop_map(ApiKeyArg);
-    let direction = prop_oneof![Just(RequestOrResponse::Request), Just(RequestOrResponse::Response)];
+    let direction = prop_oneof![Just(DroppedMessageDirection::Request), Just(DroppedMessageDirection::Response)];
     let link = prop_oneof![
         any_link().prop_map(|link| LinkFaultCommand::Cut { link }),
         (any_link(), any_duration(), proptest::option::of(any_duration()))
@@ -608,7 +609,7 @@ fn any_fault() -> impl Strategy<Value = Command> {
         any::<u64>().prop_map(|id| InFlightMessageCommand::Drop { id }),
         (any::<u64>(), any_duration()).prop_map(|(id, by)| InFlightMessageCommand::Delay { id, by }),
     ];
-    let watched = proptest::sample::select(vec!["Produce", "Vote", "QuorumFetch"]).prop_map(MessageApiName);
+    let watched = proptest::sample::select(vec!["Produce", "Vote", "QuorumFetch"]).prop_map(ApiNameArg);
     let bugs: Vec<&str> = MutantArg::names().collect();
     let bug = proptest::sample::select(bugs).prop_map(|word| word.parse().expect("a bug"));
     prop_oneof![
@@ -684,7 +685,7 @@ fn any_access() -> impl Strategy<Value = Command> {
         (user(), operation(), resource, name()).prop_map(|(principal, operation, resource, host)| {
             Command::Acl(AclCommand::Explain { principal, operation, resource, host })
         }),
-        any_name().prop_map(|name| Command::User(UserAccountCommand::Scram(ScramUserCommand::Remove { name }))),
+        any_name().prop_map(|name| Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove { name }))),
         (target, quotas).prop_map(|(target, quotas)| {
             let quota = |(key, value): (String, u32)| KeyValueArg { key, value: value.to_string() };
             Command::Quota(QuotaCommand::Set { whose: target, quotas: quotas.into_iter().map(quota).collect() })
@@ -694,11 +695,11 @@ fn any_access() -> impl Strategy<Value = Command> {
 
 fn any_command() -> impl Strategy<Value = Command> {
     let entity = prop_oneof![
-        any_name().prop_map(ConfigEntity::Topic),
-        any_name().prop_map(ConfigEntity::Group),
-        any_name().prop_map(ConfigEntity::ClientMetrics),
-        any_id().prop_map(ConfigEntity::Broker),
-        Just(ConfigEntity::Brokers)
+        any_name().prop_map(ConfigResourceArg::Topic),
+        any_name().prop_map(ConfigResourceArg::Group),
+        any_name().prop_map(ConfigResourceArg::ClientMetrics),
+        any_id().prop_map(ConfigResourceArg::Broker),
+        Just(ConfigResourceArg::Brokers)
     ];
     let partitions = || proptest::collection::vec(any_partition(), 1..4);
     let partition_numbers = proptest::collection::vec(0..99_i32, 0..3);

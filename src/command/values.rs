@@ -131,13 +131,13 @@ pub fn format_link_end(end: BrokerId) -> String {
 
 /// The brokers of a rack (`broker.rack`), or all others.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RackSelector {
+pub struct RackBrokersArg {
     pub rack: String,
     /// Whether it means the brokers that are not in the rack.
     pub is_outside: bool,
 }
 
-impl RackSelector {
+impl RackBrokersArg {
     /// Its brokers, of all brokers with their racks.
     ///
     /// # Errors
@@ -160,18 +160,18 @@ impl RackSelector {
     }
 }
 
-impl fmt::Display for RackSelector {
+impl fmt::Display for RackBrokersArg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}rack {}", if self.is_outside { "outside " } else { "" }, self.rack)
     }
 }
 
 /// Parses a rack at the beginning of the words. Returns it with the other words.
-pub(crate) fn split_rack<'a>(words: &'a [&'a str]) -> Option<(RackSelector, &'a [&'a str])> {
+pub(crate) fn split_rack<'a>(words: &'a [&'a str]) -> Option<(RackBrokersArg, &'a [&'a str])> {
     match words {
-        ["rack", rack, rest @ ..] => Some((RackSelector { rack: (*rack).to_owned(), is_outside: false }, rest)),
+        ["rack", rack, rest @ ..] => Some((RackBrokersArg { rack: (*rack).to_owned(), is_outside: false }, rest)),
         ["outside", "rack", rack, rest @ ..] => {
-            Some((RackSelector { rack: (*rack).to_owned(), is_outside: true }, rest))
+            Some((RackBrokersArg { rack: (*rack).to_owned(), is_outside: true }, rest))
         }
         _ => None,
     }
@@ -188,7 +188,7 @@ pub struct LinkSelector {
     /// Only what `from` sends to `to`.
     pub one_way: bool,
     /// The rack that `from` or `to` stands for. That side is empty until a host has resolved it.
-    pub racks: [Option<RackSelector>; 2],
+    pub racks: [Option<RackBrokersArg>; 2],
 }
 
 impl LinkSelector {
@@ -228,7 +228,9 @@ impl FromStr for LinkSelector {
         let (to, to_rack) = match (split_rack(rest), rest, &from_rack) {
             (Some((rack, [])), ..) => (Vec::new(), Some(rack)),
             (None, [to], _) => (parse_link_side(to)?, None),
-            (None, [], Some(rack)) => (Vec::new(), Some(RackSelector { is_outside: !rack.is_outside, ..rack.clone() })),
+            (None, [], Some(rack)) => {
+                (Vec::new(), Some(RackBrokersArg { is_outside: !rack.is_outside, ..rack.clone() }))
+            }
             _ => return Err(invalid()),
         };
         let link = LinkSelector { from, to, one_way, racks: [from_rack, to_rack] };
@@ -247,7 +249,7 @@ impl FromStr for LinkSelector {
 impl fmt::Display for LinkSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let between = if self.one_way { " to " } else { " " };
-        let side = |ends: &[BrokerId], rack: &Option<RackSelector>| match rack {
+        let side = |ends: &[BrokerId], rack: &Option<RackBrokersArg>| match rack {
             Some(rack) => rack.to_string(),
             None => ends.iter().copied().map(format_link_end).collect::<Vec<_>>().join(","),
         };
@@ -607,7 +609,7 @@ impl fmt::Display for ConsumeStartPosition {
 
 /// The name of an API of clients or between brokers. Parsing ignores case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct MessageApiName(pub &'static str);
+pub struct ApiNameArg(pub &'static str);
 
 /// The APIs between brokers (`PeerRequest::api_name`).
 const INTER_BROKER_APIS: [&str; 18] = [
@@ -631,22 +633,22 @@ const INTER_BROKER_APIS: [&str; 18] = [
     "WriteTxnMarkers",
 ];
 
-impl FromStr for MessageApiName {
+impl FromStr for ApiNameArg {
     type Err = String;
-    fn from_str(text: &str) -> Result<MessageApiName, String> {
+    fn from_str(text: &str) -> Result<ApiNameArg, String> {
         let of_clients = kafkarium_protocol::api::ApiKey::ALL.iter().map(|api| api.name());
         INTER_BROKER_APIS
             .into_iter()
             .chain(of_clients)
             .find(|name| name.eq_ignore_ascii_case(text))
-            .map(MessageApiName)
+            .map(ApiNameArg)
             .ok_or_else(|| {
                 format!("`{text}` is not an API that brokers send here: Produce, Fetch, AlterPartition, Vote, …")
             })
     }
 }
 
-impl fmt::Display for MessageApiName {
+impl fmt::Display for ApiNameArg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.0)
     }

@@ -2,14 +2,14 @@
 //! are committed (Kafka's `ControllerWriteEvent` and its purgatory). It exists only while this broker leads the quorum.
 //! When it stops leading, every waiting response becomes NOT_CONTROLLER, and the sender asks the next controller.
 
-use crate::api::ControllerRequestHandler;
+use crate::api::ControllerAdminRequestHandler;
 use crate::config::{BrokerConfig, ClusterConfig};
 use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
 use crate::controller::{
-    Controller, ControllerDecision, ControllerDecisionContext, ControllerDecisionResponse, ControllerRequest,
+    BrokerToControllerRequest, Controller, ControllerDecision, ControllerDecisionContext, ControllerDecisionResponse,
 };
 use crate::io::{Ctx, RequestToken, Wake};
 use crate::mutant::Mutant;
@@ -101,7 +101,7 @@ impl ActiveControllerDriver {
         quorum: &mut Quorum,
         config: &ClusterConfig,
         origin: ControllerRequestOrigin,
-        request: &ControllerRequest,
+        request: &BrokerToControllerRequest,
     ) {
         let decision = self.controller.handle_broker_request(&mut build_decision_context(cx, quorum, config), request);
         self.apply_decision(cx, quorum, decision, Some(origin));
@@ -115,7 +115,7 @@ impl ActiveControllerDriver {
         config: &ClusterConfig,
         origin: ControllerRequestOrigin,
         requester: AdminRequestOrigin,
-        request: &dyn ControllerRequestHandler,
+        request: &dyn ControllerAdminRequestHandler,
     ) {
         let decision =
             self.controller.handle_admin_request(&mut build_decision_context(cx, quorum, config), requester, request);

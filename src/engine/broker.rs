@@ -4,13 +4,13 @@
 //! Invariants: a request gets exactly one response. The metadata image only moves forward along the committed log. No
 //! response depends on a write that is not safe yet. There are no sockets, threads or files here.
 
-use crate::access::BrokerAuthState;
+use crate::access::BrokerAccessControl;
 use crate::access::acl::BrokerAuthConfig;
 use crate::access::login::ANONYMOUS;
 use crate::active_controller::{ActiveControllerDriver, ControllerRequestOrigin};
 use crate::api::request_context::RequestContext;
 use crate::config::BrokerConfig;
-use crate::controller::ControllerRequest;
+use crate::controller::BrokerToControllerRequest;
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::data_loss::StoreDataLoss;
 use crate::group::snapshot::GroupSnapshot;
@@ -23,7 +23,7 @@ use crate::observe::{BrokerSnapshot, BrokerSnapshotScope, EventKind, LeaderLogCl
 use crate::producer_ids::ProducerIdManager;
 use crate::quorum::{CommittedMetadata, Quorum, QuorumRequest};
 use crate::quota::QuotaManager;
-use crate::replica::{ReplicaEnv, ReplicaManager};
+use crate::replica::{ReplicaManager, ReplicaManagerContext};
 use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
 use crate::share::ShareCoordinators;
 use crate::share::leader::SharePartitionManager;
@@ -70,7 +70,7 @@ pub struct Broker {
     /// Clients' requests for the controller that are in progress, or wait for a controller.
     pub(crate) forwards: crate::api::forward_queue::ForwardingManager,
     /// The logins and rights of clients; `None` while nothing is restricted.
-    access: Option<Box<BrokerAuthState>>,
+    access: Option<Box<BrokerAccessControl>>,
     /// Metrics that clients push.
     pub(crate) telemetry: ClientMetricsManager,
     /// The usage of clients; `None` without quotas.
@@ -425,9 +425,9 @@ impl Broker {
     pub(crate) fn with_replica_manager<R>(
         &mut self,
         cx: &mut Ctx,
-        f: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut RpcTracker, &ReplicaEnv) -> R,
+        f: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut RpcTracker, &ReplicaManagerContext) -> R,
     ) -> R {
-        let env = ReplicaEnv {
+        let env = ReplicaManagerContext {
             config: &self.config.cluster,
             broker: self.config.broker,
             broker_epoch: self.lifecycle.broker_epoch(),
@@ -471,7 +471,7 @@ impl Broker {
         let for_quorum = |broker: &mut Broker, cx: &mut Ctx, request: QuorumRequest| {
             broker.quorum.on_request(cx, &mut broker.rpc, from, correlation_id, request);
         };
-        let for_controller = |broker: &mut Broker, cx: &mut Ctx, request: ControllerRequest| {
+        let for_controller = |broker: &mut Broker, cx: &mut Ctx, request: BrokerToControllerRequest| {
             broker.send_to_local_controller(
                 cx,
                 ControllerRequestOrigin::Peer { broker: from, correlation_id },
@@ -484,13 +484,17 @@ impl Broker {
             PeerRequest::EndQuorumEpoch(request) => for_quorum(self, cx, QuorumRequest::EndEpoch(request)),
             PeerRequest::QuorumFetch(request) => for_quorum(self, cx, QuorumRequest::Fetch(request)),
             PeerRequest::FetchSnapshot(request) => for_quorum(self, cx, QuorumRequest::FetchSnapshot(request)),
-            PeerRequest::RegisterBroker(request) => for_controller(self, cx, ControllerRequest::Register(request)),
-            PeerRequest::BrokerHeartbeat(request) => for_controller(self, cx, ControllerRequest::Heartbeat(request)),
+            PeerRequest::RegisterBroker(request) => {
+                for_controller(self, cx, BrokerToControllerRequest::Register(request))
+            }
+            PeerRequest::BrokerHeartbeat(request) => {
+                for_controller(self, cx, BrokerToControllerRequest::Heartbeat(request))
+            }
             PeerRequest::AlterPartition(request) => {
-                for_controller(self, cx, ControllerRequest::AlterPartition(request))
+                for_controller(self, cx, BrokerToControllerRequest::AlterPartition(request))
             }
             PeerRequest::AllocateProducerIds(request) => {
-                for_controller(self, cx, ControllerRequest::AllocateProducerIds(request));
+                for_controller(self, cx, BrokerToControllerRequest::AllocateProducerIds(request));
             }
             PeerRequest::Forward(forward) => {
                 let origin = ControllerRequestOrigin::PeerForward { broker: from, correlation_id };
@@ -518,7 +522,7 @@ impl Broker {
         &mut self,
         cx: &mut Ctx,
         origin: ControllerRequestOrigin,
-        request: &ControllerRequest,
+        request: &BrokerToControllerRequest,
     ) {
         if let Some(controller) = &mut self.controller {
             controller.on_broker_request(cx, &mut self.quorum, &self.config.cluster, origin, request);
@@ -633,12 +637,12 @@ impl Broker {
     }
 }
 
-fn principal_of(access: Option<&BrokerAuthState>, connection: ConnectionId) -> &str {
+fn principal_of(access: Option<&BrokerAccessControl>, connection: ConnectionId) -> &str {
     access.and_then(|access| access.principal(connection)).unwrap_or(ANONYMOUS)
 }
 
 /// The user name, which is the principal without `User:`.
-fn user_name_of(access: Option<&BrokerAuthState>, connection: ConnectionId) -> &str {
+fn user_name_of(access: Option<&BrokerAccessControl>, connection: ConnectionId) -> &str {
     let principal = principal_of(access, connection);
     principal.split_once(':').map_or(principal, |(_, name)| name)
 }

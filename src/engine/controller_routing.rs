@@ -6,7 +6,7 @@
 use crate::active_controller::{ActiveControllerDriver, ControllerRequestOrigin, ReadyControllerReply};
 use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
-use crate::controller::{ControllerDecisionResponse, ControllerRequest};
+use crate::controller::{BrokerToControllerRequest, ControllerDecisionResponse};
 use crate::io::Ctx;
 use crate::rpc::{RpcPurpose, RpcTracker};
 use kafkarium_protocol::error::ErrorCode;
@@ -107,7 +107,7 @@ impl Broker {
             && self.producer_ids.poll_block_request(cx.now)
         {
             let allocate = AllocateProducerIdsRequest { broker: self.config.broker, broker_epoch };
-            let request = ControllerRequest::AllocateProducerIds(allocate);
+            let request = BrokerToControllerRequest::AllocateProducerIds(allocate);
             self.send_to_controller(
                 cx,
                 controller,
@@ -119,7 +119,7 @@ impl Broker {
         if self.controller.is_some()
             && let Some(alter) = self.replicas.take_local_alter_partition()
         {
-            let request = ControllerRequest::AlterPartition(alter);
+            let request = BrokerToControllerRequest::AlterPartition(alter);
             self.send_to_local_controller(cx, ControllerRequestOrigin::AlterPartition, &request);
         }
     }
@@ -142,7 +142,7 @@ impl Broker {
         controller: BrokerId,
         purpose: RpcPurpose,
         origin: ControllerRequestOrigin,
-        request: ControllerRequest,
+        request: BrokerToControllerRequest,
     ) {
         if controller == self.config.broker {
             self.send_to_local_controller(cx, origin, &request);

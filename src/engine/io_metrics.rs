@@ -20,14 +20,14 @@ pub struct BrokerIoMetrics {
     pub last_write_ms: Option<(u64, u64)>,
     /// The stamp of the last message to each broker.
     pub sent: BTreeMap<BrokerId, PeerSendStamp>,
-    pub received: BTreeMap<BrokerId, ReceivedMessageMetrics>,
+    pub received: BTreeMap<BrokerId, PeerMessageArrivalMetrics>,
     /// When a client last sent Produce, Fetch or ShareFetch.
     pub last_data_request_ms: Option<u64>,
 }
 
 /// The messages that have arrived from one other broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReceivedMessageMetrics {
+pub struct PeerMessageArrivalMetrics {
     /// The stamp of the message that was sent last.
     pub newest: PeerSendStamp,
     /// When that message arrived.
@@ -62,10 +62,10 @@ impl BrokerIoMeter {
     }
 
     fn record_peer_message(&mut self, now_ms: u64, from: BrokerId, stamp: PeerSendStamp) {
-        let first = ReceivedMessageMetrics { newest: stamp, arrived_at_ms: now_ms, missing: 0 };
+        let first = PeerMessageArrivalMetrics { newest: stamp, arrived_at_ms: now_ms, missing: 0 };
         let known = self.metrics.received.entry(from).or_insert(first);
         if stamp.seq > known.newest.seq {
-            *known = ReceivedMessageMetrics { missing: known.missing + (stamp.seq - known.newest.seq - 1), ..first };
+            *known = PeerMessageArrivalMetrics { missing: known.missing + (stamp.seq - known.newest.seq - 1), ..first };
         } else if stamp.sent_at_ms > known.newest.sent_at_ms {
             // The sender has restarted.
             *known = first;

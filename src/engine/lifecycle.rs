@@ -5,7 +5,7 @@
 //! ISR and ELR (KIP-966).
 
 use crate::config::BrokerConfig;
-use crate::controller::ControllerRequest;
+use crate::controller::BrokerToControllerRequest;
 use crate::data_loss::StoreDataLoss;
 use crate::io::{Ctx, StorageOp, Wake};
 use crate::observe::EventKind;
@@ -118,14 +118,14 @@ impl BrokerLifecycle {
         config: &BrokerConfig,
         applied_end: i64,
         damages: &DamagedReplicaTracker,
-    ) -> Option<ControllerRequest> {
+    ) -> Option<BrokerToControllerRequest> {
         if self.in_flight || now < self.next_attempt || self.may_stop {
             return None;
         }
         self.in_flight = true;
         self.next_attempt = now.plus_millis(config.cluster.broker_heartbeat_interval_ms);
         Some(match self.registration {
-            BrokerRegistrationState::Unregistered => ControllerRequest::Register(RegisterBrokerRequest {
+            BrokerRegistrationState::Unregistered => BrokerToControllerRequest::Register(RegisterBrokerRequest {
                 broker: config.broker,
                 incarnation: config.incarnation,
                 directory: config.directory,
@@ -137,7 +137,7 @@ impl BrokerLifecycle {
                 damage: damages.all_losses(),
             }),
             BrokerRegistrationState::Registered { broker_epoch } => {
-                ControllerRequest::Heartbeat(BrokerHeartbeatRequest {
+                BrokerToControllerRequest::Heartbeat(BrokerHeartbeatRequest {
                     broker: config.broker,
                     broker_epoch,
                     current_metadata_offset: applied_end - 1,

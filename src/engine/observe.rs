@@ -9,7 +9,7 @@ use crate::group::snapshot::GroupSnapshot;
 use crate::io_metrics::BrokerIoMetrics;
 use crate::log::{CleanerStats, DescribedProducerState};
 use crate::quota::limit::{QuotaLimit, QuotaType};
-use crate::share::snapshot::{SharePartitionSnapshot, StoredShareProgress};
+use crate::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
 use crate::time::{Instant, Wake};
 use crate::txn::snapshot::TransactionalIdSnapshot;
 use kafkarium_protocol::batch::BatchHeader;
@@ -280,7 +280,7 @@ pub struct BrokerSnapshot {
     /// The partitions that it leads and that share groups read, with their records' states.
     pub shares: Vec<SharePartitionSnapshot>,
     /// The share partitions that it coordinates.
-    pub stored_shares: Vec<StoredShareProgress>,
+    pub stored_shares: Vec<SharePartitionProgressSnapshot>,
     /// The number of waiting requests.
     pub parked_requests: usize,
     /// Its next timer.
@@ -322,7 +322,7 @@ pub struct QuorumNodeStatus {
     #[serde(rename = "answers")]
     pub vote_decisions: Vec<VoteDecision>,
     /// Its requests in flight.
-    pub requests: Vec<(BrokerId, QuorumRequestSummary)>,
+    pub requests: Vec<(BrokerId, PendingQuorumRequestKind)>,
     /// When it starts an election, ends it, or resigns, unless something happens before.
     pub timer: Option<Wake>,
     /// The latest records that it knows, in order: as the leader all, otherwise the committed ones.
@@ -484,7 +484,7 @@ pub struct VoteDecision {
 
 /// A pending request to another broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum QuorumRequestSummary {
+pub enum PendingQuorumRequestKind {
     /// Requests a vote.
     Vote {
         /// The candidate's epoch.

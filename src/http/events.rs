@@ -43,13 +43,13 @@ pub(super) enum EventStreamStart {
 
 /// An event with its JSON as text, which is encoded once for all readers.
 #[derive(Debug)]
-struct EncodedEvent {
+struct JsonEncodedClusterEvent {
     number: u64,
     at_ms: u64,
     data: Box<str>,
 }
 
-impl NumberedEvent for EncodedEvent {
+impl NumberedEvent for JsonEncodedClusterEvent {
     fn number(&self) -> u64 {
         self.number
     }
@@ -57,7 +57,7 @@ impl NumberedEvent for EncodedEvent {
 
 #[derive(Debug, Default)]
 struct EncodedEventRing {
-    events: RecentEventBuffer<EncodedEvent, RING_EVENTS_MAX>,
+    events: RecentEventBuffer<JsonEncodedClusterEvent, RING_EVENTS_MAX>,
     bytes: usize,
 }
 
@@ -88,7 +88,7 @@ impl EventBroadcaster {
     }
 
     /// The bytes of an event in a response.
-    fn frame_len(&self, event: &EncodedEvent) -> usize {
+    fn frame_len(&self, event: &JsonEncodedClusterEvent) -> usize {
         "id: \ndata: \n\n".len() + self.format_event_id(event.number).len() + event.data.len()
     }
 
@@ -97,7 +97,8 @@ impl EventBroadcaster {
         let mut ring = self.lock_ring();
         let gap = page.has_gap.then(|| (ring.events.back().map_or(0, |event| event.at_ms), json!({ "event": "gap" })));
         for (at_ms, line) in gap.into_iter().chain(page.events.into_iter().map(|event| (event.at_ms, event.json))) {
-            let event = EncodedEvent { number: ring.events.last_number() + 1, at_ms, data: line.to_string().into() };
+            let event =
+                JsonEncodedClusterEvent { number: ring.events.last_number() + 1, at_ms, data: line.to_string().into() };
             ring.bytes += self.frame_len(&event);
             ring.bytes -= ring.events.push(event).map_or(0, |dropped| self.frame_len(&dropped));
         }

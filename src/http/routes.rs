@@ -18,7 +18,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use axum::{Json, Router};
-use kafkarium_command::{Command, CommandReplyJson, PipelineRecordsArgs, Reply};
+use kafkarium_command::{Command, CommandReplyJson, Reply, ShowPipelineRecordsArgs};
 use kafkarium_observer::cluster_api::{
     BrokerReport, ClusterApi, ClusterReport, ClusterReportScope, GroupReport, PartitionReport, ReportItemSelection,
     TopicLedger, TopicReport,
@@ -106,7 +106,7 @@ fn reply_to_json(reply: Reply) -> HandlerResult<Json<Value>> {
 #[utoipa::path(get, path = "/pipelines", operation_id = "pipelines",
     responses((status = 200, description = "The applications and topics", body = PipelineGraph)))]
 async fn get_pipelines(State(service): SharedApiState) -> HandlerResult<Json<Value>> {
-    let command = Command::Pipelines { name: None, tapping: PipelineRecordsArgs::default() };
+    let command = Command::Pipelines { name: None, tapping: ShowPipelineRecordsArgs::default() };
     reply_to_json(service.call_api(|api| api.execute(command)).await?)
 }
 

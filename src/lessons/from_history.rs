@@ -9,8 +9,9 @@
 
 use kafkarium_command::values::{format_counted_noun, format_duration_arg};
 use kafkarium_command::{
-    BrokerCommand, BrokerSelector, ClockSkewCommand, Command, ConfigCommand, ConfigEntity, ConsumeCommand, DEMO_TOPICS,
-    DiskFaultCommand, PartitionArg, ProduceCommand, TopicCommand, UserAccountCommand, command_docs,
+    BrokerCommand, BrokerSelector, ClockSkewCommand, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand,
+    DEMO_TOPICS, DiskFaultCommand, PartitionArg, ProduceOrStopCommand, TopicCommand, UserLoginFaultCommand,
+    command_docs,
 };
 use kafkarium_observer::command_history::{ClusterCommandHistory, CommandHistoryEntry};
 use kafkarium_protocol::ids::BrokerId;
@@ -27,7 +28,7 @@ pub const OUTPUT_PLACEHOLDER: &str = "…";
 
 /// The role of a command in a lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum LessonCommandRole {
+enum HistoryCommandKind {
     /// It injects a fault or heals one.
     Fault,
     /// Later commands need it, faults or not.
@@ -36,9 +37,9 @@ enum LessonCommandRole {
     Ignored,
 }
 
-fn command_role(command: &Command) -> LessonCommandRole {
+fn command_role(command: &Command) -> HistoryCommandKind {
     match command {
-        Command::User(UserAccountCommand::Scram(_)) => LessonCommandRole::Ignored,
+        Command::User(UserLoginFaultCommand::Scram(_)) => HistoryCommandKind::Ignored,
         Command::Stop { .. }
         | Command::Kill { .. }
         | Command::Powerloss { .. }
@@ -55,10 +56,10 @@ fn command_role(command: &Command) -> LessonCommandRole {
         | Command::User(_)
         | Command::Plant { .. }
         | Command::Chaos { .. }
-        | Command::Heal => LessonCommandRole::Fault,
+        | Command::Heal => HistoryCommandKind::Fault,
         // The lesson does not recreate the groups and transactions of these, so it would fail there.
         Command::Broker(BrokerCommand::List | BrokerCommand::Metrics) | Command::Group(_) | Command::Transaction(_) => {
-            LessonCommandRole::Ignored
+            HistoryCommandKind::Ignored
         }
         Command::Broker(_)
         | Command::Topic(_)
@@ -70,9 +71,9 @@ fn command_role(command: &Command) -> LessonCommandRole {
         | Command::Demo
             if !command.is_query() =>
         {
-            LessonCommandRole::SetUp
+            HistoryCommandKind::SetUp
         }
-        _ => LessonCommandRole::Ignored,
+        _ => HistoryCommandKind::Ignored,
     }
 }
 
@@ -109,8 +110,8 @@ fn command_topics(command: &Command) -> Vec<String> {
         | Command::Disk(DiskFaultCommand::Corrupt { partition: Some(partition), .. })
         | Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => topic(partition),
         Command::Topic(TopicCommand::Alter { name, .. } | TopicCommand::Delete { name })
-        | Command::Config(ConfigCommand::Alter { entity: ConfigEntity::Topic(name), .. }) => vec![name.clone()],
-        Command::Produce(ProduceCommand::Records(produce)) => vec![produce.topic.clone()],
+        | Command::Config(ConfigCommand::Alter { entity: ConfigResourceArg::Topic(name), .. }) => vec![name.clone()],
+        Command::Produce(ProduceOrStopCommand::Records(produce)) => vec![produce.topic.clone()],
         Command::Consume(ConsumeCommand::Records(consume)) => vec![consume.topic.clone()],
         Command::Consume(ConsumeCommand::Join(join)) => vec![join.consume.topic.clone()],
         // Partitions and topics come before the options.
@@ -199,7 +200,7 @@ fn lesson_start_index(entries: &[CommandHistoryEntry]) -> Option<usize> {
     let is_heal = |entry: &CommandHistoryEntry| entry.command == Command::Heal;
     let last = entries
         .iter()
-        .rposition(|entry| command_role(&entry.command) == LessonCommandRole::Fault && !is_heal(entry))?;
+        .rposition(|entry| command_role(&entry.command) == HistoryCommandKind::Fault && !is_heal(entry))?;
     Some(entries[..last].iter().rposition(is_heal).map_or(0, |index| index + 1))
 }
 
@@ -234,16 +235,16 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
     let all = replace_undos_with_commands(&history.entries);
     let begin = lesson_start_index(&all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
-    let first = since.iter().position(|entry| command_role(&entry.command) == LessonCommandRole::Fault).unwrap_or(0);
+    let first = since.iter().position(|entry| command_role(&entry.command) == HistoryCommandKind::Fault).unwrap_or(0);
     let mut set_up: Vec<CommandHistoryEntry> =
-        before.iter().filter(|entry| command_role(&entry.command) == LessonCommandRole::SetUp).cloned().collect();
+        before.iter().filter(|entry| command_role(&entry.command) == HistoryCommandKind::SetUp).cloned().collect();
     set_up.extend(stopped_broker_entries(before));
     set_up.sort_by_key(|entry| entry.started_at);
     set_up.extend(
-        since[..first].iter().filter(|entry| command_role(&entry.command) == LessonCommandRole::SetUp).cloned(),
+        since[..first].iter().filter(|entry| command_role(&entry.command) == HistoryCommandKind::SetUp).cloned(),
     );
     let done: Vec<&CommandHistoryEntry> =
-        since[first..].iter().filter(|entry| command_role(&entry.command) != LessonCommandRole::Ignored).collect();
+        since[first..].iter().filter(|entry| command_role(&entry.command) != HistoryCommandKind::Ignored).collect();
     let included: Vec<&CommandHistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
     let mut made = external_topic_create_commands(&included, &history.topics);
     made.append(&mut set_up);
@@ -266,7 +267,7 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
 pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
     let all = replace_undos_with_commands(&history.entries);
     let since = &all[lesson_start_index(&all).unwrap_or(0)..];
-    let first = since.iter().find(|entry| command_role(&entry.command) == LessonCommandRole::Fault);
+    let first = since.iter().find(|entry| command_role(&entry.command) == HistoryCommandKind::Fault);
     history.now.saturating_sub(first.map_or(Duration::ZERO, |entry| entry.started_at))
 }
 

@@ -20,8 +20,8 @@ use kafkarium_command::{ClusterPredicate, Command, CommandParseError, parse_line
 use kafkarium_engine::config::Timing;
 use kafkarium_engine::prng::Prng;
 use kafkarium_observer::lesson_model::{
-    ExpectedLessonOutput, Incident, Lesson, LessonCommandBlock, LessonFocus, LessonScene, LessonSceneElement,
-    LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion, RepairCheck,
+    ExpectedLessonOutput, Incident, IncidentRepairRequirement, Lesson, LessonCommandBlock, LessonFocus, LessonScene,
+    LessonSceneElement, LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion,
 };
 use pulldown_cmark::{CodeBlockKind, Event, MetadataBlockKind, Options, Parser, Tag, TagEnd};
 use std::ops::Range;
@@ -243,9 +243,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 let comment = self.source[range.clone()].lines().nth(1).and_then(|line| line.trim().strip_prefix('#'));
                 let missing =
                     || (range.start, "a check begins with its requirement: `# No record is lost.`".to_owned());
-                incident
-                    .checks
-                    .push(RepairCheck { requirement: comment.ok_or_else(missing)?.trim().to_owned(), commands });
+                incident.checks.push(IncidentRepairRequirement {
+                    requirement: comment.ok_or_else(missing)?.trim().to_owned(),
+                    commands,
+                });
             }
             _ => {
                 return Err((

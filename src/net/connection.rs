@@ -249,7 +249,7 @@ pub async fn connect_tcp(addresses: &[SocketAddr]) -> Result<TcpStream, ConnectE
 }
 
 /// A connection in both directions, encrypted or not.
-pub struct BrokerSocketStream {
+pub struct ClientSocketStream {
     reader: Box<dyn AsyncRead + Send + Unpin>,
     writer: Box<dyn AsyncWrite + Send + Unpin>,
     tracker: ConnectionActivityTracker,
@@ -267,17 +267,17 @@ async fn with_step_timeout<T>(
     outcome.map_err(|_| silent())?.map_err(|error| ConnectError::from_io(step, &error))
 }
 
-impl BrokerSocketStream {
+impl ClientSocketStream {
     /// Wraps a TCP stream, with TLS if the cluster requires it.
     pub async fn from_tcp_stream(
         stream: TcpStream,
         address: &BrokerAddress,
         config: &ConnectionConfig,
         tracker: ConnectionActivityTracker,
-    ) -> Result<BrokerSocketStream, ConnectError> {
+    ) -> Result<ClientSocketStream, ConnectError> {
         let Some(tls) = &config.tls else {
             let (reader, writer) = stream.into_split();
-            return Ok(BrokerSocketStream {
+            return Ok(ClientSocketStream {
                 reader: Box::new(reader),
                 writer: Box::new(writer),
                 tracker,
@@ -290,7 +290,7 @@ impl BrokerSocketStream {
         let suite = session.negotiated_cipher_suite().map(|suite| format!("{:?}", suite.suite()));
         let encryption = Some([version, suite].into_iter().flatten().collect::<Vec<_>>().join(", "));
         let (reader, writer) = tokio::io::split(stream);
-        Ok(BrokerSocketStream { reader: Box::new(reader), writer: Box::new(writer), tracker, encryption })
+        Ok(ClientSocketStream { reader: Box::new(reader), writer: Box::new(writer), tracker, encryption })
     }
 
     /// Sends a frame and returns the response, without its length.
@@ -393,7 +393,7 @@ fn request_header(api: ApiKey, version: i16, correlation_id: i32, client_id: &st
 }
 
 /// What to do with the response to a request.
-enum ClientResponseDestination {
+enum ReceivedResponseDestination {
     /// Pass it to the client. An API, its version, and a name that an older version does not repeat.
     Request(u64, ApiKey, i16, Option<StrBytes>),
     /// Continue the renewal of the login.
@@ -401,15 +401,15 @@ enum ClientResponseDestination {
 }
 
 /// Requests that wait for their response on a connection, in order of correlation id.
-type InFlightRequests = Arc<Mutex<BTreeMap<i32, ClientResponseDestination>>>;
+type InFlightRequests = Arc<Mutex<BTreeMap<i32, ReceivedResponseDestination>>>;
 
-fn register_in_flight(in_flight: &InFlightRequests, correlation_id: i32, pending: ClientResponseDestination) {
+fn register_in_flight(in_flight: &InFlightRequests, correlation_id: i32, pending: ReceivedResponseDestination) {
     in_flight.lock().unwrap_or_else(PoisonError::into_inner).insert(correlation_id, pending);
 }
 
 /// A connection to a broker that has negotiated versions and logged in.
 pub(super) struct NegotiatedBrokerConnection {
-    broker_stream: BrokerSocketStream,
+    broker_stream: ClientSocketStream,
     versions: ApiVersionRanges,
     session: Option<SaslSessionLifetime>,
 }
@@ -423,7 +423,7 @@ async fn open(
     let addresses = resolve_broker_address(address).await?;
     prefetch_token(config).await?;
     let stream = connect_tcp(&addresses).await?;
-    let mut broker_stream = BrokerSocketStream::from_tcp_stream(stream, address, config, tracker)
+    let mut broker_stream = ClientSocketStream::from_tcp_stream(stream, address, config, tracker)
         .await
         .map_err(|failure| failure.clarify_cert_error(config))?;
     let versions = broker_stream
@@ -497,7 +497,7 @@ pub(super) async fn run_connection(
     // Only responses after the setup count as received.
     tracker.activity.received_bytes.store(0, Ordering::Relaxed);
     let in_flight = InFlightRequests::default();
-    let NegotiatedBrokerConnection { broker_stream: BrokerSocketStream { reader, writer, .. }, versions, session } =
+    let NegotiatedBrokerConnection { broker_stream: ClientSocketStream { reader, writer, .. }, versions, session } =
         connection;
     let request_writer = ConnectionWriteHalf {
         writer,
@@ -582,7 +582,7 @@ impl ConnectionWriteHalf<'_> {
                     register_in_flight(
                         self.in_flight,
                         self.correlation_id,
-                        ClientResponseDestination::Request(queued.call, api, version, name),
+                        ReceivedResponseDestination::Request(queued.call, api, version, name),
                     );
                 }
                 self.tracker.record_sent(frame.chunks.iter().map(Bytes::len).sum());
@@ -611,7 +611,7 @@ impl ConnectionWriteHalf<'_> {
         loop {
             self.correlation_id = self.correlation_id.wrapping_add(1);
             let (sender, receiver) = oneshot::channel();
-            register_in_flight(self.in_flight, self.correlation_id, ClientResponseDestination::Login(sender));
+            register_in_flight(self.in_flight, self.correlation_id, ReceivedResponseDestination::Login(sender));
             let future = async {
                 self.writer.write_all(&login.next_request(self.correlation_id)).await?;
                 self.writer.flush().await?;
@@ -646,8 +646,8 @@ async fn read_responses(
         let id = codec::response_correlation_id(&frame).ok_or_else(|| broken("an answer that is cut short"))?;
         let pending = in_flight.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
         let (call, api, version, name) = match pending {
-            Some(ClientResponseDestination::Request(call, api, version, name)) => (call, api, version, name),
-            Some(ClientResponseDestination::Login(login)) => {
+            Some(ReceivedResponseDestination::Request(call, api, version, name)) => (call, api, version, name),
+            Some(ReceivedResponseDestination::Login(login)) => {
                 let _ = login.send(frame);
                 continue;
             }

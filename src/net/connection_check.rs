@@ -10,14 +10,14 @@
 use super::address::BrokerAddress;
 use super::config::ConnectionConfig;
 use super::connection::{
-    BrokerSocketStream, ConnectError, ConnectionActivityTracker, ConnectionCloseReason, ConnectionSetupStep,
+    ClientSocketStream, ConnectError, ConnectionActivityTracker, ConnectionCloseReason, ConnectionSetupStep,
     connect_tcp, prefetch_token, resolve_broker_address,
 };
 use super::tcp_transport::TcpTransport;
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::Transport;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
@@ -139,7 +139,7 @@ async fn run_steps(
         format!("{} answers after {} ms", address.port, started_at.elapsed().as_millis()),
     );
     let mut line =
-        BrokerSocketStream::from_tcp_stream(stream, address, config, ConnectionActivityTracker::without_driver())
+        ClientSocketStream::from_tcp_stream(stream, address, config, ConnectionActivityTracker::without_driver())
             .await?;
     done(
         ConnectionSetupStep::Tls,
@@ -175,7 +175,7 @@ fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckStep
         checks.push(ConnectionCheckStep { step, broker: None, ok, text });
         ok
     };
-    let outcome = transport.send(RequestTarget::Any, ClientMetadataCache::build_request(None, false));
+    let outcome = transport.send(DestinationBroker::Any, ClientMetadataCache::build_request(None, false));
     let (brokers, topics) = match outcome {
         Ok(Response::Metadata(metadata)) => {
             (ClientMetadataCache::default().update(&Response::Metadata(metadata.clone())), metadata.topics)
@@ -230,7 +230,7 @@ fn check_api_versions(transport: &mut TcpTransport) -> Result<String, String> {
     let request = ApiVersionsRequest::default()
         .with_client_software_name(StrBytes::from_static_str("kafkarium"))
         .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
-    let Response::ApiVersions(response) = transport.send(RequestTarget::Any, Request::ApiVersions(request))? else {
+    let Response::ApiVersions(response) = transport.send(DestinationBroker::Any, Request::ApiVersions(request))? else {
         return Err("no ApiVersions".to_owned());
     };
     let error = ErrorCode::from_code(response.error_code);
@@ -261,7 +261,7 @@ fn kafka_release_name(level: i16) -> &'static str {
 fn describe_cluster_permissions(transport: &mut TcpTransport) -> Result<String, String> {
     let request =
         DescribeClusterRequest::default().with_include_cluster_authorized_operations(true).with_endpoint_type(1);
-    let response = match transport.send(RequestTarget::Any, Request::DescribeCluster(request)) {
+    let response = match transport.send(DestinationBroker::Any, Request::DescribeCluster(request)) {
         Ok(Response::DescribeCluster(response)) => response,
         // Before 2.8, and some services.
         _ => return Ok("it does not report our rights".to_owned()),

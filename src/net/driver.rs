@@ -12,7 +12,7 @@ use crate::connection::{
 };
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::{
-    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, OutgoingClientRequest, RequestTarget,
+    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker, OutgoingClientRequest,
 };
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
@@ -170,11 +170,11 @@ impl<M: Client> TcpClientDriver<M> {
         }
     }
 
-    fn resolve_target(&mut self, to: RequestTarget) -> ConnectionTarget {
+    fn resolve_target(&mut self, to: DestinationBroker) -> ConnectionTarget {
         match to {
-            RequestTarget::Broker(broker) => ConnectionTarget::Broker(broker),
-            RequestTarget::Coordinator(broker) => ConnectionTarget::Coordinator(broker),
-            RequestTarget::Any => {
+            DestinationBroker::Broker(broker) => ConnectionTarget::Broker(broker),
+            DestinationBroker::Coordinator(broker) => ConnectionTarget::Coordinator(broker),
+            DestinationBroker::Any => {
                 let bootstrap_count = self.config.addresses.len();
                 let index = self.rotation.next_index(bootstrap_count + self.addresses.len());
                 let known = index.checked_sub(bootstrap_count).and_then(|index| self.addresses.keys().nth(index));

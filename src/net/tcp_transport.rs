@@ -11,7 +11,7 @@ use kafkarium_admin::{AdminError, Transport, permissions};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{
     Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, ClientStateMachineOutput,
-    OutgoingClientRequest, RequestTarget,
+    DestinationBroker, OutgoingClientRequest,
 };
 use kafkarium_command::{Reply, ScramUserCommand};
 use kafkarium_observer::view::NewScramCredential;
@@ -43,8 +43,8 @@ const RETRY_TIME_MIN: Duration = Duration::from_secs(3);
 
 /// One request at a time, as a state machine for the driver.
 #[derive(Default)]
-struct SingleRequestClient {
-    pending: Option<(RequestTarget, Request)>,
+struct SequentialRequestClient {
+    pending: Option<(DestinationBroker, Request)>,
     request_id: u64,
     is_in_flight: bool,
     retry_until_ms: u64,
@@ -57,7 +57,7 @@ struct SingleRequestClient {
     controller: Option<BrokerId>,
 }
 
-impl Client for SingleRequestClient {
+impl Client for SequentialRequestClient {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = ClientStateMachineOutput {
             addresses: std::mem::take(&mut self.addresses),
@@ -128,7 +128,7 @@ fn is_read_only_api(api: ApiKey) -> bool {
 
 /// A connection to a cluster over TCP.
 pub struct TcpTransport {
-    driver: TcpClientDriver<SingleRequestClient>,
+    driver: TcpClientDriver<SequentialRequestClient>,
     runtime: Runtime,
     started_at: Instant,
     /// How long one command may repeat requests.
@@ -143,7 +143,7 @@ pub struct TcpTransport {
 impl TcpTransport {
     /// A cluster with plain text, such as our own, at `HOST:PORT`, several separated by commas. It does not connect yet.
     pub fn new(bootstrap: &str, client_id: &str) -> io::Result<TcpTransport> {
-        TcpTransport::from_driver(TcpClientDriver::new(SingleRequestClient::default(), bootstrap, client_id))
+        TcpTransport::from_driver(TcpClientDriver::new(SequentialRequestClient::default(), bootstrap, client_id))
     }
 
     /// A transport with this connection configuration. It does not connect yet.
@@ -151,7 +151,7 @@ impl TcpTransport {
         let may_change = !config.is_read_only;
         Ok(TcpTransport {
             may_change,
-            ..TcpTransport::from_driver(TcpClientDriver::from_config(SingleRequestClient::default(), config))?
+            ..TcpTransport::from_driver(TcpClientDriver::from_config(SequentialRequestClient::default(), config))?
         })
     }
 
@@ -165,7 +165,7 @@ impl TcpTransport {
         TcpTransport { timeout: RETRY_TIME_MIN, on_long_wait: Some(warn), ..self }
     }
 
-    fn from_driver(driver: TcpClientDriver<SingleRequestClient>) -> io::Result<TcpTransport> {
+    fn from_driver(driver: TcpClientDriver<SequentialRequestClient>) -> io::Result<TcpTransport> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (started_at, last_request) = (Instant::now(), None);
         let (on_long_wait, has_warned) = (None, false);
@@ -195,7 +195,11 @@ impl TcpTransport {
         ConnectionConfig { is_read_only: !self.may_change, ..self.driver.config().clone() }
     }
 
-    fn request_with_retries(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
+    fn request_with_retries(
+        &mut self,
+        to: DestinationBroker,
+        request: Request,
+    ) -> Result<Response, ClientRequestError> {
         let left = self.timeout.saturating_sub(self.started_at.elapsed()).clamp(RETRY_TIME_MIN, self.timeout);
         // If no broker has ever answered, there is probably none.
         let left = if self.driver.client.known_brokers.is_empty() { BOOTSTRAP_TIMEOUT } else { left };
@@ -205,7 +209,7 @@ impl TcpTransport {
     /// Sends a request, repeats it for `retry_time`, and waits `timeout_ms` for each response.
     fn request_with_time_limits(
         &mut self,
-        to: RequestTarget,
+        to: DestinationBroker,
         request: Request,
         retry_time: Duration,
         timeout_ms: u64,
@@ -231,22 +235,22 @@ impl TcpTransport {
     }
 
     /// The broker for a request, once its address is known.
-    fn resolve_target(&mut self, to: RequestTarget, api: ApiKey) -> Result<RequestTarget, ClientRequestError> {
-        let changes = to == RequestTarget::Any && !is_read_only_api(api);
+    fn resolve_target(&mut self, to: DestinationBroker, api: ApiKey) -> Result<DestinationBroker, ClientRequestError> {
+        let changes = to == DestinationBroker::Any && !is_read_only_api(api);
         let known = &self.driver.client.known_brokers;
         let found = match to {
-            RequestTarget::Any => !known.is_empty(),
-            RequestTarget::Broker(start_fake_broker) | RequestTarget::Coordinator(start_fake_broker) => {
+            DestinationBroker::Any => !known.is_empty(),
+            DestinationBroker::Broker(start_fake_broker) | DestinationBroker::Coordinator(start_fake_broker) => {
                 known.contains(&start_fake_broker)
             }
         };
         // The controller may have moved since the last time.
         if !found || changes {
-            self.request_with_retries(RequestTarget::Any, ClientMetadataCache::build_request(Some(&[]), false))?;
+            self.request_with_retries(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false))?;
         }
         let client = &self.driver.client;
         match to {
-            RequestTarget::Broker(start_fake_broker) | RequestTarget::Coordinator(start_fake_broker)
+            DestinationBroker::Broker(start_fake_broker) | DestinationBroker::Coordinator(start_fake_broker)
                 if !client.known_brokers.contains(&start_fake_broker) =>
             {
                 Err(ClientRequestError::connection_failed(format!(
@@ -254,7 +258,7 @@ impl TcpTransport {
                 )))
             }
             // Brokers with KRaft forward changes to the controller, older ones do not.
-            RequestTarget::Any if changes => Ok(client.controller.map_or(to, RequestTarget::Broker)),
+            DestinationBroker::Any if changes => Ok(client.controller.map_or(to, DestinationBroker::Broker)),
             _ => Ok(to),
         }
     }
@@ -297,9 +301,9 @@ impl Transport for TcpTransport {
         true
     }
 
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
+    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
         self.last_request = Some(request.clone());
-        let changes = to == RequestTarget::Any && !is_read_only_api(request.api());
+        let changes = to == DestinationBroker::Any && !is_read_only_api(request.api());
         loop {
             let found = self.resolve_target(to, request.api())?;
             match self.request_with_retries(found, request.clone()) {
@@ -310,7 +314,7 @@ impl Transport for TcpTransport {
         }
     }
 
-    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
+    fn send_best_effort(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
         let to = self.resolve_target(to, request.api())?;
         self.request_with_time_limits(to, request, BEST_EFFORT_RETRY_TIME, BEST_EFFORT_TIMEOUT_MS)
     }

@@ -8,7 +8,7 @@
 //! Not here: the content of a token, which the brokers check.
 
 use super::http;
-use super::token_parser::{self, ParsedOAuthToken};
+use super::token_parser::{self, FetchedOAuthToken};
 use base64::Engine as _;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use kafkarium_client::secret::Secret;
@@ -146,14 +146,14 @@ impl OAuthTokenProvider {
             OAuthTokenSource::TokenEndpoint(_) => "the token endpoint's answer holds no token".to_owned(),
             _ => "the command for the token printed none".to_owned(),
         })?;
-        let ParsedOAuthToken { token: text, lifetime, .. } = self.to_broker_token(token)?;
+        let FetchedOAuthToken { token: text, lifetime, .. } = self.to_broker_token(token)?;
         let refresh_at = Instant::now() + lifetime.map_or(DEFAULT_LIFETIME, |lifetime| lifetime.mul_f64(0.8));
         *cached = Some(CachedOAuthToken { text: text.clone(), refresh_at });
         Ok(text)
     }
 
     /// A token in the form that the cluster accepts.
-    fn to_broker_token(&self, token: ParsedOAuthToken) -> Result<ParsedOAuthToken, String> {
+    fn to_broker_token(&self, token: FetchedOAuthToken) -> Result<FetchedOAuthToken, String> {
         match &self.google {
             Some(account) => token.into_google_jwt(account.as_deref()),
             None => Ok(token),

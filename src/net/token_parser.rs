@@ -15,7 +15,7 @@ const GOOGLE_TOKEN_LIFETIME: Duration = Duration::from_secs(3_600);
 
 /// A token, with what the output contains about it.
 #[derive(Debug, Clone)]
-pub(super) struct ParsedOAuthToken {
+pub(super) struct FetchedOAuthToken {
     /// The form that the broker gets.
     pub(super) token: Secret,
     /// Its remaining lifetime, if that is known.
@@ -26,7 +26,7 @@ pub(super) struct ParsedOAuthToken {
 
 /// The token in an output: the token itself, the JSON of endpoints and of the large clouds' tools, or the pair that AWS' `aws_msk_get_auth_token`
 /// prints.
-pub(super) fn parse_token(output: &str) -> Option<ParsedOAuthToken> {
+pub(super) fn parse_token(output: &str) -> Option<FetchedOAuthToken> {
     let output = output.trim();
     let (token, lifetime, account) = if output.starts_with('{') {
         parse_json_token(&serde_json::from_str(output).ok()?)?
@@ -37,7 +37,7 @@ pub(super) fn parse_token(output: &str) -> Option<ParsedOAuthToken> {
     };
     let is_token = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
     let lifetime = lifetime.or_else(|| jwt_lifetime(&token));
-    is_token.then(|| ParsedOAuthToken { token: Secret::from(token), lifetime, account })
+    is_token.then(|| FetchedOAuthToken { token: Secret::from(token), lifetime, account })
 }
 
 fn parse_json_token(document: &Value) -> Option<(String, Option<Duration>, Option<String>)> {
@@ -82,13 +82,13 @@ fn is_jwt(token: &str) -> bool {
     header.is_some_and(|header| serde_json::from_slice::<Value>(&header).is_ok_and(|header| header.is_object()))
 }
 
-impl ParsedOAuthToken {
+impl FetchedOAuthToken {
     /// The same for Google's managed Kafka, which requires an access token as the signature of a JWT that names the account (`GcpLoginCallbackHandler`
     /// of googleapis/managedkafka). `account` is used if the output names none.
     ///
     /// # Errors
     /// If no account is known.
-    pub(super) fn into_google_jwt(self, account: Option<&str>) -> Result<ParsedOAuthToken, String> {
+    pub(super) fn into_google_jwt(self, account: Option<&str>) -> Result<FetchedOAuthToken, String> {
         if is_jwt(self.token.reveal()) {
             return Ok(self);
         }
@@ -102,7 +102,7 @@ impl ParsedOAuthToken {
         let claims = json!({ "exp": ends.as_secs(), "iat": issued.as_secs(), "scope": "kafka", "sub": account });
         let parts = [header.to_string(), claims.to_string(), self.token.reveal().to_owned()];
         let token = parts.map(|part| BASE64_URL_SAFE_NO_PAD.encode(part)).join(".");
-        Ok(ParsedOAuthToken { token: Secret::from(token), ..self })
+        Ok(FetchedOAuthToken { token: Secret::from(token), ..self })
     }
 }
 

@@ -1,10 +1,10 @@
-//! [`GroupMembershipTopicLock`]: the thread that holds an exclusive lock on topics.
+//! [`GroupBackedTopicLock`]: the thread that holds an exclusive lock on topics.
 //!
 //! Not here: the protocol of the lock (`admin/groups/topic_lock.rs`).
 
 use crate::config::ConnectionConfig;
 use crate::tcp_transport::TcpTransport;
-use kafkarium_admin::groups::topic_lock::{GroupTopicClaimStatus, MemberIdAndGeneration, TopicLockGroupMember};
+use kafkarium_admin::groups::topic_lock::{MemberIdAndGeneration, TopicLockGroupMember, TopicLockStatus};
 use kafkarium_client::metadata::TopicPartition;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -17,7 +17,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 /// The state that a lock shares with its heartbeat thread.
 #[derive(Debug)]
 struct TopicLockHeartbeatState {
-    status: GroupTopicClaimStatus,
+    status: TopicLockStatus,
     /// The heartbeat thread has to leave the group.
     is_leaving: bool,
 }
@@ -33,7 +33,7 @@ impl TopicLockCondvar {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn set_status(&self, status: GroupTopicClaimStatus) {
+    fn set_status(&self, status: TopicLockStatus) {
         self.lock_state().status = status;
         self.changed.notify_all();
     }
@@ -56,12 +56,12 @@ pub enum TopicLockAcquireError {
 
 /// An exclusive lock on topics, held through membership in a group. Dropping it releases the topics.
 #[derive(Debug)]
-pub struct GroupMembershipTopicLock {
+pub struct GroupBackedTopicLock {
     shared: Arc<TopicLockCondvar>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl GroupMembershipTopicLock {
+impl GroupBackedTopicLock {
     /// Locks partitions through a group, and waits for the decision. If a process with some of them has died, this takes some seconds.
     ///
     /// # Errors
@@ -70,40 +70,40 @@ impl GroupMembershipTopicLock {
         config: ConnectionConfig,
         group: &str,
         partitions: &[TopicPartition],
-    ) -> Result<GroupMembershipTopicLock, TopicLockAcquireError> {
-        let state = TopicLockHeartbeatState { status: GroupTopicClaimStatus::Pending, is_leaving: false };
+    ) -> Result<GroupBackedTopicLock, TopicLockAcquireError> {
+        let state = TopicLockHeartbeatState { status: TopicLockStatus::Pending, is_leaving: false };
         let shared = Arc::new(TopicLockCondvar { state: Mutex::new(state), changed: Condvar::new() });
         let member = TopicLockGroupMember::new(group, partitions);
         let thread_shared = Arc::clone(&shared);
         let thread = std::thread::Builder::new().name("claim".to_owned());
         let thread = thread.spawn(move || join_and_heartbeat(member, &config, &thread_shared));
         let thread = thread.map_err(|error| TopicLockAcquireError::Other(error.to_string()))?;
-        let lock = GroupMembershipTopicLock { shared, thread: Some(thread) };
-        let is_open = |state: &mut TopicLockHeartbeatState| state.status == GroupTopicClaimStatus::Pending;
+        let lock = GroupBackedTopicLock { shared, thread: Some(thread) };
+        let is_open = |state: &mut TopicLockHeartbeatState| state.status == TopicLockStatus::Pending;
         let waited = lock.shared.changed.wait_while(lock.shared.lock_state(), is_open);
         let status = waited.unwrap_or_else(PoisonError::into_inner).status.clone();
         match status {
-            GroupTopicClaimStatus::Pending | GroupTopicClaimStatus::Held(_) => Ok(lock),
-            GroupTopicClaimStatus::HeldByOthers => Err(TopicLockAcquireError::HeldByOthers),
-            GroupTopicClaimStatus::Ended(_, reason) => Err(TopicLockAcquireError::Other(reason)),
+            TopicLockStatus::Pending | TopicLockStatus::Held(_) => Ok(lock),
+            TopicLockStatus::HeldByOthers => Err(TopicLockAcquireError::HeldByOthers),
+            TopicLockStatus::Ended(_, reason) => Err(TopicLockAcquireError::Other(reason)),
         }
     }
 
     /// Whether it is held, as far as is known.
     pub fn is_held(&self) -> bool {
-        matches!(self.shared.lock_state().status, GroupTopicClaimStatus::Held(_))
+        matches!(self.shared.lock_state().status, TopicLockStatus::Held(_))
     }
 
     /// The identity for commits. After the lock is lost, the coordinator refuses it.
     pub fn member_generation(&self) -> MemberIdAndGeneration {
         match &self.shared.lock_state().status {
-            GroupTopicClaimStatus::Held(membership) | GroupTopicClaimStatus::Ended(membership, _) => membership.clone(),
-            GroupTopicClaimStatus::Pending | GroupTopicClaimStatus::HeldByOthers => MemberIdAndGeneration::default(),
+            TopicLockStatus::Held(membership) | TopicLockStatus::Ended(membership, _) => membership.clone(),
+            TopicLockStatus::Pending | TopicLockStatus::HeldByOthers => MemberIdAndGeneration::default(),
         }
     }
 }
 
-impl Drop for GroupMembershipTopicLock {
+impl Drop for GroupBackedTopicLock {
     fn drop(&mut self) {
         self.shared.lock_state().is_leaving = true;
         self.shared.changed.notify_all();
@@ -118,9 +118,9 @@ fn join_and_heartbeat(mut member: TopicLockGroupMember, access: &ConnectionConfi
     loop {
         let mut transport = match TcpTransport::from_config(access.clone()) {
             Ok(transport) => transport,
-            Err(error) => return shared.set_status(GroupTopicClaimStatus::Ended(member.membership, error.to_string())),
+            Err(error) => return shared.set_status(TopicLockStatus::Ended(member.membership, error.to_string())),
         };
-        let on_held = |membership| shared.set_status(GroupTopicClaimStatus::Held(membership));
+        let on_held = |membership| shared.set_status(TopicLockStatus::Held(membership));
         match member.run_membership(&mut transport, on_held, |pause| shared.wait_for_release(pause)) {
             Ok(end) => return shared.set_status(end),
             // A member with a claim keeps trying: the coordinator may have moved.
@@ -128,8 +128,7 @@ fn join_and_heartbeat(mut member: TopicLockGroupMember, access: &ConnectionConfi
             Err(failure)
                 if (failure.is_retriable || failure.no_response.is_some()) && began.elapsed() < ACQUIRE_TIMEOUT => {}
             Err(failure) => {
-                return shared
-                    .set_status(GroupTopicClaimStatus::Ended(member.membership, failure.into_message(&transport)));
+                return shared.set_status(TopicLockStatus::Ended(member.membership, failure.into_message(&transport)));
             }
         }
         if shared.wait_for_release(RETRY_BACKOFF) {

@@ -64,7 +64,7 @@ pub struct Incident {
     /// Hints at the repair, for a learner who has named the cause.
     pub repair_hints: Vec<Paragraph>,
     /// What has to hold after a repair.
-    pub checks: Vec<RepairCheck>,
+    pub checks: Vec<IncidentRepairRequirement>,
     /// A repair that passes every check.
     pub solution: LessonCommandBlock,
     /// Tempting repairs, each of which fails a check.
@@ -73,7 +73,7 @@ pub struct Incident {
 
 /// One requirement for the repair of an incident.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RepairCheck {
+pub struct IncidentRepairRequirement {
     /// In a sentence for the learner.
     pub requirement: String,
     /// Commands that all have to succeed.

@@ -64,12 +64,12 @@ pub struct ResponseEncodeError {
 
 /// An encoded frame with its length, in pieces that are sent in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EncodedFrame {
+pub struct EncodedKafkaFrame {
     pub chunks: Vec<Bytes>,
 }
 
-impl EncodedFrame {
-    fn new(head: BytesMut, body: Vec<Bytes>) -> EncodedFrame {
+impl EncodedKafkaFrame {
+    fn new(head: BytesMut, body: Vec<Bytes>) -> EncodedKafkaFrame {
         let size = head.len() + body.iter().map(Bytes::len).sum::<usize>();
         let mut first = BytesMut::with_capacity(head.len() + 4 + body.first().map_or(0, Bytes::len));
         first.put_i32(i32::try_from(size).expect("a frame below 2 GiB"));
@@ -89,7 +89,7 @@ impl EncodedFrame {
             chunks.push(first.freeze());
         }
         chunks.extend(body);
-        EncodedFrame { chunks }
+        EncodedKafkaFrame { chunks }
     }
 
     /// Its size with the length, in bytes.
@@ -346,7 +346,7 @@ fn skip_tagged_fields(rest: &mut &[u8]) -> Option<()> {
 /// # Errors
 /// If the response is another API's, or has a value its version cannot carry: a bug of the handler, which has to respect
 /// the version. Kafka closes the connection then (`UnsupportedVersionException` of its generated writers).
-pub fn encode_response(header: &RequestHeader, response: &Response) -> Result<EncodedFrame, ResponseEncodeError> {
+pub fn encode_response(header: &RequestHeader, response: &Response) -> Result<EncodedKafkaFrame, ResponseEncodeError> {
     let encode_error = |reason| ResponseEncodeError { api: header.api, version: header.version, reason };
     if header.api != response.api() {
         return Err(encode_error(format!("it is one of {}", response.api().name())));
@@ -366,14 +366,14 @@ pub fn encode_response(header: &RequestHeader, response: &Response) -> Result<En
             walked.map_err(|error| encode_error(error.to_string()))?;
         }
     }
-    Ok(EncodedFrame::new(head, body))
+    Ok(EncodedKafkaFrame::new(head, body))
 }
 
 /// The frame of a request, as our own clients send it.
 ///
 /// # Errors
 /// If the request has a value its version cannot carry.
-pub fn encode_request(header: &RequestHeader, request: &Request) -> Result<EncodedFrame, RequestDecodeError> {
+pub fn encode_request(header: &RequestHeader, request: &Request) -> Result<EncodedKafkaFrame, RequestDecodeError> {
     let malformed = |reason: String| RequestDecodeError::Malformed { what: header.api.name(), reason };
     let mut head = BytesMut::with_capacity(32);
     head.put_i16(header.api.key());
@@ -392,7 +392,7 @@ pub fn encode_request(header: &RequestHeader, request: &Request) -> Result<Encod
     let schema = schema::request(header.api);
     let body =
         encode_versioned(header.api, header.version, schema, |version| request.encode(version)).map_err(malformed)?;
-    Ok(EncodedFrame::new(head, body))
+    Ok(EncodedKafkaFrame::new(head, body))
 }
 
 /// The correlation id of a response's frame (without its length).

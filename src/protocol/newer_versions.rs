@@ -165,7 +165,7 @@ pub(super) fn fallback_version(api: ApiKey, version: i16) -> Option<i16> {
 
 /// A structure or an array whose end the walk has not reached yet.
 #[derive(Default)]
-struct UnclosedWireContainer {
+struct UnclosedStructOrArray {
     is_structure: bool,
     /// The end of its last field without a tag; the tagged fields follow.
     untagged_end: usize,
@@ -184,7 +184,7 @@ struct TaggedFieldRewriter<'a> {
     fields: Vec<&'static NewerApiVersionField>,
     /// Whether to move the later fields to tags; otherwise it moves them back.
     to_tags: bool,
-    open: Vec<UnclosedWireContainer>,
+    open: Vec<UnclosedStructOrArray>,
     edits: Vec<ByteEdit>,
 }
 
@@ -204,7 +204,7 @@ impl TaggedFieldRewriter<'_> {
     }
 
     /// Handles the end of a structure: moves its later fields.
-    fn on_struct_end(&mut self, open: UnclosedWireContainer, end: usize) {
+    fn on_struct_end(&mut self, open: UnclosedStructOrArray, end: usize) {
         let mut rest = &self.body[open.untagged_end..end];
         let Ok(count) = take_u32(&mut rest) else { return };
         if self.to_tags {
@@ -268,7 +268,7 @@ impl TaggedFieldRewriter<'_> {
 impl KafkaMessageFieldVisitor for TaggedFieldRewriter<'_> {
     fn enter_container(&mut self, _: &'static str, _: Option<usize>, kind: FieldType, at: usize) {
         let is_structure = matches!(kind, FieldType::Struct(_));
-        self.open.push(UnclosedWireContainer { is_structure, untagged_end: at, ..UnclosedWireContainer::default() });
+        self.open.push(UnclosedStructOrArray { is_structure, untagged_end: at, ..UnclosedStructOrArray::default() });
     }
 
     fn exit_container(&mut self, at: usize) {
@@ -306,7 +306,7 @@ fn rewrite_fields(body: &[u8], schema: &Schema, version: i16, to_tags: bool) -> 
     if fields.is_empty() {
         return Ok(Bytes::copy_from_slice(body));
     }
-    let root = UnclosedWireContainer { is_structure: true, ..UnclosedWireContainer::default() };
+    let root = UnclosedStructOrArray { is_structure: true, ..UnclosedStructOrArray::default() };
     let mut rewriter = TaggedFieldRewriter { body, fields, to_tags, open: vec![root], edits: Vec::new() };
     let end = match walk::walk(body, 0, schema, version, walk::MAX_RESPONSE_ELEMENTS, &mut rewriter) {
         Ok(()) => body.len(),

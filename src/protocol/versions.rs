@@ -5,7 +5,7 @@
 //! (KIP-511).
 
 use crate::api::ApiKey;
-use crate::codec::{self, EncodedFrame, RequestDecodeError, RequestHeader, Response};
+use crate::codec::{self, EncodedKafkaFrame, RequestDecodeError, RequestHeader, Response};
 use crate::error::ErrorCode;
 use kafka_protocol::messages::ApiVersionsResponse;
 use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
@@ -74,7 +74,7 @@ fn api_version_ranges() -> Vec<ApiVersion> {
 /// The response to an unsupported request; `None` if the connection is closed without one, as in Kafka. Only
 /// ApiVersions with too high a version gets a response: version 0 with UNSUPPORTED_VERSION and the table, so that the
 /// client can retry with a supported version.
-pub fn unsupported_version_response(error: &RequestDecodeError) -> Option<EncodedFrame> {
+pub fn unsupported_version_response(error: &RequestDecodeError) -> Option<EncodedKafkaFrame> {
     let RequestDecodeError::UnsupportedVersion { api: ApiKey::ApiVersions, correlation_id, .. } = *error else {
         return None;
     };

@@ -190,7 +190,7 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
 }
 
 /// A cell's column.
-struct SqlCsvColumn<'a> {
+struct CsvCellColumn<'a> {
     column: usize,
     /// The cell, if it is the name of a column.
     title: Option<&'a str>,
@@ -199,7 +199,7 @@ struct SqlCsvColumn<'a> {
 /// Passes on each cell of each row: as many as there are names.
 fn for_each_cell(
     rows: &mut CsvRowReader<File>,
-    mut visit: impl FnMut(SqlCsvColumn<'_>, &str) -> Result<(), String>,
+    mut visit: impl FnMut(CsvCellColumn<'_>, &str) -> Result<(), String>,
 ) -> Result<(), String> {
     let (mut row, mut width) = (ByteRecord::new(), 0);
     while let Some(line) = rows.read_row(&mut row)? {
@@ -213,7 +213,7 @@ fn for_each_cell(
             // Spreadsheets leave empty cells at the end of a row out, and add some.
             let cell = decode_utf8(row.get(column).unwrap_or_default()).map_err(with_position)?;
             if column < width {
-                visit(SqlCsvColumn { column, title: is_header.then_some(cell) }, cell).map_err(with_position)?;
+                visit(CsvCellColumn { column, title: is_header.then_some(cell) }, cell).map_err(with_position)?;
             } else if !cell.is_empty() {
                 return Err(with_position(format!("`{cell}` has no column name in the header")));
             }

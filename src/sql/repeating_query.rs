@@ -24,7 +24,7 @@ const CELL_MAX: usize = 2_000;
 const PAUSE_FACTOR: u32 = 4;
 
 #[derive(Debug, Default)]
-struct RepeatingQueryState {
+struct RepeatingQueryLatestResult {
     result: Option<Arc<SqlResult>>,
     result_count: u64,
     /// The progress when the current run started; `None`: it pauses.
@@ -32,17 +32,17 @@ struct RepeatingQueryState {
 }
 
 #[derive(Debug)]
-struct RepeatingQueryShared {
+struct RepeatingQuerySharedState {
     monitor: Arc<SqlQueryProgressHandle>,
     is_cancelled: Arc<AtomicBool>,
-    results: Mutex<RepeatingQueryState>,
+    results: Mutex<RepeatingQueryLatestResult>,
     wakeup: Condvar,
 }
 
 /// A read-only query that a thread repeats until this handle is dropped.
 #[derive(Debug)]
 pub struct RepeatingQuery {
-    shared: Arc<RepeatingQueryShared>,
+    shared: Arc<RepeatingQuerySharedState>,
 }
 
 impl RepeatingQuery {
@@ -52,8 +52,12 @@ impl RepeatingQuery {
         let (config, schemas) = (workload.connection_config(CLIENT_ID), workload.schemas());
         let is_cancelled = Arc::new(AtomicBool::new(false));
         let monitor = Arc::new(SqlQueryProgressHandle::new(Arc::clone(&is_cancelled)));
-        let shared =
-            Arc::new(RepeatingQueryShared { monitor, is_cancelled, results: Mutex::default(), wakeup: Condvar::new() });
+        let shared = Arc::new(RepeatingQuerySharedState {
+            monitor,
+            is_cancelled,
+            results: Mutex::default(),
+            wakeup: Condvar::new(),
+        });
         let (thread_shared, sql, decoding) =
             (Arc::clone(&shared), sql.to_owned(), Arc::new(SqlValueDecoder::new(schemas)));
         let run = move || {
@@ -93,7 +97,7 @@ impl Drop for RepeatingQuery {
     }
 }
 
-impl RepeatingQueryShared {
+impl RepeatingQuerySharedState {
     fn run(&self, session: &mut SqlSession, sql: &str, interval: Duration) {
         while !self.is_cancelled() {
             let started = Instant::now();

@@ -5,7 +5,7 @@
 //! group or topic if the statement needs only that one (`system_vtab`).
 
 use kafkarium_admin::Transport;
-use kafkarium_command::{Command, ConfigCommand, ConfigEntity, GroupCommand, Reply, TopicCommand};
+use kafkarium_command::{Command, ConfigCommand, ConfigResourceArg, GroupCommand, Reply, TopicCommand};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -170,11 +170,11 @@ fn fetch_config_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Res
     let mut rows = Vec::new();
     let brokers = kafkarium_admin::topic_copy::fetch_broker_ids(transport)?;
     for broker in brokers.into_iter().filter(|broker| filter.is_none_or(|filter| filter == broker.to_string())) {
-        let found = run_admin_command(&describe(ConfigEntity::Broker(broker)), transport)?;
+        let found = run_admin_command(&describe(ConfigResourceArg::Broker(broker)), transport)?;
         rows.extend(with_common_fields(&found, &json!({"kind": "broker", "entity": broker.to_string()})));
     }
     for name in matching_names(field_values(&fetch_topic_rows(transport)?, "name"), filter) {
-        let found = run_admin_command(&describe(ConfigEntity::Topic(name.clone())), transport)?;
+        let found = run_admin_command(&describe(ConfigResourceArg::Topic(name.clone())), transport)?;
         rows.extend(with_common_fields(&found, &json!({"kind": "topic", "entity": name})));
     }
     Ok(rows)

@@ -118,7 +118,7 @@ unsafe impl VTab for TopicVirtualTable {
             base: ffi::sqlite3_vtab_cursor::default(),
             topic: Arc::clone(&self.topic),
             shared: Arc::clone(&self.shared),
-            source: TopicRowSource::Empty,
+            source: SqlTopicRowSource::Empty,
             needs_headers: false,
             scan_count: 0,
             rows: Vec::new(),
@@ -154,7 +154,7 @@ impl UpdateVTab for TopicVirtualTable {
 
 /// Where rows come from.
 #[derive(Debug)]
-enum TopicRowSource {
+enum SqlTopicRowSource {
     Empty,
     Cluster(TopicScanReader),
     Spooled(Arc<Mutex<SqlJoinTopicCache>>, SqlTopicCacheCursor),
@@ -167,7 +167,7 @@ pub(super) struct SqlTopicTableCursor {
     base: ffi::sqlite3_vtab_cursor,
     topic: Arc<str>,
     shared: Arc<SqlContext>,
-    source: TopicRowSource,
+    source: SqlTopicRowSource,
     needs_headers: bool,
     /// How many scans this cursor has started.
     scan_count: u32,
@@ -210,15 +210,15 @@ impl SqlTopicTableCursor {
     fn load_next_rows(&mut self) -> std::result::Result<(), String> {
         let needs_headers = self.needs_headers;
         self.rows = match &mut self.source {
-            TopicRowSource::Empty => Vec::new(),
-            TopicRowSource::Cluster(feed) => match feed.next_records()? {
+            SqlTopicRowSource::Empty => Vec::new(),
+            SqlTopicRowSource::Cluster(feed) => match feed.next_records()? {
                 Some((partition, records)) => records
                     .into_iter()
                     .map(|record| SqlRecordRow::from_record(partition, record, needs_headers))
                     .collect(),
                 None => Vec::new(),
             },
-            TopicRowSource::Spooled(spool, position) => lock_unpoisoned(spool).next_page(position)?,
+            SqlTopicRowSource::Spooled(spool, position) => lock_unpoisoned(spool).next_page(position)?,
         };
         self.rows.reverse();
         Ok(())
@@ -239,14 +239,14 @@ unsafe impl VTabCursor for SqlTopicTableCursor {
                     SqlRecordRow::from_record(*partition, record.clone(), self.needs_headers)
                 };
                 self.rows = records.iter().rev().map(row).collect();
-                TopicRowSource::Empty
+                SqlTopicRowSource::Empty
             }
-            None if key == Some(Value::Null) => TopicRowSource::Empty,
-            None if key.is_some() || self.scan_count > 1 => TopicRowSource::Spooled(
+            None if key == Some(Value::Null) => SqlTopicRowSource::Empty,
+            None if key.is_some() || self.scan_count > 1 => SqlTopicRowSource::Spooled(
                 self.shared.cache_topic_for_join(&self.topic).map_err(module_error)?,
                 SqlTopicCacheCursor { key, row: 0 },
             ),
-            None => TopicRowSource::Cluster(self.shared.open_reader(&self.topic, &range)),
+            None => SqlTopicRowSource::Cluster(self.shared.open_reader(&self.topic, &range)),
         };
         self.next()
     }

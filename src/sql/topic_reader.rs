@@ -31,7 +31,7 @@ pub type PartitionOffsetRanges = BTreeMap<TopicPartition, (i64, i64)>;
 
 /// The offsets of a partition that a query reads, and its position in them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct PartitionScan {
+struct SqlPartitionScan {
     start: StartOffset,
     from: i64,
     to: i64,
@@ -57,13 +57,13 @@ impl Drop for TopicScanReader {
     }
 }
 
-fn plan_scans(ends: &PartitionOffsetRanges, range: &TopicScanRange) -> BTreeMap<TopicPartition, PartitionScan> {
+fn plan_scans(ends: &PartitionOffsetRanges, range: &TopicScanRange) -> BTreeMap<TopicPartition, SqlPartitionScan> {
     let scan = |(partition, (first, end)): (&TopicPartition, &(i64, i64))| {
         let (from, to) = (range.offsets.from.max(*first), range.offsets.to.min(*end));
         let is_timed = range.since_ms > 0 && from == *first;
         let start = if is_timed { StartOffset::Timestamp(range.since_ms) } else { StartOffset::Offset(from) };
         let is_wanted = range.has_partition(partition.partition) && from < to;
-        is_wanted.then(|| (partition.clone(), PartitionScan { start, from, to, position: from }))
+        is_wanted.then(|| (partition.clone(), SqlPartitionScan { start, from, to, position: from }))
     };
     ends.iter().filter_map(scan).collect()
 }
@@ -127,7 +127,7 @@ impl TopicScanReader {
 /// Reads every partition to its end, and waits while the channel is full.
 async fn stream_partitions(
     config: ConnectionConfig,
-    mut scans: BTreeMap<TopicPartition, PartitionScan>,
+    mut scans: BTreeMap<TopicPartition, SqlPartitionScan>,
     sender: mpsc::Sender<Result<Vec<FetchedBatch>, String>>,
     monitor: Arc<SqlQueryProgressHandle>,
 ) {
@@ -164,7 +164,7 @@ async fn stream_partitions(
             monitor.add_done_offsets((at - scan.position).unsigned_abs());
             scan.position = at;
         }
-        let is_read = |(partition, scan): (&TopicPartition, &PartitionScan)| {
+        let is_read = |(partition, scan): (&TopicPartition, &SqlPartitionScan)| {
             (scan.position >= scan.to).then(|| partition.clone())
         };
         for partition in scans.iter().filter_map(is_read).collect::<Vec<_>>() {

@@ -14,9 +14,9 @@
 //! Not here: the threads (`storage_thread.rs`), and reading segments back (`full_segment.rs`).
 
 use crate::faults::DiskStoreShared;
-use crate::full_segment::{JournalFlushBatch, JournalOpsLocation, SealedJournalSegment, op_batch_size};
+use crate::full_segment::{JournalFlushBatch, JournalSegmentOpsSource, SealedJournalSegment, op_batch_size};
 use crate::journal::{JournalEncoder, JournalSegment, JournalSegmentFile};
-use crate::load_meter::{LOAD_WINDOW, StorageLoadLevel, StorageLoadMeter};
+use crate::load_meter::{ClientLoadLevel, LOAD_WINDOW, StorageLoadMeter};
 use crate::{StoreOptions, WriteSeq, files, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::LogId;
@@ -267,7 +267,7 @@ impl WriteAheadJournal {
         let flush_requested = shared.flush_requested.load(Ordering::Acquire);
         // Half the interval, so that the task ends within it.
         let half = options.busy_interval / 2;
-        let is_old = load != StorageLoadLevel::Idle && now >= since + half;
+        let is_old = load != ClientLoadLevel::Idle && now >= since + half;
         self.is_draining |= flush_requested || is_old || self.unflushed_bytes() >= options.backlog_bytes;
         if flush_requested || self.is_segment_mostly_deleted(0, shared) {
             return Some((now, FlushThreadTaskKind::Flush));
@@ -279,13 +279,13 @@ impl WriteAheadJournal {
         let rested = load.pause_after_flush(elapsed).and_then(|rest| ended.checked_add(rest));
         let flush = rested.filter(|_| self.is_draining).map(|at| (at, FlushThreadTaskKind::Flush));
         let sync = match load {
-            StorageLoadLevel::Idle => {
+            ClientLoadLevel::Idle => {
                 let factor = if flush.is_none() && self.is_synced() { SYNCED_FLUSH_FACTOR } else { 1 };
                 return flush.or(Some((since + options.flush_interval * factor, FlushThreadTaskKind::Flush)));
             }
             // A flush usually comes first, and makes the sync unnecessary.
-            StorageLoadLevel::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
-            StorageLoadLevel::Peak => self.unsynced_since().map(|since| since + half),
+            ClientLoadLevel::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
+            ClientLoadLevel::Peak => self.unsynced_since().map(|since| since + half),
         };
         let tasks = sync
             .map(|at| (at, FlushThreadTaskKind::Sync))
@@ -425,7 +425,7 @@ impl WriteAheadJournal {
             SealedJournalSegment::new(std::mem::replace(&mut self.current, next), &ops, self.last_op, since);
         // The next to be flushed is kept in memory; others would wait there for too long.
         if self.full_segments.is_empty() {
-            waiting.writes = JournalOpsLocation::InMemory(ops);
+            waiting.writes = JournalSegmentOpsSource::InMemory(ops);
         }
         self.full_bytes += std::mem::take(&mut self.bytes);
         shared.unsynced_bytes.fetch_add(waiting.bytes, Ordering::SeqCst);

@@ -14,7 +14,7 @@ use crate::overlay::LogReadSource;
 use crate::recovery::{self, RecoveredStore};
 use crate::redb::{DatabaseError, LogDatabase};
 use crate::storage_thread::{FlushThread, JournalJob, JournalThread};
-use crate::tail::{CachedLog, JournalOnlyBatch, LogStoreCache, collect_within_max_bytes, visit_headers};
+use crate::tail::{InMemoryLogTail, JournalOnlyBatch, LogStoreCache, collect_within_max_bytes, visit_headers};
 use crate::{
     CrashKind, DiskFaultControl, Durability, StoreError, StoreEventCallback, StoreOptions, WriteSeq, batch_size,
     lock_unpoisoned, panic_message,
@@ -306,7 +306,7 @@ impl DiskStore {
     fn read_uncached(
         &self,
         log: LogId,
-        cached: &CachedLog,
+        cached: &InMemoryLogTail,
         range: &Range<i64>,
         max_bytes: usize,
         into: &mut Vec<Batch>,
@@ -335,7 +335,7 @@ impl DiskStore {
     fn scan_uncached_headers(
         &self,
         log: LogId,
-        cached: &CachedLog,
+        cached: &InMemoryLogTail,
         range: &Range<i64>,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>, DatabaseError> {

@@ -63,18 +63,18 @@ pub fn write_json_with_backup<T: Serialize>(path: &Path, value: &T) -> io::Resul
 /// # Errors
 /// The disk's error; `InvalidData` if both are damaged.
 pub fn read_json_or_backup<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
-    let (file, copy) = (ChecksummedFileContents::read(path)?, ChecksummedFileContents::read(&backup_path(path))?);
+    let (file, copy) = (ChecksummedFileReadOutcome::read(path)?, ChecksummedFileReadOutcome::read(&backup_path(path))?);
     let exists = file.exists() || copy.exists();
     match (file, copy) {
-        (ChecksummedFileContents::Valid(value), _)
-        | (_, ChecksummedFileContents::Valid(value))
-        | (ChecksummedFileContents::Unchecked(value), _) => Ok(Some(value)),
+        (ChecksummedFileReadOutcome::Valid(value), _)
+        | (_, ChecksummedFileReadOutcome::Valid(value))
+        | (ChecksummedFileReadOutcome::Unchecked(value), _) => Ok(Some(value)),
         _ if !exists => Ok(None),
         _ => Err(io::Error::new(io::ErrorKind::InvalidData, "the file is damaged, and so is its copy")),
     }
 }
 
-enum ChecksummedFileContents<T> {
+enum ChecksummedFileReadOutcome<T> {
     /// Its checksum is correct.
     Valid(T),
     /// It has no checksum, but is valid.
@@ -83,27 +83,27 @@ enum ChecksummedFileContents<T> {
     Missing,
 }
 
-impl<T: DeserializeOwned> ChecksummedFileContents<T> {
-    fn read(path: &Path) -> io::Result<ChecksummedFileContents<T>> {
+impl<T: DeserializeOwned> ChecksummedFileReadOutcome<T> {
+    fn read(path: &Path) -> io::Result<ChecksummedFileReadOutcome<T>> {
         let bytes = match std::fs::read(path) {
             Ok(bytes) => bytes,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(ChecksummedFileContents::Missing),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(ChecksummedFileReadOutcome::Missing),
             Err(error) => return Err(error),
         };
         let text = String::from_utf8_lossy(&bytes);
-        let Ok(value) = serde_json::from_str(&text) else { return Ok(ChecksummedFileContents::Damaged) };
+        let Ok(value) = serde_json::from_str(&text) else { return Ok(ChecksummedFileReadOutcome::Damaged) };
         let checked = text.strip_prefix(CHECKSUM_PREFIX).and_then(|rest| rest.split_once(CHECKSUM_SUFFIX));
         Ok(match checked {
             Some((sum, rest)) if format!("{:08x}", crc32c::crc32c(rest.trim_end().as_bytes())) == sum => {
-                ChecksummedFileContents::Valid(value)
+                ChecksummedFileReadOutcome::Valid(value)
             }
-            Some(_) => ChecksummedFileContents::Damaged,
-            None => ChecksummedFileContents::Unchecked(value),
+            Some(_) => ChecksummedFileReadOutcome::Damaged,
+            None => ChecksummedFileReadOutcome::Unchecked(value),
         })
     }
 
     fn exists(&self) -> bool {
-        !matches!(self, ChecksummedFileContents::Missing)
+        !matches!(self, ChecksummedFileReadOutcome::Missing)
     }
 }
 

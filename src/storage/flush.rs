@@ -52,7 +52,7 @@ impl StoredLogMetadata {
 
 /// Everything a flush changes.
 #[derive(Debug, Default)]
-pub struct FlushChanges {
+pub struct StorageFlushChanges {
     /// Deleted logs.
     pub deleted: Vec<LogId>,
     /// Named values that are deleted with them, by prefix, before `meta` is applied.
@@ -93,10 +93,14 @@ pub struct CompactedRange {
     pub batches: Vec<Batch>,
 }
 
-impl FlushChanges {
+impl StorageFlushChanges {
     /// Combines writes up to number `last_op` for a database that has `rows`.
-    pub fn from_ops(ops: Vec<StorageOp>, last_op: WriteSeq, rows: &BTreeMap<LogId, StoredLogMetadata>) -> FlushChanges {
-        let mut changes = FlushChanges { last_op, ..FlushChanges::default() };
+    pub fn from_ops(
+        ops: Vec<StorageOp>,
+        last_op: WriteSeq,
+        rows: &BTreeMap<LogId, StoredLogMetadata>,
+    ) -> StorageFlushChanges {
+        let mut changes = StorageFlushChanges { last_op, ..StorageFlushChanges::default() };
         for op in ops {
             changes.add(op, rows);
         }

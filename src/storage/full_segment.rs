@@ -19,23 +19,23 @@ const SPARSE_DIVISOR: u64 = 4;
 
 /// Where the writes of a segment are.
 #[derive(Debug)]
-pub enum JournalOpsLocation {
+pub enum JournalSegmentOpsSource {
     InMemory(Vec<StorageOp>),
     InFile(PathBuf),
     /// In a file with many deleted batches, whose bodies are not read.
     Sparse(PathBuf),
 }
 
-impl JournalOpsLocation {
+impl JournalSegmentOpsSource {
     /// Those after `flushed`, in order. Batches that `starts` does not keep may have no bodies.
     ///
     /// # Errors
     /// If the file cannot be read, or is damaged.
     pub fn read_unflushed_ops(self, flushed: WriteSeq, starts: &SyncedLogStarts) -> io::Result<Vec<StorageOp>> {
         let (sparse, path) = match self {
-            JournalOpsLocation::InMemory(ops) => return Ok(ops),
-            JournalOpsLocation::InFile(path) => (None, path),
-            JournalOpsLocation::Sparse(path) => (
+            JournalSegmentOpsSource::InMemory(ops) => return Ok(ops),
+            JournalSegmentOpsSource::InFile(path) => (None, path),
+            JournalSegmentOpsSource::Sparse(path) => (
                 ParsedJournalSegment::read_with_selected_bodies(&path, &|log, header| {
                     starts.retains_batch(log, header)
                 })?,
@@ -58,7 +58,7 @@ impl JournalOpsLocation {
 #[derive(Debug)]
 pub struct SealedJournalSegment {
     pub segment: JournalSegment,
-    pub writes: JournalOpsLocation,
+    pub writes: JournalSegmentOpsSource,
     summary: JournalBytesByLog,
     /// The number of its last write.
     pub last_op: WriteSeq,
@@ -76,7 +76,7 @@ impl SealedJournalSegment {
         last_op: WriteSeq,
         first_write_at: Instant,
     ) -> SealedJournalSegment {
-        let writes = JournalOpsLocation::InFile(segment.path().to_owned());
+        let writes = JournalSegmentOpsSource::InFile(segment.path().to_owned());
         SealedJournalSegment {
             segment,
             writes,
@@ -102,7 +102,7 @@ pub struct JournalFlushBatch {
     /// Oldest first.
     pub segments: Vec<JournalSegment>,
     /// The writes of each.
-    pub writes: Vec<JournalOpsLocation>,
+    pub writes: Vec<JournalSegmentOpsSource>,
     /// The number of the last write.
     pub last_op: WriteSeq,
     /// Bytes of batches, with the deleted ones.
@@ -113,7 +113,7 @@ impl JournalFlushBatch {
     /// Adds the next segment. `is_sparse`: see [`SealedJournalSegment::sparse_flush_cost`].
     pub fn add_segment(&mut self, next: SealedJournalSegment, is_sparse: bool) {
         self.writes.push(match next.writes {
-            JournalOpsLocation::InFile(path) if is_sparse => JournalOpsLocation::Sparse(path),
+            JournalSegmentOpsSource::InFile(path) if is_sparse => JournalSegmentOpsSource::Sparse(path),
             writes => writes,
         });
         self.segments.push(next.segment);

@@ -13,7 +13,7 @@ const IDLE_PAUSE_FACTOR: u32 = 2;
 
 /// How busy clients keep a broker.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum StorageLoadLevel {
+pub enum ClientLoadLevel {
     /// Little or nothing.
     Idle,
     /// A fraction of the peak load, from 0 to 1.
@@ -22,14 +22,14 @@ pub enum StorageLoadLevel {
     Peak,
 }
 
-impl StorageLoadLevel {
+impl ClientLoadLevel {
     /// The pause after a flush that took so long: flushes get the part of the time that clients leave. `None`: they
     /// leave nothing.
     pub fn pause_after_flush(self, flush: Duration) -> Option<Duration> {
         match self {
-            StorageLoadLevel::Idle => Some(flush * IDLE_PAUSE_FACTOR),
-            StorageLoadLevel::Busy(part) => Duration::try_from_secs_f64(flush.as_secs_f64() * part / (1.0 - part)).ok(),
-            StorageLoadLevel::Peak => None,
+            ClientLoadLevel::Idle => Some(flush * IDLE_PAUSE_FACTOR),
+            ClientLoadLevel::Busy(part) => Duration::try_from_secs_f64(flush.as_secs_f64() * part / (1.0 - part)).ok(),
+            ClientLoadLevel::Peak => None,
         }
     }
 }
@@ -58,11 +58,11 @@ impl StorageLoadMeter {
     }
 
     /// The load at the last [`StorageLoadMeter::record_bytes`].
-    pub fn level(&self, peak_load_bytes: u64) -> StorageLoadLevel {
+    pub fn level(&self, peak_load_bytes: u64) -> ClientLoadLevel {
         match self.bytes.max(self.previous_bytes) {
-            bytes if bytes > peak_load_bytes => StorageLoadLevel::Peak,
-            bytes if bytes > BUSY_BYTES => StorageLoadLevel::Busy(bytes as f64 / peak_load_bytes as f64),
-            _ => StorageLoadLevel::Idle,
+            bytes if bytes > peak_load_bytes => ClientLoadLevel::Peak,
+            bytes if bytes > BUSY_BYTES => ClientLoadLevel::Busy(bytes as f64 / peak_load_bytes as f64),
+            _ => ClientLoadLevel::Idle,
         }
     }
 }
@@ -90,8 +90,8 @@ mod tests {
         let mut meter = StorageLoadMeter::new(now);
         meter.record_bytes(now, 30 * MIB);
         meter.record_bytes(now + LOAD_WINDOW, 0);
-        assert_eq!(meter.level(20 * MIB), StorageLoadLevel::Peak);
+        assert_eq!(meter.level(20 * MIB), ClientLoadLevel::Peak);
         meter.record_bytes(now + LOAD_WINDOW * 2, 0);
-        assert_eq!(meter.level(20 * MIB), StorageLoadLevel::Idle);
+        assert_eq!(meter.level(20 * MIB), ClientLoadLevel::Idle);
     }
 }

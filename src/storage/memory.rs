@@ -9,7 +9,9 @@
 //! Not here: the calls of `mark_synced`, and the deletion of old records at the memory limit, which retention does.
 
 use crate::WriteSeq;
-use crate::tail::{CachedLog, CachedLogBatch, LogStoreCache, collect_within_max_bytes, meta_key_prefix, visit_headers};
+use crate::tail::{
+    CachedLogBatch, InMemoryLogTail, LogStoreCache, collect_within_max_bytes, meta_key_prefix, visit_headers,
+};
 use bytes::Bytes;
 use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -33,7 +35,7 @@ enum StorageUndoOp {
     /// The log ended here before.
     End(LogId, i64),
     /// The log was this, or did not exist.
-    Log(LogId, Option<Box<CachedLog>>),
+    Log(LogId, Option<Box<InMemoryLogTail>>),
     /// The batches that others have replaced.
     Rewrite(LogId, Range<i64>, Vec<CachedLogBatch>),
     /// The value was this, or did not exist.

@@ -5,8 +5,8 @@
 //! missing without a reason. It counts until the log is truncated below it or starts again. The start of a deleted log
 //! is beyond every offset.
 
-use crate::flush::FlushChanges;
-use crate::tail::CachedLog;
+use crate::flush::StorageFlushChanges;
+use crate::tail::InMemoryLogTail;
 use crate::{WriteSeq, batch_size, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::BatchHeader;
@@ -16,10 +16,10 @@ use std::sync::Mutex;
 
 /// Log start offsets that the database does not have yet. The broker's thread records them for the store's threads.
 #[derive(Debug, Default)]
-pub struct UnflushedLogStartOffsets(Mutex<LogStartSyncState>);
+pub struct UnflushedLogStartOffsets(Mutex<LogStartFsyncState>);
 
 #[derive(Debug, Default)]
-struct LogStartSyncState {
+struct LogStartFsyncState {
     /// Starts that do not count yet, in the order of their writes.
     unsynced: Vec<(WriteSeq, LogId, i64)>,
     synced_starts: SyncedLogStarts,
@@ -33,7 +33,7 @@ pub struct SyncedLogStarts(HashMap<LogId, (WriteSeq, i64)>);
 
 impl UnflushedLogStartOffsets {
     /// Notes a write; `cached` is its log after it.
-    pub fn record_write(&self, op: &StorageOp, number: WriteSeq, cached: Option<&CachedLog>) {
+    pub fn record_write(&self, op: &StorageOp, number: WriteSeq, cached: Option<&InMemoryLogTail>) {
         match op {
             StorageOp::Trim { log, .. } => {
                 lock_unpoisoned(&self.0).unsynced.extend(cached.map(|cached| (number, *log, cached.bounds.start)));
@@ -50,7 +50,7 @@ impl UnflushedLogStartOffsets {
 
     /// Counts the starts whose writes are synced. Returns the first write of another one.
     pub fn mark_synced(&self, synced: WriteSeq) -> Option<WriteSeq> {
-        let LogStartSyncState { unsynced, synced_starts, version } = &mut *lock_unpoisoned(&self.0);
+        let LogStartFsyncState { unsynced, synced_starts, version } = &mut *lock_unpoisoned(&self.0);
         let count = unsynced.partition_point(|(number, ..)| *number <= synced);
         if count > 0 {
             synced_starts.0.extend(unsynced.drain(..count).map(|(number, log, start)| (log, (number, start))));
@@ -89,7 +89,7 @@ impl SyncedLogStarts {
     }
 
     /// Removes the batches before the starts from a flush.
-    pub fn drop_deleted_batches(&self, changes: &mut FlushChanges) {
+    pub fn drop_deleted_batches(&self, changes: &mut StorageFlushChanges) {
         for (log, (_, start)) in &self.0 {
             if let Some(change) = changes.logs.get_mut(log) {
                 change.advance_start_offset(*start);

@@ -9,8 +9,8 @@
 
 use crate::backlog::{FlushThreadTask, FsyncPolicy, WriteAheadJournal};
 use crate::faults::DiskStoreShared;
-use crate::flush::{FlushChanges, StoredLogMetadata};
-use crate::full_segment::{JournalFlushBatch, JournalOpsLocation, op_batch_size};
+use crate::flush::{StorageFlushChanges, StoredLogMetadata};
+use crate::full_segment::{JournalFlushBatch, JournalSegmentOpsSource, op_batch_size};
 use crate::journal::JournalSegment;
 use crate::redb::LogDatabase;
 use crate::{Durability, StorageThreadEvent, StoreEventCallback, StoreOptions, WriteSeq, files, lock_unpoisoned};
@@ -290,14 +290,14 @@ impl FlushThread {
         }
     }
 
-    fn commit_writes(&mut self, writes: Vec<JournalOpsLocation>, last_op: WriteSeq) -> Result<(), String> {
+    fn commit_writes(&mut self, writes: Vec<JournalSegmentOpsSource>, last_op: WriteSeq) -> Result<(), String> {
         self.shared.check_write_fault().map_err(|error| error.to_string())?;
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
         let (starts, mut ops) = (self.shared.start_offsets.take_for_flush(last_op), Vec::new());
         for of_segment in writes {
             ops.append(&mut of_segment.read_unflushed_ops(flushed, &starts).map_err(|error| error.to_string())?);
         }
-        let mut changes = FlushChanges::from_ops(ops, last_op, &self.rows);
+        let mut changes = StorageFlushChanges::from_ops(ops, last_op, &self.rows);
         starts.drop_deleted_batches(&mut changes);
         self.database.commit_flush(&changes, &mut self.rows).map_err(|error| error.to_string())
     }

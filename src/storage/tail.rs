@@ -5,7 +5,7 @@
 //! the journal, and the rest is here.
 //!
 //! Invariants: a write can be read at once. The batches in memory are consecutive and reach the end of the log.
-//! Everything before [`CachedLog::cold_end`] is in the database (or nowhere, in memory mode), except compacted ranges
+//! Everything before [`InMemoryLogTail::cold_end`] is in the database (or nowhere, in memory mode), except compacted ranges
 //! that are not flushed yet, which hide it (`overlay.rs`). A batch leaves the memory only after it is in the journal,
 //! so a reader always finds its newest version.
 //!
@@ -111,7 +111,7 @@ pub struct JournalOnlyBatch {
 
 /// One log in memory.
 #[derive(Debug, Clone)]
-pub struct CachedLog {
+pub struct InMemoryLogTail {
     /// The partition it belongs to.
     pub partition: PartitionId,
     /// The topic's name when it was made.
@@ -130,10 +130,10 @@ pub struct CachedLog {
     pub overlay: UnflushedCompactedRanges,
 }
 
-impl CachedLog {
+impl InMemoryLogTail {
     /// A log of which nothing is in memory.
-    pub fn new_uncached(partition: PartitionId, topic: &str, bounds: LogOffsetBounds) -> CachedLog {
-        CachedLog {
+    pub fn new_uncached(partition: PartitionId, topic: &str, bounds: LogOffsetBounds) -> InMemoryLogTail {
+        InMemoryLogTail {
             partition,
             topic: Arc::from(topic),
             bounds,
@@ -235,7 +235,7 @@ impl CachedLog {
 /// The part of a broker's store that is in memory: all logs with their newest batches, and all named values.
 #[derive(Debug, Clone, Default)]
 pub struct LogStoreCache {
-    logs: BTreeMap<LogId, CachedLog>,
+    logs: BTreeMap<LogId, InMemoryLogTail>,
     meta: BTreeMap<String, Bytes>,
     /// Hot batches in the order of their writes, for eviction; entries of batches that were removed otherwise are
     /// skipped. `None`: never evicts.
@@ -250,7 +250,7 @@ pub struct LogStoreCache {
 }
 
 impl LogStoreCache {
-    pub fn new_evicting(logs: BTreeMap<LogId, CachedLog>, meta: BTreeMap<String, Bytes>) -> LogStoreCache {
+    pub fn new_evicting(logs: BTreeMap<LogId, InMemoryLogTail>, meta: BTreeMap<String, Bytes>) -> LogStoreCache {
         LogStoreCache { logs, meta, eviction_order: Some(VecDeque::new()), ..LogStoreCache::default() }
     }
 
@@ -265,12 +265,12 @@ impl LogStoreCache {
     }
 
     /// A log, if it exists.
-    pub fn log(&self, log: LogId) -> Option<&CachedLog> {
+    pub fn log(&self, log: LogId) -> Option<&InMemoryLogTail> {
         self.logs.get(&log)
     }
 
     /// All logs, in order of id.
-    pub fn iter(&self) -> impl Iterator<Item = (LogId, &CachedLog)> {
+    pub fn iter(&self) -> impl Iterator<Item = (LogId, &InMemoryLogTail)> {
         self.logs.iter().map(|(id, log)| (*id, log))
     }
 
@@ -301,7 +301,7 @@ impl LogStoreCache {
     pub fn apply(&mut self, op: &StorageOp, number: WriteSeq) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
-                let made = CachedLog::new_uncached(*partition, topic, LogOffsetBounds { start: 0, end: 0 });
+                let made = InMemoryLogTail::new_uncached(*partition, topic, LogOffsetBounds { start: 0, end: 0 });
                 assert!(self.logs.insert(*log, made).is_none(), "log {} made twice", log.0);
             }
             StorageOp::DeleteLog { log } => self.delete_log(*log),
@@ -457,14 +457,14 @@ impl LogStoreCache {
     }
 
     /// Removes a log with its batches. [`LogStoreCache::put_log`] can restore it.
-    pub fn take_log(&mut self, log: LogId) -> Option<CachedLog> {
+    pub fn take_log(&mut self, log: LogId) -> Option<InMemoryLogTail> {
         let taken = self.logs.remove(&log)?;
         self.hot_bytes -= taken.size_bytes();
         Some(taken)
     }
 
     /// Adds a log, or replaces the one with its id.
-    pub fn put_log(&mut self, log: LogId, state: CachedLog) {
+    pub fn put_log(&mut self, log: LogId, state: InMemoryLogTail) {
         self.take_log(log);
         self.hot_bytes += state.size_bytes();
         self.logs.insert(log, state);
@@ -518,7 +518,7 @@ pub fn log_for_meta_key(key: &str) -> Option<LogId> {
     key.strip_prefix("log/")?.split_once('/')?.0.parse().ok().map(LogId)
 }
 
-fn clear_log(log: &mut CachedLog) -> u64 {
+fn clear_log(log: &mut InMemoryLogTail) -> u64 {
     let bytes = log.size_bytes();
     log.hot.clear();
     log.evicted.clear();
@@ -528,7 +528,7 @@ fn clear_log(log: &mut CachedLog) -> u64 {
     bytes
 }
 
-fn summarize_log(id: LogId, log: &CachedLog, end_offset: i64) -> StoreLogSummary {
+fn summarize_log(id: LogId, log: &InMemoryLogTail, end_offset: i64) -> StoreLogSummary {
     StoreLogSummary {
         log: id,
         partition: log.partition,

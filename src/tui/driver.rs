@@ -13,7 +13,7 @@ use crate::theme::Theme;
 use crate::update::update;
 use crate::{commands, screenshot};
 use kafkarium_observer::view::{
-    ConsoleBackend, LessonReaderAction, SqlQueryState, TailId, ViewRequest, ViewTimeMode, ViewUpdateKind,
+    ConsoleBackend, LessonReaderAction, SqlQueryState, TailId, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -35,7 +35,7 @@ pub struct ConsoleModelDriver {
     pub outbox: Vec<Cmd>,
     drawn_at: Option<Duration>,
     /// The kind of change that the next frame has to show.
-    pending_change: ViewUpdateKind,
+    pending_change: ViewChangeLevel,
     /// There was input since the last frame, so the next one comes sooner.
     has_input: bool,
     event_at: Option<Duration>,
@@ -54,7 +54,7 @@ impl ConsoleModelDriver {
             frame_time: Duration::from_millis(33),
             outbox: Vec::new(),
             drawn_at: None,
-            pending_change: ViewUpdateKind::State,
+            pending_change: ViewChangeLevel::State,
             has_input: false,
             event_at: None,
             last_request: None,
@@ -71,9 +71,9 @@ impl ConsoleModelDriver {
     /// The time until the next frame may be drawn; `None` if nothing has changed.
     fn time_until_frame(&self, now: Duration) -> Option<Duration> {
         let min_interval = match self.pending_change {
-            ViewUpdateKind::Nothing => return None,
+            ViewChangeLevel::Nothing => return None,
             _ if self.has_input => self.frame_time / 4,
-            ViewUpdateKind::State => self.frame_time,
+            ViewChangeLevel::State => self.frame_time,
             _ => PROGRESS_FRAME_TIME,
         };
         Some(self.drawn_at.map_or(Duration::ZERO, |at| (at + min_interval).saturating_sub(now)))
@@ -85,12 +85,12 @@ impl ConsoleModelDriver {
 
     /// Requests a frame although the model is the same: the screen has another size, or has lost its content.
     pub fn request_frame(&mut self) {
-        self.pending_change = ViewUpdateKind::State;
+        self.pending_change = ViewChangeLevel::State;
     }
 
     /// Handles a key, a mouse event or pasted text.
     pub fn on_input(&mut self, backend: &mut impl ConsoleBackend, msg: Msg, now: Duration) {
-        (self.pending_change, self.has_input) = (ViewUpdateKind::State, true);
+        (self.pending_change, self.has_input) = (ViewChangeLevel::State, true);
         self.dispatch_message(backend, Msg::Tick(whole_millis(now)));
         self.dispatch_message(backend, msg);
     }
@@ -141,46 +141,46 @@ impl ConsoleModelDriver {
     /// Handles replies, records and changes of the cluster.
     pub fn poll_cluster(&mut self, backend: &mut impl ConsoleBackend, now: Duration) {
         for reply in backend.take_replies() {
-            self.pending_change = ViewUpdateKind::State;
+            self.pending_change = ViewChangeLevel::State;
             self.dispatch_message(backend, Msg::Reply(reply));
         }
         if let (Some(tail), capacity @ 1..) = (self.tail, self.model.remaining_tail_capacity()) {
             let batch = backend.poll_tail(tail, capacity);
             if !batch.records.is_empty() || batch.skipped > 0 {
-                self.pending_change = self.pending_change.max(ViewUpdateKind::Progress);
+                self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
             }
             self.dispatch_message(backend, Msg::Tail(batch));
         }
         if let Some(state) = backend.sql_state().filter(|state| !self.sql.shows_same_as(state)) {
-            self.pending_change = self.pending_change.max(ViewUpdateKind::Progress);
+            self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
             self.sql = state.clone();
             self.dispatch_message(backend, Msg::Sql(state));
         }
         if let Some((line, reply)) = backend.poll_read_only_reply() {
-            self.pending_change = self.pending_change.max(ViewUpdateKind::Progress);
+            self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
             self.dispatch_message(backend, Msg::QueryReply(line, reply));
         }
         let change = backend.poll_change();
-        if change == ViewUpdateKind::State {
+        if change == ViewChangeLevel::State {
             self.event_at = Some(now);
         }
         self.pending_change = self.pending_change.max(change).max(self.pending_animation(now));
         if self.last_request.as_ref() != Some(&self.model.view_request()) {
-            self.pending_change = ViewUpdateKind::State;
+            self.pending_change = ViewChangeLevel::State;
         }
         let shown = (self.model.toasts.len(), self.model.pressed_key);
         self.dispatch_message(backend, Msg::Tick(whole_millis(now)));
         if (self.model.toasts.len(), self.model.pressed_key) != shown {
-            self.pending_change = ViewUpdateKind::State;
+            self.pending_change = ViewChangeLevel::State;
         }
     }
 
     /// Changes that do not come from the cluster: flashes and the clock. There are none while time is paused.
-    fn pending_animation(&self, now: Duration) -> ViewUpdateKind {
+    fn pending_animation(&self, now: Duration) -> ViewChangeLevel {
         let live = matches!(self.model.view.clock, ViewTimeMode::Live { .. });
         let flashes = self.event_at.is_some_and(|at| now < at + FLASH_TIME) && !self.model.theme.reduced_motion;
         let clock = self.drawn_at.is_none_or(|at| now >= at + CLOCK_FRAME_TIME);
-        if live && (flashes || clock) { ViewUpdateKind::Progress } else { ViewUpdateKind::Nothing }
+        if live && (flashes || clock) { ViewChangeLevel::Progress } else { ViewChangeLevel::Nothing }
     }
 
     /// Gets the view for the next frame.
@@ -199,7 +199,7 @@ impl ConsoleModelDriver {
 
     /// The front end has shown a frame.
     pub fn on_frame_drawn(&mut self, now: Duration) {
-        (self.pending_change, self.has_input, self.drawn_at) = (ViewUpdateKind::Nothing, false, Some(now));
+        (self.pending_change, self.has_input, self.drawn_at) = (ViewChangeLevel::Nothing, false, Some(now));
     }
 }
 

@@ -10,7 +10,7 @@ use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::assignor::ClientSideAssignor;
 use kafkarium_client::member::{GroupMemberClientEvent, GroupMemberClientOptions, GroupProtocolChoice};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
-use kafkarium_command::{AcknowledgeTypeArg, AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocol};
+use kafkarium_command::{AcknowledgeTypeArg, AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocolArg};
 use std::hash::{BuildHasher, Hasher, RandomState};
 
 /// Between two commits of what was read, in milliseconds.
@@ -46,7 +46,7 @@ impl AnyConsumer {
         let topics = [command.topic.clone()];
         let GroupMembershipArgs { group, reset, instance_id, session_timeout, protocol } = &command.membership;
         let Some(group) = group else { return AnyConsumer::Standalone(Box::new(Consumer::new(&topics, options))) };
-        if *protocol == GroupProtocol::Share {
+        if *protocol == GroupProtocolArg::Share {
             return AnyConsumer::Share(Box::new(WorkloadShareConsumer::new(
                 command,
                 group,
@@ -61,11 +61,11 @@ impl AnyConsumer {
         };
         let defaults = GroupMemberClientOptions::new(group, &topics);
         let assignors = match protocol {
-            GroupProtocol::Cooperative => vec![ClientSideAssignor::CooperativeSticky],
+            GroupProtocolArg::Cooperative => vec![ClientSideAssignor::CooperativeSticky],
             _ => defaults.assignors.clone(),
         };
         let protocol = match protocol {
-            GroupProtocol::Classic | GroupProtocol::Cooperative => GroupProtocolChoice::Classic,
+            GroupProtocolArg::Classic | GroupProtocolArg::Cooperative => GroupProtocolChoice::Classic,
             _ => GroupProtocolChoice::Consumer { member_id: member_id() },
         };
         let session_timeout_ms = u32::try_from(session_timeout.as_millis()).unwrap_or(u32::MAX);

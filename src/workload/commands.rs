@@ -7,8 +7,8 @@ use super::DEMO;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
-    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, ProduceCommand, ProduceCommandArgs,
-    Reply,
+    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, ProduceOrStopCommand,
+    ProduceRecordsCommandArgs, Reply,
 };
 use serde_json::json;
 
@@ -38,15 +38,15 @@ impl ConsumerControlAction {
 }
 
 /// Clients that commands start, on sockets or in a simulated cluster.
-pub trait WorkloadClientControl {
+pub trait WorkloadLauncher {
     /// Starts the demo workload; false if it runs already.
     fn start_demo(&mut self) -> bool;
     /// Starts a steady load; false if one of its name runs.
-    fn start_load(&mut self, produce: &ProduceCommandArgs) -> bool;
+    fn start_load(&mut self, produce: &ProduceRecordsCommandArgs) -> bool;
     /// Ends the load with a name, or all. Returns a description of each.
     fn stop_loads(&mut self, name: Option<&str>) -> Vec<String>;
     /// Writes records and waits until they are acknowledged or given up.
-    fn produce_once(&mut self, produce: &ProduceCommandArgs) -> Reply;
+    fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply;
     /// Starts a background consumer in a group; false if one of its name runs.
     fn start_consumer(&mut self, options: &BackgroundConsumerSpec) -> bool;
     /// Lets the consumer with a name, or all, leave their groups. Returns their names.
@@ -57,14 +57,14 @@ pub trait WorkloadClientControl {
     fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply;
     /// Continues moves that a command has started.
     fn start_reassigner(&mut self, reassigner: ReassignmentStateMachine);
-    /// Starts no further moves for [`WorkloadClientControl::start_reassigner`].
+    /// Starts no further moves for [`WorkloadLauncher::start_reassigner`].
     fn stop_reassigners(&mut self);
     /// A topic is about to be deleted: loads that write to it alone end, and its records are no longer followed.
     fn on_topic_deleted(&mut self, topic: &str);
 }
 
 /// Executes `demo`.
-pub fn execute_demo(clients: &mut dyn WorkloadClientControl) -> Reply {
+pub fn execute_demo(clients: &mut dyn WorkloadLauncher) -> Reply {
     if clients.start_demo() {
         return Reply::success(format!(
             "The demo workload writes orders, payments and clicks; `produce stop {DEMO}` ends it."
@@ -79,9 +79,9 @@ pub fn format_auto_created(topic: &str) -> String {
 }
 
 /// Adds to the reply of `produce` that its topic did not exist before.
-pub fn append_new_topic_note(reply: Reply, command: &ProduceCommand) -> Reply {
+pub fn append_new_topic_note(reply: Reply, command: &ProduceOrStopCommand) -> Reply {
     match (reply, command) {
-        (Reply::Done { text, data }, ProduceCommand::Records(ProduceCommandArgs { topic, load, .. })) => {
+        (Reply::Done { text, data }, ProduceOrStopCommand::Records(ProduceRecordsCommandArgs { topic, load, .. })) => {
             let note = match load.rate {
                 None => format_auto_created(topic),
                 Some(_) => format!(
@@ -95,9 +95,9 @@ pub fn append_new_topic_note(reply: Reply, command: &ProduceCommand) -> Reply {
 }
 
 /// Executes `produce …` and `produce stop`. It does not wait for a load.
-pub fn execute_produce(clients: &mut dyn WorkloadClientControl, command: &ProduceCommand) -> Reply {
+pub fn execute_produce(clients: &mut dyn WorkloadLauncher, command: &ProduceOrStopCommand) -> Reply {
     match command {
-        ProduceCommand::Stop { name } => match (name, clients.stop_loads(name.as_deref()).as_slice()) {
+        ProduceOrStopCommand::Stop { name } => match (name, clients.stop_loads(name.as_deref()).as_slice()) {
             (Some(name), []) => Reply::failed(format!("no load {name} runs")),
             (None, []) => Reply::success("no load runs"),
             (_, names) => Reply::success_with_data(
@@ -105,7 +105,7 @@ pub fn execute_produce(clients: &mut dyn WorkloadClientControl, command: &Produc
                 json!({ "stopped": names }),
             ),
         },
-        ProduceCommand::Records(produce) => {
+        ProduceOrStopCommand::Records(produce) => {
             let Some(rate) = produce.load.rate else { return clients.produce_once(produce) };
             let (name, topic) = (produce.workload_name(), &produce.topic);
             if !clients.start_load(produce) {
@@ -118,7 +118,7 @@ pub fn execute_produce(clients: &mut dyn WorkloadClientControl, command: &Produc
 }
 
 /// Executes `consume …`, and the commands for background consumers.
-pub fn execute_consume(clients: &mut dyn WorkloadClientControl, command: &ConsumeCommand) -> Reply {
+pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeCommand) -> Reply {
     let options = match command {
         ConsumeCommand::Records(consume) => Some(consume),
         ConsumeCommand::Join(join) => Some(&join.consume),

@@ -31,7 +31,7 @@ pub use demo::{
     consumer_name as demo_reader_name, create_topics_request as create_demo_topics, new_consumer as demo_reader,
     topics as demo_topics,
 };
-pub use load::LoadProducerStatus;
+pub use load::BackgroundProducerStatus;
 pub use one_shot::{
     OneShotConsumer, OneShotProduceSpec, OneShotProducer, records_reply, to_display_record, to_start_offset,
 };

@@ -32,7 +32,7 @@ const DRAIN_TIMEOUT_MS: u64 = 3_000;
 
 /// Whether a background producer runs, and the counts of its records.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct LoadProducerStatus {
+pub struct BackgroundProducerStatus {
     pub is_running: bool,
     /// Records sent.
     pub sent: u64,
@@ -70,7 +70,7 @@ pub struct LoadProducer {
     /// Topics that are gone, and when they are tried again.
     missing_topics: BTreeMap<String, Instant>,
     /// How it is doing.
-    pub status: LoadProducerStatus,
+    pub status: BackgroundProducerStatus,
 }
 
 impl LoadProducer {
@@ -107,7 +107,7 @@ impl LoadProducer {
             last_number: 0,
             in_flight: BTreeMap::new(),
             missing_topics: BTreeMap::new(),
-            status: LoadProducerStatus { is_running: true, ..LoadProducerStatus::default() },
+            status: BackgroundProducerStatus { is_running: true, ..BackgroundProducerStatus::default() },
         }
     }
 

@@ -15,7 +15,7 @@ use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, Produ
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg};
-use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceCommandArgs, ProduceFormInput, Reply};
+use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceFormInput, ProduceRecordsCommandArgs, Reply};
 use kafkarium_command::{NULL_ESCAPE, RawRecordFields, decode_byte_escapes};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
@@ -30,7 +30,7 @@ const IN_FLIGHT_MAX: u64 = 5_000;
 const CHECK_INTERVAL_MS: u64 = 100;
 
 /// Record `number` of a command.
-pub fn generate_record(produce: &ProduceCommandArgs, number: u64, timestamp_ms: i64) -> ProducerRecord {
+pub fn generate_record(produce: &ProduceRecordsCommandArgs, number: u64, timestamp_ms: i64) -> ProducerRecord {
     let to_bytes = |text: String| if produce.escapes { decode_byte_escapes(&text) } else { text.into_bytes() };
     let expand = |template: &str| Bytes::from(to_bytes(template.replace("%n", &number.to_string())));
     let mut value = match &produce.value {
@@ -83,18 +83,18 @@ pub struct OneShotProduceSpec {
     count: u64,
     /// The transactional id of the transaction that they are left in.
     transaction: Option<String>,
-    template: Box<ProduceCommandArgs>,
+    template: Box<ProduceRecordsCommandArgs>,
 }
 
 impl OneShotProduceSpec {
-    pub fn from_command(produce: &ProduceCommandArgs) -> OneShotProduceSpec {
+    pub fn from_command(produce: &ProduceRecordsCommandArgs) -> OneShotProduceSpec {
         let (acks, count) = (produce.acks, produce.load.count.unwrap_or(1));
         let transaction = produce.open_transaction.clone();
         OneShotProduceSpec { acks, count, transaction, template: Box::new(produce.clone()) }
     }
 
     pub fn from_form(draft: &ProduceFormInput) -> OneShotProduceSpec {
-        OneShotProduceSpec::from_command(&ProduceCommandArgs::from_form(draft))
+        OneShotProduceSpec::from_command(&ProduceRecordsCommandArgs::from_form(draft))
     }
 
     fn generate_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
@@ -104,7 +104,7 @@ impl OneShotProduceSpec {
 
 /// The producer of a batch.
 #[derive(Debug, Clone)]
-enum OneShotProducerKind {
+enum PlainOrHangingProducer {
     /// A producer like any other.
     Plain(Box<Producer>),
     /// One that leaves its transaction open.
@@ -115,7 +115,7 @@ enum OneShotProducerKind {
 #[derive(Debug, Clone)]
 pub struct OneShotProducer {
     job: OneShotProduceSpec,
-    producer: OneShotProducerKind,
+    producer: PlainOrHangingProducer,
     sent: u64,
     summary: ProduceSummary,
 }
@@ -130,9 +130,9 @@ impl OneShotProducer {
         };
         let producer = match &job.transaction {
             Some(name) => {
-                OneShotProducerKind::Hanging(Box::new(OpenTxnProducer::new(name, job.template.transaction_timeout)))
+                PlainOrHangingProducer::Hanging(Box::new(OpenTxnProducer::new(name, job.template.transaction_timeout)))
             }
-            None => OneShotProducerKind::Plain(Box::new(Producer::new(options))),
+            None => PlainOrHangingProducer::Plain(Box::new(Producer::new(options))),
         };
         OneShotProducer { job, producer, sent: 0, summary: ProduceSummary::default() }
     }
@@ -140,13 +140,13 @@ impl OneShotProducer {
     /// Gives the producer as many records as may be in flight.
     pub fn queue_records(&mut self, now_ms: u64, wall_ms: i64) {
         match &mut self.producer {
-            OneShotProducerKind::Plain(producer) => {
+            PlainOrHangingProducer::Plain(producer) => {
                 while self.sent < self.job.count && (producer.pending_count() as u64) < IN_FLIGHT_MAX {
                     self.sent += 1;
                     producer.send(now_ms, self.job.generate_record(self.sent, wall_ms));
                 }
             }
-            OneShotProducerKind::Hanging(hanging) => {
+            PlainOrHangingProducer::Hanging(hanging) => {
                 if self.sent == 0 {
                     self.sent = self.job.count;
                     hanging.begin(now_ms, (1..=self.sent).map(|number| self.job.generate_record(number, wall_ms)));
@@ -162,8 +162,8 @@ impl OneShotProducer {
     /// Why the first one that failed did.
     pub fn collect_deliveries(&mut self) -> Result<(), DeliveryError> {
         let producer = match &mut self.producer {
-            OneShotProducerKind::Plain(producer) => producer,
-            OneShotProducerKind::Hanging(hanging) => {
+            PlainOrHangingProducer::Plain(producer) => producer,
+            PlainOrHangingProducer::Hanging(hanging) => {
                 if let Some(partitions) = hanging.written_counts()? {
                     self.summary = ProduceSummary { count: self.sent, partitions };
                 }
@@ -184,8 +184,8 @@ impl OneShotProducer {
     /// What was written, once all of it is.
     pub fn summary(&self) -> Option<&ProduceSummary> {
         let is_written = match &self.producer {
-            OneShotProducerKind::Plain(producer) => producer.pending_count() == 0,
-            OneShotProducerKind::Hanging(_) => self.summary.count == self.job.count,
+            PlainOrHangingProducer::Plain(producer) => producer.pending_count() == 0,
+            PlainOrHangingProducer::Hanging(_) => self.summary.count == self.job.count,
         };
         (self.sent == self.job.count && is_written).then_some(&self.summary)
     }
@@ -194,8 +194,8 @@ impl OneShotProducer {
 impl OneShotProducer {
     fn client(&mut self) -> &mut dyn Client {
         match &mut self.producer {
-            OneShotProducerKind::Plain(producer) => &mut **producer,
-            OneShotProducerKind::Hanging(hanging) => &mut hanging.producer,
+            PlainOrHangingProducer::Plain(producer) => &mut **producer,
+            PlainOrHangingProducer::Hanging(hanging) => &mut hanging.producer,
         }
     }
 }
@@ -453,14 +453,14 @@ mod tests {
     use kafka_protocol::messages::{self};
     use kafka_protocol::protocol::StrBytes;
     use kafkarium_client::consumer::ConsumerOptions;
-    use kafkarium_command::{Command, ConsumeCommand, ProduceCommand, parse_line};
+    use kafkarium_command::{Command, ConsumeCommand, ProduceOrStopCommand, parse_line};
     use kafkarium_protocol::codec::{Request, Response};
     use kafkarium_protocol::consumer_protocol::encode_assignment;
     use kafkarium_protocol::records::Record;
 
-    fn produce(line: &str) -> ProduceCommandArgs {
+    fn produce(line: &str) -> ProduceRecordsCommandArgs {
         match parse_line(line).expect("a line of the language") {
-            Command::Produce(ProduceCommand::Records(produce)) => produce,
+            Command::Produce(ProduceOrStopCommand::Records(produce)) => produce,
             other => panic!("{other:?}"),
         }
     }

@@ -7,7 +7,7 @@
 
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::share::{
-    AcknowledgeType, AcquiredOffsetRange, ShareAckStatus, ShareConsumer, ShareConsumerOptions,
+    AcknowledgeType, AcquiredOffsetRange, ShareAckOutcome, ShareConsumer, ShareConsumerOptions,
 };
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
 use kafkarium_command::{AcknowledgeTypeArg, ConsumeOptions};
@@ -84,7 +84,7 @@ impl WorkloadShareConsumer {
         for range in std::mem::take(&mut self.taken) {
             self.consumer.acknowledge(&range, self.ack_type);
         }
-        let is_unconfirmed = |outcome: ShareAckStatus| outcome != ShareAckStatus::Stored;
+        let is_unconfirmed = |outcome: ShareAckOutcome| outcome != ShareAckOutcome::Stored;
         self.has_unconfirmed |= self.consumer.take_ack_results().iter().any(|settled| is_unconfirmed(settled.outcome));
         // What it was given is in what it holds.
         self.consumer.take_acquired_ranges();

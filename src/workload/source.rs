@@ -7,7 +7,7 @@
 use super::demo;
 use super::one_shot::generate_record;
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_command::{Acks, ProduceCommandArgs};
+use kafkarium_command::{Acks, ProduceRecordsCommandArgs};
 use std::time::Duration;
 
 /// The records of a background producer.
@@ -15,7 +15,7 @@ use std::time::Duration;
 pub enum LoadRecordSource {
     /// The demo workload.
     Demo,
-    Command(Box<ProduceCommandArgs>),
+    Command(Box<ProduceRecordsCommandArgs>),
 }
 
 impl LoadRecordSource {

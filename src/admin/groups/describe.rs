@@ -14,7 +14,7 @@ use kafka_protocol::messages::{
     describe_groups_response as classic,
 };
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_command::Reply;
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::snapshot::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
@@ -38,7 +38,7 @@ pub(super) fn describe_group(
     transport: &mut dyn Transport,
 ) -> Result<GroupDescription, AdminError> {
     let request = DescribeGroupsRequest::default().with_groups(vec![to_group_id(group)]);
-    let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeGroups, request)?;
+    let response = send_request!(transport, DestinationBroker::Broker(coordinator), DescribeGroups, request)?;
     let found = response.groups.into_iter().next().ok_or_else(|| AdminError::new("the group is not described"))?;
     match ErrorCode::from_code(found.error_code) {
         ErrorCode::None if found.group_state.as_str() != DEAD => Ok(from_classic_group(found)),
@@ -61,7 +61,7 @@ fn describe_consumer_group(
 ) -> Result<Option<GroupDescription>, AdminError> {
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![to_group_id(group)]);
     // A cluster without this API has no such groups.
-    let Ok(response) = send_request!(transport, RequestTarget::Broker(coordinator), ConsumerGroupDescribe, request)
+    let Ok(response) = send_request!(transport, DestinationBroker::Broker(coordinator), ConsumerGroupDescribe, request)
     else {
         return Ok(None);
     };
@@ -84,7 +84,7 @@ fn describe_streams_group(
         include_authorized_operations: false,
     };
     // As above.
-    let Ok(response) = send_request!(transport, RequestTarget::Broker(coordinator), StreamsGroupDescribe, request)
+    let Ok(response) = send_request!(transport, DestinationBroker::Broker(coordinator), StreamsGroupDescribe, request)
     else {
         return Ok(None);
     };
@@ -143,7 +143,7 @@ fn describe_from_listing(
     transport: &mut dyn Transport,
 ) -> Result<Option<GroupDescription>, AdminError> {
     let response =
-        send_request!(transport, RequestTarget::Broker(coordinator), ListGroups, ListGroupsRequest::default())?;
+        send_request!(transport, DestinationBroker::Broker(coordinator), ListGroups, ListGroupsRequest::default())?;
     let found = response.groups.into_iter().find(|found| found.group_id.as_str() == group);
     if found.as_ref().is_some_and(|found| found.group_type.as_str() == SHARE_GROUP_TYPE)
         && let Some(to_description) = share_groups::describe_share_group(group, coordinator, transport)?

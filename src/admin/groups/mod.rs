@@ -22,7 +22,7 @@ use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
     DeleteGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::values::ConsumeStartPosition;
@@ -57,7 +57,7 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let brokers = fetch_metadata(None, transport)?.brokers;
     let mut found = Vec::new();
     for broker in brokers {
-        let to = RequestTarget::Broker(from_wire_broker_id(broker.node_id));
+        let to = DestinationBroker::Broker(from_wire_broker_id(broker.node_id));
         let response = send_request!(transport, to, ListGroups, ListGroupsRequest::default())?;
         check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
         found.extend(response.groups.into_iter().map(|group| (group, broker.node_id.0)));
@@ -88,7 +88,7 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
 
 fn find_coordinator(group: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
     let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![str_bytes(group)]);
-    let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
+    let response = send_request!(transport, DestinationBroker::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
     check_error(group, found.error_code, None)?;
     Ok(from_wire_broker_id(found.node_id))
@@ -106,7 +106,7 @@ fn fetch_committed(
     let request_group =
         OffsetFetchRequestGroup::default().with_group_id(to_group_id(group)).with_member_epoch(-1).with_topics(None);
     let request = OffsetFetchRequest::default().with_groups(vec![request_group]);
-    let response = send_request!(transport, RequestTarget::Broker(coordinator), OffsetFetch, request)?;
+    let response = send_request!(transport, DestinationBroker::Broker(coordinator), OffsetFetch, request)?;
     let mut offsets = OffsetsByPartition::new();
     for found in response.groups {
         check_error(group, found.error_code, None)?;
@@ -288,7 +288,7 @@ fn commit_with_metadata<'a>(
         .with_generation_id_or_member_epoch(membership.map_or(-1, |membership| membership.generation))
         .with_member_id(str_bytes(membership.map_or("", |membership| &membership.member_id)))
         .with_topics(topics.into_iter().map(topic).collect());
-    let response = send_request!(transport, RequestTarget::Broker(coordinator), OffsetCommit, request)?;
+    let response = send_request!(transport, DestinationBroker::Broker(coordinator), OffsetCommit, request)?;
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
     partitions.try_for_each(|partition| match ErrorCode::from_code(partition.error_code) {
         // The member joins the next generation meanwhile.
@@ -302,7 +302,7 @@ fn commit_with_metadata<'a>(
 fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let coordinator = find_coordinator(name, transport)?;
     let request = DeleteGroupsRequest::default().with_groups_names(vec![to_group_id(name)]);
-    let response = send_request!(transport, RequestTarget::Broker(coordinator), DeleteGroups, request)?;
+    let response = send_request!(transport, DestinationBroker::Broker(coordinator), DeleteGroups, request)?;
     let error = response.results.first().map_or(0, |result| result.error_code);
     match ErrorCode::from_code(error) {
         ErrorCode::GroupIdNotFound => {

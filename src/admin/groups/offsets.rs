@@ -10,7 +10,7 @@ use super::{
 };
 use kafka_protocol::messages::OffsetFetchRequest;
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_command::Reply;
 use kafkarium_command::values::ConsumeStartPosition;
@@ -85,7 +85,7 @@ fn try_fetch_stable_offsets(
         .with_member_epoch(-1)
         .with_topics(Some(topics.into_iter().map(topic).collect()));
     let request = OffsetFetchRequest::default().with_groups(vec![request_group]).with_require_stable(true);
-    let response = send_request!(transport, RequestTarget::Broker(coordinator), OffsetFetch, request)?;
+    let response = send_request!(transport, DestinationBroker::Broker(coordinator), OffsetFetch, request)?;
     let mut offsets = BTreeMap::new();
     for found in response.groups {
         check_error(group, found.error_code, None)?;

@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
     alter_share_group_offsets_request as alter, share_group_describe_response,
 };
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::Reply;
 use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
@@ -27,7 +27,8 @@ pub(super) fn describe_share_group(
     transport: &mut dyn Transport,
 ) -> Result<Option<GroupDescription>, AdminError> {
     let request = ShareGroupDescribeRequest::default().with_group_ids(vec![to_group_id(group)]);
-    let Ok(response) = send_request!(transport, RequestTarget::Broker(coordinator), ShareGroupDescribe, request) else {
+    let Ok(response) = send_request!(transport, DestinationBroker::Broker(coordinator), ShareGroupDescribe, request)
+    else {
         return Ok(None);
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
@@ -76,7 +77,8 @@ fn fetch_offsets_and_lags(
     let request_group =
         DescribeShareGroupOffsetsRequestGroup::default().with_group_id(to_group_id(group)).with_topics(None);
     let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![request_group]);
-    let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeShareGroupOffsets, request)?;
+    let response =
+        send_request!(transport, DestinationBroker::Broker(coordinator), DescribeShareGroupOffsets, request)?;
     let (mut offsets, mut lags) = (OffsetsByPartition::new(), OffsetsByPartition::new());
     for found in response.groups {
         check_error(group, found.error_code, found.error_message.as_ref())?;
@@ -115,7 +117,7 @@ pub(super) fn alter_start_offsets(
     let request = AlterShareGroupOffsetsRequest::default()
         .with_group_id(to_group_id(group))
         .with_topics(topics.into_iter().map(topic).collect());
-    let response = send_request!(transport, RequestTarget::Broker(coordinator), AlterShareGroupOffsets, request)?;
+    let response = send_request!(transport, DestinationBroker::Broker(coordinator), AlterShareGroupOffsets, request)?;
     check_error(group, response.error_code, response.error_message.as_ref())?;
     let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
     partitions.try_for_each(|one| check_error(group, one.error_code, one.error_message.as_ref()))

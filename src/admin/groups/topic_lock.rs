@@ -15,7 +15,7 @@ use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
 };
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::consumer_protocol::{
@@ -57,7 +57,7 @@ impl Default for MemberIdAndGeneration {
 
 /// Whether the lock is held.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum GroupTopicClaimStatus {
+pub enum TopicLockStatus {
     /// Not decided yet.
     Pending,
     Held(MemberIdAndGeneration),
@@ -111,7 +111,7 @@ impl TopicLockGroupMember {
         transport: &mut dyn Transport,
         on_held: impl Fn(MemberIdAndGeneration),
         wait_for_release: impl Fn(Duration) -> bool,
-    ) -> Result<GroupTopicClaimStatus, AdminError> {
+    ) -> Result<TopicLockStatus, AdminError> {
         let to = find_coordinator(&self.group, transport)?;
         loop {
             let members = match self.join(to, transport)? {
@@ -125,7 +125,7 @@ impl TopicLockGroupMember {
                 Ok(true) => on_held(self.membership.clone()),
                 Ok(false) => {
                     self.leave(to, transport);
-                    return Ok(GroupTopicClaimStatus::HeldByOthers);
+                    return Ok(TopicLockStatus::HeldByOthers);
                 }
                 Err(_) => continue,
             }
@@ -144,8 +144,8 @@ impl TopicLockGroupMember {
         }
     }
 
-    fn session_expired_status(&self) -> GroupTopicClaimStatus {
-        GroupTopicClaimStatus::Ended(
+    fn session_expired_status(&self) -> TopicLockStatus {
+        TopicLockStatus::Ended(
             self.membership.clone(),
             "the coordinator got no heartbeat from this process in time".to_owned(),
         )
@@ -172,7 +172,7 @@ impl TopicLockGroupMember {
             .with_protocol_type(str_bytes(PROTOCOL_TYPE))
             .with_protocols(vec![protocol.with_metadata(encode_subscription(&subscription))]);
         let response: JoinGroupResponse =
-            send_request!(transport, RequestTarget::Coordinator(coordinator), JoinGroup, request)?;
+            send_request!(transport, DestinationBroker::Coordinator(coordinator), JoinGroup, request)?;
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => {}
             // KIP-394: so that a lost response does not leave an unused member behind.
@@ -217,7 +217,7 @@ impl TopicLockGroupMember {
             .with_protocol_type(Some(str_bytes(PROTOCOL_TYPE)))
             .with_protocol_name(Some(str_bytes(PROTOCOL)))
             .with_assignments(assign_all_or_none(members).into_iter().map(assignment).collect());
-        let response = send_request!(transport, RequestTarget::Coordinator(coordinator), SyncGroup, request)?;
+        let response = send_request!(transport, DestinationBroker::Coordinator(coordinator), SyncGroup, request)?;
         Ok(match self.classify_error(response.error_code)? {
             CoordinatorRequestOutcome::Done => {
                 Ok(decode_assignment(response.assignment).is_some_and(|assigned| !assigned.is_empty()))
@@ -235,7 +235,7 @@ impl TopicLockGroupMember {
             .with_group_id(to_group_id(&self.group))
             .with_generation_id(self.membership.generation)
             .with_member_id(str_bytes(&self.membership.member_id));
-        match transport.send_best_effort(RequestTarget::Coordinator(coordinator), Request::Heartbeat(request)) {
+        match transport.send_best_effort(DestinationBroker::Coordinator(coordinator), Request::Heartbeat(request)) {
             Ok(Response::Heartbeat(response)) => self.classify_error(response.error_code),
             Ok(_) => Err(AdminError::new("the answer to Heartbeat is of another kind")),
             Err(reason) => Err(AdminError::no_response(reason)),
@@ -257,7 +257,7 @@ impl TopicLockGroupMember {
         let request = LeaveGroupRequest::default()
             .with_group_id(to_group_id(&self.group))
             .with_members(vec![MemberIdentity::default().with_member_id(member)]);
-        let _ = transport.send_best_effort(RequestTarget::Coordinator(coordinator), Request::LeaveGroup(request));
+        let _ = transport.send_best_effort(DestinationBroker::Coordinator(coordinator), Request::LeaveGroup(request));
     }
 }
 

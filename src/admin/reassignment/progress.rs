@@ -9,7 +9,7 @@ use super::super::{AdminError, Transport, format_broker_ids, format_counted_noun
 use super::throttle;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::placement::format_bytes;
 use kafkarium_command::{PartitionArg, Reply};
@@ -44,7 +44,7 @@ pub(super) fn fetch_replica_sizes(
             DescribableLogDirTopic::default().with_topic(to_topic_name(name)).with_partitions(numbers)
         });
         let request = DescribeLogDirsRequest::default().with_topics(Some(topics.collect()));
-        let result = transport.send(RequestTarget::Broker(broker), Request::DescribeLogDirs(request));
+        let result = transport.send(DestinationBroker::Broker(broker), Request::DescribeLogDirs(request));
         let Ok(Response::DescribeLogDirs(response)) = result else { continue };
         for topic in response.results.iter().flat_map(|dir| &dir.topics) {
             for log in topic.partitions.iter().filter(|log| !log.is_future_key) {

@@ -7,9 +7,9 @@
 //! Not here: threads and clocks, which the caller provides.
 
 use super::super::partitions::{self, RejectedMoves};
-use super::super::runner::{AdminOperation, AdminRunner};
+use super::super::runner::{NonBlockingAdminClient, ReplayableAdminOperation};
 use super::super::{AdminError, Transport, topics};
-use super::throttle::{self, AppliedThrottles, ThrottledMove};
+use super::throttle::{self, AppliedReassignmentThrottles, ThrottledMove};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::PartitionArg;
 use kafkarium_command::placement::ReassignmentPlan;
@@ -86,7 +86,7 @@ pub struct ReassignmentStateMachine {
     failures: u32,
     /// The moves that the cluster refuses, and why.
     rejected: RejectedMoves,
-    throttled: Option<AppliedThrottles>,
+    throttled: Option<AppliedReassignmentThrottles>,
     /// Whether it has removed throttles that an earlier move had left.
     removed_stale_throttles: bool,
     /// The result; `None`: it has more to do.
@@ -327,7 +327,7 @@ impl ReassignmentStateMachine {
                 return Ok(());
             }
             let mut found = throttle::fetch(transport)?;
-            if let Some(AppliedThrottles { brokers: own, .. }) = &mut self.throttled {
+            if let Some(AppliedReassignmentThrottles { brokers: own, .. }) = &mut self.throttled {
                 // Only a broker itself can change its settings (`validateResourceNameIsCurrentNodeId`).
                 let running = throttle::fetch_running_brokers(transport)?;
                 let reached = own.extract_if(.., |broker| running.contains(broker)).collect();
@@ -359,7 +359,7 @@ impl ReassignmentStateMachine {
     }
 }
 
-impl AdminOperation for ReassignmentStateMachine {
+impl ReplayableAdminOperation for ReassignmentStateMachine {
     type Outcome = ReassignmentStateMachine;
 
     fn execute(&self, transport: &mut dyn Transport) -> ReassignmentStateMachine {
@@ -379,7 +379,7 @@ impl AdminOperation for ReassignmentStateMachine {
 pub struct ReassignmentRunner {
     /// The state.
     pub reassigner: ReassignmentStateMachine,
-    runner: Option<AdminRunner<ReassignmentStateMachine>>,
+    runner: Option<NonBlockingAdminClient<ReassignmentStateMachine>>,
     next_poll_ms: u64,
     last_request_id: u64,
 }
@@ -422,8 +422,11 @@ impl Client for ReassignmentRunner {
             return ClientStateMachineOutput::default();
         }
         if self.runner.is_none() && now_ms >= self.next_poll_ms {
-            self.runner =
-                Some(AdminRunner::new(self.reassigner.clone(), self.last_request_id, now_ms + POLL_TIMEOUT_MS));
+            self.runner = Some(NonBlockingAdminClient::new(
+                self.reassigner.clone(),
+                self.last_request_id,
+                now_ms + POLL_TIMEOUT_MS,
+            ));
         }
         let Some(runner) = &mut self.runner else {
             let mut output = ClientStateMachineOutput::default();

@@ -15,7 +15,7 @@ use kafka_protocol::messages::list_partition_reassignments_response::{
 use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_client::{ClientRequestError, RequestTarget};
+use kafkarium_client::{ClientRequestError, DestinationBroker};
 use kafkarium_command::parse_line;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -186,7 +186,7 @@ impl FakeCluster {
 }
 
 impl Transport for FakeCluster {
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
+    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
         Ok(match &request {
             Request::Metadata(_) => self.metadata(),
             Request::ListPartitionReassignments(_) => self.list_reassignments(),
@@ -195,7 +195,7 @@ impl Transport for FakeCluster {
             Request::DescribeConfigs(request) => self.describe_configs(request),
             Request::ElectLeaders(_) => Response::ElectLeaders(m::ElectLeadersResponse::default()),
             Request::DescribeLogDirs(_) => match to {
-                RequestTarget::Broker(broker) => self.describe_log_dirs(broker.0),
+                DestinationBroker::Broker(broker) => self.describe_log_dirs(broker.0),
                 _ => return Err(ClientRequestError::connection_failed("only a single broker reports sizes")),
             },
             other => return Err(ClientRequestError::connection_failed(format!("{other:?}"))),

@@ -11,9 +11,9 @@ use super::super::{AdminError, Transport, configs, fetch_metadata, partitions, s
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{DescribeConfigsRequest, MetadataResponse};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_command::{ConfigEntity, PartitionArg};
+use kafkarium_command::{ConfigResourceArg, PartitionArg};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,7 +60,7 @@ pub(super) fn fetch_running_brokers(transport: &mut dyn Transport) -> Result<Vec
 
 /// The throttles that were set for moves.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct AppliedThrottles {
+pub(super) struct AppliedReassignmentThrottles {
     /// The brokers that got a rate.
     pub(super) brokers: Vec<BrokerId>,
     /// Topics with a permanent throttle, whose rates apply: no broker got another.
@@ -73,9 +73,9 @@ pub(super) fn set(
     rate: u64,
     moving: &[ThrottledMove<'_>],
     alone: bool,
-    before: Option<&AppliedThrottles>,
+    before: Option<&AppliedReassignmentThrottles>,
     transport: &mut dyn Transport,
-) -> Result<AppliedThrottles, AdminError> {
+) -> Result<AppliedReassignmentThrottles, AdminError> {
     let brokers = fetch_running_brokers(transport)?;
     let permanent = match before {
         Some(before) => before.permanent.clone(),
@@ -94,7 +94,7 @@ pub(super) fn set(
     let own = fetch_dynamic_configs(
         (configs::TOPIC, &names),
         &[LEADER_REPLICAS, FOLLOWER_REPLICAS],
-        RequestTarget::Any,
+        DestinationBroker::Any,
         transport,
     )
     .unwrap_or_default();
@@ -107,11 +107,11 @@ pub(super) fn set(
                 new_setting(LEADER_REPLICAS, leaders.join(",")),
                 new_setting(FOLLOWER_REPLICAS, followers.join(",")),
             ];
-            (ConfigEntity::Topic(topic.to_owned()), set, Vec::new())
+            (ConfigResourceArg::Topic(topic.to_owned()), set, Vec::new())
         })
         .collect();
     let listed = changes.iter().filter_map(|(entity, ..)| match entity {
-        ConfigEntity::Topic(topic) => Some(topic.clone()),
+        ConfigResourceArg::Topic(topic) => Some(topic.clone()),
         _ => None,
     });
     let mut found =
@@ -120,7 +120,7 @@ pub(super) fn set(
     let rated = listed.and_then(|()| {
         brokers.iter().try_for_each(|broker| {
             configs::alter_entity(
-                &ConfigEntity::Broker(*broker),
+                &ConfigResourceArg::Broker(*broker),
                 &RATE_CONFIGS.map(|key| new_setting(key, rate.to_string())),
                 &[],
                 transport,
@@ -135,14 +135,14 @@ pub(super) fn set(
         }
         return Err(error);
     }
-    Ok(AppliedThrottles { brokers, permanent })
+    Ok(AppliedReassignmentThrottles { brokers, permanent })
 }
 
 /// The own settings of these resources: resource, name and value.
 fn fetch_dynamic_configs(
     (kind, names): (i8, &[String]),
     keys: &[&str],
-    to: RequestTarget,
+    to: DestinationBroker,
     transport: &mut dyn Transport,
 ) -> Result<Vec<(String, String, String)>, AdminError> {
     let text = |text: &str| StrBytes::from_string(text.to_owned());
@@ -173,7 +173,7 @@ pub(super) fn fetch(transport: &mut dyn Transport) -> Result<ConfiguredReplicati
         let rates = fetch_dynamic_configs(
             (configs::BROKER, &[broker.to_string()]),
             &RATE_CONFIGS,
-            RequestTarget::Broker(broker),
+            DestinationBroker::Broker(broker),
             transport,
         )?;
         brokers.extend((!rates.is_empty()).then_some(broker));
@@ -200,7 +200,7 @@ fn fetch_throttled_topics(
         for (topic, _, value) in fetch_dynamic_configs(
             (configs::TOPIC, names),
             &[LEADER_REPLICAS, FOLLOWER_REPLICAS],
-            RequestTarget::Any,
+            DestinationBroker::Any,
             transport,
         )? {
             if value.trim() == ALL_REPLICAS {
@@ -227,10 +227,10 @@ pub(super) fn fetch_stale_throttled_topics(transport: &mut dyn Transport) -> Res
 /// Removes throttles.
 pub(super) fn remove(found: &ConfiguredReplicationThrottles, transport: &mut dyn Transport) -> Result<(), AdminError> {
     for broker in &found.brokers {
-        configs::alter_entity(&ConfigEntity::Broker(*broker), &[], &RATE_CONFIGS.map(str::to_owned), transport)?;
+        configs::alter_entity(&ConfigResourceArg::Broker(*broker), &[], &RATE_CONFIGS.map(str::to_owned), transport)?;
     }
     let keys = || vec![LEADER_REPLICAS.to_owned(), FOLLOWER_REPLICAS.to_owned()];
-    let of_topic = |topic: &String| (ConfigEntity::Topic(topic.clone()), Vec::new(), keys());
+    let of_topic = |topic: &String| (ConfigResourceArg::Topic(topic.clone()), Vec::new(), keys());
     let changes: Vec<_> = found.topics.iter().map(of_topic).collect();
     changes.chunks(TOPICS_PER_REQUEST).try_for_each(|changes| configs::alter_entities(changes, transport))
 }

@@ -78,7 +78,7 @@ pub fn translate_offsets<'a>(
 
 /// The state of a request to translate group offsets, which the copy shares with the thread that syncs them.
 #[derive(Debug, Default)]
-enum OffsetTranslationState {
+enum OffsetTranslationRequestState {
     #[default]
     Empty,
     /// The committed offsets in the source.
@@ -92,29 +92,29 @@ enum OffsetTranslationState {
 /// Updates the positions of groups in the copy as long as the copy follows.
 #[derive(Debug, Default)]
 pub struct GroupOffsetSync {
-    slot: Mutex<OffsetTranslationState>,
+    slot: Mutex<OffsetTranslationRequestState>,
     changed: Condvar,
 }
 
 impl GroupOffsetSync {
-    fn lock_state(&self) -> MutexGuard<'_, OffsetTranslationState> {
+    fn lock_state(&self) -> MutexGuard<'_, OffsetTranslationRequestState> {
         self.slot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Called by the copy: returns the offsets for the groups that the sync thread has requested.
     pub fn translate_pending<'a>(&self, partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopySpec>) {
         let mut slot = self.lock_state();
-        if let OffsetTranslationState::Requested(groups) = &*slot {
+        if let OffsetTranslationRequestState::Requested(groups) = &*slot {
             let translated =
                 groups.iter().map(|(name, committed)| (name.clone(), translate_offsets(committed, &partition_copy)));
-            *slot = OffsetTranslationState::Translated(translated.collect());
+            *slot = OffsetTranslationRequestState::Translated(translated.collect());
             self.changed.notify_all();
         }
     }
 
     /// The copy has ended.
     pub fn on_copy_ended(&self) {
-        *self.lock_state() = OffsetTranslationState::Closed;
+        *self.lock_state() = OffsetTranslationRequestState::Closed;
         self.changed.notify_all();
     }
 
@@ -122,9 +122,10 @@ impl GroupOffsetSync {
     pub fn run(&self, fetch: impl Fn() -> Result<OffsetsByGroup, CliError>, to: &ConnectionArgs) {
         let mut put = OffsetsByGroup::new();
         loop {
-            let is_open = |slot: &mut OffsetTranslationState| !matches!(slot, OffsetTranslationState::Closed);
+            let is_open =
+                |slot: &mut OffsetTranslationRequestState| !matches!(slot, OffsetTranslationRequestState::Closed);
             let waited = self.changed.wait_timeout_while(self.lock_state(), POLL_INTERVAL, is_open);
-            if matches!(*waited.unwrap_or_else(PoisonError::into_inner).0, OffsetTranslationState::Closed) {
+            if matches!(*waited.unwrap_or_else(PoisonError::into_inner).0, OffsetTranslationRequestState::Closed) {
                 return;
             }
             let Ok(groups) = fetch() else { continue };
@@ -144,16 +145,16 @@ impl GroupOffsetSync {
     /// Waits until the copy has translated these offsets; `None` once it has ended.
     fn translate_and_wait(&self, groups: OffsetsByGroup) -> Option<OffsetsByGroup> {
         let mut slot = self.lock_state();
-        if matches!(*slot, OffsetTranslationState::Closed) {
+        if matches!(*slot, OffsetTranslationRequestState::Closed) {
             return None;
         }
-        *slot = OffsetTranslationState::Requested(groups);
-        let waited = self.changed.wait_while(slot, |slot| matches!(slot, OffsetTranslationState::Requested(_)));
+        *slot = OffsetTranslationRequestState::Requested(groups);
+        let waited = self.changed.wait_while(slot, |slot| matches!(slot, OffsetTranslationRequestState::Requested(_)));
         match mem::take(&mut *waited.unwrap_or_else(PoisonError::into_inner)) {
-            OffsetTranslationState::Translated(translated) => Some(translated),
-            OffsetTranslationState::Empty | OffsetTranslationState::Requested(_) | OffsetTranslationState::Closed => {
-                None
-            }
+            OffsetTranslationRequestState::Translated(translated) => Some(translated),
+            OffsetTranslationRequestState::Empty
+            | OffsetTranslationRequestState::Requested(_)
+            | OffsetTranslationRequestState::Closed => None,
         }
     }
 }

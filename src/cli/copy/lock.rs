@@ -10,7 +10,7 @@ use crate::cli::exit::CliError;
 use crate::cli::output;
 use kafkarium_admin::groups::offsets::{self, OffsetsAndMetadata};
 use kafkarium_admin::topic_copy;
-use kafkarium_net::topic_lock::{GroupMembershipTopicLock, TopicLockAcquireError};
+use kafkarium_net::topic_lock::{GroupBackedTopicLock, TopicLockAcquireError};
 use kafkarium_workload::transfer::TRANSACTION_TIMEOUT_MS;
 use std::time::{Duration, Instant};
 
@@ -22,7 +22,7 @@ const NOTICE_DELAY: Duration = Duration::from_secs(3);
 /// The exclusive lock of a copy: a lock on the target's partitions, and the fenced transactional id.
 pub struct TopicCopyLock {
     /// The lock on the target's partitions.
-    pub topic_lock: GroupMembershipTopicLock,
+    pub topic_lock: GroupBackedTopicLock,
     /// The transactional id that is written with.
     pub transactional_id: String,
 }
@@ -34,8 +34,8 @@ impl TopicCopyLock {
     /// If another copy holds some of them.
     pub fn acquire(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Result<TopicCopyLock, CliError> {
         let topic_lock =
-            GroupMembershipTopicLock::acquire(to.connection_config()?, &plan.group_id, &plan.target_partitions())
-                .map_err(|error| {
+            GroupBackedTopicLock::acquire(to.connection_config()?, &plan.group_id, &plan.target_partitions()).map_err(
+                |error| {
                     CliError::failed(match error {
                         TopicLockAcquireError::HeldByOthers => {
                             let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.to.as_str()).collect();
@@ -46,12 +46,13 @@ impl TopicCopyLock {
                         }
                         TopicLockAcquireError::Other(reason) => reason,
                     })
-                })?;
+                },
+            )?;
         TopicCopyLock::fence_previous_copy(topic_lock, plan, to)
     }
 
     fn fence_previous_copy(
-        topic_lock: GroupMembershipTopicLock,
+        topic_lock: GroupBackedTopicLock,
         plan: &CrossClusterCopyPlan,
         to: &ConnectionArgs,
     ) -> Result<TopicCopyLock, CliError> {

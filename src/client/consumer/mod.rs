@@ -16,7 +16,9 @@ pub mod validation;
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::producer::is_retriable;
 use crate::throttle::ThrottleDeadlines;
-use crate::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, InFlightRequests, RequestTarget};
+use crate::{
+    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker, InFlightRequests,
+};
 use fetch_size::AdaptiveFetchSize;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -332,7 +334,7 @@ impl Consumer {
     fn send_request(
         &mut self,
         output: &mut ClientStateMachineOutput,
-        to: RequestTarget,
+        to: DestinationBroker,
         request: Request,
         pending: ConsumerRequestKind,
     ) {
@@ -340,10 +342,10 @@ impl Consumer {
     }
 
     /// The next broker in turn.
-    fn next_metadata_target(&mut self) -> RequestTarget {
+    fn next_metadata_target(&mut self) -> DestinationBroker {
         let later = |broker: &&BrokerId| self.last_metadata_broker.is_none_or(|last| **broker > last);
         self.last_metadata_broker = self.brokers.iter().find(later).or(self.brokers.first()).copied();
-        self.last_metadata_broker.map_or(RequestTarget::Any, RequestTarget::Broker)
+        self.last_metadata_broker.map_or(DestinationBroker::Any, DestinationBroker::Broker)
     }
 
     fn on_metadata(&mut self, now_ms: u64, response: &Response) {
@@ -433,7 +435,7 @@ impl Consumer {
                 .with_topics(topics.into_iter().map(topic).collect());
             let partitions = requested.into_iter().map(|(partition, _, _)| partition).collect();
             let pending = ConsumerRequestKind::Offsets(partitions, self.assignment_count);
-            self.send_request(output, RequestTarget::Broker(leader), Request::ListOffsets(request), pending);
+            self.send_request(output, DestinationBroker::Broker(leader), Request::ListOffsets(request), pending);
         }
     }
 
@@ -548,7 +550,7 @@ impl Consumer {
                 .with_topics(topics);
             self.fetching_from.insert(leader);
             let pending = ConsumerRequestKind::Fetch(leader, requested.remove(&leader).unwrap_or_default(), now_ms);
-            self.send_request(output, RequestTarget::Broker(leader), Request::Fetch(request), pending);
+            self.send_request(output, DestinationBroker::Broker(leader), Request::Fetch(request), pending);
         }
     }
 
@@ -730,7 +732,7 @@ impl Client for Consumer {
                 let to = if std::mem::take(&mut self.has_stale_metadata) {
                     self.next_metadata_target()
                 } else {
-                    RequestTarget::Any
+                    DestinationBroker::Any
                 };
                 self.send_request(&mut output, to, request, ConsumerRequestKind::Metadata);
             } else {

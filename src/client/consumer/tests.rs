@@ -48,7 +48,7 @@ fn only_request(consumer: &mut Consumer, now_ms: u64) -> OutgoingClientRequest {
 }
 
 /// The receiver of a request for the end of an epoch: the leader, its epoch, and the epoch in question.
-fn requested_epoch(call: &OutgoingClientRequest) -> (RequestTarget, i32, i32) {
+fn requested_epoch(call: &OutgoingClientRequest) -> (DestinationBroker, i32, i32) {
     let Request::OffsetForLeaderEpoch(request) = &call.request else { panic!("{call:?}") };
     let part = &request.topics[0].partitions[0];
     (call.to, part.current_leader_epoch, part.leader_epoch)
@@ -79,7 +79,7 @@ fn consumer_after_election(reset: OffsetResetStrategy) -> (Consumer, OutgoingCli
     let current_leader = Some(CurrentLeaderHint { broker: Some(BrokerId(2)), epoch: 3 });
     respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { current_leader, ..part }));
     let call = only_request(&mut consumer, RETRY_BACKOFF_MS);
-    assert_eq!(requested_epoch(&call), (RequestTarget::Broker(BrokerId(2)), 3, 1));
+    assert_eq!(requested_epoch(&call), (DestinationBroker::Broker(BrokerId(2)), 3, 1));
     (consumer, call)
 }
 
@@ -168,7 +168,7 @@ fn a_recreated_topic_has_its_own_epochs() {
     let Response::Metadata(mut recreated) = metadata(1, 0) else { unreachable!("it is an answer about metadata") };
     recreated.topics[0].topic_id = uuid::Uuid::from_u128(8);
     respond(&mut consumer, later_ms, call, Response::Metadata(recreated));
-    assert_eq!(requested_epoch(&only_request(&mut consumer, later_ms)), (RequestTarget::Broker(BrokerId(1)), 0, 1));
+    assert_eq!(requested_epoch(&only_request(&mut consumer, later_ms)), (DestinationBroker::Broker(BrokerId(1)), 0, 1));
 }
 
 #[test]
@@ -204,12 +204,12 @@ fn consumer_with_read_replica(reset: OffsetResetStrategy) -> (Consumer, Outgoing
     respond(&mut consumer, 0, &call, Response::Metadata(response.with_brokers(vec![broker(1), broker(2)])));
     let call = only_request(&mut consumer, 0);
     let Request::Fetch(request) = &call.request else { panic!("{call:?}") };
-    assert_eq!((call.to, request.rack_id.as_str()), (RequestTarget::Broker(BrokerId(1)), "b"));
+    assert_eq!((call.to, request.rack_id.as_str()), (DestinationBroker::Broker(BrokerId(1)), "b"));
     let part = FetchReplyPartition { high_watermark: 5, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
     let preferred_read_replica = Some(BrokerId(2));
     respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { preferred_read_replica, ..part }));
     let call = only_request(&mut consumer, 0);
-    assert_eq!(call.to, RequestTarget::Broker(BrokerId(2)));
+    assert_eq!(call.to, DestinationBroker::Broker(BrokerId(2)));
     (consumer, call)
 }
 
@@ -223,13 +223,13 @@ fn a_follower_nearby_is_read_until_the_leader_is_due_again() {
     assert_eq!(consumer.take_records().len(), 3);
     assert!(!consumer.is_at_end(), "the leader's high watermark is above the follower's");
     let call = only_request(&mut consumer, 299_000);
-    assert_eq!((call.to, fetch_offset(&call)), (RequestTarget::Broker(BrokerId(2)), 3));
+    assert_eq!((call.to, fetch_offset(&call)), (DestinationBroker::Broker(BrokerId(2)), 3));
     respond(&mut consumer, 299_000, &call, fetch_response(part));
     let calls = consumer.poll(300_000).requests;
     assert!(
         calls
             .iter()
-            .any(|call| matches!(call.request, Request::Fetch(_)) && call.to == RequestTarget::Broker(BrokerId(1)))
+            .any(|call| matches!(call.request, Request::Fetch(_)) && call.to == DestinationBroker::Broker(BrokerId(1)))
     );
 }
 
@@ -239,7 +239,7 @@ fn an_offset_that_a_follower_lacks_is_fetched_from_the_leader() {
     respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition::from_error(0, ErrorCode::OffsetOutOfRange)));
     assert_eq!((consumer.take_errors(), consumer.position(&partition())), (Vec::new(), Some((0, -1))));
     let call = only_request(&mut consumer, RETRY_BACKOFF_MS);
-    assert_eq!((call.to, fetch_offset(&call)), (RequestTarget::Broker(BrokerId(1)), 0));
+    assert_eq!((call.to, fetch_offset(&call)), (DestinationBroker::Broker(BrokerId(1)), 0));
     respond(&mut consumer, 100, &call, fetch_response(FetchReplyPartition::from_error(0, ErrorCode::OffsetOutOfRange)));
     assert_eq!(consumer.take_errors().len(), 1, "now it is so");
 }
@@ -256,7 +256,7 @@ fn a_follower_that_dies_is_left_for_the_leader() {
     assert!(
         calls
             .iter()
-            .any(|call| matches!(call.request, Request::Fetch(_)) && call.to == RequestTarget::Broker(BrokerId(1)))
+            .any(|call| matches!(call.request, Request::Fetch(_)) && call.to == DestinationBroker::Broker(BrokerId(1)))
     );
 }
 
@@ -278,7 +278,7 @@ fn leaders_that_fail_in_turn_do_not_delay_the_metadata() {
                 return;
             }
             // Broker 3 fails half a backoff after broker 2, every time.
-            let late_ms = if call.to == RequestTarget::Broker(BrokerId(3)) { RETRY_BACKOFF_MS / 2 } else { 0 };
+            let late_ms = if call.to == DestinationBroker::Broker(BrokerId(3)) { RETRY_BACKOFF_MS / 2 } else { 0 };
             consumer.on_result(
                 now_ms + late_ms,
                 call.id,

@@ -11,7 +11,7 @@
 use super::{Consumer, ConsumerPartitionFetchState, ConsumerRequestKind, OffsetResetStrategy, RETRY_BACKOFF_MS};
 use crate::metadata::{TopicPartition, to_topic_name};
 use crate::producer::is_retriable;
-use crate::{ClientStateMachineOutput, ConsumerError, RequestTarget};
+use crate::{ClientStateMachineOutput, ConsumerError, DestinationBroker};
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
@@ -90,7 +90,12 @@ impl Consumer {
         }
         for (leader, pending) in by_leader {
             let request = Request::OffsetForLeaderEpoch(build_request(&pending));
-            self.send_request(output, RequestTarget::Broker(leader), request, ConsumerRequestKind::Validation(pending));
+            self.send_request(
+                output,
+                DestinationBroker::Broker(leader),
+                request,
+                ConsumerRequestKind::Validation(pending),
+            );
         }
     }
 

@@ -12,7 +12,7 @@ use std::str::FromStr;
 
 /// Records whose offsets increase together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct MappedOffsetRange {
+struct CopiedOffsetRange {
     /// The first offset in the original.
     source: i64,
     /// The offset of the same record in the copy.
@@ -24,7 +24,7 @@ struct MappedOffsetRange {
     gap_start: i64,
 }
 
-impl MappedOffsetRange {
+impl CopiedOffsetRange {
     fn source_end(&self) -> i64 {
         self.source + self.length
     }
@@ -46,7 +46,7 @@ pub struct TranslatedOffset {
 /// Maps the offsets of a source partition to those of its copy, as runs of consecutive offsets.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CopyOffsetMap {
-    runs: Vec<MappedOffsetRange>,
+    runs: Vec<CopiedOffsetRange>,
 }
 
 impl CopyOffsetMap {
@@ -56,7 +56,7 @@ impl CopyOffsetMap {
             Some(last) if last.source_end() == source && last.target_end() == target => last.length += length,
             last => {
                 let gap_start = last.map_or(0, |run| run.source_end());
-                self.runs.push(MappedOffsetRange { source, target, length, gap_start });
+                self.runs.push(CopiedOffsetRange { source, target, length, gap_start });
             }
         }
     }
@@ -80,7 +80,7 @@ impl CopyOffsetMap {
 
     /// The end offset of the copied records in the copy.
     pub fn target_end(&self) -> Option<i64> {
-        self.runs.last().map(MappedOffsetRange::target_end)
+        self.runs.last().map(CopiedOffsetRange::target_end)
     }
 
     /// Removes runs until at most `max_runs` are left: old ones before new ones, and every second one before complete
@@ -152,7 +152,7 @@ impl FromStr for CopyOffsetMap {
             let end = |from: i64, gap: i64| from.checked_add(gap)?.checked_add(length);
             let (source_end, target_end) = end(source, source_gap).zip(end(target, target_gap)).ok_or(())?;
             let gap_start = source + gap_start.unwrap_or(0).min(source_gap);
-            runs.push(MappedOffsetRange {
+            runs.push(CopiedOffsetRange {
                 source: source + source_gap,
                 target: target + target_gap,
                 length,

@@ -230,7 +230,7 @@ mod tests {
     fn batches_that_a_broker_would_reject_are_repacked() {
         let batch = read(0, 20, 1_000, Compression::None, 0).batch;
         let keeps = |record: &Record| record.offset % 3 != 0;
-        let records::BatchFilterResult::Partial(compacted) =
+        let records::BatchAfterFiltering::Partial(compacted) =
             records::filter_batch(&batch, Some(77), keeps).expect("filters")
         else {
             panic!("some stay");

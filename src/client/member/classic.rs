@@ -12,7 +12,7 @@ use super::assignor::{ClientAssignorMember, ClientSideAssignor, GroupAssignment}
 use super::coordinator::CoordinatorResponseStatus;
 use super::{GroupMember, GroupMemberClientEvent, GroupMemberRequestKind, RETRY_BACKOFF_MS};
 use crate::metadata::{ClientMetadataCache, TopicPartition};
-use crate::{ClientStateMachineOutput, ConsumerError, RequestTarget};
+use crate::{ClientStateMachineOutput, ConsumerError, DestinationBroker};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -38,7 +38,7 @@ pub(super) const MISSING_TOPIC_MS: u64 = 1_000;
 
 /// Where a member is between two generations.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-enum ClassicMemberPhase {
+enum ClientClassicRebalancePhase {
     /// It has to send a JoinGroup, or waits for the response.
     #[default]
     Joining,
@@ -65,7 +65,7 @@ struct LastAssignmentTopicMetadata {
 /// A member's state in the classic protocol.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ClientClassicMemberState {
-    phase: ClassicMemberPhase,
+    phase: ClientClassicRebalancePhase,
     assignor: Option<ClientSideAssignor>,
     heartbeat_at_ms: u64,
     watched: Option<LastAssignmentTopicMetadata>,
@@ -77,7 +77,7 @@ pub(super) struct ClientClassicMemberState {
 impl GroupMember {
     /// Sends the next request of the group protocol, if one is due.
     pub(super) fn poll_classic(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
-        if let ClassicMemberPhase::Releasing { until_ms } = self.classic.phase
+        if let ClientClassicRebalancePhase::Releasing { until_ms } = self.classic.phase
             && self.commit_before_revocation(now_ms, until_ms, output)
         {
             self.finish_revocation();
@@ -86,34 +86,37 @@ impl GroupMember {
             return output.wake_at(self.not_before_ms);
         }
         match &self.classic.phase {
-            ClassicMemberPhase::Joining => {
+            ClientClassicRebalancePhase::Joining => {
                 self.send_unless_in_flight(output, GroupMemberRequestKind::Join, GroupMember::build_join_request)
             }
-            ClassicMemberPhase::Assigning(candidates) => {
+            ClientClassicRebalancePhase::Assigning(candidates) => {
                 let topics: Vec<String> = subscribed_topics(candidates);
                 if !self.has_in_flight(|pending| *pending == GroupMemberRequestKind::Topics) {
                     self.send_request(
                         output,
-                        RequestTarget::Any,
+                        DestinationBroker::Any,
                         ClientMetadataCache::build_request(Some(&topics), false),
                         GroupMemberRequestKind::Topics,
                     );
                 }
             }
-            ClassicMemberPhase::Syncing(_) => {
+            ClientClassicRebalancePhase::Syncing(_) => {
                 self.send_unless_in_flight(output, GroupMemberRequestKind::Sync, GroupMember::build_sync_request)
             }
-            ClassicMemberPhase::Stable => {
+            ClientClassicRebalancePhase::Stable => {
                 self.send_classic_heartbeat(now_ms, output);
                 self.poll_watched_topics(now_ms, output);
             }
-            ClassicMemberPhase::Releasing { .. } => self.send_classic_heartbeat(now_ms, output),
+            ClientClassicRebalancePhase::Releasing { .. } => self.send_classic_heartbeat(now_ms, output),
         }
     }
 
     /// Whether the coordinator accepts its commits and heartbeats.
     pub(super) fn is_in_classic_generation(&self) -> bool {
-        matches!(self.classic.phase, ClassicMemberPhase::Stable | ClassicMemberPhase::Releasing { .. })
+        matches!(
+            self.classic.phase,
+            ClientClassicRebalancePhase::Stable | ClientClassicRebalancePhase::Releasing { .. }
+        )
     }
 
     pub(super) fn send_unless_in_flight(
@@ -126,7 +129,7 @@ impl GroupMember {
             && !self.has_in_flight(|other| *other == pending)
         {
             let request = request(self);
-            self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
+            self.send_request(output, DestinationBroker::Coordinator(coordinator), request, pending);
         }
     }
 
@@ -167,7 +170,7 @@ impl GroupMember {
 
     pub(super) fn on_join_response(&mut self, now_ms: u64, response: Option<Response>) {
         let Some(Response::JoinGroup(response)) = response else { return };
-        if self.classic.phase != ClassicMemberPhase::Joining {
+        if self.classic.phase != ClientClassicRebalancePhase::Joining {
             return;
         }
         if ErrorCode::from_code(response.error_code) == ErrorCode::MemberIdRequired {
@@ -193,7 +196,7 @@ impl GroupMember {
         self.classic.must_assign = false;
         let leads = response.leader.as_str() == self.member_id;
         if !leads {
-            self.classic.phase = ClassicMemberPhase::Syncing(GroupAssignment::new());
+            self.classic.phase = ClientClassicRebalancePhase::Syncing(GroupAssignment::new());
             return;
         }
         let mut candidates = Vec::new();
@@ -210,7 +213,7 @@ impl GroupMember {
         if response.skip_assignment {
             // A static leader that has restarted: the group keeps its assignment, but a member has to watch the topics
             // (KIP-814).
-            self.classic.phase = ClassicMemberPhase::Syncing(GroupAssignment::new());
+            self.classic.phase = ClientClassicRebalancePhase::Syncing(GroupAssignment::new());
             self.classic.watched = Some(LastAssignmentTopicMetadata {
                 topics: subscribed_topics(&candidates),
                 partitions: None,
@@ -220,20 +223,22 @@ impl GroupMember {
             // has them, and no other would notice. A rebalance interrupts no member in the cooperative protocol.
             self.classic.must_assign = self.options.is_cooperative();
         } else {
-            self.classic.phase = ClassicMemberPhase::Assigning(candidates);
+            self.classic.phase = ClientClassicRebalancePhase::Assigning(candidates);
         }
     }
 
     pub(super) fn on_topic_metadata(&mut self, now_ms: u64, response: Option<Response>) {
-        let ClassicMemberPhase::Assigning(candidates) = &self.classic.phase else { return };
+        let ClientClassicRebalancePhase::Assigning(candidates) = &self.classic.phase else { return };
         let (Some(response), Some(assignor)) = (response, self.classic.assignor) else {
             self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             return;
         };
         let topics = subscribed_topics(candidates);
         let partitions = self.read_partition_counts(&topics, &response);
-        let ClassicMemberPhase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else { return };
-        self.classic.phase = ClassicMemberPhase::Syncing(assignor.assign(&candidates, &partitions));
+        let ClientClassicRebalancePhase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else {
+            return;
+        };
+        self.classic.phase = ClientClassicRebalancePhase::Syncing(assignor.assign(&candidates, &partitions));
         let check_at_ms = now_ms + self.topic_watch_interval_ms(&topics, &partitions);
         self.classic.watched = Some(LastAssignmentTopicMetadata { topics, partitions: Some(partitions), check_at_ms });
     }
@@ -254,7 +259,7 @@ impl GroupMember {
 
     fn build_sync_request(&self) -> Request {
         let assigned = match &self.classic.phase {
-            ClassicMemberPhase::Syncing(assignments) => assignments.iter().collect(),
+            ClientClassicRebalancePhase::Syncing(assignments) => assignments.iter().collect(),
             _ => Vec::new(),
         };
         let assignment = |(member, partitions): (&String, &Vec<TopicPartition>)| {
@@ -276,17 +281,17 @@ impl GroupMember {
     }
 
     pub(super) fn on_sync_response(&mut self, now_ms: u64, response: Option<Response>) {
-        if !matches!(self.classic.phase, ClassicMemberPhase::Syncing(_)) {
+        if !matches!(self.classic.phase, ClientClassicRebalancePhase::Syncing(_)) {
             return;
         }
         let Some(Response::SyncGroup(response)) = response else {
             // Other members may lack their assignment, so it requests a new generation.
-            self.classic.phase = ClassicMemberPhase::Joining;
+            self.classic.phase = ClientClassicRebalancePhase::Joining;
             return;
         };
         let outcome = CoordinatorResponseStatus::from_code(response.error_code);
         if outcome != CoordinatorResponseStatus::Success {
-            self.classic.phase = ClassicMemberPhase::Joining;
+            self.classic.phase = ClientClassicRebalancePhase::Joining;
         }
         if !self.handle_response_status(now_ms, outcome) {
             return;
@@ -304,7 +309,7 @@ impl GroupMember {
     /// Takes a new assignment: revokes partitions that are not in it, and then joins again so that other members get
     /// them (KIP-429).
     fn apply_assignment(&mut self, now_ms: u64, assigned: BTreeSet<TopicPartition>) {
-        self.classic.phase = ClassicMemberPhase::Stable;
+        self.classic.phase = ClientClassicRebalancePhase::Stable;
         self.classic.rejoin_reason = "";
         self.classic.heartbeat_at_ms = now_ms + u64::from(self.options.heartbeat_interval_ms);
         self.commit_at_ms = self.next_commit_ms(now_ms);
@@ -318,10 +323,12 @@ impl GroupMember {
             self.owned.extend(revoked.iter().cloned());
             self.revoke(revoked);
             self.classic.rejoin_reason = "others are to have what was given up";
-            self.classic.phase = ClassicMemberPhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
+            self.classic.phase =
+                ClientClassicRebalancePhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
         } else if std::mem::take(&mut self.classic.must_assign) {
             self.classic.rejoin_reason = "the leader came back and does not know what was given up before";
-            self.classic.phase = ClassicMemberPhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
+            self.classic.phase =
+                ClientClassicRebalancePhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
         }
     }
 
@@ -329,36 +336,37 @@ impl GroupMember {
     /// cooperative one none.
     pub(super) fn rejoin(&mut self, now_ms: u64) {
         match self.classic.phase {
-            ClassicMemberPhase::Stable => {
+            ClientClassicRebalancePhase::Stable => {
                 if !self.options.is_cooperative() {
                     self.revoke(self.owned.clone());
                 }
-                self.classic.phase = ClassicMemberPhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
+                self.classic.phase =
+                    ClientClassicRebalancePhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
             }
-            ClassicMemberPhase::Joining => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
+            ClientClassicRebalancePhase::Joining => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
             // It is on its way there.
-            ClassicMemberPhase::Assigning(_)
-            | ClassicMemberPhase::Syncing(_)
-            | ClassicMemberPhase::Releasing { .. } => {}
+            ClientClassicRebalancePhase::Assigning(_)
+            | ClientClassicRebalancePhase::Syncing(_)
+            | ClientClassicRebalancePhase::Releasing { .. } => {}
         }
     }
 
     /// Forgets the revoked partitions, and joins again at once.
     pub(super) fn finish_revocation(&mut self) {
         self.clear_revoked();
-        self.classic.phase = ClassicMemberPhase::Joining;
+        self.classic.phase = ClientClassicRebalancePhase::Joining;
     }
 
     /// Whether it is between two generations and commits processed offsets.
     pub(super) fn is_revoking_before_rejoin(&self) -> bool {
-        matches!(self.classic.phase, ClassicMemberPhase::Releasing { .. })
+        matches!(self.classic.phase, ClientClassicRebalancePhase::Releasing { .. })
     }
 
     /// It has lost its partitions, and rejoins like a new member.
     pub(super) fn rejoin_as_new(&mut self, now_ms: u64) {
         self.lose_partitions();
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
-        self.classic.phase = ClassicMemberPhase::Joining;
+        self.classic.phase = ClientClassicRebalancePhase::Joining;
     }
 
     fn send_classic_heartbeat(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
@@ -407,14 +415,14 @@ impl GroupMember {
         let pending = GroupMemberRequestKind::Watch { generation: self.generation };
         if !self.has_in_flight(|other| *other == pending) {
             let request = ClientMetadataCache::build_request(Some(&watched.topics), false);
-            self.send_request(output, RequestTarget::Any, request, pending);
+            self.send_request(output, DestinationBroker::Any, request, pending);
         }
     }
 
     /// A static leader that has restarted finds out which partitions existed when they were assigned: all that some
     /// member has. A topic that changed before it was back would else stay without a reader.
     pub(super) fn on_group_described(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
-        if generation != self.generation || self.classic.phase != ClassicMemberPhase::Stable {
+        if generation != self.generation || self.classic.phase != ClientClassicRebalancePhase::Stable {
             return;
         }
         let Some(Response::DescribeGroups(response)) = response else { return };
@@ -440,7 +448,7 @@ impl GroupMember {
     }
 
     pub(super) fn on_watched_topics_metadata(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
-        if generation != self.generation || self.classic.phase != ClassicMemberPhase::Stable {
+        if generation != self.generation || self.classic.phase != ClientClassicRebalancePhase::Stable {
             return;
         }
         let Some(mut watched) = self.classic.watched.take() else { return };

@@ -4,7 +4,7 @@
 //! follows.
 
 use super::{GroupMember, GroupMemberRequestKind, RETRY_BACKOFF_MS};
-use crate::{ClientStateMachineOutput, ConsumerError, RequestTarget};
+use crate::{ClientStateMachineOutput, ConsumerError, DestinationBroker};
 use kafka_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
@@ -65,7 +65,7 @@ impl GroupMember {
                 let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![key]);
                 self.send_request(
                     output,
-                    RequestTarget::Any,
+                    DestinationBroker::Any,
                     Request::FindCoordinator(request),
                     GroupMemberRequestKind::Coordinator,
                 );

@@ -18,7 +18,9 @@ mod reconcile;
 mod tests;
 
 use crate::metadata::TopicPartition;
-use crate::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, InFlightRequests, RequestTarget};
+use crate::{
+    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker, InFlightRequests,
+};
 use assignor::ClientSideAssignor;
 use classic::ClientClassicMemberState;
 use kafkarium_protocol::codec::{Request, Response};
@@ -328,7 +330,7 @@ impl GroupMember {
     fn send_request(
         &mut self,
         output: &mut ClientStateMachineOutput,
-        to: RequestTarget,
+        to: DestinationBroker,
         request: Request,
         pending: GroupMemberRequestKind,
     ) {
@@ -441,7 +443,7 @@ impl GroupMember {
                     };
                     self.send_request(
                         output,
-                        RequestTarget::Coordinator(coordinator),
+                        DestinationBroker::Coordinator(coordinator),
                         request,
                         GroupMemberRequestKind::Leave,
                     );

@@ -8,7 +8,7 @@
 use super::coordinator::CoordinatorResponseStatus;
 use super::{GroupMember, GroupMemberClientEvent, GroupMemberRequestKind, OffsetAndEpoch, RETRY_BACKOFF_MS};
 use crate::metadata::{TopicPartition, to_topic_name};
-use crate::{ClientStateMachineOutput, ConsumerError, RequestTarget};
+use crate::{ClientStateMachineOutput, ConsumerError, DestinationBroker};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
@@ -53,7 +53,7 @@ impl GroupMember {
             generation: self.generation,
             partitions: self.awaiting_offsets.clone(),
         };
-        self.send_request(output, RequestTarget::Coordinator(coordinator), Request::OffsetFetch(request), pending);
+        self.send_request(output, DestinationBroker::Coordinator(coordinator), Request::OffsetFetch(request), pending);
     }
 
     pub(super) fn on_offset_fetch_response(
@@ -156,7 +156,7 @@ impl GroupMember {
         }
         let request = self.build_commit_request(&positions);
         let pending = GroupMemberRequestKind::Commit { generation: self.generation, positions };
-        self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
+        self.send_request(output, DestinationBroker::Coordinator(coordinator), request, pending);
     }
 
     fn build_commit_request(&self, positions: &BTreeMap<TopicPartition, OffsetAndEpoch>) -> Request {

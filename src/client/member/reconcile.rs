@@ -10,7 +10,7 @@
 use super::coordinator::CoordinatorResponseStatus;
 use super::{GroupMember, GroupMemberClientEvent, GroupMemberRequestKind, RETRY_BACKOFF_MS};
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
-use crate::{ClientStateMachineOutput, ConsumerError, ConsumerErrorKind, RequestTarget};
+use crate::{ClientStateMachineOutput, ConsumerError, ConsumerErrorKind, DestinationBroker};
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafkarium_protocol::codec::{Request, Response};
@@ -94,7 +94,7 @@ impl GroupMember {
             let Some(name) = self.reconciling.topics.topic_name_by_id(*id) else {
                 if !self.has_in_flight(|pending| *pending == GroupMemberRequestKind::TopicNames) {
                     let request = ClientMetadataCache::build_request(Some(&self.options.topics), false);
-                    self.send_request(output, RequestTarget::Any, request, GroupMemberRequestKind::TopicNames);
+                    self.send_request(output, DestinationBroker::Any, request, GroupMemberRequestKind::TopicNames);
                 }
                 return;
             };
@@ -144,7 +144,7 @@ impl GroupMember {
         let request =
             self.build_consumer_heartbeat(if joins { JOIN_EPOCH } else { self.generation }, is_full, owned.as_ref());
         let pending = GroupMemberRequestKind::ConsumerHeartbeat { epoch: self.generation, owned };
-        self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
+        self.send_request(output, DestinationBroker::Coordinator(coordinator), request, pending);
     }
 
     /// The partitions that it reports as owned: also those that are revoked and not committed yet.

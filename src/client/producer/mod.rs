@@ -9,7 +9,7 @@ mod out_of_order;
 
 use crate::metadata::{ClientMetadataCache, TopicPartition, partition_for_key, to_topic_name};
 use crate::throttle::ThrottleDeadlines;
-use crate::{Client, ClientRequestResult, ClientStateMachineOutput, InFlightRequests, RequestTarget};
+use crate::{Client, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, InFlightRequests};
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{InitProducerIdRequest, ProduceRequest};
@@ -149,7 +149,7 @@ struct PartitionSendQueue {
     in_flight: bool,
     not_before_ms: u64,
     /// The leader has refused the sealed batch as out of order.
-    out_of_order: Option<out_of_order::OutOfOrderRetry>,
+    out_of_order: Option<out_of_order::SequenceErrorLeaderCheck>,
     /// The records before the sealed batch are lost (after an unclean election): it has to start a new sequence.
     is_sequence_lost: bool,
     /// The last error of the sealed batch.
@@ -311,7 +311,7 @@ impl Producer {
     fn send_request(
         &mut self,
         output: &mut ClientStateMachineOutput,
-        to: RequestTarget,
+        to: DestinationBroker,
         request: Request,
         pending: ProducerRequestKind,
         expects_response: bool,
@@ -437,7 +437,7 @@ impl Producer {
             let pending = ProducerRequestKind::Produce(leader, partitions.clone());
             self.send_request(
                 output,
-                RequestTarget::Broker(leader),
+                DestinationBroker::Broker(leader),
                 Request::Produce(request),
                 pending,
                 expects_response,
@@ -595,7 +595,7 @@ impl Client for Producer {
                 // The crate's default is an empty name, which brokers refuse: no name is no transactions.
                 let request = InitProducerIdRequest::default().with_transactional_id(None);
                 let request = Request::InitProducerId(request);
-                self.send_request(&mut output, RequestTarget::Any, request, ProducerRequestKind::ProducerId, true);
+                self.send_request(&mut output, DestinationBroker::Any, request, ProducerRequestKind::ProducerId, true);
             }
         } else {
             self.send_batches(now_ms, &mut output);
@@ -606,7 +606,7 @@ impl Client for Producer {
             if now_ms >= self.metadata_not_before_ms {
                 self.needs_metadata = false;
                 let request = ClientMetadataCache::build_request(Some(&self.topics), self.options.creates_topics);
-                self.send_request(&mut output, RequestTarget::Any, request, ProducerRequestKind::Metadata, true);
+                self.send_request(&mut output, DestinationBroker::Any, request, ProducerRequestKind::Metadata, true);
             } else {
                 output.wake_at(self.metadata_not_before_ms);
             }

@@ -11,7 +11,7 @@
 
 use super::{Producer, ProducerRequestKind};
 use crate::metadata::{ClientMetadataCache, TopicPartition};
-use crate::{ClientStateMachineOutput, RequestTarget};
+use crate::{ClientStateMachineOutput, DestinationBroker};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ pub(super) const OUT_OF_ORDER_MAX: u32 = 10;
 
 /// A leader's refusal, and the brokers that confirm it as the leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct OutOfOrderRetry {
+pub(super) struct SequenceErrorLeaderCheck {
     leader: Option<BrokerId>,
     leader_epoch: i32,
     /// How often in a row.
@@ -34,8 +34,9 @@ impl Producer {
     pub(super) fn on_out_of_order(&mut self, partition: &TopicPartition) {
         let (leader, leader_epoch) = (self.metadata.leader(partition), self.metadata.leader_epoch(partition));
         let Some(queue) = self.queues.get_mut(partition) else { return };
-        let is_same = |refused: &OutOfOrderRetry| (refused.leader, refused.leader_epoch) == (leader, leader_epoch);
-        let initial = || OutOfOrderRetry { leader, leader_epoch, attempts: 0, confirmed_by: BTreeSet::new() };
+        let is_same =
+            |refused: &SequenceErrorLeaderCheck| (refused.leader, refused.leader_epoch) == (leader, leader_epoch);
+        let initial = || SequenceErrorLeaderCheck { leader, leader_epoch, attempts: 0, confirmed_by: BTreeSet::new() };
         let mut refused = queue.out_of_order.take().filter(is_same).unwrap_or_else(initial);
         refused.attempts += 1;
         if refused.attempts <= OUT_OF_ORDER_MAX || refused.confirmed_by.len() * 2 <= self.brokers.len() {
@@ -58,7 +59,7 @@ impl Producer {
             let check = ProducerRequestKind::LeaderCheck(broker);
             if !self.calls.any(|pending| *pending == check) {
                 let request = ClientMetadataCache::build_request(Some(&self.topics), false);
-                self.send_request(output, RequestTarget::Broker(broker), request, check, true);
+                self.send_request(output, DestinationBroker::Broker(broker), request, check, true);
             }
         }
     }

@@ -107,15 +107,16 @@ fn metadata_with_leader(brokers: i32, leader: i32, epoch: i32) -> Response {
 /// batch was repeated unchanged, and then its producer epoch, sequence number and target; at most `times_max` times.
 fn out_of_order(
     times_max: u32,
-    metadata_for: impl Fn(RequestTarget) -> Option<Response>,
-) -> (u32, (i16, i32), RequestTarget) {
+    metadata_for: impl Fn(DestinationBroker) -> Option<Response>,
+) -> (u32, (i16, i32), DestinationBroker) {
     let (mut producer, mut call) = ready_producer(ProducerOptions::default());
     let code = ErrorCode::OutOfOrderSequenceNumber.code();
     let response = PartitionProduceResponse::default().with_index(0).with_error_code(code);
     let topic = TopicProduceResponse::default().with_name(to_topic_name("t")).with_partition_responses(vec![response]);
     let error_response = Response::Produce(ProduceResponse::default().with_responses(vec![topic]));
     let (mut now_ms, mut times) = (0, 0);
-    while times < times_max && epoch_and_sequence(&call) == (0, 0) && call.to == RequestTarget::Broker(BrokerId(1)) {
+    while times < times_max && epoch_and_sequence(&call) == (0, 0) && call.to == DestinationBroker::Broker(BrokerId(1))
+    {
         respond(&mut producer, now_ms, &call, error_response.clone());
         times += 1;
         now_ms += producer.options.retry_backoff_ms;
@@ -140,10 +141,10 @@ fn out_of_order(
 
 #[test]
 fn an_out_of_order_batch_is_resent_in_the_next_epoch_once_most_brokers_confirm_the_leader() {
-    let leader = RequestTarget::Broker(BrokerId(1));
+    let leader = DestinationBroker::Broker(BrokerId(1));
     let (times, batch, to) = out_of_order(1_000, |request| {
         // Broker 3 does not know the election yet.
-        Some(if request == RequestTarget::Broker(BrokerId(3)) {
+        Some(if request == DestinationBroker::Broker(BrokerId(3)) {
             metadata_with_leader(3, 2, 0)
         } else {
             metadata_with_leader(3, 1, 1)
@@ -160,18 +161,18 @@ fn an_out_of_order_batch_is_resent_in_the_next_epoch_once_most_brokers_confirm_t
 /// of the simulator had this case.
 #[test]
 fn the_epoch_stays_if_only_a_deposed_leader_is_reachable() {
-    let is_cut_off = |request: RequestTarget| !matches!(request, RequestTarget::Broker(BrokerId(2 | 3)));
+    let is_cut_off = |request: DestinationBroker| !matches!(request, DestinationBroker::Broker(BrokerId(2 | 3)));
     let (_, batch, to) = out_of_order(200, |request| is_cut_off(request).then(|| metadata_with_leader(3, 1, 1)));
     assert_eq!(
         (batch, to),
-        ((0, 0), RequestTarget::Broker(BrokerId(1))),
+        ((0, 0), DestinationBroker::Broker(BrokerId(1))),
         "a leader that has the batch deduplicates it"
     );
     let (times, batch, to) = out_of_order(200, |request| {
         Some(if is_cut_off(request) { metadata_with_leader(3, 1, 1) } else { metadata_with_leader(3, 2, 2) })
     });
     assert!(times <= 3, "another broker has newer metadata: {times}");
-    assert_eq!((batch, to), ((0, 0), RequestTarget::Broker(BrokerId(2))));
+    assert_eq!((batch, to), ((0, 0), DestinationBroker::Broker(BrokerId(2))));
 }
 
 #[test]

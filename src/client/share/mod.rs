@@ -13,7 +13,9 @@ mod responses;
 
 use crate::consumer::ConsumerRecord;
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
-use crate::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, InFlightRequests, RequestTarget};
+use crate::{
+    Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, DestinationBroker, InFlightRequests,
+};
 use kafka_protocol::messages::{
     FindCoordinatorRequest, GroupId, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
     ShareGroupHeartbeatResponse, share_acknowledge_request as acknowledge, share_fetch_request as fetch,
@@ -87,7 +89,7 @@ pub struct AcquiredOffsetRange {
 
 /// The result of an acknowledgement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ShareAckStatus {
+pub enum ShareAckOutcome {
     Stored,
     /// It is invalid: another member has the record, or will get it.
     Invalid,
@@ -97,10 +99,10 @@ pub enum ShareAckStatus {
 
 /// An acknowledgement with its result.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShareAckResult {
+pub struct CompletedShareAck {
     pub range: AcquiredOffsetRange,
     pub ack_type: AcknowledgeType,
-    pub outcome: ShareAckStatus,
+    pub outcome: ShareAckOutcome,
     /// The time of the response, in milliseconds.
     pub at_ms: u64,
 }
@@ -169,7 +171,7 @@ pub struct ShareConsumer {
     leaving: ShareLeaveState,
     delivered: Vec<AcquiredOffsetRange>,
     records: Vec<ConsumerRecord>,
-    ack_results: Vec<ShareAckResult>,
+    ack_results: Vec<CompletedShareAck>,
     errors: Vec<ConsumerError>,
 }
 
@@ -246,7 +248,7 @@ impl ShareConsumer {
     }
 
     /// The results of acknowledgements since the last call.
-    pub fn take_ack_results(&mut self) -> Vec<ShareAckResult> {
+    pub fn take_ack_results(&mut self) -> Vec<CompletedShareAck> {
         std::mem::take(&mut self.ack_results)
     }
 
@@ -285,10 +287,10 @@ impl ShareConsumer {
     }
 
     /// Ends without leaving the group: returns the results that were not taken yet.
-    pub fn close_without_leaving(mut self, now_ms: u64) -> Vec<ShareAckResult> {
+    pub fn close_without_leaving(mut self, now_ms: u64) -> Vec<CompletedShareAck> {
         for (_, pending) in std::mem::take(&mut self.calls.pending) {
             if let ShareConsumerRequestKind::Session { acks, .. } = pending {
-                self.complete_acks(now_ms, acks, |_| ShareAckStatus::Unknown);
+                self.complete_acks(now_ms, acks, |_| ShareAckOutcome::Unknown);
             }
         }
         self.ack_results
@@ -309,7 +311,7 @@ impl ShareConsumer {
     fn send_request(
         &mut self,
         output: &mut ClientStateMachineOutput,
-        to: RequestTarget,
+        to: DestinationBroker,
         request: Request,
         pending: ShareConsumerRequestKind,
     ) {
@@ -334,7 +336,7 @@ impl ShareConsumer {
         let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![key]);
         self.send_request(
             output,
-            RequestTarget::Any,
+            DestinationBroker::Any,
             Request::FindCoordinator(request),
             ShareConsumerRequestKind::Coordinator,
         );
@@ -350,7 +352,7 @@ impl ShareConsumer {
         }
         self.metadata_at_ms = None;
         let request = ClientMetadataCache::build_request(Some(&self.options.topics), false);
-        self.send_request(output, RequestTarget::Any, request, ShareConsumerRequestKind::Metadata);
+        self.send_request(output, DestinationBroker::Any, request, ShareConsumerRequestKind::Metadata);
     }
 
     fn send_heartbeat(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
@@ -378,7 +380,7 @@ impl ShareConsumer {
             .with_member_id(StrBytes::from_string(self.options.member_id.clone()))
             .with_member_epoch(epoch)
             .with_subscribed_topic_names((epoch == 0 || (epoch > 0 && !self.has_heartbeat_response)).then(topics));
-        let to = RequestTarget::Coordinator(coordinator);
+        let to = DestinationBroker::Coordinator(coordinator);
         self.send_request(
             output,
             to,
@@ -487,7 +489,7 @@ impl ShareConsumer {
             .with_topics(topics.into_iter().map(topic).collect());
         let pending =
             ShareConsumerRequestKind::Session { broker, session: number, acks, requested_ms: now_ms, ends: is_last };
-        self.send_request(output, RequestTarget::Broker(broker), Request::ShareAcknowledge(request), pending);
+        self.send_request(output, DestinationBroker::Broker(broker), Request::ShareAcknowledge(request), pending);
     }
 
     /// Fetches records, with acknowledgements of others.
@@ -543,7 +545,7 @@ impl ShareConsumer {
             requested_ms: now_ms,
             ends: false,
         };
-        self.send_request(output, RequestTarget::Broker(broker), Request::ShareFetch(request), pending);
+        self.send_request(output, DestinationBroker::Broker(broker), Request::ShareFetch(request), pending);
     }
 
     fn new_session(&mut self) -> ShareConsumerSession {
@@ -568,22 +570,22 @@ impl ShareConsumer {
         let (invalidated, others): (Vec<PendingShareAck>, Vec<PendingShareAck>) =
             std::mem::take(&mut self.pending_acks).into_iter().partition(|(range, _)| range.session == number);
         self.pending_acks = others;
-        self.complete_acks(now_ms, invalidated, |_| ShareAckStatus::Invalid);
+        self.complete_acks(now_ms, invalidated, |_| ShareAckOutcome::Invalid);
     }
 
     fn complete_acks(
         &mut self,
         now_ms: u64,
         acks: Vec<PendingShareAck>,
-        outcome: impl Fn(&AcquiredOffsetRange) -> ShareAckStatus,
+        outcome: impl Fn(&AcquiredOffsetRange) -> ShareAckOutcome,
     ) {
         for (acquired, ack_type) in acks {
             let outcome = match outcome(&acquired) {
                 // After the lock's expiry, Kafka also confirms records that other members have finished.
-                ShareAckStatus::Stored if now_ms >= acquired.locked_until_ms => ShareAckStatus::Unknown,
+                ShareAckOutcome::Stored if now_ms >= acquired.locked_until_ms => ShareAckOutcome::Unknown,
                 outcome => outcome,
             };
-            self.ack_results.push(ShareAckResult { range: acquired, ack_type, outcome, at_ms: now_ms });
+            self.ack_results.push(CompletedShareAck { range: acquired, ack_type, outcome, at_ms: now_ms });
         }
     }
 

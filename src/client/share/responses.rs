@@ -1,7 +1,7 @@
 //! Handles the responses of a share group's leaders: acquired records, and the results of acknowledgements.
 
 use super::{
-    AcquiredOffsetRange, RETRY_BACKOFF_MS, ShareAckStatus, ShareConsumer, ShareConsumerRequestKind,
+    AcquiredOffsetRange, RETRY_BACKOFF_MS, ShareAckOutcome, ShareConsumer, ShareConsumerRequestKind,
     ShareConsumerSession,
 };
 use crate::ConsumerError;
@@ -61,11 +61,11 @@ impl ShareConsumer {
         self.complete_acks(now_ms, acks, |range| {
             let codes = codes.get(&(range.topic_id, range.partition.partition)).map(|code| ErrorCode::from_code(*code));
             match (error, codes) {
-                (ErrorCode::None, Some(ErrorCode::None)) => ShareAckStatus::Stored,
+                (ErrorCode::None, Some(ErrorCode::None)) => ShareAckOutcome::Stored,
                 // Any other error may come after it was written.
-                (ErrorCode::None, Some(ErrorCode::InvalidRecordState)) => ShareAckStatus::Invalid,
-                (ErrorCode::None | ErrorCode::NetworkException, _) => ShareAckStatus::Unknown,
-                _ => ShareAckStatus::Invalid,
+                (ErrorCode::None, Some(ErrorCode::InvalidRecordState)) => ShareAckOutcome::Invalid,
+                (ErrorCode::None | ErrorCode::NetworkException, _) => ShareAckOutcome::Unknown,
+                _ => ShareAckOutcome::Invalid,
             }
         });
         if error.is_none() && !ends {
@@ -105,7 +105,7 @@ impl ShareConsumer {
         let (remaining, invalidated) =
             std::mem::take(&mut self.pending_acks).into_iter().partition(|(range, _)| is_other(range));
         self.pending_acks = remaining;
-        self.complete_acks(now_ms, invalidated, |_| ShareAckStatus::Invalid);
+        self.complete_acks(now_ms, invalidated, |_| ShareAckOutcome::Invalid);
     }
 
     fn collect_acquired_records(

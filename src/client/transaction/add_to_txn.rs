@@ -6,7 +6,7 @@
 
 use super::{TransactionalProducer, TransactionalProducerRequestKind};
 use crate::metadata::to_topic_name;
-use crate::{ClientStateMachineOutput, RequestTarget};
+use crate::{ClientStateMachineOutput, DestinationBroker};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, GroupId, ProducerId};
 use kafka_protocol::protocol::StrBytes;
@@ -62,7 +62,7 @@ impl TransactionalProducer {
         let request = Request::AddPartitionsToTxn(request);
         self.send_request(
             output,
-            RequestTarget::Broker(coordinator),
+            DestinationBroker::Broker(coordinator),
             request,
             TransactionalProducerRequestKind::AddPartitions,
         );
@@ -88,7 +88,7 @@ impl TransactionalProducer {
             .with_group_id(GroupId(StrBytes::from_string(group)));
         self.send_request(
             output,
-            RequestTarget::Broker(coordinator),
+            DestinationBroker::Broker(coordinator),
             Request::AddOffsetsToTxn(request),
             TransactionalProducerRequestKind::AddOffsets,
         );

@@ -14,7 +14,7 @@ mod batches;
 use crate::member::OffsetAndEpoch;
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::producer::{ProducerRecord, is_retriable};
-use crate::{Client, ClientRequestResult, ClientStateMachineOutput, InFlightRequests, RequestTarget};
+use crate::{Client, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, InFlightRequests};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::txn_offset_commit_request::{
@@ -265,7 +265,7 @@ impl TransactionalProducer {
     fn send_request(
         &mut self,
         output: &mut ClientStateMachineOutput,
-        to: RequestTarget,
+        to: DestinationBroker,
         request: Request,
         pending: TransactionalProducerRequestKind,
     ) {
@@ -300,7 +300,7 @@ impl TransactionalProducer {
                     .with_coordinator_keys(vec![self.transactional_id().0]);
                 self.send_request(
                     output,
-                    RequestTarget::Any,
+                    DestinationBroker::Any,
                     Request::FindCoordinator(request),
                     TransactionalProducerRequestKind::Coordinator,
                 );
@@ -313,7 +313,7 @@ impl TransactionalProducer {
                     .with_producer_epoch(-1);
                 self.send_request(
                     output,
-                    RequestTarget::Broker(coordinator),
+                    DestinationBroker::Broker(coordinator),
                     Request::InitProducerId(request),
                     TransactionalProducerRequestKind::ProducerId,
                 );
@@ -361,7 +361,7 @@ impl TransactionalProducer {
             .with_committed(commits);
         self.send_request(
             output,
-            RequestTarget::Broker(coordinator),
+            DestinationBroker::Broker(coordinator),
             Request::EndTxn(request),
             TransactionalProducerRequestKind::End,
         );
@@ -400,7 +400,7 @@ impl TransactionalProducer {
                 .with_topic_data(vec![topic]);
             self.send_request(
                 output,
-                RequestTarget::Broker(leader),
+                DestinationBroker::Broker(leader),
                 Request::Produce(request),
                 TransactionalProducerRequestKind::Produce(partition),
             );
@@ -426,7 +426,7 @@ impl TransactionalProducer {
                 .with_coordinator_keys(vec![text(&offsets.group)]);
             return self.send_request(
                 output,
-                RequestTarget::Any,
+                DestinationBroker::Any,
                 Request::FindCoordinator(request),
                 TransactionalProducerRequestKind::GroupCoordinator,
             );
@@ -455,7 +455,7 @@ impl TransactionalProducer {
             .with_topics(topics.into_iter().map(topic).collect());
         self.send_request(
             output,
-            RequestTarget::Broker(coordinator),
+            DestinationBroker::Broker(coordinator),
             Request::TxnOffsetCommit(request),
             TransactionalProducerRequestKind::Offsets,
         );
@@ -696,7 +696,12 @@ impl Client for TransactionalProducer {
             if now_ms >= self.metadata_not_before_ms {
                 self.needs_metadata = false;
                 let request = ClientMetadataCache::build_request(Some(&self.topics), false);
-                self.send_request(&mut output, RequestTarget::Any, request, TransactionalProducerRequestKind::Metadata);
+                self.send_request(
+                    &mut output,
+                    DestinationBroker::Any,
+                    request,
+                    TransactionalProducerRequestKind::Metadata,
+                );
             } else {
                 output.wake_at(self.metadata_not_before_ms);
             }

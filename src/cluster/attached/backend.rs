@@ -13,9 +13,9 @@ use kafkarium_command::{
 };
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, DeleteCommandPreview, NewScramCredential,
-    PredictedCommandEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest,
-    ViewTimeMode, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, NewScramCredential, PredictedCommandEffect,
+    SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
+    ViewRequest, ViewTimeMode,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -91,13 +91,13 @@ impl ConsoleBackend for AttachedBackend {
         Arc::new(view)
     }
 
-    fn poll_change(&mut self) -> ViewUpdateKind {
+    fn poll_change(&mut self) -> ViewChangeLevel {
         let change = self.cluster.inner.lock_state().observer.change_since_last_view();
         let has_aged = self.shown_age_s != self.view_age_seconds();
-        if has_aged { change.max(ViewUpdateKind::Progress) } else { change }
+        if has_aged { change.max(ViewChangeLevel::Progress) } else { change }
     }
 
-    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
+    fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
         let done = |summary: &str| ConsoleCommandOutcome::Done { summary: summary.to_owned(), output: Vec::new() };
         match parse_line(line) {
             Ok(Command::Pause) => {
@@ -159,7 +159,7 @@ impl ConsoleBackend for AttachedBackend {
         self.cluster.inner.lock_state().observer.topic_summaries(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         self.requests.produce(&self.cluster.inner.workload, draft, self.cluster.read_only_reason())
     }
 
@@ -184,7 +184,7 @@ impl ConsoleBackend for AttachedBackend {
         self.requests.take_background_reply()
     }
 
-    fn set_password(&mut self, new: &NewScramCredential) -> Option<ConsoleCommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {
         let (cluster, new) = (self.cluster.clone(), new.clone());
         Some(self.requests.spawn_command(&format!("user {}", new.user), move || {
             cluster.set_scram_password(&new).into_console_outcome()

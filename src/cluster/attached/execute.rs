@@ -9,19 +9,19 @@ use super::handle::AttachedCluster;
 use super::status;
 use kafkarium_admin::Transport;
 use kafkarium_admin::permissions::RequiredAcl;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{
-    BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsumeCommand, ElectCommand, ProduceCommand, Reply,
-    UserAccountCommand, resolve_selector,
+    BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsumeCommand, ElectCommand, ProduceOrStopCommand,
+    Reply, UserLoginFaultCommand, resolve_selector,
 };
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_observer::view::NewScramCredential;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_workload::commands::{self, WorkloadClientControl};
+use kafkarium_workload::commands::{self, WorkloadLauncher};
 use serde_json::json;
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ pub fn unsupported_reason(command: &Command) -> Option<&'static str> {
         Command::Link(_) | Command::Drop(_) | Command::Message(_) | Command::Break { .. } => {
             "clients do not see the messages between its brokers"
         }
-        Command::User(UserAccountCommand::Scram(_)) => return None,
+        Command::User(UserLoginFaultCommand::Scram(_)) => return None,
         Command::Cert(_) | Command::User(_) => {
             "its certificates and passwords are not ours: `kafkarium users` changes passwords"
         }
@@ -115,15 +115,16 @@ impl AttachedCluster {
         let expected = usize::try_from(partitions.unwrap_or(1)).unwrap_or(1);
         let request = ClientMetadataCache::build_request(Some(&[topic.to_owned()]), false);
         for broker in brokers {
-            let is_known =
-                |transport: &mut TcpTransport| match transport.send(RequestTarget::Broker(*broker), request.clone()) {
-                    Ok(Response::Metadata(response)) => {
-                        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-                        partitions.filter(|partition| partition.leader_id.0 >= 0).count() >= expected
-                    }
-                    // A broker that does not respond gives no client stale metadata.
-                    _ => true,
-                };
+            let is_known = |transport: &mut TcpTransport| match transport
+                .send(DestinationBroker::Broker(*broker), request.clone())
+            {
+                Ok(Response::Metadata(response)) => {
+                    let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+                    partitions.filter(|partition| partition.leader_id.0 >= 0).count() >= expected
+                }
+                // A broker that does not respond gives no client stale metadata.
+                _ => true,
+            };
             while !is_known(&mut transport) && transport.wait_before_retry(POLL_INTERVAL) {}
         }
     }
@@ -154,7 +155,7 @@ impl AttachedCluster {
             }),
             Command::Pipelines { name, tapping } => self.execute_pipelines_command(name.as_deref(), tapping),
             Command::Produce(command) => match (commands::execute_produce(&mut clients, command), command) {
-                (reply, ProduceCommand::Records(produce)) => {
+                (reply, ProduceOrStopCommand::Records(produce)) => {
                     self.explain_missing_acl(reply, RequiredAcl::topic_write(&produce.topic), None)
                 }
                 (reply, _) => reply,

@@ -14,14 +14,14 @@ use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
-use kafkarium_observer::observation::{AttachedGroupLag, HostEventDescription, Observer, ObserverConfig};
+use kafkarium_observer::observation::{AttachedGroupLag, HostEventDescription, ObservedClusterInfo, Observer};
 use kafkarium_observer::view::{
-    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupState, GroupsView, HostCapabilities,
-    TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicsView, ViewRequest,
+    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupState, GroupsScreenData, HostCapabilities,
+    TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView, ViewRequest,
 };
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_workload::WorkloadTasks;
-use kafkarium_workload::commands::WorkloadClientControl;
+use kafkarium_workload::commands::WorkloadLauncher;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
@@ -54,7 +54,7 @@ pub struct AttachOptions {
 
 /// Which data the poller has received so far, and other state that the observer does not hold.
 #[derive(Default)]
-pub(super) struct PolledDataAvailability {
+pub(super) struct AttachedClusterPollStatus {
     /// The connection status that the console shows.
     pub(super) attached: AttachedClusterStatus,
     /// The right that would show a part that is missing.
@@ -90,7 +90,7 @@ pub(super) struct AttachedObserverState {
     pub(super) observer: Observer,
     recorder: ClusterStateRecorder,
     feed: PolledClusterEventEmitter,
-    pub(super) coverage: PolledDataAvailability,
+    pub(super) coverage: AttachedClusterPollStatus,
     scope: AttachedClusterPollScope,
     /// The groups in view are those with the greatest lag.
     sorts_by_lag: bool,
@@ -155,10 +155,10 @@ pub struct AttachedCluster {
     pub(super) inner: Arc<AttachedClusterInner>,
 }
 
-pub(super) fn build_observer_config(name: &str, bootstrap_servers: String) -> ObserverConfig {
+pub(super) fn build_observer_config(name: &str, bootstrap_servers: String) -> ObservedClusterInfo {
     let capabilities =
         HostCapabilities { pause: true, recall: true, refresh: true, sql: true, ..HostCapabilities::default() };
-    ObserverConfig {
+    ObservedClusterInfo {
         name: name.to_owned(),
         bootstrap_servers,
         can: capabilities,
@@ -193,7 +193,7 @@ impl AttachedCluster {
             observer: Observer::for_attached(build_observer_config(&options.name, options.config.bootstrap_servers())),
             recorder: ClusterStateRecorder::default(),
             feed: PolledClusterEventEmitter::default(),
-            coverage: PolledDataAvailability {
+            coverage: AttachedClusterPollStatus {
                 attached: AttachedClusterStatus {
                     may_change,
                     is_locked: is_read_only,
@@ -201,7 +201,7 @@ impl AttachedCluster {
                     needs_config: options.config.tls.is_some() || options.config.account.is_some(),
                     ..AttachedClusterStatus::default()
                 },
-                ..PolledDataAvailability::default()
+                ..AttachedClusterPollStatus::default()
             },
             scope: AttachedClusterPollScope::default(),
             sorts_by_lag: false,
@@ -474,7 +474,7 @@ impl AttachedObserverState {
     }
 
     /// Removes unknown values of groups, which would show as zeros.
-    fn mask_unknown_group_values(&self, groups: &mut GroupsView, is_present: bool) {
+    fn mask_unknown_group_values(&self, groups: &mut GroupsScreenData, is_present: bool) {
         let is_denied = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
         let is_available = !is_denied(AttachedClusterDataKind::Groups) && !is_denied(AttachedClusterDataKind::Offsets);
         for row in &mut groups.rows {
@@ -491,7 +491,7 @@ impl AttachedObserverState {
     }
 
     /// Removes unknown values of topics, and adds the settings that the cluster returns.
-    fn mask_unknown_topic_values(&self, topics: &mut TopicsView) {
+    fn mask_unknown_topic_values(&self, topics: &mut TopicListView) {
         let has_sizes = !self
             .coverage
             .attached

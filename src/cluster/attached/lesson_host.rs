@@ -10,7 +10,7 @@ use crate::attached::{AttachedBackend, AttachedCluster, unsupported_reason};
 use crate::player::{LessonHost, is_same_output};
 use kafkarium_command::predicate::{ComparisonOp, GroupMetric, PartitionMetric, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, ConsumeCommand, GroupCommand, ProduceCommand, Reply, TopicCommand,
+    BrokerSelector, ClusterPredicate, Command, ConsumeCommand, GroupCommand, ProduceOrStopCommand, Reply, TopicCommand,
     parse_line,
 };
 use kafkarium_observer::cluster_api::ClusterApi;
@@ -77,26 +77,26 @@ impl AttachedBrokerProcessAction {
 /// A shell command that acts on a machine of the cluster. `{verb}` in it becomes `kill`, `stop`, `suspend`, `resume` or `start`, and `{id}` the broker. It ends
 /// when that is done, with 0.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BrokerControlShellCommand(String);
+pub struct ExternalBrokerControlScript(String);
 
-impl FromStr for BrokerControlShellCommand {
+impl FromStr for ExternalBrokerControlScript {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<BrokerControlShellCommand, String> {
+    fn from_str(text: &str) -> Result<ExternalBrokerControlScript, String> {
         match ["{verb}", "{id}"].into_iter().find(|part| !text.contains(part)) {
             Some(missing) => Err(format!("it has no {missing}: write it as in 'ssh kafka-{{id}} node {{verb}}'")),
-            None => Ok(BrokerControlShellCommand(text.to_owned())),
+            None => Ok(ExternalBrokerControlScript(text.to_owned())),
         }
     }
 }
 
-impl fmt::Display for BrokerControlShellCommand {
+impl fmt::Display for ExternalBrokerControlScript {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl BrokerControlShellCommand {
+impl ExternalBrokerControlScript {
     /// Runs the command for an action on a broker, and waits until it exits.
     fn run(&self, action: AttachedBrokerProcessAction, broker: BrokerId) -> Result<(), String> {
         let line = self.0.replace("{verb}", action.verb()).replace("{id}", &broker.to_string());
@@ -145,7 +145,7 @@ pub fn unplayable_reason(lesson: &Lesson, brokers: usize, has_nodes: bool) -> Op
 pub struct AttachedLessonHost {
     cluster: AttachedCluster,
     backend: AttachedBackend,
-    node_command: Option<BrokerControlShellCommand>,
+    node_command: Option<ExternalBrokerControlScript>,
     started_at: Instant,
     /// Machines that were taken down, and what brings them back.
     downed: BTreeMap<BrokerId, AttachedBrokerProcessAction>,
@@ -162,7 +162,7 @@ impl AttachedLessonHost {
     /// If the lesson would write to a topic or read in a group that is there already.
     pub fn new(
         cluster: AttachedCluster,
-        node_command: Option<BrokerControlShellCommand>,
+        node_command: Option<ExternalBrokerControlScript>,
         lesson: &Lesson,
     ) -> Result<AttachedLessonHost, String> {
         let (mut topics, mut groups) = (BTreeSet::new(), BTreeSet::new());
@@ -371,7 +371,7 @@ impl LessonHost for AttachedLessonHost {
         if let Some((actions, selector)) = AttachedBrokerProcessAction::from_command(&command) {
             return self.apply_process_actions(actions, selector).unwrap_or_else(Reply::failed);
         }
-        if let Command::Produce(ProduceCommand::Records(produce)) = &command {
+        if let Command::Produce(ProduceOrStopCommand::Records(produce)) = &command {
             self.has_load |= produce.load.rate.is_some();
         }
         let topic = match &command {
@@ -433,8 +433,8 @@ mod tests {
 
     #[test]
     fn a_node_command_has_placeholders_for_verb_and_broker() {
-        assert!("node {verb}".parse::<BrokerControlShellCommand>().is_err_and(|reason| reason.contains("{id}")));
-        let command: BrokerControlShellCommand = r#"test "{verb} {id}" = "kill 2" || { echo "no: {verb} {id}" >&2; exit 3; }"#
+        assert!("node {verb}".parse::<ExternalBrokerControlScript>().is_err_and(|reason| reason.contains("{id}")));
+        let command: ExternalBrokerControlScript = r#"test "{verb} {id}" = "kill 2" || { echo "no: {verb} {id}" >&2; exit 3; }"#
             .parse()
             .expect("both are there");
         assert_eq!(command.run(AttachedBrokerProcessAction::Kill, BrokerId(2)), Ok(()));

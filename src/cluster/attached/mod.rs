@@ -30,5 +30,5 @@ mod tests;
 pub use backend::AttachedBackend;
 pub use execute::unsupported_reason;
 pub use handle::{AttachOptions, AttachedCluster};
-pub use lesson_host::{AttachedLessonHost, BrokerControlShellCommand, unplayable_reason};
+pub use lesson_host::{AttachedLessonHost, ExternalBrokerControlScript, unplayable_reason};
 pub use status::ClusterHealth;

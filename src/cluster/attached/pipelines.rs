@@ -2,7 +2,7 @@
 
 use super::handle::AttachedCluster;
 use crate::execute::pipelines;
-use kafkarium_command::{PipelineRecordsArgs, Reply};
+use kafkarium_command::{Reply, ShowPipelineRecordsArgs};
 use kafkarium_observer::view::TopicTailRequest;
 
 /// How long all groups are requested, in milliseconds.
@@ -10,7 +10,11 @@ const POLL_GROUPS_MS: u64 = 10_000;
 
 impl AttachedCluster {
     /// Executes the `pipelines` command.
-    pub(super) fn execute_pipelines_command(&self, name: Option<&str>, records_args: &PipelineRecordsArgs) -> Reply {
+    pub(super) fn execute_pipelines_command(
+        &self,
+        name: Option<&str>,
+        records_args: &ShowPipelineRecordsArgs,
+    ) -> Reply {
         let now_ms = self.inner.now_ms();
         {
             let mut watch = self.inner.lock_state();

@@ -6,8 +6,8 @@
 use super::handle::{AttachedCluster, AttachedObserverState};
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{
-    AclCommand, Command, ConfigCommand, ConfigEntity, ElectCommand, GroupCommand, PartitionArg, QuotaCommand,
-    ScramUserCommand, TopicCommand, TransactionCommand, UserAccountCommand,
+    AclCommand, Command, ConfigCommand, ConfigResourceArg, ElectCommand, GroupCommand, PartitionArg, QuotaCommand,
+    ScramUserCommand, TopicCommand, TransactionCommand, UserLoginFaultCommand,
 };
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::view::{AttachedClusterDataKind, DeleteCommandPreview};
@@ -21,7 +21,7 @@ fn join_partitions(partitions: &[PartitionArg]) -> String {
 
 /// Describes the leader of a partition.
 fn format_leader(partition: &PartitionArg, observer: &Observer) -> String {
-    let leader = kafkarium_command::predicate::PredicateValueSource::leader(observer, partition).flatten();
+    let leader = kafkarium_command::predicate::ClusterPredicateValueSource::leader(observer, partition).flatten();
     leader.map_or_else(|| format!("the leader of {partition}"), |leader| format!("its leader, broker {leader}"))
 }
 
@@ -48,23 +48,24 @@ fn preview_config_change(command: &Command, observer: &Observer, server: &str) -
     let (entity, set, delete) = match command {
         Command::Config(ConfigCommand::Alter { entity, set, delete }) => (entity.clone(), set, delete.as_slice()),
         Command::Topic(TopicCommand::Alter { name, config, .. }) => {
-            (ConfigEntity::Topic(name.clone()), config, &[][..])
+            (ConfigResourceArg::Topic(name.clone()), config, &[][..])
         }
         _ => return None,
     };
     let (name, kind, entity_name) = match &entity {
-        ConfigEntity::Topic(name) => (name.clone(), "topics", format!("--entity-name {name}")),
-        ConfigEntity::Group(name) => (name.clone(), "groups", format!("--entity-name {name}")),
-        ConfigEntity::ClientMetrics(name) => (name.clone(), "client-metrics", format!("--entity-name {name}")),
-        ConfigEntity::Broker(id) => (format!("broker {id}"), "brokers", format!("--entity-name {id}")),
-        ConfigEntity::Brokers => ("brokers".to_owned(), "brokers", "--entity-default".to_owned()),
+        ConfigResourceArg::Topic(name) => (name.clone(), "topics", format!("--entity-name {name}")),
+        ConfigResourceArg::Group(name) => (name.clone(), "groups", format!("--entity-name {name}")),
+        ConfigResourceArg::ClientMetrics(name) => (name.clone(), "client-metrics", format!("--entity-name {name}")),
+        ConfigResourceArg::Broker(id) => (format!("broker {id}"), "brokers", format!("--entity-name {id}")),
+        ConfigResourceArg::Brokers => ("brokers".to_owned(), "brokers", "--entity-default".to_owned()),
     };
     let values = set.iter().map(|setting| format!("{}={}", setting.key, setting.value)).collect::<Vec<_>>().join(",");
     let deleted = delete.join(",");
     let options =
         [("--add-config", &values), ("--delete-config", &deleted)].into_iter().filter(|(_, list)| !list.is_empty());
     let options = options.map(|(option, list)| format!("{option} {list}")).collect::<Vec<_>>().join(" ");
-    let users = if let ConfigEntity::Topic(name) = &entity { observer.describe_topic_usage(name) } else { Vec::new() };
+    let users =
+        if let ConfigResourceArg::Topic(name) = &entity { observer.describe_topic_usage(name) } else { Vec::new() };
     let without = if deleted.is_empty() { String::new() } else { format!(" without {deleted}") };
     let values = if values.is_empty() { String::new() } else { format!(" {values}") };
     Some(DeleteCommandPreview {
@@ -177,7 +178,7 @@ fn preview_access_change(command: &Command, observer: &Observer, server: &str) -
             to: controller(),
             same_as: tool("kafka-acls", change.format_kafka_acls_flags("remove")),
         },
-        Command::User(UserAccountCommand::Scram(ScramUserCommand::Remove { name })) => DeleteCommandPreview {
+        Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove { name })) => DeleteCommandPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("AlterUserScramCredentials: the passwords of {name} are removed"),
@@ -274,7 +275,7 @@ mod tests {
     use super::*;
     use kafkarium_admin::Transport;
     use kafkarium_client::ClientRequestError;
-    use kafkarium_client::RequestTarget;
+    use kafkarium_client::DestinationBroker;
     use kafkarium_command::parse_line;
     use kafkarium_protocol::codec::{Request, Response};
     use std::time::Duration;
@@ -283,7 +284,7 @@ mod tests {
     struct RecordingTransport(Vec<Request>);
 
     impl Transport for RecordingTransport {
-        fn send(&mut self, _: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
+        fn send(&mut self, _: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
             self.0.push(request);
             Err(ClientRequestError::connection_failed("recorded"))
         }
@@ -294,7 +295,7 @@ mod tests {
 
     #[test]
     fn a_destructive_preview_has_a_name_to_type_and_the_request() {
-        let setup = kafkarium_observer::observation::ObserverConfig {
+        let setup = kafkarium_observer::observation::ObservedClusterInfo {
             name: "prod".to_owned(),
             bootstrap_servers: String::new(),
             can: Default::default(),

@@ -4,7 +4,7 @@ use super::handle::AttachedCluster;
 use crate::execute::{ClusterStatus, LAG_TREND, STALL_TREND_MS, StatusPartitionCounts, with_http_url};
 use kafkarium_command::Reply;
 use kafkarium_command::placement::format_bytes;
-use kafkarium_command::predicate::{ClusterMetric, PredicateValueSource};
+use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_observer::view::{
     AttachedClusterStatus, BrokerState, PartitionHealthCounts, UnavailableClusterData, ViewRequest,

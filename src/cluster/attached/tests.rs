@@ -16,10 +16,10 @@ use kafka_protocol::messages::offset_fetch_response::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::{
-    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, OutgoingClientRequest, RequestTarget,
+    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker, OutgoingClientRequest,
 };
 use kafkarium_command::timeouts::kafka_default_config;
-use kafkarium_observer::observation::{AttachedGroupLag, Observer, ObserverConfig};
+use kafkarium_observer::observation::{AttachedGroupLag, ObservedClusterInfo, Observer};
 use kafkarium_observer::view::{
     AttachedClusterDataKind, BrokerState, ClusterView, ExplanationSubject, PartitionRow, PartitionSeverity,
     TimelineEventKind, ViewRequest,
@@ -160,8 +160,8 @@ impl FakeCluster {
 
     fn respond(&mut self, now_ms: u64, call: &OutgoingClientRequest) -> ClientRequestResult {
         let broker = match call.to {
-            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => broker.0,
-            RequestTarget::Any => (1..=self.brokers).find(|id| !self.down.contains(id)).unwrap_or(1),
+            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => broker.0,
+            DestinationBroker::Any => (1..=self.brokers).find(|id| !self.down.contains(id)).unwrap_or(1),
         };
         self.requests.push((now_ms, call.request.api()));
         if self.down.contains(&broker) {
@@ -207,7 +207,7 @@ struct PollerHarness {
 
 impl PollerHarness {
     fn new(cluster: FakeCluster, budget: u32) -> PollerHarness {
-        let setup = ObserverConfig {
+        let setup = ObservedClusterInfo {
             name: "prod".to_owned(),
             bootstrap_servers: "kafka:9001".to_owned(),
             can: Default::default(),
@@ -434,9 +434,9 @@ fn the_data_of_a_watched_predicate_is_polled_at_once_and_often() {
     harness.poller.set_scope(harness.scope());
     let requested = harness.poller.poll(harness.now_ms).requests;
     let earliest = |call: &&OutgoingClientRequest| matches!(&call.request, Request::ListOffsets(request) if request.topics[0].partitions[0].timestamp == -2);
-    let mut of: Vec<RequestTarget> = requested.iter().filter(earliest).map(|call| call.to).collect();
+    let mut of: Vec<DestinationBroker> = requested.iter().filter(earliest).map(|call| call.to).collect();
     of.sort_unstable();
-    assert_eq!(of, [RequestTarget::Broker(BrokerId(1)), RequestTarget::Broker(BrokerId(2))]);
+    assert_eq!(of, [DestinationBroker::Broker(BrokerId(1)), DestinationBroker::Broker(BrokerId(2))]);
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! Commands that start, stop, kill, add and remove brokers.
 
 use super::{
-    BrokerListEntry, BrokerStopMode, ClusterCommandHost, CommandResult, CommandTargetProcessState, brokers_json,
+    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandResult, brokers_json,
     format_brokers_are,
 };
 use kafka_protocol::messages::UnregisterBrokerRequest;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_command::{BrokerCommand, BrokerSelector, Command, Reply};
 use kafkarium_observer::view::BrokerState;
 use kafkarium_protocol::codec::{Request, Response};
@@ -68,14 +68,12 @@ pub(super) fn start_brokers(host: &mut impl ClusterCommandHost, ids: &[BrokerId]
 fn check_process_state(host: &mut impl ClusterCommandHost, command: &Command, id: BrokerId) -> Result<(), String> {
     let process = host.process_state(id).ok_or_else(|| format!("there is no broker {id}"))?;
     let (is_allowed, reason) = match command {
-        Command::Start { .. } => (process == CommandTargetProcessState::Ended, "runs already"),
-        Command::Resume { .. } => (process == CommandTargetProcessState::Suspended, "is not suspended"),
-        Command::Suspend { .. } => (process == CommandTargetProcessState::Running, "does not run"),
+        Command::Start { .. } => (process == BrokerProcessRunState::Ended, "runs already"),
+        Command::Resume { .. } => (process == BrokerProcessRunState::Suspended, "is not suspended"),
+        Command::Suspend { .. } => (process == BrokerProcessRunState::Running, "does not run"),
         Command::Restart { .. } | Command::Wipe { .. } => (true, ""),
-        Command::Stop { .. } if process == CommandTargetProcessState::Suspended => {
-            (false, "is suspended: resume it first")
-        }
-        _ => (process != CommandTargetProcessState::Ended, "does not run"),
+        Command::Stop { .. } if process == BrokerProcessRunState::Suspended => (false, "is suspended: resume it first"),
+        _ => (process != BrokerProcessRunState::Ended, "does not run"),
     };
     if is_allowed { Ok(()) } else { Err(format!("broker {id} {reason}")) }
 }
@@ -121,13 +119,13 @@ pub(super) fn execute_broker_command(host: &mut impl ClusterCommandHost, command
     }
 }
 
-fn broker_list_reply(brokers: &[BrokerListEntry]) -> Reply {
-    let line = |broker: &BrokerListEntry| {
-        let BrokerListEntry { id, port, leaders, .. } = broker;
+fn broker_list_reply(brokers: &[BrokerListCommandRow]) -> Reply {
+    let line = |broker: &BrokerListCommandRow| {
+        let BrokerListCommandRow { id, port, leaders, .. } = broker;
         let rack = broker.rack.as_ref().map(|rack| format!("rack {rack:<4}  ")).unwrap_or_default();
         format!("{id:>2}  port {port:<5}  {rack}leads {leaders:<4}  {}", broker.state.description())
     };
-    let data = |broker: &BrokerListEntry| {
+    let data = |broker: &BrokerListCommandRow| {
         let reason = if let BrokerState::Crashed { message } = &broker.state { Some(message) } else { None };
         json!({
             "broker": broker.id.0, "port": broker.port, "state": broker.state.name(), "reason": reason,
@@ -155,8 +153,10 @@ fn remove_broker(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(),
     }
     host.stop_broker(id, BrokerStopMode::Stop);
     let request = UnregisterBrokerRequest::default().with_broker_id(kafka_protocol::messages::BrokerId(id.0));
-    let result =
-        host.new_transport()?.send(RequestTarget::Any, Request::UnregisterBroker(request)).map_err(Reply::failed)?;
+    let result = host
+        .new_transport()?
+        .send(DestinationBroker::Any, Request::UnregisterBroker(request))
+        .map_err(Reply::failed)?;
     match result {
         Response::UnregisterBroker(response) if response.error_code == 0 => Ok(host.remove_broker(id)?),
         Response::UnregisterBroker(response) => {

@@ -17,10 +17,10 @@ pub(crate) use status::without_fault_count;
 pub use status::{ClusterStatus, StatusPartitionCounts, with_http_url};
 
 use kafkarium_admin::Transport;
-use kafkarium_command::predicate::{GroupMetric, PredicateResult, PredicateValueSource};
+use kafkarium_command::predicate::{ClusterPredicateValueSource, GroupMetric, PredicateResult};
 use kafkarium_command::{
     BrokerSelector, ClockSkewCommand, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkFaultCommand,
-    PartitionArg, ProduceCommand, Reply, TopicCommand, UserAccountCommand,
+    PartitionArg, ProduceOrStopCommand, Reply, TopicCommand, UserLoginFaultCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::time::Instant;
@@ -28,7 +28,7 @@ use kafkarium_observer::cluster_api::{ClusterReportScope, ReportItemSelection};
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_observer::view::{BrokerState, PipelineGraph, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
-use kafkarium_workload::commands::{self, WorkloadClientControl};
+use kafkarium_workload::commands::{self, WorkloadLauncher};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,7 +38,7 @@ pub type CommandResult = Result<Reply, Reply>;
 
 /// What a broker's process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CommandTargetProcessState {
+pub enum BrokerProcessRunState {
     Running,
     /// It is frozen, and continues later.
     Suspended,
@@ -58,7 +58,7 @@ pub enum BrokerStopMode {
 
 /// A broker as `broker list` shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BrokerListEntry {
+pub struct BrokerListCommandRow {
     pub id: BrokerId,
     /// Where it listens.
     pub port: u16,
@@ -83,7 +83,11 @@ pub trait ClusterCommandHost {
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String>;
     /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing, and may be out of
     /// date.
-    fn query_state<T>(&mut self, scope: &ClusterReportScope, query: impl FnOnce(&dyn PredicateValueSource) -> T) -> T;
+    fn query_state<T>(
+        &mut self,
+        scope: &ClusterReportScope,
+        query: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
+    ) -> T;
     /// The causes of the present problems; `None` if nothing observes this cluster. With `needs_trends`, a host may first
     /// observe it for a while.
     fn diagnose(&mut self, needs_trends: bool) -> Option<ClusterDiagnosisReport>;
@@ -100,11 +104,11 @@ pub trait ClusterCommandHost {
     /// The newest metadata that a broker has; `None` if none runs.
     fn metadata_image(&mut self) -> Option<Arc<MetadataImage>>;
     /// What a broker's process does; `None` if there is no such broker.
-    fn process_state(&mut self, id: BrokerId) -> Option<CommandTargetProcessState>;
+    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessRunState>;
     /// The id of a broker's log directory, and whether it was a voter when the cluster was made.
     fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)>;
     /// Every broker, by id.
-    fn list_brokers(&mut self) -> Vec<BrokerListEntry>;
+    fn list_brokers(&mut self) -> Vec<BrokerListCommandRow>;
 
     /// Ends a broker's process; returns when it has ended.
     fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode);
@@ -180,7 +184,7 @@ pub trait ClusterCommandHost {
     ///
     /// # Errors
     /// If there is no such user, or the brokers do not do it.
-    fn apply_user_command(&mut self, command: &UserAccountCommand) -> Result<(), String> {
+    fn apply_user_command(&mut self, command: &UserLoginFaultCommand) -> Result<(), String> {
         let _ = command;
         Err(NOT_SECURED_ERROR.to_owned())
     }
@@ -209,7 +213,7 @@ pub trait ClusterCommandHost {
     fn clear_undo_stack(&mut self);
 
     /// The clients that commands start.
-    fn workload_clients(&mut self) -> Box<dyn WorkloadClientControl + '_>;
+    fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_>;
     /// A client for requests to the brokers.
     ///
     /// # Errors
@@ -263,7 +267,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
             Ok(())
         }),
         Command::Cert(command) => faults::execute_cert_command(host, command),
-        Command::User(command) if !matches!(command, UserAccountCommand::Scram(_)) => {
+        Command::User(command) if !matches!(command, UserLoginFaultCommand::Scram(_)) => {
             host.apply_user_command(command)?;
             Ok(Reply::success(format!("`{}` is done.", Command::User(command.clone()))))
         }
@@ -326,12 +330,12 @@ pub(crate) const STALL_TREND_MS: u64 = 3_000;
 pub(crate) const LAG_TREND: Duration = Duration::from_secs(18);
 
 /// Executes `produce`, and says if that has created the topic.
-fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceCommand) -> Reply {
+fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceOrStopCommand) -> Reply {
     let is_missing = match command {
-        ProduceCommand::Records(produce) => {
+        ProduceOrStopCommand::Records(produce) => {
             host.metadata_image().is_some_and(|image| image.topic_by_name(&produce.topic).is_none())
         }
-        ProduceCommand::Stop { .. } => false,
+        ProduceOrStopCommand::Stop { .. } => false,
     };
     let reply = commands::execute_produce(&mut *host.workload_clients(), command);
     if is_missing { commands::append_new_topic_note(reply, command) } else { reply }

@@ -3,7 +3,7 @@
 use super::{CommandResult, record_sample};
 use kafkarium_admin::format_table;
 use kafkarium_command::values::format_counted_noun;
-use kafkarium_command::{PipelineRecordsArgs, Reply};
+use kafkarium_command::{Reply, ShowPipelineRecordsArgs};
 use kafkarium_engine::time::format_duration;
 use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineGraph, labeled_client_metrics};
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ const UNKNOWN: &str = "-";
 pub fn execute_pipelines(
     pipelines: &PipelineGraph,
     name: Option<&str>,
-    records_args: &PipelineRecordsArgs,
+    records_args: &ShowPipelineRecordsArgs,
     read: record_sample::ReadRecordsFn,
 ) -> CommandResult {
     let Some(name) = name else { return Ok(overview_reply(pipelines)) };

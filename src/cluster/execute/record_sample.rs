@@ -10,8 +10,8 @@
 
 use super::CommandResult;
 use kafkarium_admin::format_table;
-use kafkarium_command::predicate::TopicAccessKind;
-use kafkarium_command::{DisplayRecord, PipelineRecordsArgs, Reply};
+use kafkarium_command::predicate::PipelinePredicateDirection;
+use kafkarium_command::{DisplayRecord, Reply, ShowPipelineRecordsArgs};
 use kafkarium_observer::pipelines::record_pairs::{
     InputOutputRecordPairing, PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord, newest_pairs,
     pair_records,
@@ -42,12 +42,12 @@ pub type ReadRecordsFn<'a> = &'a mut dyn FnMut(&TopicTailRequest, usize) -> Resu
 pub fn execute_sample(
     pipelines: &PipelineGraph,
     one: &PipelineApplication,
-    options: &PipelineRecordsArgs,
+    options: &ShowPipelineRecordsArgs,
     read: ReadRecordsFn,
 ) -> CommandResult {
     let mut notes = Vec::new();
-    let reads = select_topics(one, TopicAccessKind::Read, &options.reads, &mut notes)?;
-    let writes = select_topics(one, TopicAccessKind::Write, &options.writes, &mut notes)?;
+    let reads = select_topics(one, PipelinePredicateDirection::Read, &options.reads, &mut notes)?;
+    let writes = select_topics(one, PipelinePredicateDirection::Write, &options.writes, &mut notes)?;
     let mut sampler = PipelineRecordSampler { read, notes, lag_ms: record_age_ms(pipelines, one) };
     let pairs = match (reads.is_empty(), writes.is_empty()) {
         (_, true) => sampler.sample_inputs(&reads, options.max),
@@ -62,7 +62,7 @@ pub fn execute_sample(
     };
     sampler.notes.extend(writes.iter().filter_map(|topic| {
         let others: Vec<String> = pipelines
-            .applications_accessing(TopicAccessKind::Write, topic)
+            .applications_accessing(PipelinePredicateDirection::Write, topic)
             .into_iter()
             .filter(|name| *name != *one.name)
             .collect();
@@ -82,11 +82,11 @@ pub fn execute_sample(
 /// The topics to read: those that are named, else the busiest ones that pass data on.
 fn select_topics(
     one: &PipelineApplication,
-    access: TopicAccessKind,
+    access: PipelinePredicateDirection,
     named: &[String],
     notes: &mut Vec<String>,
 ) -> Result<Vec<String>, Reply> {
-    let verb = if access == TopicAccessKind::Read { "reads" } else { "writes" };
+    let verb = if access == PipelinePredicateDirection::Read { "reads" } else { "writes" };
     let mut edges: Vec<&PipelineEdge> = one.edges(access).iter().filter(|edge| !edge.own).collect();
     let all = |edges: &[&PipelineEdge]| edges.iter().map(|edge| edge.topic.to_string()).collect::<Vec<_>>();
     // Clients cannot see which programs write: the user may name the topics.
@@ -302,14 +302,14 @@ mod tests {
         Ok((first.max(0)..end).take(max).map(one).collect())
     }
 
-    fn sample(one: &PipelineApplication, options: PipelineRecordsArgs) -> Result<PipelineRecordSample, String> {
+    fn sample(one: &PipelineApplication, options: ShowPipelineRecordsArgs) -> Result<PipelineRecordSample, String> {
         sample_of(&PipelineGraph::default(), one, options)
     }
 
     fn sample_of(
         observed: &PipelineGraph,
         one: &PipelineApplication,
-        options: PipelineRecordsArgs,
+        options: ShowPipelineRecordsArgs,
     ) -> Result<PipelineRecordSample, String> {
         match execute_sample(observed, one, &options, &mut records) {
             Ok(Reply::Done { data, .. }) => Ok(serde_json::from_value(data).expect("a tap")),
@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn an_input_record_long_before_its_output_is_found() {
-        let options = PipelineRecordsArgs { max: 2, ..PipelineRecordsArgs::default() };
+        let options = ShowPipelineRecordsArgs { max: 2, ..ShowPipelineRecordsArgs::default() };
         let found = sample(&application(&["orders"], &["slow"]), options.clone()).expect("records");
         assert_eq!(offsets(&found), [(Some(7_999), Some(7_999)), (Some(7_998), Some(7_998))]);
         assert_eq!(found.notes, [""; 0]);
@@ -339,32 +339,38 @@ mod tests {
         sink.reads[0].waits = Some(500);
         let orders = PipelineTopic { name: Arc::from("orders"), records_per_s: 100, ..PipelineTopic::default() };
         let observed = PipelineGraph { topics: vec![orders], ..PipelineGraph::default() };
-        let found = sample_of(&observed, &sink, PipelineRecordsArgs { max: 1, ..PipelineRecordsArgs::default() })
-            .expect("records");
+        let found =
+            sample_of(&observed, &sink, ShowPipelineRecordsArgs { max: 1, ..ShowPipelineRecordsArgs::default() })
+                .expect("records");
         assert_eq!(offsets(&found), [(Some(9_499), None)]);
     }
 
     #[test]
     fn topics_can_be_chosen_and_failures_are_reported() {
         let both = application(&["orders", "gone"], &["slow"]);
-        let found = sample(&both, PipelineRecordsArgs::default()).expect("records");
+        let found = sample(&both, ShowPipelineRecordsArgs::default()).expect("records");
         assert!(found.notes.iter().any(|note| note.contains("no topic gone")), "{:?}", found.notes);
-        assert_eq!(found.passages.len(), PipelineRecordsArgs::default().max);
-        let of = |topic: &str| PipelineRecordsArgs { reads: vec![topic.to_owned()], ..PipelineRecordsArgs::default() };
+        assert_eq!(found.passages.len(), ShowPipelineRecordsArgs::default().max);
+        let of = |topic: &str| ShowPipelineRecordsArgs {
+            reads: vec![topic.to_owned()],
+            ..ShowPipelineRecordsArgs::default()
+        };
         assert_eq!(sample(&both, of("orders")).expect("records").notes, [""; 0]);
         let refused = sample(&both, of("others")).expect_err("it does not read that");
         assert!(refused.contains("reads no others: it reads orders, gone"), "{refused}");
         let unknown_access =
-            PipelineRecordsArgs { writes: vec!["slow".to_owned()], max: 1, ..PipelineRecordsArgs::default() };
+            ShowPipelineRecordsArgs { writes: vec!["slow".to_owned()], max: 1, ..ShowPipelineRecordsArgs::default() };
         let found = sample(&application(&["orders"], &[]), unknown_access).expect("records");
         assert_eq!(offsets(&found), [(Some(7_999), Some(7_999))], "somebody knows what it writes");
     }
 
     #[test]
     fn a_record_takes_a_line() {
-        let found =
-            sample(&application(&[], &["orders"]), PipelineRecordsArgs { max: 1, ..PipelineRecordsArgs::default() })
-                .expect("records");
+        let found = sample(
+            &application(&[], &["orders"]),
+            ShowPipelineRecordsArgs { max: 1, ..ShowPipelineRecordsArgs::default() },
+        )
+        .expect("records");
         assert_eq!(format_sample(&found), "KEY      READ  WRITTEN\neu-9999  -     orders-0@9999 { }");
         assert_eq!(truncate_value(Some(&"x".repeat(VALUE_CHARS_MAX + 1))).chars().count(), VALUE_CHARS_MAX);
     }

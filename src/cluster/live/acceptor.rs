@@ -6,8 +6,8 @@
 
 use crate::live::connection::ClientConnection;
 use crate::live::connection_tasks::serve_connection;
-use crate::live::extra_listener::BrokerListener;
-use crate::live::history::BrokerHostEvent;
+use crate::live::extra_listener::ExtraListenerEndpoint;
+use crate::live::history::HostHistoryEvent;
 use crate::live::socket_server::SocketServer;
 use kafkarium_protocol::ids::ConnectionId;
 use std::io;
@@ -25,7 +25,7 @@ pub struct BrokerSockets {
     /// The one that the cluster knows.
     pub first: StdListener,
     /// Those of its other listeners.
-    pub others: Vec<(StdListener, BrokerListener)>,
+    pub others: Vec<(StdListener, ExtraListenerEndpoint)>,
 }
 
 /// A port that accepts connections. The order of the fields matters: when `_open` is dropped, the port can be bound again.
@@ -41,7 +41,7 @@ struct ListeningSocket {
 pub fn start_accepting(
     port: StdListener,
     service: &Arc<SocketServer>,
-    endpoint: Option<BrokerListener>,
+    endpoint: Option<ExtraListenerEndpoint>,
 ) -> io::Result<()> {
     let (open, closed) = channel();
     let port = ListeningSocket { listener: TcpListener::from_std(port)?, _open: open };
@@ -50,7 +50,7 @@ pub fn start_accepting(
     Ok(())
 }
 
-async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint: Option<BrokerListener>) {
+async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint: Option<ExtraListenerEndpoint>) {
     let is_secured = endpoint.as_ref().is_some_and(|endpoint| endpoint.listener.is_secured());
     loop {
         service.read_gate.wait_open().await;
@@ -58,9 +58,9 @@ async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint
             Ok((stream, peer)) => {
                 let Some(permit) = service.host.connection_limit.try_acquire(is_secured) else {
                     let reason = "too many connections for the files that may be open (ulimit -n)".to_owned();
-                    service.host.emit(BrokerHostEvent::ClientRefused { peer, reason });
+                    service.host.emit(HostHistoryEvent::ClientRefused { peer, reason });
                     if let Some(text) = service.host.connection_limit.take_rejection_warning() {
-                        service.host.emit(BrokerHostEvent::Warning { text });
+                        service.host.emit(HostHistoryEvent::Warning { text });
                     }
                     continue;
                 };

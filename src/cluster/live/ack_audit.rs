@@ -10,7 +10,7 @@
 //!
 //! Not here: the program's own producers, whose ledger also finds duplicated and reordered records.
 
-use crate::live::mailbox::BrokerControlMessage;
+use crate::live::mailbox::PriorityMailboxMessage;
 use crate::live::supervisor::Supervisor;
 use kafka_protocol::messages::ProduceResponse;
 use kafkarium_engine::broker::Broker;
@@ -138,7 +138,7 @@ impl PartitionAckAudit {
     }
 
     /// Applies the results for the first unchecked batches.
-    fn apply_results(&mut self, result: AckAuditResult) {
+    fn apply_results(&mut self, result: LeaderAckAuditReply) {
         if result.epoch > self.epoch {
             self.epoch = result.epoch;
             // Another leader may lack what the one before had, and have what that one lacked.
@@ -178,7 +178,7 @@ enum AckedBatchStatus {
 
 /// A leader's results for the first unchecked batches of a partition.
 #[derive(Debug, PartialEq, Eq)]
-struct AckAuditResult {
+struct LeaderAckAuditReply {
     epoch: i32,
     statuses: Vec<AckedBatchStatus>,
 }
@@ -271,7 +271,7 @@ impl AckAudit {
             .collect()
     }
 
-    fn apply_results(&self, results: Vec<(PartitionId, AckAuditResult)>) {
+    fn apply_results(&self, results: Vec<(PartitionId, LeaderAckAuditReply)>) {
         let mut partitions = self.lock_partitions();
         for (id, result) in results {
             if let Some(audit) = partitions.get_mut(&id) {
@@ -337,11 +337,11 @@ fn audit_partition_log(
     store: &BrokerStore,
     id: PartitionId,
     fingerprints: &[BatchOffsetsAndChecksum],
-) -> Option<AckAuditResult> {
+) -> Option<LeaderAckAuditReply> {
     let led = broker.leader_log_cleanup_progress(id)?;
     let statuses =
         find_batches(fingerprints, led.clean_end, |from, visit| store.scan_headers(led.log, from, visit).is_ok())?;
-    Some(AckAuditResult { epoch: led.leader_epoch, statuses })
+    Some(LeaderAckAuditReply { epoch: led.leader_epoch, statuses })
 }
 
 /// Looks for batches among the headers that `scan` visits from an offset on. Retention or compaction may have removed those before `clean_end`.
@@ -387,7 +387,7 @@ impl Supervisor {
             let receivers: Vec<_> =
                 requests.into_iter().filter_map(|(leader, request)| self.send_audit_request(leader, request)).collect();
             let responses = receivers.into_iter().filter_map(|receiver| receiver.recv_timeout(RESPONSE_TIMEOUT).ok());
-            let results: Vec<(PartitionId, AckAuditResult)> = responses.flatten().collect();
+            let results: Vec<(PartitionId, LeaderAckAuditReply)> = responses.flatten().collect();
             for (id, _) in &results {
                 silent.remove(id);
                 responded.insert(*id);
@@ -405,7 +405,7 @@ impl Supervisor {
         &self,
         leader: BrokerId,
         request: AuditRequest,
-    ) -> Option<std::sync::mpsc::Receiver<Vec<(PartitionId, AckAuditResult)>>> {
+    ) -> Option<std::sync::mpsc::Receiver<Vec<(PartitionId, LeaderAckAuditReply)>>> {
         let (reply, receiver) = channel();
         let check = move |broker: &Broker, store: &BrokerStore| {
             let compared = request
@@ -415,7 +415,7 @@ impl Supervisor {
             drop(reply.send(compared.collect()));
         };
         let slots = self.lock_brokers();
-        slots.get(&leader)?.mailbox.send_control(BrokerControlMessage::Inspect(Box::new(check))).then_some(receiver)
+        slots.get(&leader)?.mailbox.send_control(PriorityMailboxMessage::Inspect(Box::new(check))).then_some(receiver)
     }
 }
 
@@ -473,12 +473,12 @@ mod tests {
             unchecked: VecDeque::from([fingerprint(0, 1), fingerprint(10, 2)]),
             ..PartitionAckAudit::default()
         };
-        audit.apply_results(AckAuditResult { epoch: 0, statuses: vec![Present, Missing] });
+        audit.apply_results(LeaderAckAuditReply { epoch: 0, statuses: vec![Present, Missing] });
         assert_eq!((audit.present.len(), audit.missing.len(), audit.unchecked.len()), (1, 1, 0));
         audit.unchecked.push_back(fingerprint(20, 3));
-        audit.apply_results(AckAuditResult { epoch: 1, statuses: vec![Present] });
+        audit.apply_results(LeaderAckAuditReply { epoch: 1, statuses: vec![Present] });
         assert_eq!((audit.present.len(), audit.missing.len(), audit.unchecked.len()), (1, 0, 2));
-        audit.apply_results(AckAuditResult { epoch: 1, statuses: vec![Present, Missing] });
+        audit.apply_results(LeaderAckAuditReply { epoch: 1, statuses: vec![Present, Missing] });
         assert_eq!(
             (audit.present.len(), audit.missing.as_slice()),
             (2, &[fingerprint(0, 1)][..]),

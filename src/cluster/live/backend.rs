@@ -15,9 +15,9 @@ use kafkarium_command::{
 };
 use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonReaderAction, NewScramCredential,
-    PredictedCommandEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest,
-    ViewTimeMode, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, NewScramCredential, PredictedCommandEffect,
+    SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
+    ViewRequest, ViewTimeMode,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -148,14 +148,14 @@ impl ConsoleBackend for LiveBackend {
         Arc::new(view)
     }
 
-    fn poll_change(&mut self) -> ViewUpdateKind {
+    fn poll_change(&mut self) -> ViewChangeLevel {
         if self.lesson.as_ref().is_some_and(|lesson| lesson.has_changed()) {
-            return ViewUpdateKind::State;
+            return ViewChangeLevel::State;
         }
         self.cluster.inner.host.lock_observer().observer.change_since_last_view()
     }
 
-    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
+    fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
         let cluster = self.cluster.clone();
         match parse_line(line) {
             Ok(command) => self.requests.spawn_command(line, move || cluster.execute(command).into_console_outcome()),
@@ -215,7 +215,7 @@ impl ConsoleBackend for LiveBackend {
         self.cluster.inner.host.lock_observer().observer.topic_summaries(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         let inner = &self.cluster.inner;
         let rejection = inner.host.clock.is_paused().then(|| PAUSED_ERROR.to_owned());
         self.requests.produce(&inner.workload, draft, rejection)
@@ -242,7 +242,7 @@ impl ConsoleBackend for LiveBackend {
         self.requests.take_background_reply()
     }
 
-    fn set_password(&mut self, new: &NewScramCredential) -> Option<ConsoleCommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {
         let (cluster, new) = (self.cluster.clone(), new.clone());
         Some(self.requests.spawn_command(&format!("user {}", new.user), move || {
             cluster.set_scram_password(&new).into_console_outcome()

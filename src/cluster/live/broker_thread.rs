@@ -10,9 +10,9 @@
 use crate::live::ack_audit::AckAuditPendingBatches;
 use crate::live::connection::ClientConnection;
 use crate::live::faults::LiveDiskFaultState;
-use crate::live::history::{BrokerExitReason, BrokerHostEvent};
+use crate::live::history::{BrokerExitReason, HostHistoryEvent};
 use crate::live::host::LiveHostState;
-use crate::live::mailbox::{BrokerControlMessage, BrokerExitMode, BrokerMailbox, BrokerMailboxItem};
+use crate::live::mailbox::{BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage};
 use crate::live::socket_server::SocketServer;
 use crate::live::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
 use crate::live::wire_capture::{CapturedRequest, CapturedResponse};
@@ -104,7 +104,10 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         Ok(store) => store,
         Err(error) => {
             let reason = crash_reason(&error);
-            host.emit_with_cause(BrokerHostEvent::BrokerEnded { broker: config.broker, reason: reason.clone() }, cause);
+            host.emit_with_cause(
+                HostHistoryEvent::BrokerEnded { broker: config.broker, reason: reason.clone() },
+                cause,
+            );
             return BrokerThreadResult { reason, memory: None, seqs, logs: Vec::new() };
         }
     };
@@ -139,10 +142,10 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         if let Err(reason) = thread.recover(config, cause) {
             return reason;
         }
-        thread.host.emit_with_cause(BrokerHostEvent::BrokerRunning { broker: thread.id }, cause);
+        thread.host.emit_with_cause(HostHistoryEvent::BrokerRunning { broker: thread.id }, cause);
         ready();
         let exit = thread.run();
-        if matches!(exit, BrokerLoopExit::Requested(BrokerExitMode::Close)) {
+        if matches!(exit, BrokerLoopExit::Requested(BrokerTerminationRequest::Close)) {
             thread.close_broker();
         }
         exit
@@ -170,7 +173,7 @@ fn open_store(
 
 /// Why the loop ended.
 enum BrokerLoopExit {
-    Requested(BrokerExitMode),
+    Requested(BrokerTerminationRequest),
     ShutdownComplete,
     Crash(String),
 }
@@ -283,16 +286,16 @@ impl BrokerThread {
     }
 
     /// Handles snapshots and ends, which wait for nothing.
-    fn handle_control_messages(&mut self) -> Option<BrokerExitMode> {
+    fn handle_control_messages(&mut self) -> Option<BrokerTerminationRequest> {
         for control in self.mailbox.take_control_messages() {
             match control {
-                BrokerControlMessage::Exit(end) => return Some(end),
-                BrokerControlMessage::Inspect(inspect) => {
+                PriorityMailboxMessage::Exit(end) => return Some(end),
+                PriorityMailboxMessage::Inspect(inspect) => {
                     if let (Some(broker), Some(store)) = (&self.broker, &self.store) {
                         inspect(broker, store);
                     }
                 }
-                BrokerControlMessage::Snapshot { scope, reply } => {
+                PriorityMailboxMessage::Snapshot { scope, reply } => {
                     self.service.add_client_reports(self.client_counters.take_reports(self.host.clock.now()));
                     if let (Some(broker), Some(store)) = (&self.broker, &self.store) {
                         // The caller may have given up.
@@ -536,11 +539,11 @@ impl BrokerThread {
     /// Closes the connections. If the end was requested, the caller has reported it.
     fn close_connections(&self, exit: &BrokerLoopExit) {
         let report =
-            |reason: BrokerExitReason| Some(self.host.emit(BrokerHostEvent::BrokerEnded { broker: self.id, reason }));
+            |reason: BrokerExitReason| Some(self.host.emit(HostHistoryEvent::BrokerEnded { broker: self.id, reason }));
         match exit {
-            BrokerLoopExit::Requested(BrokerExitMode::PowerLoss) => self.service.stop_io(),
-            BrokerLoopExit::Requested(BrokerExitMode::Kill) => self.service.shut_down(true),
-            BrokerLoopExit::Requested(BrokerExitMode::Close) => self.service.shut_down(false),
+            BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss) => self.service.stop_io(),
+            BrokerLoopExit::Requested(BrokerTerminationRequest::Kill) => self.service.shut_down(true),
+            BrokerLoopExit::Requested(BrokerTerminationRequest::Close) => self.service.shut_down(false),
             BrokerLoopExit::ShutdownComplete => self.service.shut_down(false),
             BrokerLoopExit::Crash(_) => self.service.shut_down(true),
         }
@@ -549,7 +552,11 @@ impl BrokerThread {
             BrokerLoopExit::ShutdownComplete => report(BrokerExitReason::Stopped),
             BrokerLoopExit::Crash(message) => report(BrokerExitReason::Crashed { message: message.clone() }),
         };
-        self.host.remove_broker(self.id, !matches!(exit, BrokerLoopExit::Requested(BrokerExitMode::PowerLoss)), cause);
+        self.host.remove_broker(
+            self.id,
+            !matches!(exit, BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss)),
+            cause,
+        );
     }
 
     /// Ends the broker, as requested or after a failure.
@@ -559,11 +566,13 @@ impl BrokerThread {
         let store = self.store.take().expect("open until the end");
         let store_logs = store.log_summaries();
         let (reason, ended) = match loop_exit {
-            BrokerLoopExit::ShutdownComplete | BrokerLoopExit::Requested(BrokerExitMode::Close) => {
+            BrokerLoopExit::ShutdownComplete | BrokerLoopExit::Requested(BrokerTerminationRequest::Close) => {
                 (BrokerExitReason::Stopped, store.close().map(|memory| (store_logs, memory)))
             }
-            BrokerLoopExit::Requested(BrokerExitMode::Kill) => (BrokerExitReason::Killed, store.crash(CrashKind::Kill)),
-            BrokerLoopExit::Requested(BrokerExitMode::PowerLoss) => {
+            BrokerLoopExit::Requested(BrokerTerminationRequest::Kill) => {
+                (BrokerExitReason::Killed, store.crash(CrashKind::Kill))
+            }
+            BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss) => {
                 (BrokerExitReason::PowerLost, store.crash(CrashKind::PowerLoss))
             }
             BrokerLoopExit::Crash(message) => (BrokerExitReason::Crashed { message }, store.crash(CrashKind::Kill)),

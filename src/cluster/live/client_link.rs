@@ -9,7 +9,7 @@
 //! Not here: opening a connection, which the kernel does, so it works over a cut link too; and closing it: when a
 //! broker's process ends, its connections are reset.
 
-use crate::live::flow_control::ReadPauseGate;
+use crate::live::flow_control::SocketReadPause;
 use crate::live::host::LiveHostState;
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
 use kafkarium_engine::time::Instant;
@@ -23,7 +23,7 @@ pub struct BrokerClientNetworkLink {
     broker: BrokerId,
     is_faulty: AtomicBool,
     is_outbound_stopped: AtomicBool,
-    inbound: ReadPauseGate,
+    inbound: SocketReadPause,
 }
 
 impl BrokerClientNetworkLink {
@@ -34,7 +34,7 @@ impl BrokerClientNetworkLink {
             broker,
             is_faulty: AtomicBool::new(false),
             is_outbound_stopped: AtomicBool::new(false),
-            inbound: ReadPauseGate::default(),
+            inbound: SocketReadPause::default(),
         };
         link.reload_faults();
         link

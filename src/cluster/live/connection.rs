@@ -10,8 +10,8 @@
 
 use crate::live::advertised;
 use crate::live::client_link::BrokerClientNetworkLink;
-use crate::live::extra_listener::BrokerListener;
-use crate::live::login::{self, BrokerConnectionLoginState};
+use crate::live::extra_listener::ExtraListenerEndpoint;
+use crate::live::login::{self, BrokerConnectionSaslState};
 use crate::live::quotas::ConnectionMuteDeadline;
 use crate::live::request_metrics::RequestMetrics;
 use crate::live::tls::TlsSession;
@@ -19,7 +19,7 @@ use crate::procfs::canonical_address;
 use bytes::{Buf, Bytes, BytesMut};
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::time::Instant;
-use kafkarium_protocol::codec::{EncodedFrame, RequestHeader, Response, ResponseEncodeError, encode_response};
+use kafkarium_protocol::codec::{EncodedKafkaFrame, RequestHeader, Response, ResponseEncodeError, encode_response};
 use kafkarium_protocol::ids::ConnectionId;
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -41,7 +41,7 @@ const MAX_IO_SLICES: usize = 1024;
 
 pub(super) enum ResponseReadiness {
     Pending,
-    Ready(Option<EncodedFrame>),
+    Ready(Option<EncodedKafkaFrame>),
 }
 
 pub(super) struct ResponseSlot {
@@ -64,7 +64,7 @@ pub(super) struct ResponseQueue {
     out: VecDeque<Bytes>,
     out_bytes: usize,
     /// Responses that a faulty link delays, in order, with the times at which they have passed it.
-    pub(super) delayed: VecDeque<(Instant, EncodedFrame)>,
+    pub(super) delayed: VecDeque<(Instant, EncodedKafkaFrame)>,
     /// When the last request that a faulty link has delayed arrives.
     pub(super) delayed_until: Instant,
     /// The encoding error that ended the connection.
@@ -72,7 +72,7 @@ pub(super) struct ResponseQueue {
 }
 
 impl ResponseQueue {
-    fn enqueue(&mut self, frame: EncodedFrame) {
+    fn enqueue(&mut self, frame: EncodedKafkaFrame) {
         self.out_bytes += frame.size();
         self.out.extend(frame.chunks);
     }
@@ -94,10 +94,10 @@ pub struct ClientConnection {
     pub(super) stream: TcpStream,
     pub(super) link: Arc<BrokerClientNetworkLink>,
     /// The listener that the client uses, if that is not the plain one.
-    pub(super) endpoint: Option<BrokerListener>,
+    pub(super) endpoint: Option<ExtraListenerEndpoint>,
     /// TLS, if the listener speaks it.
     pub(super) tls: Option<Box<TlsSession>>,
-    pub login: BrokerConnectionLoginState,
+    pub login: BrokerConnectionSaslState,
     pub(super) requests: Arc<RequestMetrics>,
     pub(super) mute: ConnectionMuteDeadline,
     state: Mutex<ResponseQueue>,
@@ -122,15 +122,15 @@ impl ClientConnection {
         stream: TcpStream,
         link: Arc<BrokerClientNetworkLink>,
         requests: Arc<RequestMetrics>,
-        endpoint: Option<BrokerListener>,
+        endpoint: Option<ExtraListenerEndpoint>,
     ) -> ClientConnection {
         ClientConnection {
             id,
             peer,
             stream,
             link,
-            tls: endpoint.as_ref().and_then(BrokerListener::new_tls_session).map(Box::new),
-            login: BrokerConnectionLoginState::new(endpoint.as_ref().is_some_and(BrokerListener::uses_sasl)),
+            tls: endpoint.as_ref().and_then(ExtraListenerEndpoint::new_tls_session).map(Box::new),
+            login: BrokerConnectionSaslState::new(endpoint.as_ref().is_some_and(ExtraListenerEndpoint::uses_sasl)),
             endpoint,
             requests,
             mute: ConnectionMuteDeadline::default(),

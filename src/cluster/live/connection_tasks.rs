@@ -5,7 +5,7 @@
 //! time until its idle timeout.
 
 use crate::live::connection::{ClientConnection, ResponseReadiness, ResponseSlot};
-use crate::live::history::BrokerHostEvent;
+use crate::live::history::HostHistoryEvent;
 use crate::live::login::{self};
 use crate::live::mailbox::BrokerMailboxItem;
 use crate::live::socket_server::SocketServer;
@@ -67,7 +67,7 @@ pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<Client
         _ => encode_error,
     };
     if let Some(reason) = reason {
-        service.host.emit(BrokerHostEvent::ClientRefused { peer: connection.peer, reason });
+        service.host.emit(HostHistoryEvent::ClientRefused { peer: connection.peer, reason });
     }
     connection.close(false);
     let delayed_until = connection.lock_response_queue().delayed_until;

@@ -10,7 +10,7 @@
 //! Not here: the source of events.
 
 use crate::event_json::name_and_fields;
-use crate::live::{BrokerExitReason, BrokerHostEvent, BrokerOrHostEvent, ClusterEvent, FaultCategory, LiveCluster};
+use crate::live::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, FaultCategory, HostHistoryEvent, LiveCluster};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
@@ -91,7 +91,12 @@ fn broker_event_json<'n>(
 
 /// The line of an event of the host itself. `event` is always `host`, and `fact` is the name. `what` has all in one string, for programs from before there were
 /// fields.
-pub fn host_event_json(id: CausalEventId, cause: Option<CausalEventId>, at: Instant, event: &BrokerHostEvent) -> Value {
+pub fn host_event_json(
+    id: CausalEventId,
+    cause: Option<CausalEventId>,
+    at: Instant,
+    event: &HostHistoryEvent,
+) -> Value {
     let (name, fields) = host_event_name_and_fields(event);
     let mut line = json!({
         "at_ms": at.as_millis(), "event": "host", "fact": name, "id": event_id_json(id), "what": legacy_what_field(event),
@@ -106,13 +111,13 @@ pub fn host_event_json(id: CausalEventId, cause: Option<CausalEventId>, at: Inst
 }
 
 /// A host event's name and fields; `subject` is the broker that it is about, as in the brokers' own events.
-fn host_event_name_and_fields(event: &BrokerHostEvent) -> (&'static str, Value) {
+fn host_event_name_and_fields(event: &HostHistoryEvent) -> (&'static str, Value) {
     let millis = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     match event {
-        BrokerHostEvent::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),
-        BrokerHostEvent::BrokerRunning { broker } => ("broker_running", json!({"subject": broker})),
-        BrokerHostEvent::BrokerStopping { broker } => ("broker_stopping", json!({"subject": broker})),
-        BrokerHostEvent::BrokerEnded { broker, reason: how } => {
+        HostHistoryEvent::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),
+        HostHistoryEvent::BrokerRunning { broker } => ("broker_running", json!({"subject": broker})),
+        HostHistoryEvent::BrokerStopping { broker } => ("broker_stopping", json!({"subject": broker})),
+        HostHistoryEvent::BrokerEnded { broker, reason: how } => {
             let (how, reason) = match how {
                 BrokerExitReason::Stopped => ("stopped", None),
                 BrokerExitReason::Killed => ("killed", None),
@@ -121,31 +126,31 @@ fn host_event_name_and_fields(event: &BrokerHostEvent) -> (&'static str, Value) 
             };
             ("broker_ended", json!({"subject": broker, "how": how, "reason": reason}))
         }
-        BrokerHostEvent::Suspended { broker } => ("broker_suspended", json!({"subject": broker})),
-        BrokerHostEvent::Resumed { broker } => ("broker_resumed", json!({"subject": broker})),
-        BrokerHostEvent::Wiped { broker } => ("broker_wiped", json!({"subject": broker})),
-        BrokerHostEvent::FaultBegan { category, text, brokers } => {
+        HostHistoryEvent::Suspended { broker } => ("broker_suspended", json!({"subject": broker})),
+        HostHistoryEvent::Resumed { broker } => ("broker_resumed", json!({"subject": broker})),
+        HostHistoryEvent::Wiped { broker } => ("broker_wiped", json!({"subject": broker})),
+        HostHistoryEvent::FaultBegan { category, text, brokers } => {
             ("fault_began", json!({"sort": fault_name(*category), "text": text, "brokers": brokers}))
         }
-        BrokerHostEvent::FaultEnded { text, broker } => ("fault_ended", json!({"subject": broker, "text": text})),
-        BrokerHostEvent::MachineStalled { by } => ("machine_stalled", json!({"by_ms": millis(by)})),
-        BrokerHostEvent::Paused { is_paused } => (if *is_paused { "paused" } else { "went_on" }, json!({})),
-        BrokerHostEvent::Speed { permille } => ("speed", json!({"speed": f64::from(*permille) / 1_000.0})),
-        BrokerHostEvent::ClientRefused { peer, reason } => {
+        HostHistoryEvent::FaultEnded { text, broker } => ("fault_ended", json!({"subject": broker, "text": text})),
+        HostHistoryEvent::MachineStalled { by } => ("machine_stalled", json!({"by_ms": millis(by)})),
+        HostHistoryEvent::Paused { is_paused } => (if *is_paused { "paused" } else { "went_on" }, json!({})),
+        HostHistoryEvent::Speed { permille } => ("speed", json!({"speed": f64::from(*permille) / 1_000.0})),
+        HostHistoryEvent::ClientRefused { peer, reason } => {
             ("client_refused", json!({"peer": peer.to_string(), "reason": reason}))
         }
-        BrokerHostEvent::Warning { text } => ("warning", json!({"text": text})),
+        HostHistoryEvent::Warning { text } => ("warning", json!({"text": text})),
     }
 }
 
 /// The field `what`. It has the form of Rust's debug output, with names that do not change.
-fn legacy_what_field(event: &BrokerHostEvent) -> String {
+fn legacy_what_field(event: &HostHistoryEvent) -> String {
     let id = |broker: &BrokerId| format!("BrokerId({broker})");
     let (name, fields) = match event {
-        BrokerHostEvent::BrokerStarting { broker } => ("BrokerStarting", format!("broker: {}", id(broker))),
-        BrokerHostEvent::BrokerRunning { broker } => ("BrokerRunning", format!("broker: {}", id(broker))),
-        BrokerHostEvent::BrokerStopping { broker } => ("BrokerStopping", format!("broker: {}", id(broker))),
-        BrokerHostEvent::BrokerEnded { broker, reason: how } => {
+        HostHistoryEvent::BrokerStarting { broker } => ("BrokerStarting", format!("broker: {}", id(broker))),
+        HostHistoryEvent::BrokerRunning { broker } => ("BrokerRunning", format!("broker: {}", id(broker))),
+        HostHistoryEvent::BrokerStopping { broker } => ("BrokerStopping", format!("broker: {}", id(broker))),
+        HostHistoryEvent::BrokerEnded { broker, reason: how } => {
             let how = match how {
                 BrokerExitReason::Stopped => "Stopped".to_owned(),
                 BrokerExitReason::Killed => "Killed".to_owned(),
@@ -154,26 +159,26 @@ fn legacy_what_field(event: &BrokerHostEvent) -> String {
             };
             ("BrokerEnded", format!("broker: {}, how: {how}", id(broker)))
         }
-        BrokerHostEvent::Suspended { broker } => ("Suspended", format!("broker: {}", id(broker))),
-        BrokerHostEvent::Resumed { broker } => ("Resumed", format!("broker: {}", id(broker))),
-        BrokerHostEvent::Wiped { broker } => ("Wiped", format!("broker: {}", id(broker))),
-        BrokerHostEvent::FaultBegan { category, text, brokers } => {
+        HostHistoryEvent::Suspended { broker } => ("Suspended", format!("broker: {}", id(broker))),
+        HostHistoryEvent::Resumed { broker } => ("Resumed", format!("broker: {}", id(broker))),
+        HostHistoryEvent::Wiped { broker } => ("Wiped", format!("broker: {}", id(broker))),
+        HostHistoryEvent::FaultBegan { category, text, brokers } => {
             let capitalized = |word: &str| word[..1].to_uppercase() + &word[1..];
             let category: String = fault_name(*category).split('_').map(capitalized).collect();
             let brokers = brokers.iter().map(id).collect::<Vec<_>>().join(", ");
             ("FaultBegan", format!("sort: {category}, text: {text:?}, brokers: [{brokers}]"))
         }
-        BrokerHostEvent::FaultEnded { text, broker } => {
+        HostHistoryEvent::FaultEnded { text, broker } => {
             let broker = broker.as_ref().map_or_else(|| "None".to_owned(), |broker| format!("Some({})", id(broker)));
             ("FaultEnded", format!("text: {text:?}, broker: {broker}"))
         }
-        BrokerHostEvent::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
-        BrokerHostEvent::Paused { is_paused } => ("Paused", format!("is_paused: {is_paused}")),
-        BrokerHostEvent::Speed { permille } => ("Speed", format!("permille: {permille}")),
-        BrokerHostEvent::ClientRefused { peer, reason } => {
+        HostHistoryEvent::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
+        HostHistoryEvent::Paused { is_paused } => ("Paused", format!("is_paused: {is_paused}")),
+        HostHistoryEvent::Speed { permille } => ("Speed", format!("permille: {permille}")),
+        HostHistoryEvent::ClientRefused { peer, reason } => {
             ("ClientRefused", format!("peer: {peer}, reason: {reason:?}"))
         }
-        BrokerHostEvent::Warning { text } => ("Warning", format!("text: {text:?}")),
+        HostHistoryEvent::Warning { text } => ("Warning", format!("text: {text:?}")),
     };
     format!("{name} {{ {fields} }}")
 }
@@ -296,14 +301,14 @@ mod tests {
     #[test]
     fn a_host_event_has_fields_beside_its_legacy_string() {
         let (id, at) = (CausalEventId { broker: CausalEventId::HOST, seq: 3 }, Instant::from_millis(7));
-        let line = host_event_json(id, None, at, &BrokerHostEvent::BrokerStarting { broker: BrokerId(1) });
+        let line = host_event_json(id, None, at, &HostHistoryEvent::BrokerStarting { broker: BrokerId(1) });
         let expected = json!({
             "at_ms": 7, "event": "host", "fact": "broker_starting", "id": "0:3", "subject": 1,
             "what": "BrokerStarting { broker: BrokerId(1) }",
         });
         assert_eq!(line, expected);
         let reason = BrokerExitReason::Crashed { message: "no space".to_owned() };
-        let line = host_event_json(id, Some(id), at, &BrokerHostEvent::BrokerEnded { broker: BrokerId(2), reason });
+        let line = host_event_json(id, Some(id), at, &HostHistoryEvent::BrokerEnded { broker: BrokerId(2), reason });
         assert_eq!(
             (&line["how"], &line["reason"], &line["cause"]),
             (&json!("crashed"), &json!("no space"), &json!("0:3"))
@@ -314,13 +319,13 @@ mod tests {
     fn the_field_what_keeps_its_text() {
         let (one, text) = (BrokerId(1), || "a \"b\"".to_owned());
         for (event, what) in [
-            (BrokerHostEvent::BrokerStarting { broker: one }, "BrokerStarting { broker: BrokerId(1) }"),
+            (HostHistoryEvent::BrokerStarting { broker: one }, "BrokerStarting { broker: BrokerId(1) }"),
             (
-                BrokerHostEvent::BrokerEnded { broker: one, reason: BrokerExitReason::Crashed { message: text() } },
+                HostHistoryEvent::BrokerEnded { broker: one, reason: BrokerExitReason::Crashed { message: text() } },
                 r#"BrokerEnded { broker: BrokerId(1), how: Crashed { message: "a \"b\"" } }"#,
             ),
             (
-                BrokerHostEvent::FaultBegan {
+                HostHistoryEvent::FaultBegan {
                     category: FaultCategory::LinkCut,
                     text: text(),
                     brokers: vec![one, BrokerId(2)],
@@ -328,10 +333,10 @@ mod tests {
                 r#"FaultBegan { sort: LinkCut, text: "a \"b\"", brokers: [BrokerId(1), BrokerId(2)] }"#,
             ),
             (
-                BrokerHostEvent::FaultEnded { text: text(), broker: Some(one) },
+                HostHistoryEvent::FaultEnded { text: text(), broker: Some(one) },
                 r#"FaultEnded { text: "a \"b\"", broker: Some(BrokerId(1)) }"#,
             ),
-            (BrokerHostEvent::MachineStalled { by: Duration::from_millis(1_200) }, "MachineStalled { by: 1.2s }"),
+            (HostHistoryEvent::MachineStalled { by: Duration::from_millis(1_200) }, "MachineStalled { by: 1.2s }"),
         ] {
             assert_eq!(legacy_what_field(&event), what);
         }

@@ -6,7 +6,7 @@
 //! Not here: the commands and their replies (`cluster/execute`), and the brokers' processes (`supervisor.rs`).
 
 use crate::execute::{
-    BrokerListEntry, BrokerStopMode, ClusterCommandHost, CommandTargetProcessState, DiskFault, execute,
+    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, DiskFault, execute,
     required_report_scope, with_http_url,
 };
 use crate::execute::{LAG_TREND, STALL_TREND_MS};
@@ -16,10 +16,10 @@ use crate::live::status::BrokerThreadLifecycleState;
 use crate::live::supervisor::is_broker_alive;
 use crate::options::Durability;
 use kafkarium_admin::Transport;
-use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
+use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::{
     BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkFaultCommand, Reply,
-    RunCommandDuration, UserAccountCommand, resolve_selector,
+    RunCommandDuration, UserLoginFaultCommand, resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
@@ -29,7 +29,7 @@ use kafkarium_observer::command_history::CommandHistoryEntry;
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_observer::view::{BrokerCard, NewScramCredential, PipelineGraph, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
-use kafkarium_workload::commands::WorkloadClientControl;
+use kafkarium_workload::commands::WorkloadLauncher;
 use serde_json::Value;
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
@@ -184,7 +184,11 @@ impl ClusterCommandHost for LiveCluster {
         if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
     }
 
-    fn query_state<T>(&mut self, scope: &ClusterReportScope, check: impl FnOnce(&dyn PredicateValueSource) -> T) -> T {
+    fn query_state<T>(
+        &mut self,
+        scope: &ClusterReportScope,
+        check: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
+    ) -> T {
         self.inner.refresh_scoped_snapshots(scope);
         check(&self.inner.host.lock_observer().observer)
     }
@@ -231,11 +235,11 @@ impl ClusterCommandHost for LiveCluster {
         Some(Arc::clone(self.inner.host.lock_observer().observer.metadata_image()))
     }
 
-    fn process_state(&mut self, id: BrokerId) -> Option<CommandTargetProcessState> {
+    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessRunState> {
         self.inner.lock_brokers().get(&id).map(|slot| match (is_broker_alive(slot), slot.status.is_suspended()) {
-            (false, _) => CommandTargetProcessState::Ended,
-            (true, true) => CommandTargetProcessState::Suspended,
-            (true, false) => CommandTargetProcessState::Running,
+            (false, _) => BrokerProcessRunState::Ended,
+            (true, true) => BrokerProcessRunState::Suspended,
+            (true, false) => BrokerProcessRunState::Running,
         })
     }
 
@@ -244,10 +248,10 @@ impl ClusterCommandHost for LiveCluster {
         Some((directory, self.inner.lock_manifest().initial_voters().contains_key(&id)))
     }
 
-    fn list_brokers(&mut self) -> Vec<BrokerListEntry> {
+    fn list_brokers(&mut self) -> Vec<BrokerListCommandRow> {
         self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
         let cards = self.inner.host.lock_observer().observer.broker_cards(1);
-        let listed = |card: &BrokerCard| BrokerListEntry {
+        let listed = |card: &BrokerCard| BrokerListCommandRow {
             id: card.id,
             port: card.port,
             state: card.state.clone(),
@@ -353,7 +357,7 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.reissue_certificates(ids, is_expired)
     }
 
-    fn apply_user_command(&mut self, command: &UserAccountCommand) -> Result<(), String> {
+    fn apply_user_command(&mut self, command: &UserLoginFaultCommand) -> Result<(), String> {
         self.inner.apply_user_command(command)
     }
 
@@ -393,7 +397,7 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.lock_faults().clear_undo_stack();
     }
 
-    fn workload_clients(&mut self) -> Box<dyn WorkloadClientControl + '_> {
+    fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_> {
         Box::new(&self.inner.workload)
     }
 

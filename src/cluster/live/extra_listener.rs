@@ -26,7 +26,7 @@ pub struct ExtraListener {
     first_port: u16,
     /// How its connections are announced to the broker; `None`: like those of the plain listener.
     security: Option<ListenerSecurity>,
-    ports: Mutex<BTreeMap<BrokerId, ListenerPort>>,
+    ports: Mutex<BTreeMap<BrokerId, ExtraListenerPort>>,
 }
 
 /// The security of a listener.
@@ -45,7 +45,7 @@ struct ListenerSecurity {
 
 /// A broker's port of the listener.
 #[derive(Debug, Default)]
-struct ListenerPort {
+struct ExtraListenerPort {
     /// A free port that it was given, kept while it is down.
     reserved: Option<ports::ReservedPort>,
     port: u16,
@@ -54,7 +54,7 @@ struct ListenerPort {
 
 /// One broker's end of a listener: the listener, and the broker's certificate there.
 #[derive(Debug, Clone)]
-pub struct BrokerListener {
+pub struct ExtraListenerEndpoint {
     pub listener: Arc<ExtraListener>,
     cert_resolver: Option<Arc<CertResolver>>,
 }
@@ -113,7 +113,7 @@ impl ExtraListener {
         second.into_iter().chain(further).map(Arc::new).collect()
     }
 
-    fn lock_ports(&self) -> MutexGuard<'_, BTreeMap<BrokerId, ListenerPort>> {
+    fn lock_ports(&self) -> MutexGuard<'_, BTreeMap<BrokerId, ExtraListenerPort>> {
         self.ports.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -154,9 +154,9 @@ impl ExtraListener {
         Ok(bound)
     }
 
-    /// The [`BrokerListener`] of connections to a broker's port.
-    pub fn for_broker(self: &Arc<Self>, broker: BrokerId) -> BrokerListener {
-        BrokerListener { listener: Arc::clone(self), cert_resolver: self.ensure_cert_resolver(broker) }
+    /// The [`ExtraListenerEndpoint`] of connections to a broker's port.
+    pub fn for_broker(self: &Arc<Self>, broker: BrokerId) -> ExtraListenerEndpoint {
+        ExtraListenerEndpoint { listener: Arc::clone(self), cert_resolver: self.ensure_cert_resolver(broker) }
     }
 
     /// The host names in its certificates; `None`: it speaks plain text.
@@ -179,7 +179,7 @@ impl ExtraListener {
     }
 }
 
-impl BrokerListener {
+impl ExtraListenerEndpoint {
     /// The session of a new connection; `None`: it speaks plain text.
     pub fn new_tls_session(&self) -> Option<TlsSession> {
         self.cert_resolver.as_ref().map(|cert_resolver| TlsSession::new(cert_resolver.server_config()))

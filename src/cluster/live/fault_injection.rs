@@ -5,12 +5,12 @@
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
 use crate::live::faults::LiveDiskFaultState;
-use crate::live::history::{BrokerExitReason, BrokerHostEvent, FaultCategory};
+use crate::live::history::{BrokerExitReason, FaultCategory, HostHistoryEvent};
 use crate::live::status::BrokerThreadLifecycleState;
 use crate::live::supervisor::{Supervisor, is_broker_alive};
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults, MessageDropRule};
 use kafkarium_command::values::{LinkSelector, SkewMillis, format_duration_arg};
-use kafkarium_command::{Command, DropMessageCommand, LinkFaultCommand, RequestOrResponse, parse_line};
+use kafkarium_command::{Command, DropMessageCommand, DroppedMessageDirection, LinkFaultCommand, parse_line};
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_observer::observation::DisplayedFault;
 use kafkarium_observer::observation::active_faults::{self, ActiveFaultDescription};
@@ -42,11 +42,11 @@ impl Supervisor {
         self.host.lock_observer().end_faults(|fault| self.has_link_fault_ended(fault));
         self.emit(match command {
             LinkFaultCommand::Release { .. } | LinkFaultCommand::Heal { .. } => {
-                BrokerHostEvent::FaultEnded { text, broker: None }
+                HostHistoryEvent::FaultEnded { text, broker: None }
             }
             _ => {
                 let LinkSelector { from, to, .. } = command.link_selector();
-                BrokerHostEvent::FaultBegan { category, text, brokers: from.iter().chain(to).copied().collect() }
+                HostHistoryEvent::FaultBegan { category, text, brokers: from.iter().chain(to).copied().collect() }
             }
         });
     }
@@ -60,7 +60,8 @@ impl Supervisor {
                 .into_iter()
                 .all(|link| links.faults(link) == LinkFaults::default()),
             Ok(Command::Drop(DropMessageCommand::Next { traffic, broker, .. })) => {
-                let (of_responses, api) = (traffic.direction == RequestOrResponse::Response, traffic.api.to_string());
+                let (of_responses, api) =
+                    (traffic.direction == DroppedMessageDirection::Response, traffic.api.to_string());
                 let acts = |drops: &MessageDropRule| {
                     (drops.drops_responses, &drops.api, drops.sender) == (of_responses, &api, broker)
                 };
@@ -73,11 +74,11 @@ impl Supervisor {
     /// Drops the next messages of a kind.
     pub(super) fn drop_next_messages(&self, command: &DropMessageCommand) {
         let DropMessageCommand::Next { traffic, broker, count } = command;
-        let drops_responses = traffic.direction == RequestOrResponse::Response;
+        let drops_responses = traffic.direction == DroppedMessageDirection::Response;
         let api = traffic.api.to_string();
         self.host.drop_next_messages(MessageDropRule { drops_responses, api, sender: *broker, remaining: *count });
         let text = Command::Drop(command.clone()).to_string();
-        self.emit(BrokerHostEvent::FaultBegan {
+        self.emit(HostHistoryEvent::FaultBegan {
             category: FaultCategory::LinkLossy,
             text,
             brokers: broker.iter().copied().collect(),
@@ -129,11 +130,11 @@ impl Supervisor {
             store.set_disk_failing(faults.is_failing);
         }
         self.emit(match begins {
-            Some(text) => BrokerHostEvent::FaultBegan { category, text, brokers: vec![id] },
+            Some(text) => HostHistoryEvent::FaultBegan { category, text, brokers: vec![id] },
             None => {
                 let ended = ["slow", "full", "fail"].map(|fault| format!("disk {fault} {id}"));
                 self.host.lock_observer().end_faults(|fault| ended.iter().any(|ended| fault.starts_with(ended)));
-                BrokerHostEvent::FaultEnded { text: format!("disk heal {id}"), broker: Some(id) }
+                HostHistoryEvent::FaultEnded { text: format!("disk heal {id}"), broker: Some(id) }
             }
         });
     }
@@ -161,7 +162,7 @@ impl Supervisor {
             None => self.corrupt_stopped_broker(id, partition, offset)?,
         };
         let text = format!("disk corrupt {id}");
-        self.emit(BrokerHostEvent::FaultBegan { category: FaultCategory::DiskFault, text, brokers: vec![id] });
+        self.emit(HostHistoryEvent::FaultBegan { category: FaultCategory::DiskFault, text, brokers: vec![id] });
         Ok(match damaged {
             Some(CorruptedBatch { topic, partition, base_offset }) => format!(
                 "On the disk of {id} the batch of {topic}-{partition} at offset {base_offset} is damaged: its next \
@@ -236,9 +237,9 @@ impl Supervisor {
         let before = format!("clock skew {id} ");
         self.host.lock_observer().end_faults(|fault| fault.starts_with(&before));
         self.emit(if milliseconds == 0 {
-            BrokerHostEvent::FaultEnded { text, broker: Some(id) }
+            HostHistoryEvent::FaultEnded { text, broker: Some(id) }
         } else {
-            BrokerHostEvent::FaultBegan { category: FaultCategory::Clock, text, brokers: vec![id] }
+            HostHistoryEvent::FaultBegan { category: FaultCategory::Clock, text, brokers: vec![id] }
         });
     }
 
@@ -267,7 +268,7 @@ impl Supervisor {
         }
         self.renew_expired_certs();
         self.host.lock_observer().end_all_faults();
-        self.emit(BrokerHostEvent::FaultEnded { text: "everything healed".to_owned(), broker: None });
+        self.emit(HostHistoryEvent::FaultEnded { text: "everything healed".to_owned(), broker: None });
     }
 
     /// Every active fault, the newest first, with its text on the brokers' cards.

@@ -48,12 +48,12 @@ impl RequestMemoryPool {
 
 /// Holds reading back while a broker or its time is paused.
 #[derive(Debug, Default)]
-pub struct ReadPauseGate {
+pub struct SocketReadPause {
     is_closed: AtomicBool,
     opened: Notify,
 }
 
-impl ReadPauseGate {
+impl SocketReadPause {
     /// Opens or shuts it.
     pub fn set_closed(&self, is_closed: bool) {
         self.is_closed.store(is_closed, Ordering::SeqCst);

@@ -6,7 +6,7 @@
 //! Not here: the work (`supervisor.rs`), and commands (`execute.rs`).
 
 use crate::data_dir::DataDir;
-use crate::live::history::{BrokerExitReason, BrokerHostEvent, BrokerOrHostEvent, ClusterEvent};
+use crate::live::history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent};
 use crate::live::jwks;
 use crate::live::start_error::ClusterStartError;
 use crate::live::status::BrokerThreadLifecycleState;
@@ -72,7 +72,7 @@ impl LiveCluster {
         let inner = Supervisor::start(options, data)?;
         jwks::start_refresh(&inner.host.jwks, &inner.config, inner.host.warning_sink())?;
         if let Some(text) = inner.options.exposed_plaintext_warning() {
-            inner.host.emit(BrokerHostEvent::Warning { text });
+            inner.host.emit(HostHistoryEvent::Warning { text });
         }
         Ok(LiveCluster { inner })
     }

@@ -49,7 +49,7 @@ pub enum FaultCategory {
 /// What the host itself did or saw.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
-pub enum BrokerHostEvent {
+pub enum HostHistoryEvent {
     /// A broker's process starts.
     BrokerStarting { broker: BrokerId },
     /// A broker takes part.
@@ -85,7 +85,7 @@ pub enum BrokerOrHostEvent {
     /// An event of a broker.
     Broker(EventKind),
     /// An event of the host.
-    Host(BrokerHostEvent),
+    Host(HostHistoryEvent),
 }
 
 /// An event of a broker or of the host, with its id, cause and time.
@@ -144,7 +144,13 @@ impl LiveClusterEventHistory {
     }
 
     /// Adds an event of the host, with an id that the observer gave.
-    pub fn add_host_event(&self, id: CausalEventId, at: Instant, cause: Option<CausalEventId>, event: BrokerHostEvent) {
+    pub fn add_host_event(
+        &self,
+        id: CausalEventId,
+        at: Instant,
+        cause: Option<CausalEventId>,
+        event: HostHistoryEvent,
+    ) {
         self.add(id, cause, at, BrokerOrHostEvent::Host(event));
         self.notify_waiters();
     }
@@ -190,13 +196,13 @@ mod tests {
         let history = LiveClusterEventHistory::default();
         for seq in 1..=3 {
             let id = CausalEventId { broker: CausalEventId::HOST, seq };
-            history.add_host_event(id, Instant::ZERO, None, BrokerHostEvent::Paused { is_paused: true });
+            history.add_host_event(id, Instant::ZERO, None, HostHistoryEvent::Paused { is_paused: true });
         }
         let (events, has_gap) = history.events_after(1);
         assert_eq!((events.iter().map(|event| event.number).collect::<Vec<_>>(), has_gap), (vec![2, 3], false));
         for seq in 4..=3 + EVENTS_MAX as u64 {
             let id = CausalEventId { broker: CausalEventId::HOST, seq };
-            history.add_host_event(id, Instant::ZERO, None, BrokerHostEvent::Paused { is_paused: false });
+            history.add_host_event(id, Instant::ZERO, None, HostHistoryEvent::Paused { is_paused: false });
         }
         let (events, has_gap) = history.events_after(1);
         assert!(has_gap && events.len() == EVENTS_MAX);

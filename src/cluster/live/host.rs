@@ -8,7 +8,7 @@
 use crate::live::ack_audit::AckAudit;
 use crate::live::clock::LiveClock;
 use crate::live::fd_limit::{self, ClusterConnectionLimit};
-use crate::live::history::{BrokerHostEvent, LiveClusterEventHistory};
+use crate::live::history::{HostHistoryEvent, LiveClusterEventHistory};
 use crate::live::jwks::JwksCache;
 use crate::live::mailbox::{BrokerMailbox, BrokerMailboxItem};
 use crate::live::observer_feed::LiveObserver;
@@ -61,7 +61,7 @@ impl LiveHostState {
         let host = Arc::downgrade(self);
         move |text| {
             if let Some(host) = host.upgrade() {
-                host.emit(BrokerHostEvent::Warning { text });
+                host.emit(HostHistoryEvent::Warning { text });
             }
         }
     }
@@ -94,12 +94,12 @@ impl LiveHostState {
     }
 
     /// Reports an event of the host. Returns its id, to be the cause of others.
-    pub fn emit(&self, event: BrokerHostEvent) -> CausalEventId {
+    pub fn emit(&self, event: HostHistoryEvent) -> CausalEventId {
         self.emit_with_cause(event, None)
     }
 
     /// Reports an event of the host, with its cause.
-    pub fn emit_with_cause(&self, event: BrokerHostEvent, cause: Option<CausalEventId>) -> CausalEventId {
+    pub fn emit_with_cause(&self, event: HostHistoryEvent, cause: Option<CausalEventId>) -> CausalEventId {
         let mut observer = self.lock_observer();
         observer.observe_new_events(&self.clock, &self.history, None);
         let id = observer.on_host_event(&event, cause);
@@ -277,14 +277,14 @@ impl LiveHostState {
 mod tests {
     use super::*;
     use kafkarium_engine::config::{ClusterConfig, Timing};
-    use kafkarium_observer::observation::ObserverConfig;
+    use kafkarium_observer::observation::ObservedClusterInfo;
     use kafkarium_observer::view::HostCapabilities;
     use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerMessageBody, PeerRequest};
 
     impl LiveHostState {
         /// Without brokers and faults.
         pub(in crate::live) fn for_tests() -> LiveHostState {
-            let setup = ObserverConfig {
+            let setup = ObservedClusterInfo {
                 name: "local".to_owned(),
                 bootstrap_servers: String::new(),
                 can: HostCapabilities::default(),

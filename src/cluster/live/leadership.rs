@@ -7,8 +7,8 @@
 
 use crate::execute::ClusterCommandHost;
 use crate::live::handle::LiveCluster;
-use crate::live::history::{BrokerHostEvent, BrokerOrHostEvent};
-use crate::live::mailbox::BrokerControlMessage;
+use crate::live::history::{BrokerOrHostEvent, HostHistoryEvent};
+use crate::live::mailbox::PriorityMailboxMessage;
 use kafkarium_command::values::PartitionArg;
 use kafkarium_command::{Command, ElectCommand};
 use kafkarium_engine::broker::Broker;
@@ -59,7 +59,7 @@ impl LiveCluster {
             Arc::clone(&slots.values().find(|slot| slot.status.is_serving())?.mailbox)
         };
         mailbox
-            .send_control(BrokerControlMessage::Inspect(Box::new(respond)))
+            .send_control(PriorityMailboxMessage::Inspect(Box::new(respond)))
             .then(|| response.recv_timeout(RESPONSE_TIMEOUT).ok())?
     }
 
@@ -86,7 +86,7 @@ impl LiveCluster {
     fn poll_broker_ended(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
-        events.iter().any(|event| matches!(event.kind, BrokerOrHostEvent::Host(BrokerHostEvent::BrokerEnded { .. })))
+        events.iter().any(|event| matches!(event.kind, BrokerOrHostEvent::Host(HostHistoryEvent::BrokerEnded { .. })))
     }
 
     /// Asks the controller to elect them. Returns whether it was asked.

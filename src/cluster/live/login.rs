@@ -8,7 +8,9 @@ use bytes::Bytes;
 use kafka_protocol::messages::SaslAuthenticateRequest;
 use kafkarium_engine::access::random::SecureRandomKey;
 use kafkarium_protocol::api::ApiKey;
-use kafkarium_protocol::codec::{EncodedFrame, Request, RequestDecodeError, RequestHeader, Response, decode_request};
+use kafkarium_protocol::codec::{
+    EncodedKafkaFrame, Request, RequestDecodeError, RequestHeader, Response, decode_request,
+};
 use ring::rand::{SystemRandom, generate};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -26,16 +28,16 @@ pub fn random_key() -> SecureRandomKey {
 
 /// The SASL login of a connection.
 #[derive(Debug)]
-pub struct BrokerConnectionLoginState {
+pub struct BrokerConnectionSaslState {
     is_pending: AtomicBool,
     /// The client has sent SaslHandshake version 0, so its SASL messages have no Kafka header.
     is_raw: AtomicBool,
 }
 
-impl BrokerConnectionLoginState {
+impl BrokerConnectionSaslState {
     /// The state of a new connection; `is_required`: its listener has SASL.
-    pub fn new(is_required: bool) -> BrokerConnectionLoginState {
-        BrokerConnectionLoginState { is_pending: AtomicBool::new(is_required), is_raw: AtomicBool::new(false) }
+    pub fn new(is_required: bool) -> BrokerConnectionSaslState {
+        BrokerConnectionSaslState { is_pending: AtomicBool::new(is_required), is_raw: AtomicBool::new(false) }
     }
 
     /// Whether the client still has to log in.
@@ -73,10 +75,10 @@ impl BrokerConnectionLoginState {
 }
 
 /// The response to a raw SASL message; `None` for a refusal, which the client sees only as a closed connection.
-pub fn encode_raw_sasl_response(response: &Response) -> Option<EncodedFrame> {
+pub fn encode_raw_sasl_response(response: &Response) -> Option<EncodedKafkaFrame> {
     let Response::SaslAuthenticate(response) = response else { return None };
     let length = u32::try_from(response.auth_bytes.len()).ok().filter(|_| response.error_code == 0)?;
-    Some(EncodedFrame { chunks: vec![[&length.to_be_bytes()[..], &response.auth_bytes].concat().into()] })
+    Some(EncodedKafkaFrame { chunks: vec![[&length.to_be_bytes()[..], &response.auth_bytes].concat().into()] })
 }
 
 /// Waits until a connection has used up `timeout`, and returns the step that it has not completed. It never returns once

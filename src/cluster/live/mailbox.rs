@@ -57,7 +57,7 @@ pub enum BrokerMailboxItem {
 }
 
 /// Inputs that bypass the queue.
-pub enum BrokerControlMessage {
+pub enum PriorityMailboxMessage {
     /// Send the broker's state.
     Snapshot {
         scope: BrokerSnapshotScope,
@@ -67,7 +67,7 @@ pub enum BrokerControlMessage {
     /// Run a function on the broker and its store. The broker waits until it returns.
     Inspect(InspectBrokerFn),
     /// End now.
-    Exit(BrokerExitMode),
+    Exit(BrokerTerminationRequest),
 }
 
 /// A function that runs on a broker's thread to read the broker and its store.
@@ -75,7 +75,7 @@ pub type InspectBrokerFn = Box<dyn FnOnce(&Broker, &BrokerStore) + Send>;
 
 /// How the host ends a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BrokerExitMode {
+pub enum BrokerTerminationRequest {
     /// As `kill -9`.
     Kill,
     /// As the loss of its machine's power.
@@ -147,7 +147,7 @@ struct BrokerInputQueueState {
     last_number: u64,
     /// Messages and bytes that came from each peer.
     received: BTreeMap<BrokerId, (u64, u64)>,
-    controls: Vec<BrokerControlMessage>,
+    controls: Vec<PriorityMailboxMessage>,
     is_asleep: bool,
     is_suspended: bool,
     /// Its broker has ended: nothing is kept any more.
@@ -256,7 +256,7 @@ impl BrokerMailbox {
     }
 
     /// Sends a control to the thread at once. False if the thread has ended.
-    pub fn send_control(&self, control: BrokerControlMessage) -> bool {
+    pub fn send_control(&self, control: PriorityMailboxMessage) -> bool {
         let mut inner = self.lock();
         if inner.is_closed {
             return false;
@@ -288,7 +288,7 @@ impl BrokerMailbox {
     }
 
     /// Returns new controls without waiting, between two steps.
-    pub fn take_control_messages(&self) -> Vec<BrokerControlMessage> {
+    pub fn take_control_messages(&self) -> Vec<PriorityMailboxMessage> {
         if !self.has_control.load(Ordering::Acquire) {
             return Vec::new();
         }
@@ -423,7 +423,7 @@ mod tests {
         let (mailbox, clock) = (BrokerMailbox::default(), LiveClock::default());
         mailbox.set_suspended(true);
         mailbox.push_peer_message(BrokerId(2), message(1), &clock);
-        assert!(mailbox.send_control(BrokerControlMessage::Exit(BrokerExitMode::Kill)));
+        assert!(mailbox.send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Kill)));
         let mut items = Vec::new();
         mailbox.receive(&mut items, Some(Instant::ZERO), &clock);
         assert!(items.is_empty());
@@ -431,6 +431,6 @@ mod tests {
         mailbox.set_suspended(false);
         assert_eq!(taken(&mailbox, &clock), [1]);
         mailbox.close();
-        assert!(!mailbox.send_control(BrokerControlMessage::Exit(BrokerExitMode::Kill)));
+        assert!(!mailbox.send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Kill)));
     }
 }

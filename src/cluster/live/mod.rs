@@ -49,7 +49,7 @@ mod wire_capture;
 
 pub use backend::LiveBackend;
 pub use handle::{ClusterNotReadyError, LiveCluster};
-pub use history::{BrokerExitReason, BrokerHostEvent, BrokerOrHostEvent, ClusterEvent, FaultCategory};
+pub use history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, FaultCategory, HostHistoryEvent};
 pub use lesson::{LiveLesson, LiveLessonHost};
 pub use security::HttpsConfig;
 pub use start_error::ClusterStartError;

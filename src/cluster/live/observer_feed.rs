@@ -8,7 +8,7 @@
 use crate::live::client_processes::ClientProcessResolver;
 use crate::live::clock::LiveClock;
 use crate::live::history::{
-    BrokerExitReason, BrokerHostEvent, BrokerOrHostEvent, ClusterEvent, FaultCategory, LiveClusterEventHistory,
+    BrokerExitReason, BrokerOrHostEvent, ClusterEvent, FaultCategory, HostHistoryEvent, LiveClusterEventHistory,
 };
 use crate::live::status::BrokerThreadLifecycleState;
 use crate::live::supervisor::Supervisor;
@@ -124,24 +124,24 @@ impl LiveObserver {
     }
 
     /// Records an event of the host, and returns its id.
-    pub fn on_host_event(&mut self, event: &BrokerHostEvent, cause: Option<CausalEventId>) -> CausalEventId {
+    pub fn on_host_event(&mut self, event: &HostHistoryEvent, cause: Option<CausalEventId>) -> CausalEventId {
         let mut state = |broker: BrokerId, state: BrokerState| self.observer.set_broker_state(broker, state, cause);
         match event {
-            BrokerHostEvent::BrokerStarting { broker } => state(*broker, BrokerState::Starting),
-            BrokerHostEvent::BrokerRunning { broker } | BrokerHostEvent::Resumed { broker } => {
+            HostHistoryEvent::BrokerStarting { broker } => state(*broker, BrokerState::Starting),
+            HostHistoryEvent::BrokerRunning { broker } | HostHistoryEvent::Resumed { broker } => {
                 state(*broker, BrokerState::Running)
             }
-            BrokerHostEvent::BrokerStopping { broker } => state(*broker, BrokerState::Stopping),
-            BrokerHostEvent::Suspended { broker } => state(*broker, BrokerState::Suspended),
-            BrokerHostEvent::BrokerEnded { broker, reason: how } => state(*broker, state_after_exit(how)),
-            BrokerHostEvent::Wiped { broker } => self.record_host_note(
+            HostHistoryEvent::BrokerStopping { broker } => state(*broker, BrokerState::Stopping),
+            HostHistoryEvent::Suspended { broker } => state(*broker, BrokerState::Suspended),
+            HostHistoryEvent::BrokerEnded { broker, reason: how } => state(*broker, state_after_exit(how)),
+            HostHistoryEvent::Wiped { broker } => self.record_host_note(
                 TimelineEventKind::DiskFault,
                 format!("broker {broker}'s disk replaced"),
                 Some(*broker),
                 cause,
                 false,
             ),
-            BrokerHostEvent::FaultBegan { category, text, brokers } => {
+            HostHistoryEvent::FaultBegan { category, text, brokers } => {
                 let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
                 let note = HostEventDescription {
                     kind: fault_event_kind(*category),
@@ -156,31 +156,31 @@ impl LiveObserver {
                 }
                 id
             }
-            BrokerHostEvent::FaultEnded { text, broker } => {
+            HostHistoryEvent::FaultEnded { text, broker } => {
                 // The active faults show which ones are over.
                 self.record_host_note(TimelineEventKind::Healed, text.clone(), *broker, cause, false)
             }
-            BrokerHostEvent::MachineStalled { by } => {
+            HostHistoryEvent::MachineStalled { by } => {
                 let text = format!("machine stalled {:.1} s", by.as_secs_f64());
                 self.observer.set_machine_notice(Some(text.clone()));
                 self.record_host_note(TimelineEventKind::Clock, text, None, cause, false)
             }
-            BrokerHostEvent::Paused { is_paused } => {
+            HostHistoryEvent::Paused { is_paused } => {
                 let text = if *is_paused { "time is paused" } else { "time runs" };
                 self.record_host_note(TimelineEventKind::Clock, text.to_owned(), None, cause, false)
             }
-            BrokerHostEvent::Speed { permille } => {
+            HostHistoryEvent::Speed { permille } => {
                 let text = format!("speed {}", f64::from(*permille) / 1_000.0);
                 self.record_host_note(TimelineEventKind::Clock, text, None, cause, false)
             }
-            BrokerHostEvent::ClientRefused { peer, reason } => self.record_host_note(
+            HostHistoryEvent::ClientRefused { peer, reason } => self.record_host_note(
                 TimelineEventKind::Mark,
                 format!("client {peer} refused: {reason}"),
                 None,
                 cause,
                 false,
             ),
-            BrokerHostEvent::Warning { text } => {
+            HostHistoryEvent::Warning { text } => {
                 self.record_host_note(TimelineEventKind::Mark, format!("warning: {text}"), None, cause, false)
             }
         }

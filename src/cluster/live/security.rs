@@ -5,11 +5,11 @@
 use crate::execute::NOT_SECURED_ERROR;
 use crate::live::extra_listener::ExtraListener;
 use crate::live::handle::LiveCluster;
-use crate::live::history::{BrokerHostEvent, FaultCategory};
+use crate::live::history::{FaultCategory, HostHistoryEvent};
 use crate::live::supervisor::Supervisor;
 use crate::security::cert_resolver::{CertExpiryStatus, CertResolver, SslClientAuth};
 use crate::security::{client_files, users};
-use kafkarium_command::{ClientLibrary, Command, UserAccountCommand};
+use kafkarium_command::{ClientLibrary, Command, UserLoginFaultCommand};
 use kafkarium_net::address::format_host_port;
 use kafkarium_net::blocking::BlockingConnection;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties, SecurityProtocol};
@@ -105,7 +105,7 @@ impl LiveCluster {
             .and_then(|mut connection| users::provision_users(passwords, &mut connection));
         admitted.map_err(|reason| {
             let text = format!("users cannot log in: {reason}");
-            self.inner.emit(BrokerHostEvent::FaultBegan {
+            self.inner.emit(HostHistoryEvent::FaultBegan {
                 category: FaultCategory::Access,
                 text: text.clone(),
                 brokers: Vec::new(),
@@ -139,9 +139,9 @@ impl Supervisor {
             let expired = format!("cert expire {id}");
             self.host.lock_observer().end_faults(|fault| fault == expired);
             self.emit(if is_expired {
-                BrokerHostEvent::FaultBegan { category: FaultCategory::Access, text: expired, brokers: vec![*id] }
+                HostHistoryEvent::FaultBegan { category: FaultCategory::Access, text: expired, brokers: vec![*id] }
             } else {
-                BrokerHostEvent::FaultEnded { text: format!("cert renew {id}"), broker: Some(*id) }
+                HostHistoryEvent::FaultEnded { text: format!("cert renew {id}"), broker: Some(*id) }
             });
         }
         Ok(())
@@ -170,7 +170,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// If there is no such user, or the brokers do not do it.
-    pub(super) fn apply_user_command(&self, command: &UserAccountCommand) -> Result<(), String> {
+    pub(super) fn apply_user_command(&self, command: &UserLoginFaultCommand) -> Result<(), String> {
         let name = command.user_name();
         let passwords = self.security.as_ref().map(|security| &security.passwords);
         let passwords = passwords.filter(|passwords| !passwords.is_empty());
@@ -179,21 +179,21 @@ impl Supervisor {
         let own = passwords.get(name).ok_or_else(|| format!("there is no user {name}, but {}", known()))?;
         let connection = &mut self.connect_plaintext()?;
         let fault = match command {
-            UserAccountCommand::Lock { .. } => {
+            UserLoginFaultCommand::Lock { .. } => {
                 if self.lock_faults().users.get(name) != Some(&LOCKED) {
                     users::delete_credentials(name, connection)?;
                 }
                 Some(LOCKED)
             }
-            UserAccountCommand::Password { .. } => {
+            UserLoginFaultCommand::Password { .. } => {
                 users::set_credentials(name, &users::generate_password(), connection)?;
                 Some("has another password")
             }
-            UserAccountCommand::Restore { .. } => {
+            UserLoginFaultCommand::Restore { .. } => {
                 users::set_credentials(name, own, connection)?;
                 None
             }
-            UserAccountCommand::Scram(_) => return Err(format!("`{}` is no fault", Command::User(command.clone()))),
+            UserLoginFaultCommand::Scram(_) => return Err(format!("`{}` is no fault", Command::User(command.clone()))),
         };
         let text = Command::User(command.clone()).to_string();
         let began = ["lock", "password"].map(|verb| format!("user {verb} {name}"));
@@ -201,11 +201,11 @@ impl Supervisor {
         match fault {
             Some(fault) => {
                 self.lock_faults().users.insert(name.to_owned(), fault);
-                self.emit(BrokerHostEvent::FaultBegan { category: FaultCategory::Access, text, brokers: Vec::new() });
+                self.emit(HostHistoryEvent::FaultBegan { category: FaultCategory::Access, text, brokers: Vec::new() });
             }
             None => {
                 self.lock_faults().users.remove(name);
-                self.emit(BrokerHostEvent::FaultEnded { text, broker: None });
+                self.emit(HostHistoryEvent::FaultEnded { text, broker: None });
             }
         }
         Ok(())
@@ -217,7 +217,7 @@ impl Supervisor {
     /// If the brokers do not do it.
     pub(super) fn restore_user_logins(&self) -> Result<(), String> {
         let names: Vec<String> = self.lock_faults().users.keys().cloned().collect();
-        names.into_iter().try_for_each(|name| self.apply_user_command(&UserAccountCommand::Restore { name }))
+        names.into_iter().try_for_each(|name| self.apply_user_command(&UserLoginFaultCommand::Restore { name }))
     }
 
     /// Faults that keep clients out.

@@ -4,7 +4,7 @@
 
 use crate::live::client_link::BrokerClientNetworkLink;
 use crate::live::connection::ClientConnection;
-use crate::live::flow_control::{ReadPauseGate, RequestMemoryPool};
+use crate::live::flow_control::{RequestMemoryPool, SocketReadPause};
 use crate::live::host::LiveHostState;
 use crate::live::mailbox::BrokerMailbox;
 use crate::live::quotas::ConnectionRateLimiter;
@@ -38,7 +38,7 @@ pub struct SocketServer {
     /// Its connections' budget.
     pub budget: RequestMemoryPool,
     /// Whether it reads requests.
-    pub read_gate: ReadPauseGate,
+    pub read_gate: SocketReadPause,
     /// The link between it and its clients.
     pub link: Arc<BrokerClientNetworkLink>,
     /// The longest frame it takes.
@@ -73,7 +73,7 @@ impl SocketServer {
             mailbox,
             link,
             budget: RequestMemoryPool::new(budget_bytes),
-            read_gate: ReadPauseGate::default(),
+            read_gate: SocketReadPause::default(),
             splitter: FrameSplitter::default(),
             login_splitter,
             idle_max,

@@ -13,11 +13,11 @@ use crate::live::broker_thread::{BrokerThreadResult, BrokerThreadSetup, StoreLoc
 use crate::live::client_link::BrokerClientNetworkLink;
 use crate::live::client_processes::ClientProcessResolver;
 use crate::live::clock::TICK_INTERVAL;
-use crate::live::extra_listener::{BrokerListener, ExtraListener};
+use crate::live::extra_listener::{ExtraListener, ExtraListenerEndpoint};
 use crate::live::faults::LiveFaultState;
-use crate::live::history::{BrokerExitReason, BrokerHostEvent};
+use crate::live::history::{BrokerExitReason, HostHistoryEvent};
 use crate::live::host::LiveHostState;
-use crate::live::mailbox::{BrokerControlMessage, BrokerExitMode, BrokerMailbox, BrokerMailboxItem};
+use crate::live::mailbox::{BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage};
 use crate::live::roster::{self, ClusterMembershipFile, ManifestBroker};
 use crate::live::socket_server::{SocketServer, login_frame_splitter};
 use crate::live::start_error::ClusterStartError;
@@ -34,7 +34,7 @@ use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_net::address::format_host_port;
-use kafkarium_observer::observation::{Observer, ObserverConfig};
+use kafkarium_observer::observation::{ObservedClusterInfo, Observer};
 use kafkarium_observer::view::HostCapabilities;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_protocol::peer::CausalEventId;
@@ -202,7 +202,7 @@ impl Supervisor {
                 }
                 drop(waited);
                 if let Some(by) = supervisor.host.clock.detect_stall() {
-                    supervisor.host.emit(BrokerHostEvent::MachineStalled { by });
+                    supervisor.host.emit(HostHistoryEvent::MachineStalled { by });
                 }
             }
         })?;
@@ -239,7 +239,7 @@ impl Supervisor {
     /// Starts a broker's thread.
     fn spawn_broker(&self, slot: &mut BrokerHandle, ports: BrokerSockets) -> io::Result<()> {
         let id = slot.member.id;
-        let cause = self.host.emit(BrokerHostEvent::BrokerStarting { broker: id });
+        let cause = self.host.emit(HostHistoryEvent::BrokerStarting { broker: id });
         (slot.status, slot.mailbox, slot.logs) = (Arc::default(), Arc::default(), Arc::default());
         let splitter = login_frame_splitter(&self.config);
         let link = Arc::new(BrokerClientNetworkLink::new(Arc::clone(&self.host), id));
@@ -358,27 +358,27 @@ impl Supervisor {
 
     /// Ends a broker as `kill -9` does. False if it is down.
     pub fn kill_broker(&self, id: BrokerId) -> bool {
-        self.end_broker(id, BrokerExitMode::Kill, BrokerExitReason::Killed)
+        self.end_broker(id, BrokerTerminationRequest::Kill, BrokerExitReason::Killed)
     }
 
     /// Simulates a power loss. False if the broker is down.
     pub fn cut_power(&self, id: BrokerId) -> bool {
-        self.end_broker(id, BrokerExitMode::PowerLoss, BrokerExitReason::PowerLost)
+        self.end_broker(id, BrokerTerminationRequest::PowerLoss, BrokerExitReason::PowerLost)
     }
 
-    fn end_broker(&self, id: BrokerId, mode: BrokerExitMode, reason: BrokerExitReason) -> bool {
+    fn end_broker(&self, id: BrokerId, mode: BrokerTerminationRequest, reason: BrokerExitReason) -> bool {
         let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot)) else { return false };
-        let cause = self.host.emit(BrokerHostEvent::BrokerEnded { broker: id, reason });
+        let cause = self.host.emit(HostHistoryEvent::BrokerEnded { broker: id, reason });
         if let Some(service) = &slot.service {
             match mode {
-                BrokerExitMode::Kill => service.shut_down(true),
-                BrokerExitMode::PowerLoss => service.stop_io(),
-                BrokerExitMode::Close => service.shut_down(false),
+                BrokerTerminationRequest::Kill => service.shut_down(true),
+                BrokerTerminationRequest::PowerLoss => service.stop_io(),
+                BrokerTerminationRequest::Close => service.shut_down(false),
             }
         }
-        self.host.remove_broker(id, mode != BrokerExitMode::PowerLoss, Some(cause));
-        slot.mailbox.send_control(BrokerControlMessage::Exit(mode));
+        self.host.remove_broker(id, mode != BrokerTerminationRequest::PowerLoss, Some(cause));
+        slot.mailbox.send_control(PriorityMailboxMessage::Exit(mode));
         self.join_thread(slot);
         slot.status.set_suspended(false);
         true
@@ -389,12 +389,12 @@ impl Supervisor {
         let status = {
             let slots = self.lock_brokers();
             let Some(slot) = slots.get(&id).filter(|slot| is_broker_alive(slot)) else { return false };
-            let cause = self.host.emit(BrokerHostEvent::BrokerStopping { broker: id });
+            let cause = self.host.emit(HostHistoryEvent::BrokerStopping { broker: id });
             slot.mailbox.push(BrokerMailboxItem::ControlledShutdown { cause: Some(cause) });
             Arc::clone(&slot.status)
         };
         if !self.wait_until(SHUTDOWN_TIMEOUT, || matches!(status.phase(), BrokerThreadLifecycleState::Ended(_))) {
-            return self.end_broker(id, BrokerExitMode::Close, BrokerExitReason::Stopped);
+            return self.end_broker(id, BrokerTerminationRequest::Close, BrokerExitReason::Stopped);
         }
         // The broker may have restarted meanwhile. Waiting for its new thread here would block its end.
         if let Some(slot) = self.lock_brokers().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status)) {
@@ -415,7 +415,7 @@ impl Supervisor {
             service.read_gate.set_closed(true);
         }
         slot.mailbox.set_suspended(true);
-        self.host.emit(BrokerHostEvent::Suspended { broker: id });
+        self.host.emit(HostHistoryEvent::Suspended { broker: id });
         true
     }
 
@@ -425,7 +425,7 @@ impl Supervisor {
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot) && slot.status.is_suspended()) else {
             return false;
         };
-        self.host.emit(BrokerHostEvent::Resumed { broker: id });
+        self.host.emit(HostHistoryEvent::Resumed { broker: id });
         slot.status.set_suspended(false);
         slot.since = self.host.clock.now();
         if let Some(service) = &slot.service {
@@ -478,7 +478,7 @@ impl Supervisor {
         }
         slot.member.directory = directory;
         slot.logs = Arc::default();
-        self.host.emit(BrokerHostEvent::Wiped { broker: id });
+        self.host.emit(HostHistoryEvent::Wiped { broker: id });
         Ok(())
     }
 
@@ -549,7 +549,7 @@ impl Supervisor {
                 service.read_gate.set_closed(is_paused);
             }
         }
-        self.host.emit(BrokerHostEvent::Paused { is_paused });
+        self.host.emit(HostHistoryEvent::Paused { is_paused });
         self.update_workload_speed();
         self.wake_all();
         true
@@ -572,7 +572,7 @@ impl Supervisor {
     /// Sets the speed of time, in thousandths.
     pub fn set_speed(&self, permille: u32) {
         self.host.clock.set_speed(permille);
-        self.host.emit(BrokerHostEvent::Speed { permille });
+        self.host.emit(HostHistoryEvent::Speed { permille });
         self.update_workload_speed();
         self.wake_all();
     }
@@ -586,7 +586,7 @@ impl Supervisor {
             .filter_map(|(id, slot)| {
                 let (reply, receiver) = channel();
                 let scope = scopes.get(id).cloned().unwrap_or_default();
-                slot.mailbox.send_control(BrokerControlMessage::Snapshot { scope, reply }).then_some(receiver)
+                slot.mailbox.send_control(PriorityMailboxMessage::Snapshot { scope, reply }).then_some(receiver)
             })
             .collect();
         let until = std::time::Instant::now() + SNAPSHOT_TIMEOUT;
@@ -622,11 +622,11 @@ impl Supervisor {
         self.workload.shut_down();
         // This works while time is paused, too. All are ended at once, then each is waited for.
         for slot in self.lock_brokers().values() {
-            slot.mailbox.send_control(BrokerControlMessage::Exit(BrokerExitMode::Close));
+            slot.mailbox.send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Close));
         }
         for slot in self.lock_brokers().values_mut() {
             // It may have started since.
-            slot.mailbox.send_control(BrokerControlMessage::Exit(BrokerExitMode::Close));
+            slot.mailbox.send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Close));
             self.join_thread(slot);
             if let Some(service) = slot.service.take() {
                 service.shut_down(false);
@@ -642,7 +642,7 @@ impl Supervisor {
     }
 
     /// Reports an event of the host.
-    pub(super) fn emit(&self, event: BrokerHostEvent) -> CausalEventId {
+    pub(super) fn emit(&self, event: HostHistoryEvent) -> CausalEventId {
         self.host.emit(event)
     }
 }
@@ -706,7 +706,7 @@ fn cluster_config(
     Ok(config)
 }
 
-fn observer_config(options: &ClusterOptions, config: &ClusterConfig) -> ObserverConfig {
+fn observer_config(options: &ClusterOptions, config: &ClusterConfig) -> ObservedClusterInfo {
     let capabilities = HostCapabilities {
         pause: true,
         slow: true,
@@ -722,7 +722,7 @@ fn observer_config(options: &ClusterOptions, config: &ClusterConfig) -> Observer
         (_, DataDirLocation::Ephemeral) => Some("The records of this run are not kept.".to_owned()),
         _ => None,
     };
-    ObserverConfig {
+    ObservedClusterInfo {
         name: "local".to_owned(),
         bootstrap_servers: String::new(),
         can: capabilities,
@@ -748,7 +748,7 @@ fn bind_extra_listeners(
     extra_listeners: &[Arc<ExtraListener>],
     listen: IpAddr,
     broker: BrokerId,
-) -> Result<Vec<(TcpListener, BrokerListener)>, ClusterStartError> {
+) -> Result<Vec<(TcpListener, ExtraListenerEndpoint)>, ClusterStartError> {
     extra_listeners.iter().map(|extra| Ok((extra.bind(listen, broker)?, extra.for_broker(broker)))).collect()
 }
 

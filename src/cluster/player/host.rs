@@ -7,7 +7,7 @@ use crate::racks::Racks;
 use crate::sim::run::SimRun;
 use crate::sim::run::plan_file::FaultPlanFile;
 use crate::sim::run::timeline::SimTimeline;
-use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
+use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_engine::controller::static_config::set_static_config;
 use kafkarium_observer::lesson_model::{Lesson, LessonScriptLine};
@@ -97,7 +97,7 @@ impl LessonHost for SimTimeline {
     }
 
     fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        predicate.evaluate_on(self.world() as &dyn PredicateValueSource)
+        predicate.evaluate_on(self.world() as &dyn ClusterPredicateValueSource)
     }
 
     fn is_deterministic(&self) -> bool {

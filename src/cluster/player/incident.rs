@@ -33,7 +33,7 @@ pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
 
 /// A requirement that a repair does not meet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct UnmetRequirement {
+pub struct UnmetRepairRequirement {
     pub requirement: String,
     /// The commands of its check, up to the one that has failed.
     pub commands: String,
@@ -76,14 +76,14 @@ impl IncidentPlayer {
     }
 
     /// The first requirement that the cluster does not meet.
-    pub fn unmet_requirement(&self, host: &mut dyn LessonHost) -> Option<UnmetRequirement> {
+    pub fn unmet_requirement(&self, host: &mut dyn LessonHost) -> Option<UnmetRepairRequirement> {
         let mut copy = host.fork();
         let host = copy.as_mut().map_or(host, |copy| copy);
         self.incident().checks.iter().find_map(|check| {
             let mismatch = self.play_block(&check.commands, host).err()?;
             let played = check.commands.lines.iter().filter(|line| line.number <= mismatch.line);
             let commands = played.map(|line| line.text.as_str()).collect::<Vec<_>>().join("; ");
-            Some(UnmetRequirement { requirement: check.requirement.clone(), commands, observed: mismatch.actual })
+            Some(UnmetRepairRequirement { requirement: check.requirement.clone(), commands, observed: mismatch.actual })
         })
     }
 

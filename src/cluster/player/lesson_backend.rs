@@ -12,9 +12,9 @@ use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportSc
 use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::lesson_model::Lesson;
 use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction,
-    NewScramCredential, PredictedCommandEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest,
-    ViewRequest, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction, NewScramCredential,
+    PredictedCommandEffect, SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
+    ViewChangeLevel, ViewRequest,
 };
 use serde_json::Value;
 use std::hash::{BuildHasher, RandomState};
@@ -139,7 +139,7 @@ impl<P: ConsoleBackend> LessonBackend<P> {
 
     fn push_error_reply(&mut self, line: String, reason: String) {
         let outcome = ConsoleCommandOutcome::Failed { reason, hint: String::new() };
-        self.replies.push(ConsoleCommandReply { id: ConsoleCommandId(0), line, outcome });
+        self.replies.push(ConsoleCommandReply { id: SubmittedCommandId(0), line, outcome });
     }
 }
 
@@ -149,11 +149,11 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.active_backend_mut().view(request)
     }
 
-    fn poll_change(&mut self) -> ViewUpdateKind {
-        if self.has_switched { ViewUpdateKind::State } else { self.active_backend_mut().poll_change() }
+    fn poll_change(&mut self) -> ViewChangeLevel {
+        if self.has_switched { ViewChangeLevel::State } else { self.active_backend_mut().poll_change() }
     }
 
-    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
+    fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
         self.active_backend_mut().submit_command(line)
     }
 
@@ -205,7 +205,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.active_backend().topics(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         self.active_backend_mut().produce(draft)
     }
 
@@ -229,7 +229,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.active_backend_mut().poll_read_only_reply()
     }
 
-    fn set_password(&mut self, new: &NewScramCredential) -> Option<ConsoleCommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {
         self.active_backend_mut().set_password(new)
     }
 
@@ -275,7 +275,7 @@ mod tests {
         let before = backend.view(&request);
         assert!((before.brokers.len(), before.lesson.is_none()) == (5, true));
         backend.apply_lesson_action(LessonReaderAction::Open("leader-failover".into()));
-        assert_eq!(backend.poll_change(), ViewUpdateKind::State);
+        assert_eq!(backend.poll_change(), ViewChangeLevel::State);
         let lesson = backend.view(&request);
         assert_eq!((lesson.brokers.len(), lesson.lesson.as_ref().map(|lesson| lesson.scene)), (3, Some(0)));
         backend.apply_lesson_action(LessonReaderAction::Leave);

@@ -22,7 +22,7 @@ use kafkarium_lessons::LessonParseError;
 use kafkarium_observer::lesson_model::Lesson;
 
 pub use host::{LessonHost, initial_timeline, is_same_output, lesson_racks};
-pub use incident::{IncidentPlayer, UnmetRequirement};
+pub use incident::{IncidentPlayer, UnmetRepairRequirement};
 #[cfg(not(target_family = "wasm"))]
 pub use lesson_backend::{LessonBackend, new_incident_seed};
 pub use outputs::fill_in_outputs;

@@ -5,7 +5,7 @@
 //!
 //! Not here: the blocks and checks of an incident (`incident`).
 
-use super::incident::{IncidentPlayer, UnmetRequirement, refusal_in_incident};
+use super::incident::{IncidentPlayer, UnmetRepairRequirement, refusal_in_incident};
 use crate::sim::interactive::SimLessonDriver;
 use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::Command;
@@ -35,7 +35,7 @@ enum RepairCheckTimer {
 }
 
 /// A learner's progress in an incident on a simulated cluster.
-pub(super) struct SimIncident {
+pub(super) struct SimIncidentSession {
     player: IncidentPlayer,
     phase: IncidentPhase,
     /// The cluster as the learner got it.
@@ -54,11 +54,11 @@ pub(super) struct SimIncident {
     is_exploring: bool,
 }
 
-impl SimIncident {
+impl SimIncidentSession {
     /// Runs the incident until its symptom shows.
-    pub(super) fn open(player: IncidentPlayer, timeline: &mut SimTimeline) -> SimIncident {
+    pub(super) fn open(player: IncidentPlayer, timeline: &mut SimTimeline) -> SimIncidentSession {
         let started = player.start(timeline);
-        SimIncident {
+        SimIncidentSession {
             player,
             phase: IncidentPhase::Diagnosing,
             start: Box::new(timeline.clone()),
@@ -98,7 +98,7 @@ impl SimIncident {
         match self.player.unmet_requirement(timeline) {
             None => self.phase = IncidentPhase::Solved,
             Some(unmet) => {
-                let UnmetRequirement { requirement, commands, observed } = unmet;
+                let UnmetRepairRequirement { requirement, commands, observed } = unmet;
                 let text = format!(
                     "This has to hold: {requirement} On a copy of the cluster, the check ran “{commands}”: {observed}."
                 );
@@ -148,7 +148,7 @@ impl SimIncident {
     }
 }
 
-impl SimLessonDriver for SimIncident {
+impl SimLessonDriver for SimIncidentSession {
     fn should_pause(&self) -> bool {
         matches!(self.phase, IncidentPhase::Solved | IncidentPhase::Replayed)
     }

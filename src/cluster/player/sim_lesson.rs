@@ -8,7 +8,7 @@
 use super::host::initial_sim_run;
 use super::incident::IncidentPlayer;
 use super::progress::LessonSession;
-use super::sim_incident::SimIncident;
+use super::sim_incident::SimIncidentSession;
 use crate::sim::interactive::{InteractiveSim, SimLessonDriver};
 use crate::sim::run::SimPhase;
 use crate::sim::run::timeline::SimTimeline;
@@ -55,7 +55,7 @@ pub struct SimLesson {
 pub fn build_interactive_sim(lesson: Arc<Lesson>) -> InteractiveSim {
     let (run, seed) = (initial_sim_run(&lesson), lesson.seed);
     InteractiveSim::with_lesson(run, seed, |timeline| match IncidentPlayer::new(&lesson) {
-        Some(player) => Box::new(SimIncident::open(player, timeline)),
+        Some(player) => Box::new(SimIncidentSession::open(player, timeline)),
         None => Box::new(SimLesson::open(lesson, timeline)),
     })
 }

@@ -26,7 +26,7 @@ const STORE_PASSWORD: &str = "changeit";
 const MECHANISM: &str = "SCRAM-SHA-512";
 
 /// What one user's files are made of.
-struct UserConfigFileInputs<'a> {
+struct UserClientFileInputs<'a> {
     servers: &'a str,
     user: &'a str,
     permissions: &'a str,
@@ -42,7 +42,7 @@ fn format_properties(pairs: &[(&str, String)]) -> String {
     pairs.iter().map(|(name, value)| format!("{name}={value}\n")).collect()
 }
 
-impl UserConfigFileInputs<'_> {
+impl UserClientFileInputs<'_> {
     fn shared_file_path(&self, name: &str) -> String {
         self.root.join(name).display().to_string()
     }
@@ -263,7 +263,7 @@ pub fn write_user_files(
         files::write_private(&folder.join("key.pem"), key.as_bytes())?;
         // Java wants both in one file.
         files::write_private(&folder.join("identity.pem"), (key + &certificate).as_bytes())?;
-        let settings = UserConfigFileInputs { servers, user, permissions, password, root, authority: &authority_pem };
+        let settings = UserClientFileInputs { servers, user, permissions, password, root, authority: &authority_pem };
         files::write_private(
             &folder.join("client-pkcs12.properties"),
             settings.java_properties("PKCS12", TRUSTSTORE_FILE, "keystore.p12").as_bytes(),

@@ -11,8 +11,8 @@ use kafkarium_engine::panics::catch_expected;
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonReaderAction, PredictedCommandEffect,
-    TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, PredictedCommandEffect, SubmittedCommandId,
+    TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest,
 };
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -184,11 +184,11 @@ impl ConsoleBackend for SimConsoleBackend {
         self.shared.lock_sim().view(request)
     }
 
-    fn poll_change(&mut self) -> ViewUpdateKind {
+    fn poll_change(&mut self) -> ViewChangeLevel {
         self.shared.lock_sim().poll_change()
     }
 
-    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
+    fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
         let id = self.shared.try_with_sim(|sim| sim.submit_command(line));
         self.shared.woken.notify_all();
         id.unwrap_or_else(|| self.shared.lock_sim().reject_command(line, PANICKED_ERROR))
@@ -226,7 +226,7 @@ impl ConsoleBackend for SimConsoleBackend {
         self.shared.lock_sim().topics(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         let id = self.shared.try_with_sim(|sim| sim.produce(draft));
         id.unwrap_or_else(|| self.shared.lock_sim().reject_command("produce", PANICKED_ERROR))
     }

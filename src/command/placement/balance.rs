@@ -17,7 +17,7 @@ fn broker_load(load: &CountPerBroker, broker: BrokerId) -> usize {
 
 /// What is balanced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum PartitionBalanceKind {
+enum ReplicasOrLeaders {
     Replicas,
     Leaders,
 }
@@ -236,7 +236,7 @@ impl<'a> ReplicaBalancer<'a> {
 
     /// Balances the replicas, and then the leaders: of each topic, and then of all topics together.
     pub(super) fn balance(&mut self) {
-        for target in [PartitionBalanceKind::Replicas, PartitionBalanceKind::Leaders] {
+        for target in [ReplicasOrLeaders::Replicas, ReplicasOrLeaders::Leaders] {
             for topic in 0..self.topic_partitions.len() {
                 while self.try_topic_balance_step(target, topic) {}
             }
@@ -244,10 +244,10 @@ impl<'a> ReplicaBalancer<'a> {
         }
     }
 
-    fn counts_of_kind(&self, target: PartitionBalanceKind) -> &ReplicaCountsPerBroker {
+    fn counts_of_kind(&self, target: ReplicasOrLeaders) -> &ReplicaCountsPerBroker {
         match target {
-            PartitionBalanceKind::Replicas => &self.replicas,
-            PartitionBalanceKind::Leaders => &self.leaders,
+            ReplicasOrLeaders::Replicas => &self.replicas,
+            ReplicasOrLeaders::Leaders => &self.leaders,
         }
     }
 
@@ -279,7 +279,7 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// A step for a topic. Whether one was possible.
-    fn try_topic_balance_step(&mut self, target: PartitionBalanceKind, topic: usize) -> bool {
+    fn try_topic_balance_step(&mut self, target: ReplicasOrLeaders, topic: usize) -> bool {
         [true, false].into_iter().any(|only_first| {
             let pairs = self.unbalanced_pairs(
                 |broker| self.counts_of_kind(target).topic_and_total_counts(topic, broker),
@@ -290,7 +290,7 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// Steps between two unequal brokers that keep the balance of every topic. Whether one was possible.
-    fn balance_totals(&mut self, target: PartitionBalanceKind) -> bool {
+    fn balance_totals(&mut self, target: ReplicasOrLeaders) -> bool {
         [true, false].into_iter().any(|only_first| {
             let pairs = self
                 .unbalanced_pairs(|broker| (broker_load(&self.counts_of_kind(target).total, broker), 0), only_first);
@@ -298,7 +298,7 @@ impl<'a> ReplicaBalancer<'a> {
         })
     }
 
-    fn balance_broker_pair(&mut self, target: PartitionBalanceKind, from: BrokerId, to: BrokerId) -> bool {
+    fn balance_broker_pair(&mut self, target: ReplicasOrLeaders, from: BrokerId, to: BrokerId) -> bool {
         let mut has_stepped = false;
         for topic in 0..self.topic_partitions.len() {
             let shares = self.counts_of_kind(target);
@@ -314,14 +314,14 @@ impl<'a> ReplicaBalancer<'a> {
     /// Moves a replica or a leader of a topic between two brokers, if possible. Followers move before leaders.
     fn move_replica_or_leader(
         &mut self,
-        target: PartitionBalanceKind,
+        target: ReplicasOrLeaders,
         topic: usize,
         from: BrokerId,
         to: BrokerId,
     ) -> bool {
         let members = &self.topic_partitions[topic];
         match target {
-            PartitionBalanceKind::Replicas => {
+            ReplicasOrLeaders::Replicas => {
                 let may_go = |index: &&usize| {
                     let replicas = &self.assignments[**index];
                     let crowds = || self.is_rack_taken(**index, to, Some(from));
@@ -333,7 +333,7 @@ impl<'a> ReplicaBalancer<'a> {
                 let Some(index) = found.copied() else { return false };
                 self.move_replica(index, from, to);
             }
-            PartitionBalanceKind::Leaders => {
+            ReplicasOrLeaders::Leaders => {
                 let Some(path) = self.find_leader_handovers(topic, from, to) else { return false };
                 for (index, leader) in path {
                     let replicas = &mut self.assignments[index];

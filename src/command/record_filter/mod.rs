@@ -32,14 +32,14 @@ pub struct RecordFilter {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct RecordFilterClause {
     is_negated: bool,
-    part: FilteredRecordPart,
+    part: RecordFilterField,
     operator: FilterOperator,
     operand: FilterOperand,
 }
 
 /// The part of a record that a test compares.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum FilteredRecordPart {
+enum RecordFilterField {
     /// The key or the value, whichever contains the text.
     Anywhere,
     Key(Vec<JsonPathStep>),
@@ -100,19 +100,19 @@ impl RecordFilter {
 impl RecordFilterClause {
     fn matches(&self, record: &DisplayRecord) -> bool {
         let found = match &self.part {
-            FilteredRecordPart::Anywhere => {
+            RecordFilterField::Anywhere => {
                 let FilterOperand::Text(text) = &self.operand else { return false };
                 let has = |field: &Option<String>| field.as_ref().is_some_and(|field| contains_text(field, text));
                 return (has(&record.key) || has(&record.value)) != self.is_negated;
             }
-            FilteredRecordPart::Key(path) => value_at_path(record.key.as_deref(), path),
-            FilteredRecordPart::Value(path) => value_at_path(record.value.as_deref(), path),
-            FilteredRecordPart::Header(name) => {
+            RecordFilterField::Key(path) => value_at_path(record.key.as_deref(), path),
+            RecordFilterField::Value(path) => value_at_path(record.value.as_deref(), path),
+            RecordFilterField::Header(name) => {
                 return self.matches_headers(record, name) != self.is_negated;
             }
-            FilteredRecordPart::Partition => FilterFieldValue::Number(i64::from(record.partition).into()),
-            FilteredRecordPart::Offset => FilterFieldValue::Number(record.offset.into()),
-            FilteredRecordPart::Time => FilterFieldValue::Number(record.timestamp_ms.into()),
+            RecordFilterField::Partition => FilterFieldValue::Number(i64::from(record.partition).into()),
+            RecordFilterField::Offset => FilterFieldValue::Number(record.offset.into()),
+            RecordFilterField::Time => FilterFieldValue::Number(record.timestamp_ms.into()),
         };
         self.matches_value(&found) != self.is_negated
     }

@@ -4,7 +4,7 @@
 //!
 //! Not here: the evaluation (`query`).
 
-use super::{FilterOperand, FilterOperator, FilteredRecordPart, JsonPathStep, RecordFilter, RecordFilterClause};
+use super::{FilterOperand, FilterOperator, JsonPathStep, RecordFilter, RecordFilterClause, RecordFilterField};
 use crate::decimal::Decimal;
 use crate::values::parse_duration;
 use jiff::civil::Time;
@@ -119,7 +119,7 @@ fn parse_clause(
             Ok((
                 RecordFilterClause {
                     is_negated,
-                    part: FilteredRecordPart::Anywhere,
+                    part: RecordFilterField::Anywhere,
                     operator: FilterOperator::Contains,
                     operand,
                 },
@@ -131,19 +131,19 @@ fn parse_clause(
     }
 }
 
-fn parse_field(name: &str) -> Result<FilteredRecordPart, String> {
+fn parse_field(name: &str) -> Result<RecordFilterField, String> {
     let end = name.find(['.', '[']).unwrap_or(name.len());
     let (root, path) = name.split_at(end);
     match (root, path) {
-        ("key", path) => Ok(FilteredRecordPart::Key(parse_json_path(path)?)),
-        ("value", path) => Ok(FilteredRecordPart::Value(parse_json_path(path)?)),
+        ("key", path) => Ok(RecordFilterField::Key(parse_json_path(path)?)),
+        ("value", path) => Ok(RecordFilterField::Value(parse_json_path(path)?)),
         ("header" | "headers", path) => match path.strip_prefix('.').filter(|name| !name.is_empty()) {
-            Some(name) => Ok(FilteredRecordPart::Header(name.to_owned())),
+            Some(name) => Ok(RecordFilterField::Header(name.to_owned())),
             None => Err("which header? header.NAME".to_owned()),
         },
-        ("partition", "") => Ok(FilteredRecordPart::Partition),
-        ("offset", "") => Ok(FilteredRecordPart::Offset),
-        ("time", "") => Ok(FilteredRecordPart::Time),
+        ("partition", "") => Ok(RecordFilterField::Partition),
+        ("offset", "") => Ok(RecordFilterField::Offset),
+        ("time", "") => Ok(RecordFilterField::Time),
         _ => Err(format!("{name}: write key, value.PATH, header.NAME, partition, offset or time")),
     }
 }
@@ -174,17 +174,17 @@ fn parse_json_path(path: &str) -> Result<Vec<JsonPathStep>, String> {
 }
 
 fn parse_operand(
-    part: &FilteredRecordPart,
+    part: &RecordFilterField,
     token: &FilterToken,
     now_ms: i64,
     utc_offset_s: i32,
 ) -> Result<FilterOperand, String> {
     let text = token.text();
     match (part, token) {
-        (FilteredRecordPart::Time, _) => {
+        (RecordFilterField::Time, _) => {
             parse_time(text, now_ms, utc_offset_s).map(|ms| FilterOperand::Number(ms.into()))
         }
-        (FilteredRecordPart::Partition | FilteredRecordPart::Offset, _) => {
+        (RecordFilterField::Partition | RecordFilterField::Offset, _) => {
             let number = text.replace(',', "").parse::<i64>().map_err(|_| format!("`{text}` is no number"))?;
             Ok(FilterOperand::Number(number.into()))
         }

@@ -14,7 +14,7 @@ const MAX_REMEMBERED: usize = 256;
 
 /// An operation that a client has no right to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct AccessDenial {
+pub(crate) struct AclDenial {
     pub operation: Operation,
     pub resource: ResourceType,
     pub name: String,
@@ -25,7 +25,7 @@ pub(crate) struct AccessDenial {
 /// Limits the events about denied operations: it remembers those that were reported recently.
 #[derive(Debug, Clone, Default)]
 pub(super) struct DenialEventLimiter {
-    reported: BTreeMap<(String, AccessDenial), Instant>,
+    reported: BTreeMap<(String, AclDenial), Instant>,
 }
 
 impl DenialEventLimiter {
@@ -34,7 +34,7 @@ impl DenialEventLimiter {
         &mut self,
         now: Instant,
         client: &ClientPrincipalAndHost,
-        denial: AccessDenial,
+        denial: AclDenial,
     ) -> Option<EventKind> {
         let is_recent = |at: &Instant| now < at.plus_millis(REPORT_INTERVAL_MS);
         let key = (client.principal.clone(), denial);
@@ -45,7 +45,7 @@ impl DenialEventLimiter {
         if self.reported.len() >= MAX_REMEMBERED {
             return None;
         }
-        let AccessDenial { operation, resource, name, has_deny_acl } = key.1.clone();
+        let AclDenial { operation, resource, name, has_deny_acl } = key.1.clone();
         self.reported.insert(key, now);
         let (principal, host) = (client.principal.clone(), client.host.clone());
         Some(EventKind::AuthorizationFailed { principal, host, operation, resource, name, is_denied: has_deny_acl })
@@ -60,7 +60,7 @@ mod tests {
     fn a_denial_is_reported_once_a_minute_and_reports_are_bounded() {
         let mut reporter = DenialEventLimiter::default();
         let client = ClientPrincipalAndHost::anonymous(None);
-        let denial = |name: usize| AccessDenial {
+        let denial = |name: usize| AclDenial {
             operation: Operation::Write,
             resource: ResourceType::Topic,
             name: name.to_string(),

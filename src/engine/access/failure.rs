@@ -65,7 +65,7 @@ pub type JwtClaimName = &'static str;
 
 /// A failed login.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct BrokerLoginFailure {
+pub(super) struct RejectedClientLogin {
     pub error: LoginError,
     /// The user, if the cluster or a verified token knows it. An unknown name may be a password in the wrong field.
     pub user: Option<String>,
@@ -73,13 +73,13 @@ pub(super) struct BrokerLoginFailure {
 
 impl LoginError {
     /// The failure of a known user's login.
-    pub(super) fn into_user_failure(self, user: &str) -> BrokerLoginFailure {
-        BrokerLoginFailure { error: self, user: Some(user.to_owned()) }
+    pub(super) fn into_user_failure(self, user: &str) -> RejectedClientLogin {
+        RejectedClientLogin { error: self, user: Some(user.to_owned()) }
     }
 }
 
-impl From<LoginError> for BrokerLoginFailure {
-    fn from(error: LoginError) -> BrokerLoginFailure {
-        BrokerLoginFailure { error, user: None }
+impl From<LoginError> for RejectedClientLogin {
+    fn from(error: LoginError) -> RejectedClientLogin {
+        RejectedClientLogin { error, user: None }
     }
 }

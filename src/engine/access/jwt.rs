@@ -9,7 +9,7 @@
 //!
 //! The cryptography is ring's. No JWT crate is used, because they read the clock, which the engine must not.
 
-use crate::access::failure::{BrokerLoginFailure, JwtClaimName, LoginError};
+use crate::access::failure::{JwtClaimName, LoginError, RejectedClientLogin};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
@@ -209,7 +209,7 @@ impl JwtValidator {
     ///
     /// # Errors
     /// If the token is not valid now.
-    pub(super) fn validate(&self, jwt: &Jwt, now_ms: i64) -> Result<OauthIdentity, BrokerLoginFailure> {
+    pub(super) fn validate(&self, jwt: &Jwt, now_ms: i64) -> Result<OauthIdentity, RejectedClientLogin> {
         self.check_signature(jwt)?;
         let subject = self.expected.subject.as_deref();
         let user = jwt.claims[subject.unwrap_or("sub")].as_str().map(java_trim).filter(|user| !user.is_empty());
@@ -317,7 +317,7 @@ mod tests {
         Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).expect("a key")
     }
 
-    fn log_in(change: impl FnOnce(&mut JwtTestCase)) -> Result<OauthIdentity, BrokerLoginFailure> {
+    fn log_in(change: impl FnOnce(&mut JwtTestCase)) -> Result<OauthIdentity, RejectedClientLogin> {
         let (issuer, audiences) = (Some("idp".to_owned()), vec!["kafka".to_owned()]);
         let mut case = JwtTestCase {
             jwk: json!({"kty": "OKP", "crv": "Ed25519", "kid": "1", "x": encoded(key_pair(1).public_key())}),
@@ -360,7 +360,7 @@ mod tests {
             ("crit", json!("b64"), Some(CriticalHeader)),
         ] {
             let failure = log_in(|case| case.header[name] = value.clone()).err();
-            assert_eq!(failure, error.map(BrokerLoginFailure::from), "header {name}: {value}");
+            assert_eq!(failure, error.map(RejectedClientLogin::from), "header {name}: {value}");
         }
         for (name, value, error) in [
             ("kid", Value::Null, Some(UnknownKey)),
@@ -373,7 +373,7 @@ mod tests {
             ("x", json!(encoded(key_pair(2).public_key())), Some(WrongSignature)),
         ] {
             let failure = log_in(|case| case.jwk[name] = value.clone()).err();
-            assert_eq!(failure, error.map(BrokerLoginFailure::from), "key {name}: {value}");
+            assert_eq!(failure, error.map(RejectedClientLogin::from), "key {name}: {value}");
         }
     }
 

@@ -14,7 +14,7 @@
 //! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them as SaslAuthenticate.
 
 use crate::access::acl::AclPrincipalAndHost;
-use crate::access::failure::{BrokerLoginFailure, LoginError};
+use crate::access::failure::{LoginError, RejectedClientLogin};
 use crate::access::sasl_exchange::{self, SaslServerState, SaslStepResult, SaslVerificationSources};
 use crate::access::{ListenerAuth, LoginCredentialKind, SecuredConnectionInfo, oauthbearer, principal_mapping};
 use crate::observe::EventKind;
@@ -120,7 +120,7 @@ pub(super) struct AuthSession {
     /// When its last repeated login started.
     last_reauth_at: Option<Instant>,
     /// A failure that is not reported yet, with the requested mechanism.
-    failure: Option<(Option<SaslMechanism>, BrokerLoginFailure)>,
+    failure: Option<(Option<SaslMechanism>, RejectedClientLogin)>,
 }
 
 impl AuthSession {
@@ -164,12 +164,12 @@ impl AuthSession {
 
     /// The event for a failure in the last call of [`AuthSession::check_request`].
     pub fn take_failure_event(&mut self) -> Option<EventKind> {
-        let (mechanism, BrokerLoginFailure { error, user }) = self.failure.take()?;
+        let (mechanism, RejectedClientLogin { error, user }) = self.failure.take()?;
         Some(EventKind::AuthenticationFailed { host: self.client.host.clone(), mechanism, user, error })
     }
 
     /// Records a failure for its event. A client that has logged in before is known by that login.
-    fn record_failure(&mut self, mechanism: Option<SaslMechanism>, failure: impl Into<BrokerLoginFailure>) {
+    fn record_failure(&mut self, mechanism: Option<SaslMechanism>, failure: impl Into<RejectedClientLogin>) {
         let mut failure = failure.into();
         let previous = self.mechanism.and(self.client.principal.strip_prefix("User:"));
         failure.user = failure.user.or_else(|| previous.map(str::to_owned));

@@ -35,7 +35,7 @@ mod sasl_exchange;
 pub mod scram;
 
 use crate::access::acl::{Operation, ResourceType};
-use crate::access::denials::{AccessDenial, DenialEventLimiter};
+use crate::access::denials::{AclDenial, DenialEventLimiter};
 use crate::access::login::{AuthContext, AuthSession, ClientPrincipalAndHost, SaslRequestDecision};
 use crate::access::rules::{Authorizer, AuthzResult};
 use crate::access::sasl_exchange::SaslVerificationSources;
@@ -66,7 +66,7 @@ pub enum LoginCredentialKind {
 /// The authentication and authorization state of a broker: the sessions of its connections, and the requests whose
 /// responses have to be filtered.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct BrokerAuthState {
+pub(crate) struct BrokerAccessControl {
     /// Connections to secured listeners.
     sessions: BTreeMap<ConnectionId, AuthSession>,
     /// Admitted requests whose responses are checked before they are sent.
@@ -85,7 +85,7 @@ struct ResponseAuthzContext {
     denied_parts: Option<Response>,
 }
 
-impl BrokerAuthState {
+impl BrokerAccessControl {
     /// Adds a connection to a secured listener.
     pub fn on_connection_opened(
         &mut self,
@@ -212,7 +212,7 @@ impl BrokerAuthState {
 }
 
 /// A topic that a fetch may not read. Only the response shows it, as requests omit a session's partitions.
-fn find_fetch_denial(response: &Response, rights: &Authorizer) -> Option<AccessDenial> {
+fn find_fetch_denial(response: &Response, rights: &Authorizer) -> Option<AclDenial> {
     let error = ErrorCode::TopicAuthorizationFailed;
     let (name, id) = match response {
         Response::Fetch(reply) => {
@@ -230,7 +230,7 @@ fn find_fetch_denial(response: &Response, rights: &Authorizer) -> Option<AccessD
         _ => return None,
     };
     let name = rights.topic_name(name, id)?.to_owned();
-    Some(AccessDenial { operation: Operation::Read, resource: ResourceType::Topic, name, has_deny_acl: false })
+    Some(AclDenial { operation: Operation::Read, resource: ResourceType::Topic, name, has_deny_acl: false })
 }
 
 /// Refuses a request. With acks=0, the client only notices that its connection is closed (`KafkaApis.handleProduceRequest`).

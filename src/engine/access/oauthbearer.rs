@@ -3,7 +3,7 @@
 //! `OAuthBearerUnsecuredValidatorCallbackHandler`): a JWT without a signature, which names a user and proves nothing.
 //! They are for tests.
 
-use crate::access::failure::{BrokerLoginFailure, LoginError};
+use crate::access::failure::{LoginError, RejectedClientLogin};
 use crate::access::jwt::{Jwt, JwtValidator, OauthIdentity};
 
 /// The first response to an invalid token, and the message of the refusal that follows.
@@ -18,7 +18,7 @@ pub(super) fn authenticate(
     message: &[u8],
     validator: Option<&JwtValidator>,
     now_ms: i64,
-) -> Result<OauthIdentity, BrokerLoginFailure> {
+) -> Result<OauthIdentity, RejectedClientLogin> {
     let (authorization_id, token) = parse_bearer_message(message).ok_or(LoginError::MalformedMessage)?;
     let jwt = Jwt::parse(token).ok_or(LoginError::MalformedToken)?;
     let identity = match validator {

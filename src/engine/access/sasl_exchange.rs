@@ -10,7 +10,7 @@
 //! Invariant: the message for a refused client does not reveal whether the user exists.
 
 use crate::access::delegation::{DelegationSecretKey, DelegationTokens};
-use crate::access::failure::{BrokerLoginFailure, LoginError};
+use crate::access::failure::{LoginError, RejectedClientLogin};
 use crate::access::jwt::{JwtValidator, OauthIdentity};
 use crate::access::scram::{ScramCredential, ScramUsers};
 use crate::access::{LoginCredentialKind, oauthbearer};
@@ -116,7 +116,7 @@ impl SaslServerState {
         store: &SaslVerificationSources,
         nonce: &str,
         now_ms: i64,
-    ) -> Result<SaslStepResult, BrokerLoginFailure> {
+    ) -> Result<SaslStepResult, RejectedClientLogin> {
         match self {
             SaslServerState::Plain => authenticate_plain(message, store.users),
             SaslServerState::Scram(mechanism, hash) => {
@@ -166,7 +166,7 @@ impl SaslVerificationSources<'_> {
 }
 
 /// `[identity] NUL user NUL password`.
-fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStepResult, BrokerLoginFailure> {
+fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStepResult, RejectedClientLogin> {
     let parts = std::str::from_utf8(message).ok().map(|text| text.split('\0').collect::<Vec<_>>());
     let [authorization_id, user, password] =
         parts.as_deref().and_then(as_three_parts).ok_or(LoginError::MalformedMessage)?;
@@ -232,7 +232,7 @@ fn unescape_name(name: &str) -> Option<String> {
 }
 
 impl ScramProofVerifier {
-    fn verify_proof(self, message: &[u8]) -> Result<SaslStepResult, BrokerLoginFailure> {
+    fn verify_proof(self, message: &[u8]) -> Result<SaslStepResult, RejectedClientLogin> {
         let invalid = || LoginError::MalformedMessage.into_user_failure(&self.user);
         let text = std::str::from_utf8(message).map_err(|_| invalid())?;
         let (without_proof, credential_kind) = text.rsplit_once(",p=").ok_or_else(invalid)?;
@@ -300,7 +300,7 @@ pub(super) mod tests {
     const PROOF: &str =
         "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
 
-    fn send_client_first(first: &str) -> Result<(Vec<u8>, SaslServerState), BrokerLoginFailure> {
+    fn send_client_first(first: &str) -> Result<(Vec<u8>, SaslServerState), RejectedClientLogin> {
         match begin(SaslMechanism::ScramSha256).handle_message(
             first.as_bytes(),
             &SaslVerificationSources { users: &users(), tokens: None, jwt_validator: None },

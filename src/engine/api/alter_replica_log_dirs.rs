@@ -5,9 +5,9 @@
 //! does not have yet is remembered, with the error `REPLICA_NOT_AVAILABLE`.
 
 use crate::api::describe_log_dirs::find_log_dir;
-use crate::api::{ReplicaRequestHandler, RequestContext};
+use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
+use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
@@ -15,11 +15,11 @@ use kafka_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsRe
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 
-impl ReplicaRequestHandler for AlterReplicaLogDirsRequest {
+impl ReplicaManagerRequest for AlterReplicaLogDirsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         &RequestContext { token, .. }: &RequestContext,
         request: &Self,
     ) {
@@ -33,7 +33,7 @@ impl ReplicaRequestHandler for AlterReplicaLogDirsRequest {
 fn move_replica_to_dir(
     replicas: &mut ReplicaManager,
     cx: &mut Ctx,
-    env: &ReplicaEnv,
+    env: &ReplicaManagerContext,
     path: &str,
     topic: &TopicName,
     partition: i32,

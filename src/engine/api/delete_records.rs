@@ -3,10 +3,10 @@
 //! Invariant: no record at or above the high watermark is deleted. The response is sent when the log start offset of
 //! every in-sync replica has reached the requested one (KIP-107). Internal topics keep their records.
 
-use crate::api::{ReplicaRequestHandler, RequestContext};
+use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
 use crate::replica::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition};
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
+use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use kafkarium_protocol::error::ErrorCode;
@@ -17,11 +17,11 @@ use kafkarium_protocol::topic_names;
 const HIGH_WATERMARK: i64 = -1;
 
 /// Raises log start offsets, and responds when the followers have done so too.
-impl ReplicaRequestHandler for DeleteRecordsRequest {
+impl ReplicaManagerRequest for DeleteRecordsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         &RequestContext { token, connection, .. }: &RequestContext,
         request: &Self,
     ) {
@@ -83,7 +83,7 @@ impl ReplicaRequestHandler for DeleteRecordsRequest {
 fn advance_log_start_offset(
     replicas: &mut ReplicaManager,
     cx: &mut Ctx,
-    env: &ReplicaEnv,
+    env: &ReplicaManagerContext,
     id: PartitionId,
     requested: i64,
 ) -> Result<i64, ErrorCode> {

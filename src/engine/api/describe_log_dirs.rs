@@ -2,10 +2,10 @@
 //! (KIP-113, KIP-827). The names of the directories and the sizes of their disks are constants, because the engine uses no
 //! files.
 
-use crate::api::{ReplicaRequestHandler, RequestContext};
+use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
 use crate::replica::partition::Replica;
-use crate::replica::{ReplicaEnv, ReplicaManager};
+use crate::replica::{ReplicaManager, ReplicaManagerContext};
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -27,7 +27,7 @@ pub fn log_dir_path(broker: BrokerId, dir: LogDirNumber) -> String {
 }
 
 /// This broker's log directory with a name.
-pub(crate) fn find_log_dir(env: &ReplicaEnv, path: &str) -> Option<LogDirNumber> {
+pub(crate) fn find_log_dir(env: &ReplicaManagerContext, path: &str) -> Option<LogDirNumber> {
     LogDirNumber::first_n(env.config.log_dirs).find(|dir| log_dir_path(env.broker, *dir) == path)
 }
 
@@ -60,11 +60,11 @@ fn describe_logs(
 }
 
 /// Responds with the requested logs, or all.
-impl ReplicaRequestHandler for DescribeLogDirsRequest {
+impl ReplicaManagerRequest for DescribeLogDirsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         &RequestContext { token, .. }: &RequestContext,
         request: &Self,
     ) {

@@ -3,9 +3,9 @@
 //! Any replica answers, not only the leader (`Partition.activeProducerState`), because
 //! `kafka-transactions find-hanging --broker-id` asks a broker for all its partitions.
 
-use crate::api::{ReplicaRequestHandler, RequestContext};
+use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
+use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse, ProducerId};
 use kafka_protocol::protocol::StrBytes;
@@ -16,11 +16,11 @@ use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
 /// Responds with the producers in this broker's replicas.
-impl ReplicaRequestHandler for DescribeProducersRequest {
+impl ReplicaManagerRequest for DescribeProducersRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         &RequestContext { token, .. }: &RequestContext,
         request: &Self,
     ) {
@@ -56,7 +56,7 @@ impl ReplicaRequestHandler for DescribeProducersRequest {
 
 fn active_producers(
     replicas: &ReplicaManager,
-    env: &ReplicaEnv,
+    env: &ReplicaManagerContext,
     id: PartitionId,
 ) -> Result<Vec<ProducerState>, ErrorCode> {
     let replica = replicas.find_serving_replica(env, id, -1, RequiredReplicaRole::AnyReplica)?;

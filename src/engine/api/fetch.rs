@@ -9,7 +9,7 @@
 
 use crate::access::rules::Authorizer;
 use crate::api::list_offsets::is_valid_isolation_level;
-use crate::api::{ReplicaRequestHandler, RequestContext};
+use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
 use crate::mutant::Mutant;
@@ -17,7 +17,7 @@ use crate::replica::partition::Replica;
 use crate::replica::session::{
     CachedFetchPartition, FetchContext, FetchParams, FetchPartitionSet, ParkedClientFetch, PartitionChangeSubscriber,
 };
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, leader_hint, resolve_topic_id};
+use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint, resolve_topic_id};
 use kafka_protocol::messages::FetchRequest;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -31,11 +31,11 @@ use std::collections::BTreeMap;
 const IDS_FROM: i16 = 13;
 
 /// Responds to a fetch, at once or when there are enough records.
-impl ReplicaRequestHandler for FetchRequest {
+impl ReplicaManagerRequest for FetchRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         &RequestContext { token, connection, ref header, ref client, .. }: &RequestContext,
         request: &Self,
     ) {
@@ -104,7 +104,7 @@ impl ReplicaManager {
     pub(crate) fn try_complete_fetch(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         mut fetch: ParkedClientFetch,
         is_expired: bool,
     ) {
@@ -144,7 +144,7 @@ impl ReplicaManager {
     fn read_partitions(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         params: &FetchParams,
         set: &mut FetchPartitionSet,
         session_id: i32,
@@ -208,7 +208,7 @@ impl ReplicaManager {
     fn read_partition(
         &self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         params: &FetchParams,
         slot: &CachedFetchPartition,
         budget: FetchByteBudget,
@@ -255,7 +255,7 @@ struct FetchByteBudget {
 
 fn read_from_replica(
     cx: &mut Ctx,
-    env: &ReplicaEnv,
+    env: &ReplicaManagerContext,
     replica: &Replica,
     params: &FetchParams,
     slot: &CachedFetchPartition,
@@ -321,7 +321,12 @@ fn read_from_replica(
 
 /// An in-sync replica in the client's rack that has the offset, if the leader is in another rack. Of several, the one
 /// with the highest log end offset (KIP-392).
-fn preferred_read_replica(env: &ReplicaEnv, replica: &Replica, params: &FetchParams, offset: i64) -> Option<BrokerId> {
+fn preferred_read_replica(
+    env: &ReplicaManagerContext,
+    replica: &Replica,
+    params: &FetchParams,
+    offset: i64,
+) -> Option<BrokerId> {
     let rack = params.rack.as_ref().filter(|_| env.config.clients.selects_by_rack)?;
     let leader = replica.as_leader()?;
     let is_near =

@@ -110,7 +110,7 @@ impl Broker {
 mod dispatch {
     use crate::active_controller::ControllerRequestOrigin;
     use crate::api::raft_voters::VoterChangeApiRequest;
-    use crate::api::{ControllerRequestHandler, QuorumAdminRequestHandler};
+    use crate::api::{ControllerAdminRequestHandler, QuorumAdminRequestHandler};
     use crate::broker::Broker;
     use crate::controller::admin::AdminRequestOrigin;
     use crate::io::Ctx;
@@ -120,7 +120,7 @@ mod dispatch {
         cx: &mut Ctx,
         origin: ControllerRequestOrigin,
         requester: AdminRequestOrigin,
-        request: &dyn ControllerRequestHandler,
+        request: &dyn ControllerAdminRequestHandler,
     ) {
         if let Some(controller) = &mut broker.controller {
             controller.on_admin_request(cx, &mut broker.quorum, &broker.config.cluster, origin, requester, request);

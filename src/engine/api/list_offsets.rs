@@ -4,10 +4,10 @@
 //! Invariant: a new leader returns an error until its high watermark has reached its epoch, so that offsets never
 //! decrease (KIP-207). There is no tiered storage: all records are local.
 
-use crate::api::{ReplicaRequestHandler, RequestContext};
+use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
 use crate::replica::partition::Replica;
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
+use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::ListOffsetsResponse;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
@@ -34,11 +34,11 @@ struct ListedOffset {
 }
 
 /// Responds with the requested offsets.
-impl ReplicaRequestHandler for ListOffsetsRequest {
+impl ReplicaManagerRequest for ListOffsetsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
@@ -111,7 +111,7 @@ fn min_version_for(timestamp: i64) -> Option<i16> {
 fn list_offset(
     replicas: &ReplicaManager,
     cx: &mut Ctx,
-    env: &ReplicaEnv,
+    env: &ReplicaManagerContext,
     id: PartitionId,
     requested: &ListOffsetsPartition,
     request: &ListOffsetsRequest,

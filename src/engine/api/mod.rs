@@ -64,14 +64,14 @@ pub mod write_txn_markers;
 
 use crate::broker::Broker;
 use crate::config::ClusterConfig;
-use crate::controller::admin_context::ControllerRequestContext;
+use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::image::MetadataImage;
 use crate::controller::secrets;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::io::Ctx;
 use crate::quorum::Quorum;
-use crate::replica::{ReplicaEnv, ReplicaManager};
+use crate::replica::{ReplicaManager, ReplicaManagerContext};
 use crate::rpc::RpcTracker;
 use crate::share::leader::SharePartitionManager;
 use crate::txn::TransactionCoordinators;
@@ -100,17 +100,23 @@ pub(crate) trait MetadataBackedRequestHandler {
 }
 
 /// A request that the replicas on a broker handle, at once or later.
-pub(crate) trait ReplicaRequestHandler {
-    fn handle(replicas: &mut ReplicaManager, cx: &mut Ctx, env: &ReplicaEnv, caller: &RequestContext, request: &Self);
+pub(crate) trait ReplicaManagerRequest {
+    fn handle(
+        replicas: &mut ReplicaManager,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        caller: &RequestContext,
+        request: &Self,
+    );
 }
 
 impl ReplicaManager {
     /// Handles a client's request about replicas.
-    pub(crate) fn handle_request<R: ReplicaRequestHandler>(
+    pub(crate) fn handle_request<R: ReplicaManagerRequest>(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         caller: &RequestContext,
         request: &R,
     ) {
@@ -164,13 +170,13 @@ pub(crate) trait ToErrorResponse {
 }
 
 /// An admin request that the active controller decides.
-pub(crate) trait ControllerRequestHandler: ToErrorResponse {
+pub(crate) trait ControllerAdminRequestHandler: ToErrorResponse {
     /// The checks of the receiving broker before it forwards the request.
     fn validate_on_broker(&self, _view: &BrokerMetadataContext, _caller: &RequestContext) -> Option<Response> {
         None
     }
     /// Decides the request. The response waits until the records are committed.
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response;
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response;
 }
 
 /// An admin request that the leader of the metadata quorum handles at once.
@@ -181,8 +187,8 @@ pub(crate) trait QuorumAdminRequestHandler: ToErrorResponse {
 /// One function for each part in the API table.
 mod dispatch {
     use super::{
-        BrokerWideRequestHandler, ControllerRequestHandler, GroupRequestHandler, MetadataBackedRequestHandler,
-        QuorumAdminRequestHandler, ReplicaRequestHandler, RequestContext, SharePartitionRequestHandler,
+        BrokerWideRequestHandler, ControllerAdminRequestHandler, GroupRequestHandler, MetadataBackedRequestHandler,
+        QuorumAdminRequestHandler, ReplicaManagerRequest, RequestContext, SharePartitionRequestHandler,
         TxnCoordinatorRequestHandler,
     };
     use crate::api::raft_voters::VoterChangeApiRequest;
@@ -200,7 +206,7 @@ mod dispatch {
         cx.respond(caller.token, response);
     }
 
-    pub fn replicas<R: ReplicaRequestHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn replicas<R: ReplicaManagerRequest>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
         broker.with_replica_manager(cx, |replicas, cx, rpc, env| {
             replicas.handle_request(cx, rpc, env, &caller, &request)
         });
@@ -233,7 +239,7 @@ mod dispatch {
         R::handle(broker, cx, caller, request);
     }
 
-    pub fn controller<R: ControllerRequestHandler + Into<AdminRequest>>(
+    pub fn controller<R: ControllerAdminRequestHandler + Into<AdminRequest>>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,

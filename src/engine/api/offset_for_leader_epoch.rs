@@ -1,9 +1,9 @@
 //! OffsetForLeaderEpoch (key 23, versions 2 to 4): the end offset of a leader epoch (KIP-101, KIP-279, KIP-320), for
 //! consumers that check whether their records were truncated. Followers get it with their fetches (KIP-595).
 
-use crate::api::{ReplicaRequestHandler, RequestContext};
+use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
+use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
@@ -12,11 +12,11 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{EpochEnd, PartitionId};
 
 /// Responds with the largest epoch that is not above the requested one, and its end offset.
-impl ReplicaRequestHandler for OffsetForLeaderEpochRequest {
+impl ReplicaManagerRequest for OffsetForLeaderEpochRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         &RequestContext { token, .. }: &RequestContext,
         request: &Self,
     ) {
@@ -48,7 +48,7 @@ impl ReplicaRequestHandler for OffsetForLeaderEpochRequest {
 
 fn end_offset_for_epoch(
     replicas: &ReplicaManager,
-    env: &ReplicaEnv,
+    env: &ReplicaManagerContext,
     id: PartitionId,
     requested: &OffsetForLeaderPartition,
 ) -> Result<EpochEnd, ErrorCode> {

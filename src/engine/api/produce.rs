@@ -19,7 +19,7 @@ use crate::replica::purgatory::{
     DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, set_partition_error,
 };
 use crate::replica::verification::TxnVerificationResults;
-use crate::replica::{ReplicaEnv, ReplicaManager, resolve_topic_id};
+use crate::replica::{ReplicaManager, ReplicaManagerContext, resolve_topic_id};
 use crate::txn::verification::{DeferredTxnRequest, TransactionalWriteRequest};
 use kafka_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
@@ -58,7 +58,7 @@ pub(crate) fn append_verified_records(
 pub(crate) fn append_records(
     replicas: &mut ReplicaManager,
     cx: &mut Ctx,
-    env: &ReplicaEnv,
+    env: &ReplicaManagerContext,
     &RequestContext { token, connection, ref header, .. }: &RequestContext,
     request: ProduceRequest,
     verified: &TxnVerificationResults,
@@ -125,7 +125,7 @@ fn add_topic_response(pending: &mut DelayedOperationResponse, topic: TopicProduc
 fn add_partition_result(
     pending: &mut DelayedOperationResponse,
     at: (usize, usize),
-    env: &ReplicaEnv,
+    env: &ReplicaManagerContext,
     id: PartitionId,
     acks: i16,
     outcome: Result<ProduceAppendResult, ProduceAppendError>,

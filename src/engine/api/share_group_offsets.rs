@@ -11,7 +11,7 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::io::Ctx;
 use crate::share::state_client::{
-    DescribeShareOffsetsGroup, MultiShareStateOp, ShareStateExchange, ShareStateOperationPurpose,
+    DescribeShareOffsetsGroup, ShareStateExchange, ShareStateOperationPurpose, ShareStateRequestBatch,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{
@@ -54,7 +54,7 @@ impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
             }));
         }
         let kind = ShareStateOperationPurpose::Describe { token: caller.token, version: caller.header.version, groups };
-        broker.begin_share_operation(cx, MultiShareStateOp { kind, requests });
+        broker.begin_share_operation(cx, ShareStateRequestBatch { kind, requests });
     }
 }
 

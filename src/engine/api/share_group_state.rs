@@ -5,7 +5,7 @@
 use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::Ctx;
-use crate::share::state_client::{MultiShareStateOp, ShareStateExchange, ShareStateOperationPurpose};
+use crate::share::state_client::{ShareStateExchange, ShareStateOperationPurpose, ShareStateRequestBatch};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
@@ -48,7 +48,7 @@ macro_rules! define_state_apis {
         impl BrokerWideRequestHandler for m::$request {
             fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
                 let kind = ShareStateOperationPurpose::State { token: caller.token, api: Self::API };
-                broker.begin_share_operation(cx, MultiShareStateOp { kind, requests: request.partition_requests() });
+                broker.begin_share_operation(cx, ShareStateRequestBatch { kind, requests: request.partition_requests() });
             }
         })*
     };

@@ -2,8 +2,8 @@
 //! the same error (Kafka's `getErrorResponse`), for requests that found no controller in time.
 
 use crate::access::login::ANONYMOUS;
-use crate::api::{ControllerRequestHandler, ToErrorResponse};
-use crate::controller::admin_context::ControllerRequestContext;
+use crate::api::{ControllerAdminRequestHandler, ToErrorResponse};
+use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::{alter_configs, brokers, elections, features, reassign, topics};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
@@ -39,8 +39,8 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
     Some(StrBytes::from_static_str(error.name()))
 }
 
-impl ControllerRequestHandler for m::CreateTopicsRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for m::CreateTopicsRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         Response::CreateTopics(topics::create_topics(context, self))
     }
 }
@@ -58,8 +58,8 @@ impl ToErrorResponse for m::CreateTopicsRequest {
     }
 }
 
-impl ControllerRequestHandler for m::DeleteTopicsRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for m::DeleteTopicsRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         Response::DeleteTopics(topics::delete_topics(context, self))
     }
 }
@@ -76,8 +76,8 @@ impl ToErrorResponse for m::DeleteTopicsRequest {
     }
 }
 
-impl ControllerRequestHandler for m::CreatePartitionsRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for m::CreatePartitionsRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         Response::CreatePartitions(topics::create_partitions(context, self))
     }
 }
@@ -95,8 +95,8 @@ impl ToErrorResponse for m::CreatePartitionsRequest {
     }
 }
 
-impl ControllerRequestHandler for m::AlterConfigsRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for m::AlterConfigsRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         Response::AlterConfigs(alter_configs::alter_legacy(context.draft, self))
     }
 }
@@ -115,8 +115,8 @@ impl ToErrorResponse for m::AlterConfigsRequest {
     }
 }
 
-impl ControllerRequestHandler for m::IncrementalAlterConfigsRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for m::IncrementalAlterConfigsRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         Response::IncrementalAlterConfigs(alter_configs::alter_incremental(context.draft, self))
     }
 }
@@ -135,8 +135,8 @@ impl ToErrorResponse for m::IncrementalAlterConfigsRequest {
     }
 }
 
-impl ControllerRequestHandler for m::ElectLeadersRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for m::ElectLeadersRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         Response::ElectLeaders(elections::elect_leaders(context.draft, context.version, self))
     }
 }
@@ -183,26 +183,26 @@ impl_top_level_error! {
     RemoveRaftVoterRequest => RemoveRaftVoter, RemoveRaftVoterResponse;
 }
 
-impl ControllerRequestHandler for m::AlterPartitionReassignmentsRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for m::AlterPartitionReassignmentsRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         Response::AlterPartitionReassignments(reassign::alter_reassignments(context.draft, context.version, self))
     }
 }
 
-impl ControllerRequestHandler for m::ListPartitionReassignmentsRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for m::ListPartitionReassignmentsRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         Response::ListPartitionReassignments(reassign::list_reassignments(context.draft.image, self))
     }
 }
 
-impl ControllerRequestHandler for m::UnregisterBrokerRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for m::UnregisterBrokerRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         Response::UnregisterBroker(brokers::unregister_broker(context.sessions, context.draft, self))
     }
 }
 
-impl ControllerRequestHandler for m::UpdateFeaturesRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for m::UpdateFeaturesRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         Response::UpdateFeatures(features::update_features(context.draft, context.version, self))
     }
 }

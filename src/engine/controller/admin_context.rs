@@ -6,7 +6,7 @@ use crate::prng::Prng;
 use crate::quota::mutations::PartitionMutationBudget;
 
 /// What the controller uses to decide a client's request.
-pub(crate) struct ControllerRequestContext<'a, 'i> {
+pub(crate) struct ControllerAdminDecisionContext<'a, 'i> {
     /// The decision in progress.
     pub(super) draft: &'a mut ControllerDecisionBuilder<'i>,
     /// Which brokers are alive.

@@ -9,7 +9,7 @@ use kafkarium_protocol::peer::{
 
 /// One of the requests among brokers that only the active controller decides.
 #[derive(Debug, Clone, PartialEq)]
-pub enum ControllerRequest {
+pub enum BrokerToControllerRequest {
     /// A broker has started.
     Register(RegisterBrokerRequest),
     /// It is alive.
@@ -20,36 +20,36 @@ pub enum ControllerRequest {
     AllocateProducerIds(AllocateProducerIdsRequest),
 }
 
-impl ControllerRequest {
+impl BrokerToControllerRequest {
     /// The response with only this error.
     pub fn error_response(&self, error: ErrorCode) -> PeerResponse {
         match self {
-            ControllerRequest::Register(_) => {
+            BrokerToControllerRequest::Register(_) => {
                 PeerResponse::RegisterBroker(RegisterBrokerResponse { error, broker_epoch: -1 })
             }
-            ControllerRequest::Heartbeat(_) => PeerResponse::BrokerHeartbeat(BrokerHeartbeatResponse {
+            BrokerToControllerRequest::Heartbeat(_) => PeerResponse::BrokerHeartbeat(BrokerHeartbeatResponse {
                 error,
                 is_caught_up: false,
                 is_fenced: true,
                 should_shut_down: false,
             }),
-            ControllerRequest::AlterPartition(_) => {
+            BrokerToControllerRequest::AlterPartition(_) => {
                 PeerResponse::AlterPartition(AlterPartitionResponse { error, partitions: Vec::new() })
             }
-            ControllerRequest::AllocateProducerIds(_) => {
+            BrokerToControllerRequest::AllocateProducerIds(_) => {
                 PeerResponse::AllocateProducerIds(AllocateProducerIdsResponse { error, first: -1, length: 0 })
             }
         }
     }
 }
 
-impl From<ControllerRequest> for PeerRequest {
-    fn from(request: ControllerRequest) -> PeerRequest {
+impl From<BrokerToControllerRequest> for PeerRequest {
+    fn from(request: BrokerToControllerRequest) -> PeerRequest {
         match request {
-            ControllerRequest::Register(request) => PeerRequest::RegisterBroker(request),
-            ControllerRequest::Heartbeat(request) => PeerRequest::BrokerHeartbeat(request),
-            ControllerRequest::AlterPartition(request) => PeerRequest::AlterPartition(request),
-            ControllerRequest::AllocateProducerIds(request) => PeerRequest::AllocateProducerIds(request),
+            BrokerToControllerRequest::Register(request) => PeerRequest::RegisterBroker(request),
+            BrokerToControllerRequest::Heartbeat(request) => PeerRequest::BrokerHeartbeat(request),
+            BrokerToControllerRequest::AlterPartition(request) => PeerRequest::AlterPartition(request),
+            BrokerToControllerRequest::AllocateProducerIds(request) => PeerRequest::AllocateProducerIds(request),
         }
     }
 }

@@ -68,7 +68,7 @@ pub enum ConfigValidator {
 
 /// A broker configuration that a topic configuration falls back on, and the factor between their units.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ConfigSynonym {
+pub struct BrokerConfigFallback {
     /// The broker's configuration.
     pub name: &'static str,
     /// 3,600,000 for `log.retention.hours` and `retention.ms`.
@@ -91,6 +91,6 @@ pub struct ConfigDef {
     /// Which values are allowed.
     pub validator: ConfigValidator,
     /// For topics and groups: the configurations that they fall back on. The first that is set applies.
-    pub synonyms: &'static [ConfigSynonym],
+    pub synonyms: &'static [BrokerConfigFallback],
     pub doc: &'static str,
 }

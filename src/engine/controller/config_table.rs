@@ -13,19 +13,19 @@
 //! you can watch retention.
 
 use crate::controller::config_def::{
-    ConfigDef, ConfigScope, ConfigSynonym, ConfigType, ConfigUpdateMode, ConfigValidator,
+    BrokerConfigFallback, ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator,
 };
 use crate::controller::config_ignored::IGNORED_CONFIGS;
 use ConfigType::{Boolean, Double, Int, List, Long, Password, Short};
 use ConfigUpdateMode::{ClusterWide, PerBroker, ReadOnly};
 use ConfigValidator::{Any, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas};
 
-const fn define_synonym(name: &'static str) -> ConfigSynonym {
-    ConfigSynonym { name, factor: 1 }
+const fn define_synonym(name: &'static str) -> BrokerConfigFallback {
+    BrokerConfigFallback { name, factor: 1 }
 }
 
-const fn define_scaled_synonym(name: &'static str, factor: i64) -> ConfigSynonym {
-    ConfigSynonym { name, factor }
+const fn define_scaled_synonym(name: &'static str, factor: i64) -> BrokerConfigFallback {
+    BrokerConfigFallback { name, factor }
 }
 
 const fn define_topic_config(
@@ -33,7 +33,7 @@ const fn define_topic_config(
     kind: ConfigType,
     default: &'static str,
     validator: ConfigValidator,
-    synonyms: &'static [ConfigSynonym],
+    synonyms: &'static [BrokerConfigFallback],
     doc: &'static str,
 ) -> ConfigDef {
     let default = Some(default);
@@ -54,7 +54,7 @@ const fn define_broker_config(
 const fn define_group_config(
     name: &'static str,
     default: &'static str,
-    synonyms: &'static [ConfigSynonym],
+    synonyms: &'static [BrokerConfigFallback],
     doc: &'static str,
 ) -> ConfigDef {
     let (kind, default) = (Int, Some(default));
@@ -74,7 +74,7 @@ const fn define_group_config(
 const fn define_assignment_interval_config(
     name: &'static str,
     default: &'static str,
-    synonyms: &'static [ConfigSynonym],
+    synonyms: &'static [BrokerConfigFallback],
 ) -> ConfigDef {
     let doc = "How long Kafka gathers changes before it assigns; without effect here: kafkarium assigns at once.";
     ConfigDef { validator: AtLeast(0), ..define_group_config(name, default, synonyms, doc) }

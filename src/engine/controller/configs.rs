@@ -7,7 +7,7 @@
 //! Not here: which changes are allowed (`alter_configs`), and responses (`config_entries`).
 
 use crate::config::{ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig};
-use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigSynonym};
+use crate::controller::config_def::{BrokerConfigFallback, ConfigDef, ConfigScope};
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
 use crate::controller::{config_table, static_config};
@@ -92,7 +92,7 @@ pub(super) fn resolve_layers(
         let source = if def.scope == ConfigScope::Group { ConfigSource::Group } else { ConfigSource::Topic };
         found.push(ConfigLayerValue { name: def.name, value, source, factor: 1 });
     }
-    let itself = [ConfigSynonym { name: def.name, factor: 1 }];
+    let itself = [BrokerConfigFallback { name: def.name, factor: 1 }];
     let synonyms = if def.scope == ConfigScope::Broker { &itself[..] } else { def.synonyms };
     let dynamic_of = |resource: &ConfigResource, name: &str| dynamic.get(resource)?.get(name).cloned();
     let mut layer = |source, value_of: &dyn Fn(&str) -> Option<String>| {

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// The event that requires a change of many partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum IsrSweepCause {
+pub(super) enum BulkPartitionChangeCause {
     /// The broker is fenced, stops or leaves: it keeps its place among the eligible replicas, because it keeps its records.
     BrokerLeft(BrokerId),
     /// The sessions of these brokers expired at the same time. They leave one by one, the leader last. If they are the complete ISR, no other replica leads
@@ -43,7 +43,7 @@ pub(super) enum IsrSweepCause {
 /// A change of many partitions that is spread over several steps, with the position at which it continues.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct LeaderAndIsrSweep {
-    pub(super) cause: IsrSweepCause,
+    pub(super) cause: BulkPartitionChangeCause,
     /// The brokers are fenced at its end.
     pub(super) fences_brokers: bool,
     /// The partition to continue with.

@@ -1,13 +1,13 @@
 //! A controller for tests: its records are applied at once, as if a quorum of one broker had committed them.
 
-use crate::api::ControllerRequestHandler;
+use crate::api::ControllerAdminRequestHandler;
 use crate::config::{ClusterConfig, Timing};
 use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
 use crate::controller::record::{MetadataRecord, PartitionState, decode, encode};
 use crate::controller::{
-    Controller, ControllerDecision, ControllerDecisionContext, ControllerDecisionResponse, ControllerRequest,
+    BrokerToControllerRequest, Controller, ControllerDecision, ControllerDecisionContext, ControllerDecisionResponse,
 };
 use crate::prng::Prng;
 use crate::time::Instant;
@@ -142,13 +142,13 @@ impl ControllerHarness {
         image
     }
 
-    pub fn send_broker_request(&mut self, request: &ControllerRequest) -> PeerResponse {
+    pub fn send_broker_request(&mut self, request: &BrokerToControllerRequest) -> PeerResponse {
         self.run_decision(|controller, env| controller.handle_broker_request(env, request));
         let reply = self.last_decision.reply.clone().expect("a request is answered");
         reply.into_peer_response().expect("a broker is answered")
     }
 
-    pub fn send_admin_request(&mut self, api: ApiKey, request: &dyn ControllerRequestHandler) -> Response {
+    pub fn send_admin_request(&mut self, api: ApiKey, request: &dyn ControllerAdminRequestHandler) -> Response {
         let header =
             RequestHeader { api, version: api.max_version(), correlation_id: 1, client_id: None, client_host: None };
         self.send_admin_with_header(&header, request)
@@ -157,7 +157,7 @@ impl ControllerHarness {
     pub fn send_admin_with_header(
         &mut self,
         header: &RequestHeader,
-        request: &dyn ControllerRequestHandler,
+        request: &dyn ControllerAdminRequestHandler,
     ) -> Response {
         let principal = self.principal.clone();
         let user = principal.trim_start_matches("User:");
@@ -218,7 +218,7 @@ impl ControllerHarness {
             is_controller: true,
             damage,
         };
-        match self.send_broker_request(&ControllerRequest::Register(request)) {
+        match self.send_broker_request(&BrokerToControllerRequest::Register(request)) {
             PeerResponse::RegisterBroker(response) => response,
             other => panic!("a registration is answered, not {other:?}"),
         }
@@ -263,7 +263,7 @@ impl ControllerHarness {
             want_shut_down,
             damaged,
         };
-        match self.send_broker_request(&ControllerRequest::Heartbeat(request)) {
+        match self.send_broker_request(&BrokerToControllerRequest::Heartbeat(request)) {
             PeerResponse::BrokerHeartbeat(response) => response,
             other => panic!("a heartbeat is answered, not {other:?}"),
         }
@@ -347,7 +347,7 @@ impl ControllerHarness {
     pub fn alter_partition(&mut self, from: i32, item: AlterPartitionItem) -> AlterPartitionResult {
         let broker_epoch = self.broker_epoch_of(from);
         let request = AlterPartitionRequest { broker: BrokerId(from), broker_epoch, partitions: vec![item] };
-        match self.send_broker_request(&ControllerRequest::AlterPartition(request)) {
+        match self.send_broker_request(&BrokerToControllerRequest::AlterPartition(request)) {
             PeerResponse::AlterPartition(mut response) if response.error.is_none() => response.partitions.remove(0),
             other => panic!("AlterPartition is answered, not {other:?}"),
         }

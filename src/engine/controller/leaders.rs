@@ -4,14 +4,14 @@
 //! This can concern thousands of partitions, and heartbeats must not wait. So each step changes a part of them, and the
 //! rest is a [`LeaderAndIsrSweep`].
 //!
-//! Invariants: after a sweep with any cause except [`IsrSweepCause::BrokerUnfenced`] and [`IsrSweepCause::Leaderless`] the brokers lead
+//! Invariants: after a sweep with any cause except [`BulkPartitionChangeCause::BrokerUnfenced`] and [`BulkPartitionChangeCause::Leaderless`] the brokers lead
 //! nothing and are in no ISR (without ELR they stay in an ISR that would be empty). A broker is fenced when it has left
 //! the last ISR, and counts as absent from the start. The next controller repeats an unfinished sweep, with the same
-//! cause or as [`IsrSweepCause::Leaderless`].
+//! cause or as [`BulkPartitionChangeCause::Leaderless`].
 //!
 //! Not here: elections on request ([`super::elections`]).
 
-use crate::controller::decision_builder::{ControllerDecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
+use crate::controller::decision_builder::{BulkPartitionChangeCause, ControllerDecisionBuilder, LeaderAndIsrSweep};
 use crate::controller::partition_change::{LeaderElectionType, PartitionElectionRules};
 use crate::controller::record::{MetadataRecord, PartitionState};
 use crate::mutant::Mutant;
@@ -19,22 +19,22 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 impl LeaderAndIsrSweep {
     /// A sweep from the first partition on.
-    pub fn new(cause: IsrSweepCause) -> LeaderAndIsrSweep {
+    pub fn new(cause: BulkPartitionChangeCause) -> LeaderAndIsrSweep {
         LeaderAndIsrSweep { cause, fences_brokers: false, resume_at: None }
     }
 
     /// The same, for brokers that are fenced at its end.
-    pub fn with_fencing(cause: IsrSweepCause) -> LeaderAndIsrSweep {
+    pub fn with_fencing(cause: BulkPartitionChangeCause) -> LeaderAndIsrSweep {
         LeaderAndIsrSweep { fences_brokers: true, ..LeaderAndIsrSweep::new(cause) }
     }
 
     pub fn brokers(&self) -> &[BrokerId] {
         match &self.cause {
-            IsrSweepCause::BrokerLeft(broker)
-            | IsrSweepCause::UncleanRestart { broker, .. }
-            | IsrSweepCause::BrokerUnfenced(broker) => std::slice::from_ref(broker),
-            IsrSweepCause::SessionsExpired { brokers, .. } => brokers,
-            IsrSweepCause::Leaderless | IsrSweepCause::UncleanElection => &[],
+            BulkPartitionChangeCause::BrokerLeft(broker)
+            | BulkPartitionChangeCause::UncleanRestart { broker, .. }
+            | BulkPartitionChangeCause::BrokerUnfenced(broker) => std::slice::from_ref(broker),
+            BulkPartitionChangeCause::SessionsExpired { brokers, .. } => brokers,
+            BulkPartitionChangeCause::Leaderless | BulkPartitionChangeCause::UncleanElection => &[],
         }
     }
 
@@ -45,7 +45,7 @@ impl LeaderAndIsrSweep {
 
     /// The brokers that count as absent until it is complete.
     pub fn leaving_brokers(&self) -> &[BrokerId] {
-        if matches!(self.cause, IsrSweepCause::BrokerUnfenced(_)) { &[] } else { self.brokers() }
+        if matches!(self.cause, BulkPartitionChangeCause::BrokerUnfenced(_)) { &[] } else { self.brokers() }
     }
 
     /// Changes the next batch of partitions. Returns whether that was the last one; if not, a later step continues.
@@ -71,7 +71,7 @@ impl LeaderAndIsrSweep {
     }
 
     fn advance_one_batch(&mut self, draft: &mut ControllerDecisionBuilder) -> bool {
-        let is_unfenced = matches!(self.cause, IsrSweepCause::BrokerUnfenced(_));
+        let is_unfenced = matches!(self.cause, BulkPartitionChangeCause::BrokerUnfenced(_));
         // A broker that was back when the sweep began may have left since.
         for broker in self.brokers().iter().filter(|_| !is_unfenced || self.resume_at.is_none()) {
             draft.set_broker_active(*broker, is_unfenced);
@@ -82,27 +82,27 @@ impl LeaderAndIsrSweep {
 
     fn change_partitions(&self, draft: &mut ControllerDecisionBuilder) -> Option<PartitionId> {
         match &self.cause {
-            IsrSweepCause::BrokerLeft(broker) => draft.change_partition_batch(
+            BulkPartitionChangeCause::BrokerLeft(broker) => draft.change_partition_batch(
                 self.resume_at,
                 |partition| partition.isr.contains(broker),
                 |draft, id, rules| {
                     draft.change_partition(id, rules, |change| change.isr.retain(|member| member != broker));
                 },
             ),
-            IsrSweepCause::SessionsExpired { brokers, unclean } => draft.change_partition_batch(
+            BulkPartitionChangeCause::SessionsExpired { brokers, unclean } => draft.change_partition_batch(
                 self.resume_at,
                 |partition| brokers.iter().any(|broker| partition.isr.contains(broker)),
                 |draft, id, rules| remove_expired_from_isr(draft, id, rules, brokers, unclean),
             ),
-            IsrSweepCause::UncleanRestart { broker, is_wiped } => {
+            BulkPartitionChangeCause::UncleanRestart { broker, is_wiped } => {
                 remove_unclean_broker_replicas(draft, self.resume_at, *broker, *is_wiped)
             }
-            IsrSweepCause::BrokerUnfenced(broker) => draft.change_partition_batch(
+            BulkPartitionChangeCause::BrokerUnfenced(broker) => draft.change_partition_batch(
                 self.resume_at,
                 |partition| partition.leader.is_none() && partition.replicas.contains(broker),
                 |draft, id, rules| _ = draft.change_partition(id, rules, |_| ()),
             ),
-            IsrSweepCause::Leaderless => draft.change_partition_batch(
+            BulkPartitionChangeCause::Leaderless => draft.change_partition_batch(
                 self.resume_at,
                 |partition| partition.leader.is_none(),
                 |draft, id, rules| {
@@ -110,7 +110,7 @@ impl LeaderAndIsrSweep {
                 },
             ),
             // A change starts with the election that the topic's rules allow.
-            IsrSweepCause::UncleanElection => draft.change_partition_batch(
+            BulkPartitionChangeCause::UncleanElection => draft.change_partition_batch(
                 self.resume_at,
                 |partition| partition.leader.is_none(),
                 |draft, id, rules| _ = draft.change_partition(id, rules, |_| ()),

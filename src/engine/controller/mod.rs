@@ -43,13 +43,13 @@ mod harness;
 #[cfg(test)]
 mod model_tests;
 
-use crate::api::ControllerRequestHandler;
+use crate::api::ControllerAdminRequestHandler;
 use crate::config::ClusterConfig;
 use crate::controller::admin::AdminRequestOrigin;
-use crate::controller::admin_context::ControllerRequestContext;
-pub(crate) use crate::controller::broker_request::ControllerRequest;
+use crate::controller::admin_context::ControllerAdminDecisionContext;
+pub(crate) use crate::controller::broker_request::BrokerToControllerRequest;
 use crate::controller::brokers::BrokerHeartbeatSessions;
-use crate::controller::decision_builder::{ControllerDecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
+use crate::controller::decision_builder::{BulkPartitionChangeCause, ControllerDecisionBuilder, LeaderAndIsrSweep};
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::record::{ConfigResource, MetadataRecord};
 use crate::io::Wake;
@@ -144,7 +144,7 @@ impl Controller {
         let next_balance = next_leader_balance_at(env);
         let next_unclean_election = env.now.plus_millis(elections::unclean_election_interval_ms(env.config));
         // The previous controller may have ended in the middle of one.
-        let sweeps = VecDeque::from([LeaderAndIsrSweep::new(IsrSweepCause::Leaderless)]);
+        let sweeps = VecDeque::from([LeaderAndIsrSweep::new(BulkPartitionChangeCause::Leaderless)]);
         let next_sweep_at = env.now.just_after();
         let next_token_check = env.now.plus_millis(env.config.clients.tokens.expiry_check_interval_ms);
         let mutation_quotas = ControllerMutationQuotas::default();
@@ -175,30 +175,28 @@ impl Controller {
     pub(crate) fn handle_broker_request(
         &mut self,
         env: &mut ControllerDecisionContext,
-        request: &ControllerRequest,
+        request: &BrokerToControllerRequest,
     ) -> ControllerDecision {
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
-        let is_heartbeat = matches!(request, ControllerRequest::Heartbeat(_));
-        let response = match request {
-            ControllerRequest::Register(request) => PeerResponse::RegisterBroker(brokers::register_broker(
-                &mut self.broker_sessions,
-                &mut draft,
-                env.now,
-                request,
-            )),
-            ControllerRequest::Heartbeat(request) => PeerResponse::BrokerHeartbeat(brokers::handle_heartbeat(
-                &mut self.broker_sessions,
-                &mut draft,
-                env.now,
-                request,
-            )),
-            ControllerRequest::AlterPartition(request) => {
-                PeerResponse::AlterPartition(isr::alter_partitions(&mut draft, request))
-            }
-            ControllerRequest::AllocateProducerIds(request) => {
-                PeerResponse::AllocateProducerIds(producer_ids::allocate(&mut draft, request))
-            }
-        };
+        let is_heartbeat = matches!(request, BrokerToControllerRequest::Heartbeat(_));
+        let response =
+            match request {
+                BrokerToControllerRequest::Register(request) => PeerResponse::RegisterBroker(brokers::register_broker(
+                    &mut self.broker_sessions,
+                    &mut draft,
+                    env.now,
+                    request,
+                )),
+                BrokerToControllerRequest::Heartbeat(request) => PeerResponse::BrokerHeartbeat(
+                    brokers::handle_heartbeat(&mut self.broker_sessions, &mut draft, env.now, request),
+                ),
+                BrokerToControllerRequest::AlterPartition(request) => {
+                    PeerResponse::AlterPartition(isr::alter_partitions(&mut draft, request))
+                }
+                BrokerToControllerRequest::AllocateProducerIds(request) => {
+                    PeerResponse::AllocateProducerIds(producer_ids::allocate(&mut draft, request))
+                }
+            };
         let finished = draft.finish(Some(ControllerDecisionResponse::Peer(response)));
         let mut decision = self.queue_leader_isr_sweeps(env.now, finished);
         decision.responds_at_once = is_heartbeat && decision.records.is_empty();
@@ -223,7 +221,7 @@ impl Controller {
         &mut self,
         env: &mut ControllerDecisionContext,
         requester: AdminRequestOrigin,
-        request: &dyn ControllerRequestHandler,
+        request: &dyn ControllerAdminRequestHandler,
     ) -> ControllerDecision {
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let sessions = &mut self.broker_sessions;
@@ -235,7 +233,7 @@ impl Controller {
             env.now,
         );
         let AdminRequestOrigin { version, principal, .. } = requester;
-        let mut context = ControllerRequestContext {
+        let mut context = ControllerAdminDecisionContext {
             draft: &mut draft,
             sessions,
             rng: env.rng,
@@ -285,7 +283,7 @@ impl Controller {
             self.next_balance = if is_done { next_leader_balance_at(env) } else { Some(env.now) };
         }
         if self.next_unclean_election <= env.now {
-            LeaderAndIsrSweep::new(IsrSweepCause::UncleanElection).run_batch(&mut draft);
+            LeaderAndIsrSweep::new(BulkPartitionChangeCause::UncleanElection).run_batch(&mut draft);
             self.next_unclean_election = env.now.plus_millis(elections::unclean_election_interval_ms(env.config));
         }
         if self.has_delegation_tokens() && self.next_token_check <= env.now {

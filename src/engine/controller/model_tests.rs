@@ -1,7 +1,7 @@
 //! Tests random histories of a cluster after every single record: LeaderInIsr, ValidIsrAndElr, no fenced broker in an
 //! ISR, rising epochs, and a replay with the same image.
 
-use crate::api::ControllerRequestHandler;
+use crate::api::ControllerAdminRequestHandler;
 use crate::controller::configs;
 use crate::controller::harness::{ControllerHarness, directory_id};
 use crate::controller::image::{MetadataDelta, MetadataImage};
@@ -185,7 +185,7 @@ impl ControllerModel {
     }
 
     fn admin(&mut self, step: &ModelStep) {
-        let (api, request): (ApiKey, Box<dyn ControllerRequestHandler>) = match step {
+        let (api, request): (ApiKey, Box<dyn ControllerAdminRequestHandler>) = match step {
             ModelStep::CreateTopic { name, partitions, factor } => {
                 let topic = CreatableTopic::default()
                     .with_name(topic_name(*name))

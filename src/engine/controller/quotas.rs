@@ -4,8 +4,8 @@
 //!
 //! Deviation: an address has to be literal. Kafka resolves host names.
 
-use crate::api::{ControllerRequestHandler, ToErrorResponse};
-use crate::controller::admin_context::ControllerRequestContext;
+use crate::api::{ControllerAdminRequestHandler, ToErrorResponse};
+use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::alter_configs::ApiError;
 use crate::controller::record::MetadataRecord;
 use crate::quota::image::QuotaImage;
@@ -27,8 +27,8 @@ impl ToErrorResponse for AlterClientQuotasRequest {
     }
 }
 
-impl ControllerRequestHandler for AlterClientQuotasRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for AlterClientQuotasRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         let mut seen = BTreeSet::new();
         let mut records = Vec::new();
         let response = alter_quotas_response(self.entries.iter().map(|entry| {

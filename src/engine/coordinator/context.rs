@@ -4,14 +4,14 @@ use crate::broker::Broker;
 use crate::group::GroupCoordinators;
 use crate::io::{Ctx, Wake};
 use crate::producer_ids::ProducerIdManager;
-use crate::replica::{ReplicaEnv, ReplicaManager};
+use crate::replica::{ReplicaManager, ReplicaManagerContext};
 use crate::txn::TransactionCoordinators;
 
 /// What a coordinator can use in one step.
 pub struct CoordinatorContext<'a> {
     pub(crate) replicas: &'a mut ReplicaManager,
     /// The broker's metadata and configuration.
-    pub(crate) env: &'a ReplicaEnv<'a>,
+    pub(crate) env: &'a ReplicaManagerContext<'a>,
     /// The source of producer ids.
     pub(crate) producer_ids: &'a mut ProducerIdManager,
 }

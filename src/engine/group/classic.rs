@@ -11,7 +11,7 @@
 
 use crate::group::member::{ClassicGroupMember, JoinGroupParams};
 use crate::group::outcome::ClassicGroupEnv;
-use crate::group::record::{ClassicGroupMetadata, GenerationMember, GroupRecord};
+use crate::group::record::{ClassicGroupMemberRecord, ClassicGroupMetadata, GroupRecord};
 use crate::time::Instant;
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
@@ -231,7 +231,7 @@ impl ClassicGroup {
     pub fn to_record(&self, assignment: &BTreeMap<Arc<str>, Bytes>) -> GroupRecord {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let clamp = |milliseconds: u64| i32::try_from(milliseconds).unwrap_or(i32::MAX);
-        let member = |member: &ClassicGroupMember| GenerationMember {
+        let member = |member: &ClassicGroupMember| ClassicGroupMemberRecord {
             member: Arc::clone(&member.id),
             instance: member.instance.clone(),
             client_id: Arc::clone(&member.client_id),
@@ -485,7 +485,7 @@ fn decode_subscription_topics(mut subscription: &[u8]) -> Option<Vec<String>> {
     Some(topics)
 }
 
-fn member_from_metadata(member: &GenerationMember, protocol: &Arc<str>) -> ClassicGroupMember {
+fn member_from_metadata(member: &ClassicGroupMemberRecord, protocol: &Arc<str>) -> ClassicGroupMember {
     ClassicGroupMember {
         id: Arc::clone(&member.member),
         instance: member.instance.clone(),

@@ -6,7 +6,7 @@ use crate::coordinator::DeferredResponse;
 use crate::group::record::GroupRecord;
 use crate::io::RequestToken;
 use crate::observe::GroupCoordinatorEvent;
-use crate::share::state_client::MultiShareStateOp;
+use crate::share::state_client::ShareStateRequestBatch;
 use crate::time::Instant;
 use crate::txn::markers::TxnMarkerId;
 use bytes::Bytes;
@@ -53,7 +53,7 @@ pub enum GroupWriteFollowUp {
         response: DeferredResponse,
     },
     /// Starts work on the states of a share group.
-    ShareWork(Box<MultiShareStateOp>),
+    ShareWork(Box<ShareStateRequestBatch>),
     /// The result of a transaction marker is known.
     MarkerWritten(TxnMarkerId),
     /// A group of a DeleteGroups request is deleted.

@@ -85,12 +85,12 @@ pub struct ClassicGroupMetadata {
     pub leader: Option<Arc<str>>,
     /// Since when the group has been in its state, in milliseconds of wall time.
     pub state_since_ms: Option<i64>,
-    pub members: Vec<GenerationMember>,
+    pub members: Vec<ClassicGroupMemberRecord>,
 }
 
 /// A member of a generation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GenerationMember {
+pub struct ClassicGroupMemberRecord {
     pub member: Arc<str>,
     /// Its `group.instance.id`, if it is a static member (KIP-345).
     pub instance: Option<Arc<str>>,
@@ -269,7 +269,7 @@ fn decode_group_metadata(bytes: &[u8]) -> Result<ClassicGroupMetadata, Coordinat
 fn read_member(
     version: i16,
     from: &mut CoordinatorRecordFieldReader,
-) -> Result<GenerationMember, CoordinatorDecodeError> {
+) -> Result<ClassicGroupMemberRecord, CoordinatorDecodeError> {
     let member = from.read_string()?;
     let instance = if version >= 3 { from.read_nullable_string()? } else { None };
     let (client_id, client_host) = (from.read_string()?, from.read_string()?);
@@ -277,7 +277,7 @@ fn read_member(
     let session_timeout_ms = from.read_i32()?;
     let (subscription, assignment) = (from.read_bytes()?, from.read_bytes()?);
     from.skip_tagged_fields()?;
-    Ok(GenerationMember {
+    Ok(ClassicGroupMemberRecord {
         member,
         instance,
         client_id,
@@ -319,7 +319,7 @@ mod tests {
     }
 
     fn group() -> GroupRecord {
-        let member = GenerationMember {
+        let member = ClassicGroupMemberRecord {
             member: Arc::from("m-1"),
             instance: Some(Arc::from("i")),
             client_id: Arc::from("c"),

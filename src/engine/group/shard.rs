@@ -30,7 +30,7 @@ use crate::log::is_commit_marker;
 use crate::mutant::Mutant;
 use crate::observe::{EventKind, GroupCoordinatorEvent};
 use crate::share::settings::share_group_config;
-use crate::share::state_client::{MultiShareStateOp, ShareStateOperationPurpose};
+use crate::share::state_client::{ShareStateOperationPurpose, ShareStateRequestBatch};
 use crate::time::Instant;
 use crate::txn::markers::TxnMarkerId;
 use crate::txn::metadata::NO_PRODUCER;
@@ -64,7 +64,7 @@ pub struct GroupShard {
     /// Groups of DeleteGroups requests that are done: request, index in it, error.
     pub(super) deletion_results: Vec<(u64, usize, ErrorCode)>,
     /// Requests for the coordinators of share partitions.
-    pub(super) share_operations: Vec<(MultiShareStateOp, Result<(), ErrorCode>)>,
+    pub(super) share_operations: Vec<(ShareStateRequestBatch, Result<(), ErrorCode>)>,
     /// The results of transaction markers.
     marker_results: Vec<(TxnMarkerId, ErrorCode)>,
 }

@@ -3,7 +3,7 @@
 
 use crate::config::ClusterConfig;
 use crate::io::{Ctx, RequestToken};
-use crate::share::state_client::MultiShareStateOp;
+use crate::share::state_client::ShareStateRequestBatch;
 use crate::time::Instant;
 use crate::txn::markers::TxnMarkerId;
 use kafka_protocol::messages::DeleteGroupsResponse;
@@ -30,7 +30,7 @@ pub struct CrossShardGroupState {
     /// The results of transaction markers.
     pub(crate) marker_results: Vec<(TxnMarkerId, ErrorCode)>,
     /// Requests for the coordinators of share partitions. With an error they fail instead.
-    pub(crate) share_operations: Vec<(MultiShareStateOp, Result<(), ErrorCode>)>,
+    pub(crate) share_operations: Vec<(ShareStateRequestBatch, Result<(), ErrorCode>)>,
     /// The time of the broker's last step.
     last_step_at: Option<Instant>,
     /// The broker was paused. Until then other brokers may coordinate its groups without its knowledge.

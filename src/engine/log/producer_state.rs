@@ -149,7 +149,7 @@ pub fn is_commit_marker(batch: &Batch) -> Option<bool> {
 
 /// A marker of which only the header was applied; [`ProducerStateManager::apply_marker_content`] adds its content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct HeaderOnlyTxnMarker {
+pub(super) struct PartlyAppliedTxnMarker {
     pub(super) offset: i64,
     producer_id: i64,
     /// First offset of the transaction, and the last stable offset after it; `None` if none was open.
@@ -258,7 +258,7 @@ impl ProducerStateManager {
     }
 
     /// Adds an appended batch. A marker has to be resolved afterwards.
-    pub(super) fn apply_header(&mut self, header: &BatchHeader) -> Option<HeaderOnlyTxnMarker> {
+    pub(super) fn apply_header(&mut self, header: &BatchHeader) -> Option<PartlyAppliedTxnMarker> {
         if !header.has_producer_id() {
             return None;
         }
@@ -274,7 +274,7 @@ impl ProducerStateManager {
             let offset = header.last_offset();
             let first = producer.transaction_first_offset.take();
             let transaction = first.map(|first| (first, self.transactions.end_transaction(id, first, offset)));
-            return Some(HeaderOnlyTxnMarker { offset, producer_id: id, transaction });
+            return Some(PartlyAppliedTxnMarker { offset, producer_id: id, transaction });
         }
         if producer.batches.len() == BATCHES_TO_RETAIN {
             producer.batches.remove(0);
@@ -295,7 +295,7 @@ impl ProducerStateManager {
     }
 
     /// Adds the content of an applied marker. In the order of offsets.
-    pub(super) fn apply_marker_content(&mut self, unresolved: HeaderOnlyTxnMarker, marker: EndTxnMarker) {
+    pub(super) fn apply_marker_content(&mut self, unresolved: PartlyAppliedTxnMarker, marker: EndTxnMarker) {
         if let Some(producer) = self.producers.get_mut(&unresolved.producer_id) {
             producer.coordinator_epoch = producer.coordinator_epoch.max(marker.coordinator_epoch);
         }

@@ -30,7 +30,7 @@ mod voters;
 #[cfg(test)]
 mod tests;
 
-pub use crate::observe::{MetadataLogEntry, QuorumRequestSummary, VoteDecision, VoteRejection};
+pub use crate::observe::{MetadataLogEntry, PendingQuorumRequestKind, VoteDecision, VoteRejection};
 pub use leader::{NotQuorumLeaderError, QuorumDescription, QuorumReplicaDescription};
 pub use request::QuorumRequest;
 pub use snapshot::CommittedMetadata;

@@ -7,7 +7,7 @@
 
 use crate::controller::record::MetadataRecord;
 use crate::io::Wake;
-use crate::observe::{MetadataLogEntry, QuorumNodeStatus, QuorumRequestSummary, VoteDecision};
+use crate::observe::{MetadataLogEntry, PendingQuorumRequestKind, QuorumNodeStatus, VoteDecision};
 use crate::quorum::follower::QuorumFetchState;
 use crate::quorum::{Quorum, QuorumRoleState, SentQuorumRequest};
 use kafkarium_protocol::ids::BrokerId;
@@ -125,13 +125,13 @@ impl Quorum {
     }
 }
 
-fn summarize_request(sent: SentQuorumRequest) -> QuorumRequestSummary {
+fn summarize_request(sent: SentQuorumRequest) -> PendingQuorumRequestKind {
     match sent {
-        SentQuorumRequest::Vote { epoch, pre_vote } => QuorumRequestSummary::Vote { epoch, is_pre_vote: pre_vote },
-        SentQuorumRequest::Begin => QuorumRequestSummary::Begin,
-        SentQuorumRequest::End => QuorumRequestSummary::End,
-        SentQuorumRequest::Fetch { offset, .. } => QuorumRequestSummary::Fetch { offset },
-        SentQuorumRequest::Snapshot { .. } => QuorumRequestSummary::Snapshot,
+        SentQuorumRequest::Vote { epoch, pre_vote } => PendingQuorumRequestKind::Vote { epoch, is_pre_vote: pre_vote },
+        SentQuorumRequest::Begin => PendingQuorumRequestKind::Begin,
+        SentQuorumRequest::End => PendingQuorumRequestKind::End,
+        SentQuorumRequest::Fetch { offset, .. } => PendingQuorumRequestKind::Fetch { offset },
+        SentQuorumRequest::Snapshot { .. } => PendingQuorumRequestKind::Snapshot,
     }
 }
 

@@ -6,7 +6,7 @@
 //! (`log/append/validation/mod.rs`).
 
 use super::verification::{self, VerificationGuard, to_produce_error};
-use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole};
+use super::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};
 use crate::io::Ctx;
 use crate::log::{AppendError, InvalidRecordError};
 use crate::observe::EventKind;
@@ -100,7 +100,7 @@ impl ReplicaManager {
     pub(crate) fn append_from_client(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         records: Option<&Bytes>,
         params: ProduceRequestFields,
@@ -140,7 +140,7 @@ impl ReplicaManager {
     fn append_to_leader_log(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         batch: Batch,
         guard: Option<VerificationGuard>,
@@ -182,7 +182,7 @@ impl ReplicaManager {
     pub(crate) fn append_as_coordinator(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         leader_epoch: i32,
         batches: Vec<Batch>,
@@ -220,7 +220,7 @@ impl ReplicaManager {
     fn check_leader_and_isr(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         acks: i16,
     ) -> Result<(), ErrorCode> {

@@ -1,7 +1,7 @@
 //! Changes of partitions of internal topics for their coordinators, and of other partitions for the share groups that
 //! read them.
 
-use super::{ReplicaEnv, ReplicaManager};
+use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
 use crate::replica::session::PartitionChangeSubscriber;
 use crate::rpc::RpcTracker;
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 impl ReplicaManager {
     /// Coordinators have run: sends what they wrote to waiting followers.
-    pub(crate) fn flush_coordinator_writes(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
+    pub(crate) fn flush_coordinator_writes(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         self.finish_step(cx, rpc, env);
     }
 

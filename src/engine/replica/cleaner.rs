@@ -6,7 +6,7 @@
 //! those that both have. A log that cannot be read is skipped until the next start, as in Kafka.
 
 use super::timers::ReplicaManagerTimer;
-use super::{ReplicaEnv, ReplicaManager};
+use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
 use crate::log::{CleaningPass, CleaningStepResult};
 use kafkarium_protocol::ids::PartitionId;
@@ -27,7 +27,7 @@ pub(super) struct LogCleaner {
 
 impl ReplicaManager {
     /// Cleans a slice of the current log, or looks for a log to clean.
-    pub(super) fn run_cleaner_step(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn run_cleaner_step(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         let pause_ms = match self.cleaner.in_progress.take() {
             Some(_) if !env.config.cleaner_enabled => env.config.cleaner_backoff_ms,
             Some((id, cleaning)) if !cx.log_reader().has_write_capacity() => {

@@ -9,7 +9,7 @@
 //! Not here: the choice of another leader (`controller/damaged/mod.rs`), and the metadata log (`quorum/recovering_voter.rs`).
 
 use super::partition::Replica;
-use super::{ReplicaEnv, ReplicaManager};
+use super::{ReplicaManager, ReplicaManagerContext};
 use crate::config::TopicConfig;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::MetadataImage;
@@ -137,7 +137,7 @@ fn emit_log_damaged(cx: &mut Ctx, partition: PartitionId, loss: &LostLogRange) {
 
 impl ReplicaManager {
     /// After every input: records the unreadable ranges of logs, for a report to the controller.
-    pub(super) fn record_damaged_ranges(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn record_damaged_ranges(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         for error in cx.take_damaged_reads() {
             let found = self.partitions.iter().find(|(_, replica)| replica.log.id() == error.log).map(|(id, _)| *id);
             let (Some(id), Some(range)) = (found, error.damaged) else { continue };
@@ -160,7 +160,7 @@ impl ReplicaManager {
     }
 
     /// If nothing in the store could be read, every replica of this broker is damaged: records each one separately.
-    pub(super) fn mark_all_replicas_damaged(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn mark_all_replicas_damaged(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         let is_removed =
             |id: &PartitionId| env.image.partition(*id).is_none_or(|state| !state.replicas.contains(&env.broker));
         let needless: Vec<PartitionId> = self.damages.replicas.keys().copied().filter(is_removed).collect();
@@ -185,7 +185,7 @@ impl ReplicaManager {
     pub(super) fn reconcile_damaged_replica(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         state: &PartitionState,
     ) {
@@ -253,6 +253,6 @@ impl ReplicaManager {
     }
 }
 
-fn is_damaged_leader(env: &ReplicaEnv, state: &PartitionState) -> bool {
+fn is_damaged_leader(env: &ReplicaManagerContext, state: &PartitionState) -> bool {
     state.leader == Some(env.broker) && state.is_replica_damaged(env.broker)
 }

@@ -18,7 +18,7 @@
 
 use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
-use super::{ReplicaEnv, ReplicaManager};
+use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::observe::TruncationReason;
@@ -132,7 +132,7 @@ impl ReplicaManager {
     }
 
     /// Sends what the fetchers that were touched may send.
-    pub(super) fn send_fetches(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
+    pub(super) fn send_fetches(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         if env.broker_epoch.is_none() {
             // A broker that has to register again fetches after that.
             return;
@@ -153,7 +153,7 @@ impl ReplicaManager {
         &self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         leader: BrokerId,
         fetcher: &mut ReplicaFetcher,
     ) -> bool {
@@ -211,7 +211,7 @@ impl ReplicaManager {
     }
 
     /// The response to a fetch, or its failure.
-    pub(super) fn handle_fetch_result(&mut self, cx: &mut Ctx, env: &ReplicaEnv, result: PeerRequestResult) {
+    pub(super) fn handle_fetch_result(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, result: PeerRequestResult) {
         let leader = result.request.to;
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
         let Some(at) = fetcher.in_flight.iter().position(|(id, _)| *id == result.request.id) else { return };
@@ -246,7 +246,7 @@ impl ReplicaManager {
     fn on_partition_fetched(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         leader: BrokerId,
         request_epoch: i32,
         response: ReplicaFetchResult,
@@ -309,7 +309,13 @@ impl ReplicaManager {
         self.fetchers.get(&leader).is_some_and(|fetcher| fetcher.partitions.contains(&id))
     }
 
-    fn append_fetched(&mut self, cx: &mut Ctx, env: &ReplicaEnv, leader: BrokerId, response: ReplicaFetchResult) {
+    fn append_fetched(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        leader: BrokerId,
+        response: ReplicaFetchResult,
+    ) {
         let id = response.partition;
         let replica = self.partitions.get_mut(&id).expect("checked");
         let end = replica.log.end_offset();
@@ -366,7 +372,7 @@ impl ReplicaManager {
     fn truncate_to_divergence(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         leader: BrokerId,
         id: PartitionId,
         leader_end: EpochEnd,
@@ -381,7 +387,14 @@ impl ReplicaManager {
         self.truncate_follower(cx, env, leader, id, target);
     }
 
-    fn truncate_follower(&mut self, cx: &mut Ctx, env: &ReplicaEnv, leader: BrokerId, id: PartitionId, target: i64) {
+    fn truncate_follower(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        leader: BrokerId,
+        id: PartitionId,
+        target: i64,
+    ) {
         let replica = self.partitions.get_mut(&id).expect("checked");
         if let Err(error) = replica.log.truncate(cx, target, TruncationReason::DivergingEpoch) {
             Self::on_read_error(cx, &error);
@@ -395,7 +408,7 @@ impl ReplicaManager {
     fn on_offset_out_of_range(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         leader: BrokerId,
         response: &ReplicaFetchResult,
     ) {
@@ -439,7 +452,7 @@ impl ReplicaManager {
         self.notify_watchers(id);
     }
 
-    fn back_off_partition(&mut self, cx: &Ctx, env: &ReplicaEnv, leader: BrokerId, id: PartitionId) {
+    fn back_off_partition(&mut self, cx: &Ctx, env: &ReplicaManagerContext, leader: BrokerId, id: PartitionId) {
         let fetcher = self.fetchers.get_mut(&leader).expect("the fetcher that sent the request");
         if fetcher.paused.insert(id) {
             let errors = fetcher.errors.entry(id).or_default();
@@ -457,7 +470,7 @@ fn backoff_ms(errors: u32, longest_ms: u64) -> u64 {
 }
 
 /// A lost fetch must not cost a follower its place in the ISR, so it times out well within the lag time.
-fn fetch_timeout_ms(env: &ReplicaEnv) -> u64 {
+fn fetch_timeout_ms(env: &ReplicaManagerContext) -> u64 {
     let (wait, lag) = (env.config.replica_fetch_wait_max_ms, env.config.replica_lag_time_max_ms);
     env.config.peer_request_timeout_ms.min((lag / 2).max(wait * 2))
 }

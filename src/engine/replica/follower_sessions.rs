@@ -7,7 +7,7 @@
 //! before they are persisted here.
 
 use super::timers::ReplicaManagerTimer;
-use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, leader_hint};
+use super::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint};
 use crate::io::{Ctx, LogReader};
 use crate::mutant::Mutant;
 use crate::rpc::RpcTracker;
@@ -128,7 +128,7 @@ impl ReplicaManager {
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         from: BrokerId,
         correlation_id: u64,
         request: ReplicaFetchRequest,
@@ -147,7 +147,7 @@ impl ReplicaManager {
     fn open_follower_session(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         from: BrokerId,
         request: &ReplicaFetchRequest,
     ) -> Result<(), ErrorCode> {
@@ -179,7 +179,7 @@ impl ReplicaManager {
     fn handle_fetch_positions(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         from: BrokerId,
         correlation_id: u64,
         request: ReplicaFetchRequest,
@@ -205,7 +205,7 @@ impl ReplicaManager {
     fn handle_fetch_position(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         from: BrokerId,
         broker_epoch: i64,
         position: ReplicaFetchPartition,
@@ -225,7 +225,7 @@ impl ReplicaManager {
     }
 
     /// The leader epoch of a partition, as far as this broker has applied it.
-    fn applied_leader_epoch(&self, env: &ReplicaEnv, id: PartitionId) -> Option<i32> {
+    fn applied_leader_epoch(&self, env: &ReplicaManagerContext, id: PartitionId) -> Option<i32> {
         let known = env.image.partition(id)?.leader_epoch;
         if self.backlog.contains(id) {
             self.partitions.get(&id).map(|replica| replica.leader_epoch)
@@ -235,7 +235,7 @@ impl ReplicaManager {
     }
 
     /// Metadata of a partition was applied: uses the positions that faster followers have already sent.
-    pub(super) fn apply_early_positions(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(super) fn apply_early_positions(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         let position: Vec<(BrokerId, i64, ReplicaFetchPartition)> = self
             .follower_sessions
             .iter_mut()
@@ -251,7 +251,7 @@ impl ReplicaManager {
     fn validate_follower_position(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         from: BrokerId,
         broker_epoch: i64,
         position: &ReplicaFetchPartition,
@@ -298,7 +298,7 @@ impl ReplicaManager {
     fn accept_invalid_position(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         from: BrokerId,
         broker_epoch: i64,
         position: &ReplicaFetchPartition,
@@ -321,7 +321,7 @@ impl ReplicaManager {
     fn record_follower_position(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         from: BrokerId,
         broker_epoch: i64,
         position: &ReplicaFetchPartition,
@@ -565,7 +565,7 @@ fn round_robin_order(set: &BTreeSet<PartitionId>, next: Option<PartitionId>) -> 
     }
 }
 
-fn error_response(env: &ReplicaEnv, id: PartitionId, error: ErrorCode) -> ReplicaFetchResult {
+fn error_response(env: &ReplicaManagerContext, id: PartitionId, error: ErrorCode) -> ReplicaFetchResult {
     let is_moved = matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch);
     ReplicaFetchResult {
         partition: id,

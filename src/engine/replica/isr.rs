@@ -7,7 +7,7 @@
 
 use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
-use super::{ReplicaEnv, ReplicaManager};
+use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
@@ -77,7 +77,7 @@ impl ReplicaManager {
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         response: Option<PeerResponse>,
     ) {
         self.begin_step(cx, env);
@@ -92,7 +92,7 @@ impl ReplicaManager {
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         result: PeerRequestResult,
     ) {
         self.begin_step(cx, env);
@@ -102,7 +102,7 @@ impl ReplicaManager {
         self.finish_step(cx, rpc, env);
     }
 
-    fn handle_isr_response(&mut self, cx: &mut Ctx, env: &ReplicaEnv, response: Option<PeerResponse>) {
+    fn handle_isr_response(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, response: Option<PeerResponse>) {
         self.isr_changes.in_flight = InFlightAlterPartition::None;
         let mut unhandled = std::mem::take(&mut self.isr_changes.sent);
         if let Some(PeerResponse::AlterPartition(AlterPartitionResponse { error: ErrorCode::None, partitions })) =
@@ -124,7 +124,7 @@ impl ReplicaManager {
     fn handle_partition_isr_result(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         response: &AlterPartitionResult,
         sent_epoch: i32,
     ) {
@@ -158,7 +158,7 @@ impl ReplicaManager {
     pub(super) fn apply_isr(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         partition_epoch: i32,
         isr: &[BrokerId],
@@ -181,7 +181,7 @@ impl ReplicaManager {
     }
 
     /// Looks for members to add or to remove.
-    pub(super) fn maybe_change_isr(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(super) fn maybe_change_isr(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         self.maybe_expand_isr(cx, env, id);
         self.maybe_shrink_isr(cx, env, id);
         self.schedule_lag_check(cx, env, id);
@@ -189,7 +189,7 @@ impl ReplicaManager {
 
     /// Proposes replicas that have caught up (`Partition.maybeExpandIsr`). While the proposal waits to be sent, others
     /// that catch up join it: brokers that start together cost one change per partition.
-    pub(super) fn maybe_expand_isr(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(super) fn maybe_expand_isr(&mut self, cx: &Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
@@ -208,7 +208,7 @@ impl ReplicaManager {
     }
 
     /// Proposes to remove members that have not kept up (`Partition.maybeShrinkIsr`).
-    pub(super) fn maybe_shrink_isr(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(super) fn maybe_shrink_isr(&mut self, cx: &Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
@@ -229,7 +229,7 @@ impl ReplicaManager {
     }
 
     /// A follower's lag time may have run out.
-    pub(super) fn on_lag_timer(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(super) fn on_lag_timer(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         let Some(leader) = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut()) else { return };
         // A timer of an earlier term as the leader does not count.
         if leader.lag_check_at.is_none_or(|at| at > cx.now) {
@@ -242,7 +242,7 @@ impl ReplicaManager {
         self.schedule_lag_check(cx, env, id);
     }
 
-    fn back_off_isr_changes(&mut self, cx: &Ctx, env: &ReplicaEnv) {
+    fn back_off_isr_changes(&mut self, cx: &Ctx, env: &ReplicaManagerContext) {
         if !self.isr_changes.is_backing_off {
             self.isr_changes.is_backing_off = true;
             self.timers
@@ -251,7 +251,7 @@ impl ReplicaManager {
     }
 
     /// Sends a portion of the waiting proposals, if no request is pending.
-    pub(super) fn send_isr_changes(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
+    pub(super) fn send_isr_changes(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         let changes = &self.isr_changes;
         if changes.queue.is_empty() || changes.in_flight != InFlightAlterPartition::None || changes.is_backing_off {
             return;
@@ -288,7 +288,7 @@ impl ReplicaManager {
     /// not fetched yet (KIP-903).
     fn build_isr_proposal(
         &mut self,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         broker_epoch: i64,
     ) -> Option<AlterPartitionItem> {

@@ -3,9 +3,9 @@
 //! Invariants: a change of a log, its high watermark or its settings marks it, and a round handles only marked logs and
 //! those whose time has come, so idle partitions cost nothing. A step handles a limited number of them.
 
-use super::partition::{MaintenanceDeadlines, Replica};
+use super::partition::{LogCleanupDeadlines, Replica};
 use super::timers::ReplicaManagerTimer;
-use super::{PRODUCER_CHECK_INTERVAL_MS, ReplicaEnv, ReplicaManager};
+use super::{PRODUCER_CHECK_INTERVAL_MS, ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
 use crate::log::CleaningPriority;
 use crate::time::{Instant, WallTime};
@@ -45,7 +45,7 @@ impl LogMaintenanceSchedule {
         }
     }
 
-    fn unschedule(&mut self, id: PartitionId, deadlines: &MaintenanceDeadlines) {
+    fn unschedule(&mut self, id: PartitionId, deadlines: &LogCleanupDeadlines) {
         if let Some((is_own, at)) = deadlines.retention {
             self.retention_queue(is_own).remove(&(at, id));
         }
@@ -57,7 +57,7 @@ impl LogMaintenanceSchedule {
         }
     }
 
-    fn schedule(&mut self, id: PartitionId, deadlines: &MaintenanceDeadlines) {
+    fn schedule(&mut self, id: PartitionId, deadlines: &LogCleanupDeadlines) {
         if let Some((is_own, at)) = deadlines.retention {
             self.retention_queue(is_own).insert((at, id));
         }
@@ -82,11 +82,11 @@ fn set_membership(members: &mut BTreeSet<PartitionId>, id: PartitionId, is_membe
 }
 
 impl Replica {
-    fn maintenance_deadlines(&self, wall: WallTime) -> MaintenanceDeadlines {
+    fn maintenance_deadlines(&self, wall: WallTime) -> LogCleanupDeadlines {
         let is_own = self.config.has_own_retention;
         let cleans = self.config.cleanup_compact && self.leader_epoch >= 0;
         let log = Some(&self.log).filter(|_| cleans);
-        MaintenanceDeadlines {
+        LogCleanupDeadlines {
             is_touched: false,
             retention: self.log.retention_due_ms(&self.config).map(|at| (is_own, at)),
             cleaning: log.and_then(|log| log.cleaning_priority(wall, self.high_watermark, &self.config)),
@@ -133,7 +133,7 @@ impl ReplicaManager {
 
     /// Deletes old records (`LogManager.cleanupLogs`) on leaders and followers, each by itself. One round is for topics with a retention of their own, another
     /// for the rest.
-    pub(super) fn run_retention(&mut self, cx: &mut Ctx, env: &ReplicaEnv, is_own: bool) {
+    pub(super) fn run_retention(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, is_own: bool) {
         let (interval_ms, timer) = match is_own {
             true => (env.config.own_retention_check_interval_ms, ReplicaManagerTimer::OwnRetention),
             false => (env.config.retention_check_interval_ms, ReplicaManagerTimer::Retention),
@@ -162,7 +162,7 @@ impl ReplicaManager {
 
     /// A store with a limit (`--memory-limit`) is too full: deletes the oldest records below the high watermark, from each log by its size, and a sixteenth of
     /// all more than necessary, so that this is rare.
-    pub(super) fn enforce_memory_limit(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn enforce_memory_limit(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         let excess = cx.log_reader().bytes_over_limit();
         // Until the metadata is current, compacted topics are not known.
         if excess == 0 || !self.is_metadata_current {
@@ -201,7 +201,7 @@ impl ReplicaManager {
     }
 
     /// Removes producers that were inactive for `producer.id.expiration.ms`.
-    pub(super) fn expire_producers(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn expire_producers(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaManagerTimer::Producers);
         self.reschedule_log_maintenance(cx);
         for id in self.maintenance.with_producers.clone() {

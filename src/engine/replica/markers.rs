@@ -2,7 +2,7 @@
 //! when the high watermark has passed them.
 
 use super::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition};
-use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole};
+use super::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};
 use crate::io::Ctx;
 use crate::log::DescribedProducerState;
 use crate::mutant::Mutant;
@@ -23,7 +23,7 @@ impl ReplicaManager {
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         marker: &TxnMarker,
         target: TxnMarkerId,
@@ -60,7 +60,7 @@ impl ReplicaManager {
     pub(crate) fn append_marker(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         marker: &TxnMarker,
     ) -> Result<i64, ErrorCode> {

@@ -8,7 +8,7 @@
 use super::leader::PartitionLeaderState;
 use super::partition::{Replica, ReplicaRoleState};
 use super::timers::ReplicaManagerTimer;
-use super::{ReplicaEnv, ReplicaManager};
+use super::{ReplicaManager, ReplicaManagerContext};
 use crate::config::TopicConfig;
 use crate::controller::configs::topic_config_for_broker;
 use crate::controller::image::{MetadataDelta, MetadataImage};
@@ -31,7 +31,7 @@ type TopicConfigCache = BTreeMap<TopicId, (Arc<str>, Arc<TopicConfig>)>;
 /// Partitions whose replicas have not applied all metadata. Usually the step that receives it applies it all. After a start, or the loss of another broker,
 /// there are thousands, and other work must not wait.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ReplicaMetadataBacklog {
+pub(super) struct PartitionsAwaitingMetadataUpdate {
     /// The next ones, and whether to check the settings of their topic too.
     queue: BTreeMap<PartitionId, bool>,
     /// Those that came after them.
@@ -44,7 +44,7 @@ pub(super) struct ReplicaMetadataBacklog {
     is_scheduled: bool,
 }
 
-impl ReplicaMetadataBacklog {
+impl PartitionsAwaitingMetadataUpdate {
     fn add(&mut self, id: PartitionId, with_settings: bool) {
         *self.next_queue.entry(id).or_default() |= with_settings;
     }
@@ -81,7 +81,13 @@ impl ReplicaMetadataBacklog {
 
 impl ReplicaManager {
     /// Applies changes of the metadata, which `env.image` already has.
-    pub fn apply_metadata(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv, delta: &MetadataDelta) {
+    pub fn apply_metadata(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        env: &ReplicaManagerContext,
+        delta: &MetadataDelta,
+    ) {
         let was_current = self.is_metadata_current;
         self.begin_step(cx, env);
         // Metadata that became current in this step was applied completely.
@@ -96,7 +102,7 @@ impl ReplicaManager {
     }
 
     /// The response to this broker's registration may have made the metadata current.
-    pub fn refresh_metadata_status(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
+    pub fn refresh_metadata_status(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         self.begin_step(cx, env);
         self.finish_step(cx, rpc, env);
     }
@@ -107,7 +113,7 @@ impl ReplicaManager {
     }
 
     /// Compares all replicas with the complete image: after the start, and when a snapshot has replaced the image.
-    pub(super) fn apply_full_image(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn apply_full_image(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         self.mark_all_replicas_damaged(cx, env);
         for id in self.partitions.keys() {
             self.backlog.add(*id, true);
@@ -121,7 +127,7 @@ impl ReplicaManager {
         self.apply_backlog(cx, env);
     }
 
-    fn apply_delta(&mut self, cx: &mut Ctx, env: &ReplicaEnv, delta: &MetadataDelta) {
+    fn apply_delta(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, delta: &MetadataDelta) {
         for (topic, image) in &delta.removed_topics {
             for partition in image.partitions.keys() {
                 self.backlog.add(PartitionId::new(*topic, *partition), false);
@@ -164,7 +170,7 @@ impl ReplicaManager {
     }
 
     /// Applies a portion of the backlog; the rest follows in the next steps.
-    fn apply_backlog(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    fn apply_backlog(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         let mut configs = TopicConfigCache::new();
         for _ in 0..env.config.partitions_per_step.div_ceil(ROLE_WEIGHT) {
             let Some((id, with_settings)) = self.backlog.pop() else { break };
@@ -177,7 +183,7 @@ impl ReplicaManager {
     }
 
     /// Continues where the last portion ended.
-    pub(super) fn resume_backlog(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn resume_backlog(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         self.backlog.is_scheduled = false;
         self.apply_backlog(cx, env);
     }
@@ -187,7 +193,7 @@ impl ReplicaManager {
     fn apply_backlog_entry(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         with_settings: bool,
         configs: &mut TopicConfigCache,
@@ -205,7 +211,13 @@ impl ReplicaManager {
         self.maybe_expand_isr(cx, env, id);
     }
 
-    fn apply_partition_state(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, state: &PartitionState) {
+    fn apply_partition_state(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+        state: &PartitionState,
+    ) {
         let replica = self.partitions.get_mut(&id).expect("just made");
         if state.leader_epoch > replica.leader_epoch {
             replica.partition_epoch = state.partition_epoch;
@@ -230,7 +242,13 @@ impl ReplicaManager {
         self.apply_early_positions(cx, env, id);
     }
 
-    fn create_replica(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, configs: &mut TopicConfigCache) {
+    fn create_replica(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        id: PartitionId,
+        configs: &mut TopicConfigCache,
+    ) {
         let (topic, config) = resolve_topic_config(env, id.topic, configs);
         let dir = self.choose_log_dir(env, id);
         let mut log = PartitionLog::create(cx, self.dirs.allocate_log_id(dir), id, &topic);
@@ -239,7 +257,7 @@ impl ReplicaManager {
         self.mark_for_maintenance(id);
     }
 
-    fn configure_replica(&mut self, env: &ReplicaEnv, id: PartitionId, configs: &mut TopicConfigCache) {
+    fn configure_replica(&mut self, env: &ReplicaManagerContext, id: PartitionId, configs: &mut TopicConfigCache) {
         let (topic, config) = resolve_topic_config(env, id.topic, configs);
         if let Some(replica) = self.partitions.get_mut(&id) {
             replica.log.configure_segments(&config);
@@ -251,7 +269,7 @@ impl ReplicaManager {
 
     /// This broker leads a partition in a new epoch. If it led before, waiting requests continue to wait: their records
     /// stay.
-    fn become_leader(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, state: &PartitionState) {
+    fn become_leader(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId, state: &PartitionState) {
         self.stop_fetching(id);
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
         replica.leader = Some(env.broker);
@@ -282,7 +300,7 @@ impl ReplicaManager {
     }
 
     /// This broker follows a leader, or none while no replica can lead.
-    fn become_follower(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, state: &PartitionState) {
+    fn become_follower(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId, state: &PartitionState) {
         self.stop_fetching(id);
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
         replica.leader = state.leader;
@@ -307,7 +325,7 @@ impl ReplicaManager {
     }
 
     /// This broker no longer has a replica of a partition.
-    fn remove_replica(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    fn remove_replica(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         self.clear_damage(cx, id);
         if !self.partitions.contains_key(&id) {
             return;
@@ -330,7 +348,7 @@ impl ReplicaManager {
 
 /// A topic's name and configuration.
 fn resolve_topic_config(
-    env: &ReplicaEnv,
+    env: &ReplicaManagerContext,
     topic: TopicId,
     configs: &mut TopicConfigCache,
 ) -> (Arc<str>, Arc<TopicConfig>) {

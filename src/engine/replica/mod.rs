@@ -62,7 +62,7 @@ const PRODUCER_CHECK_INTERVAL_MS: u64 = 600_000;
 const FIRST_RETENTION_CHECK_MS: u64 = 30_000;
 
 /// The state of the broker that the replica manager reads: configuration, epoch, metadata and controller.
-pub struct ReplicaEnv<'a> {
+pub struct ReplicaManagerContext<'a> {
     /// What all brokers have in common.
     pub config: &'a ClusterConfig,
     pub broker: BrokerId,
@@ -79,11 +79,11 @@ pub struct ReplicaEnv<'a> {
 /// All replicas on a broker, with their fetchers, fetch sessions and waiting requests (Kafka's `ReplicaManager`).
 #[derive(Debug, Clone, Default)]
 pub struct ReplicaManager {
-    partitions: replica_map::ReplicasByPartition,
+    partitions: replica_map::LocalReplicaMap,
     dirs: log_dirs::LogDirAllocator,
     /// The replicas that move to another log directory.
     pub(crate) moves: moves::LogDirMoves,
-    backlog: metadata::ReplicaMetadataBacklog,
+    backlog: metadata::PartitionsAwaitingMetadataUpdate,
     /// The applied metadata has this broker's latest registration.
     is_metadata_current: bool,
     controller: Option<BrokerId>,
@@ -97,7 +97,7 @@ pub struct ReplicaManager {
     follower_sessions: BTreeMap<BrokerId, follower_sessions::FollowerFetchSession>,
     touched_followers: BTreeSet<BrokerId>,
     throttle: throttle::ReplicationThrottle,
-    client_fetches: session::ClientFetchSessionManager,
+    client_fetches: session::BrokerFetchSessionManager,
     purgatory: purgatory::Purgatory,
     rejected: rejected_batches::RetriableBatchRejections,
     /// Replicas that have lost records.
@@ -157,7 +157,7 @@ impl ReplicaManager {
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         change: impl FnOnce(&mut ReplicaManager, &mut Ctx),
     ) {
         self.begin_step(cx, env);
@@ -166,14 +166,20 @@ impl ReplicaManager {
     }
 
     /// A leader's response to a fetch, or its failure.
-    pub fn on_fetch_result(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv, result: PeerRequestResult) {
+    pub fn on_fetch_result(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        env: &ReplicaManagerContext,
+        result: PeerRequestResult,
+    ) {
         self.begin_step(cx, env);
         self.handle_fetch_result(cx, env, result);
         self.finish_step(cx, rpc, env);
     }
 
     /// Everything written up to a step is safe now.
-    pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv, seq: u64) {
+    pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext, seq: u64) {
         self.begin_step(cx, env);
         while let Some(&(write_seq, id)) = self.unpersisted_writes.front() {
             if write_seq > seq {
@@ -195,14 +201,14 @@ impl ReplicaManager {
     }
 
     /// The store takes writes again.
-    pub fn on_store_writable(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
+    pub fn on_store_writable(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         self.begin_step(cx, env);
         self.touched_fetchers.extend(self.fetchers.keys().copied());
         self.finish_step(cx, rpc, env);
     }
 
     /// Runs the timers that are due.
-    pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
+    pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         self.begin_step(cx, env);
         while let Some(timer) = self.timers.pop_due(cx.now) {
             self.on_timer(cx, env, timer);
@@ -260,7 +266,7 @@ impl ReplicaManager {
         self.purgatory.len() + self.client_fetches.parked_count()
     }
 
-    fn on_timer(&mut self, cx: &mut Ctx, env: &ReplicaEnv, timer: ReplicaManagerTimer) {
+    fn on_timer(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, timer: ReplicaManagerTimer) {
         match timer {
             ReplicaManagerTimer::Parked(parked) => self.expire_parked_request(cx, env, parked),
             ReplicaManagerTimer::ClientFetch(parked) => self.expire_client_fetch(cx, env, parked),
@@ -285,7 +291,7 @@ impl ReplicaManager {
     }
 
     /// Before every input: checks whether the metadata has become current, and whether the controller has changed.
-    fn begin_step(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    fn begin_step(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         if self.controller != env.controller {
             self.controller = env.controller;
             self.isr_changes.on_controller_changed();
@@ -313,7 +319,7 @@ impl ReplicaManager {
     }
 
     /// After every input: handles what was touched, in an order in which each step sees the previous ones.
-    fn finish_step(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
+    fn finish_step(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         self.complete_ready_client_fetches(cx, env);
         self.respond_to_ready_followers(cx);
         self.record_damaged_ranges(cx, env);
@@ -351,7 +357,7 @@ impl ReplicaManager {
     /// follower that lacks records.
     pub(crate) fn find_serving_replica(
         &self,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         current_leader_epoch: i32,
         access: RequiredReplicaRole,
@@ -413,7 +419,7 @@ impl ReplicaManager {
     }
 
     /// The context for the ISR checks of one partition.
-    fn isr_context<'a>(env: &ReplicaEnv<'a>, config: &'a TopicConfig, now: Instant) -> IsrCheckContext<'a> {
+    fn isr_context<'a>(env: &ReplicaManagerContext<'a>, config: &'a TopicConfig, now: Instant) -> IsrCheckContext<'a> {
         IsrCheckContext {
             image: env.image,
             config,

@@ -13,7 +13,7 @@
 //! After a restart the logs are compared first, because a crash can cost the current one records that the future one has.
 
 use super::timers::ReplicaManagerTimer;
-use super::{ReplicaEnv, ReplicaManager};
+use super::{ReplicaManager, ReplicaManagerContext};
 use crate::controller::configs::broker_config_value;
 use crate::io::{Ctx, DIR_META_PREFIX, LogReadError, LogReader, StorageOp, StoreLogSummary};
 use crate::log::PartitionLog;
@@ -129,7 +129,7 @@ fn batch_size(header: &BatchHeader) -> u64 {
 }
 
 /// The result of a step.
-enum LogDirMoveProgress {
+enum LogDirCopyOutcome {
     /// There is nothing to copy, although the logs do not end at the same offset: the current one ends in a gap.
     Nothing,
     Some,
@@ -241,7 +241,7 @@ impl ReplicaManager {
     }
 
     /// The directory for a new log.
-    pub(super) fn choose_log_dir(&mut self, env: &ReplicaEnv, id: PartitionId) -> LogDirNumber {
+    pub(super) fn choose_log_dir(&mut self, env: &ReplicaManagerContext, id: PartitionId) -> LogDirNumber {
         self.moves.preferred.remove(&id).unwrap_or_else(|| self.dirs.dir_with_fewest_logs(env.config.log_dirs))
     }
 
@@ -268,7 +268,7 @@ impl ReplicaManager {
     }
 
     /// Copies a part of the next log.
-    pub(super) fn run_log_move_step(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn run_log_move_step(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         self.moves.is_scheduled = false;
         if let Some(pause_ms) = self.log_move_delay_ms(cx, env) {
             return self.schedule_moves(cx, pause_ms);
@@ -280,10 +280,10 @@ impl ReplicaManager {
         let (mut pause_ms, before) = (BLOCKED_PAUSE_MS, future.size_bytes);
         if cx.log_reader().has_write_capacity() && !self.damages.is_damaged(id) {
             match self.copy_next_batches(cx, env, id, &mut future) {
-                Ok(LogDirMoveProgress::Everything) => self.promote_future_log(cx, id, future),
+                Ok(LogDirCopyOutcome::Everything) => self.promote_future_log(cx, id, future),
                 Ok(_) if cx.has_mutant(Mutant::MovedTooEarly) => self.promote_future_log(cx, id, future),
-                Ok(LogDirMoveProgress::Nothing) => {}
-                Ok(LogDirMoveProgress::Some) => pause_ms = PAUSE_MS,
+                Ok(LogDirCopyOutcome::Nothing) => {}
+                Ok(LogDirCopyOutcome::Some) => pause_ms = PAUSE_MS,
                 Err(error) => {
                     ReplicaManager::on_read_error(cx, &error);
                     // A truncation may be missing in it.
@@ -297,7 +297,7 @@ impl ReplicaManager {
     }
 
     /// How long the limit delays the next step.
-    fn log_move_delay_ms(&self, cx: &Ctx, env: &ReplicaEnv) -> Option<u64> {
+    fn log_move_delay_ms(&self, cx: &Ctx, env: &ReplicaManagerContext) -> Option<u64> {
         let rate: u64 = broker_config_value(env.image, env.config, env.broker, RATE_CONFIG)?.trim().parse().ok()?;
         let (at, bytes) = self.moves.copied;
         let due = at.plus_millis(bytes.saturating_mul(1_000) / rate.max(1));
@@ -308,17 +308,17 @@ impl ReplicaManager {
     fn copy_next_batches(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         future: &mut FutureLog,
-    ) -> Result<LogDirMoveProgress, LogReadError> {
-        let Some(replica) = self.partitions.get_mut(&id) else { return Ok(LogDirMoveProgress::Nothing) };
+    ) -> Result<LogDirCopyOutcome, LogReadError> {
+        let Some(replica) = self.partitions.get_mut(&id) else { return Ok(LogDirCopyOutcome::Nothing) };
         let changed_from = replica.log.take_first_changed_offset();
         let log = &replica.log;
         future.truncate(cx, log, changed_from)?;
         let bytes = SLICE_BYTES.min(env.config.replica_fetch_max_bytes);
         if future.verify_next_batches(cx, log, u64::from(bytes) * COMPARED_FACTOR)? {
-            return Ok(LogDirMoveProgress::Some);
+            return Ok(LogDirCopyOutcome::Some);
         }
         let bytes = usize::try_from(bytes).expect("a small number");
         let from = future.range.map_or(log.start_offset(), |(_, end)| end);
@@ -340,9 +340,9 @@ impl ReplicaManager {
             cx.write(StorageOp::Append { log: future.log, batch });
         }
         Ok(match is_new {
-            _ if *end == log.end_offset() => LogDirMoveProgress::Everything,
-            true => LogDirMoveProgress::Some,
-            false => LogDirMoveProgress::Nothing,
+            _ if *end == log.end_offset() => LogDirCopyOutcome::Everything,
+            true => LogDirCopyOutcome::Some,
+            false => LogDirCopyOutcome::Nothing,
         })
     }
 

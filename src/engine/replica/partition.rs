@@ -50,7 +50,7 @@ impl VerificationGuards {
 
 /// When a log is next due for retention and for compaction.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct MaintenanceDeadlines {
+pub(crate) struct LogCleanupDeadlines {
     /// Something has changed, and the others may be outdated.
     pub(super) is_touched: bool,
     /// Whether its topic has a retention of its own, and when old records expire, in milliseconds of wall time.
@@ -95,7 +95,7 @@ pub(crate) struct Replica {
     /// Transactions that are about to begin here.
     pub guards: VerificationGuards,
     /// When its log is checked again.
-    pub deadlines: MaintenanceDeadlines,
+    pub deadlines: LogCleanupDeadlines,
     /// The last step that wrote to the log, by its persist sequence number: a step records each replica once.
     pub last_write_seq: u64,
 }
@@ -116,7 +116,7 @@ impl Replica {
             high_watermark,
             readers: BTreeSet::new(),
             guards: VerificationGuards::default(),
-            deadlines: MaintenanceDeadlines::default(),
+            deadlines: LogCleanupDeadlines::default(),
             last_write_seq: 0,
         }
     }

@@ -7,7 +7,7 @@
 
 use super::leader::{PartitionLeaderState, PartitionOffsetWaiter};
 use super::timers::ReplicaManagerTimer;
-use super::{ReplicaEnv, ReplicaManager, leader_hint};
+use super::{ReplicaManager, ReplicaManagerContext, leader_hint};
 use crate::controller::image::MetadataImage;
 use crate::io::{Ctx, Effect, RequestToken};
 use crate::time::Instant;
@@ -162,7 +162,7 @@ impl ReplicaManager {
     pub(crate) fn complete_partition_wait(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         wait: PartitionOffsetWaiter,
         error: ErrorCode,
@@ -181,7 +181,7 @@ impl ReplicaManager {
     }
 
     /// A parked request has timed out, with the partitions that are not done.
-    pub(super) fn expire_parked_request(&mut self, cx: &mut Ctx, env: &ReplicaEnv, parked: u64) {
+    pub(super) fn expire_parked_request(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, parked: u64) {
         let Some(mut expired) = self.purgatory.remove(parked) else { return };
         self.remove_request_waits(parked, &expired);
         for entry in expired.partitions.iter().filter(|entry| !entry.is_done) {
@@ -203,7 +203,7 @@ impl ReplicaManager {
     pub(super) fn fail_partition_waits(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         mut old: PartitionLeaderState,
     ) {

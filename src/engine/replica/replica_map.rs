@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 
 /// The replicas of a broker by partition. In tests it counts the accesses.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct ReplicasByPartition {
+pub(crate) struct LocalReplicaMap {
     replicas: BTreeMap<PartitionId, Replica>,
     #[cfg(test)]
     accesses: std::cell::Cell<usize>,
 }
 
-impl ReplicasByPartition {
+impl LocalReplicaMap {
     #[cfg(test)]
     fn count_accesses(&self, replicas: usize) {
         self.accesses.set(self.accesses.get() + replicas);

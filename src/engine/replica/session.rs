@@ -7,7 +7,7 @@
 //! Deviation from Kafka: a client with limited access can use or close only the sessions of its own principal.
 
 use super::timers::ReplicaManagerTimer;
-use super::{ReplicaEnv, ReplicaManager};
+use super::{ReplicaManager, ReplicaManagerContext};
 use crate::access::image::SecurityImage;
 use crate::access::login::ClientPrincipalAndHost;
 use crate::io::{Ctx, RequestToken};
@@ -258,7 +258,7 @@ pub(crate) struct ParkedClientFetch {
 
 /// All sessions, and all fetches that wait.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct ClientFetchSessionManager {
+pub(crate) struct BrokerFetchSessionManager {
     sessions: BTreeMap<i32, FetchSession>,
     by_last_use: BTreeSet<(Instant, i32)>,
     parked: BTreeMap<u64, ParkedClientFetch>,
@@ -267,7 +267,7 @@ pub(crate) struct ClientFetchSessionManager {
     last_parked: u64,
 }
 
-impl ClientFetchSessionManager {
+impl BrokerFetchSessionManager {
     /// How many fetches wait.
     pub fn parked_count(&self) -> usize {
         self.parked.len()
@@ -338,7 +338,7 @@ impl ReplicaManager {
     pub(crate) fn new_fetch_context(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         version: i16,
         client: Option<&Arc<ClientPrincipalAndHost>>,
         request: &FetchRequest,
@@ -377,7 +377,7 @@ impl ReplicaManager {
     fn continue_fetch_session(
         &mut self,
         cx: &mut Ctx,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         version: i16,
         client: Option<&Arc<ClientPrincipalAndHost>>,
         request: &FetchRequest,
@@ -506,7 +506,7 @@ impl ReplicaManager {
     }
 
     /// Answers the touched fetches that are now complete.
-    pub(super) fn complete_ready_client_fetches(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn complete_ready_client_fetches(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         while let Some(parked) = self.client_fetches.touched.pop_first() {
             if let Some(fetch) = self.take_parked_fetch(parked) {
                 self.try_complete_fetch(cx, env, fetch, false);
@@ -515,11 +515,11 @@ impl ReplicaManager {
     }
 
     /// A fetch has waited long enough: responds with what there is.
-    pub(super) fn expire_client_fetch(&mut self, cx: &mut Ctx, env: &ReplicaEnv, parked: u64) {
+    pub(super) fn expire_client_fetch(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, parked: u64) {
         self.finish_client_fetch(cx, env, parked);
     }
 
-    fn finish_client_fetch(&mut self, cx: &mut Ctx, env: &ReplicaEnv, parked: u64) {
+    fn finish_client_fetch(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, parked: u64) {
         if let Some(fetch) = self.take_parked_fetch(parked) {
             self.try_complete_fetch(cx, env, fetch, true);
         }

@@ -7,7 +7,7 @@
 //! Guards are not stored: a leader that dies has sent no response yet.
 
 use super::partition::{Replica, VerificationStateEntry};
-use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
+use super::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
 use crate::controller::record::ConfigResource;
 use crate::txn::metadata::TopicPartition;
 use kafka_protocol::messages::{ProduceRequest, TopicName};
@@ -35,7 +35,7 @@ pub(crate) struct VerificationGuard {
 pub(crate) type TxnVerificationResults = BTreeMap<PartitionId, Result<VerificationGuard, ErrorCode>>;
 
 /// Whether leaders verify (`transaction.partition.verification.enable`).
-pub(crate) fn is_enabled(env: &ReplicaEnv) -> bool {
+pub(crate) fn is_enabled(env: &ReplicaManagerContext) -> bool {
     let set = env.image.config_override(&ConfigResource::Cluster, ENABLE_CONFIG).map(ToString::to_string);
     let set = set.or_else(|| env.config.properties.get(ENABLE_CONFIG).cloned());
     set.is_none_or(|value| !value.eq_ignore_ascii_case("false"))
@@ -115,7 +115,7 @@ impl ReplicaManager {
     /// The request to a coordinator that a Produce needs first, if any.
     pub(crate) fn begin_produce_verification(
         &mut self,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         version: i16,
         request: &ProduceRequest,
     ) -> Option<TxnVerificationRequest> {
@@ -173,7 +173,7 @@ impl ReplicaManager {
     /// The request to a coordinator for one partition of the offsets topic, which the group coordinator writes to.
     pub(crate) fn begin_offsets_verification(
         &mut self,
-        env: &ReplicaEnv,
+        env: &ReplicaManagerContext,
         id: PartitionId,
         transactional_id: &str,
         producer: (i64, i16),

@@ -5,7 +5,7 @@
 
 use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
-use super::{ReplicaEnv, ReplicaManager};
+use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::observe::EventKind;
@@ -15,7 +15,7 @@ use kafkarium_protocol::ids::PartitionId;
 impl ReplicaManager {
     /// Computes a leader's high watermark again: after a follower's position, a persisted write, a change of the ISR,
     /// or time.
-    pub(crate) fn raise_high_watermark(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(crate) fn raise_high_watermark(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
         let context = Self::isr_context(env, &replica.config, cx.now);
@@ -43,7 +43,7 @@ impl ReplicaManager {
 
     /// Answers the requests whose write is now on every in-sync replica, and checks that enough of these are left
     /// (`acks=all`).
-    pub(crate) fn complete_replicated_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(crate) fn complete_replicated_waits(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let high_watermark = replica.high_watermark;
@@ -58,7 +58,7 @@ impl ReplicaManager {
     }
 
     /// Answers the requests that wait only for the leader's own disk (`acks=1`).
-    pub(crate) fn complete_persisted_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(crate) fn complete_persisted_waits(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let persisted = replica.log.persisted_end();
@@ -71,7 +71,7 @@ impl ReplicaManager {
     }
 
     /// Answers the requests that wait for deletions on all in-sync replicas (DeleteRecords).
-    pub(crate) fn complete_deletion_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(crate) fn complete_deletion_waits(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let own_start = replica.log.start_offset();
@@ -89,7 +89,7 @@ impl ReplicaManager {
     }
 
     /// A leader's log has grown from `old_end`: waiting followers get the records.
-    pub(super) fn on_leader_appended(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId, old_end: i64) {
+    pub(super) fn on_leader_appended(&mut self, cx: &Ctx, env: &ReplicaManagerContext, id: PartitionId, old_end: i64) {
         self.track_unpersisted_write(cx, id);
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
@@ -110,7 +110,7 @@ impl ReplicaManager {
     }
 
     /// Sets the timer for the next check of a partition's followers, unless it is set early enough.
-    pub(crate) fn schedule_lag_check(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(crate) fn schedule_lag_check(&mut self, cx: &Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };

@@ -10,7 +10,7 @@ use crate::coordinator::{CoordinatorContext, TimerQueue};
 use crate::io::{Ctx, Wake};
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
 use crate::share::in_flight::{AcknowledgementBatch, ShareGroupDeliveryConfig, ShareInFlightRecords};
-use crate::share::partition::{ShareAckRequestSlot, SharePartition, SharePartitionPhase, to_client_error};
+use crate::share::partition::{ShareAckOrigin, SharePartition, SharePartitionPhase, to_client_error};
 use crate::share::request::{PendingShareRequest, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
 use crate::share::settings::{ShareGroupConfig, ShareOffsetReset, share_group_config};
@@ -116,7 +116,7 @@ impl SharePartitionManager {
         self.requests.insert(number, request);
         for (index, (id, acks)) in ids.into_iter().zip(acks).enumerate() {
             let key = SharePartitionKey::new(&group, id);
-            let origin = ShareAckRequestSlot { request: number, index };
+            let origin = ShareAckOrigin { request: number, index };
             let result = match self.requests[&number].is_read_authorized(context, id) {
                 true => self.acknowledge(cx, context, &key, &member, acks, origin, &settings),
                 false => Some(ErrorCode::TopicAuthorizationFailed),
@@ -137,7 +137,7 @@ impl SharePartitionManager {
         key: &SharePartitionKey,
         member: &str,
         acks: &[AcknowledgementBatch],
-        origin: ShareAckRequestSlot,
+        origin: ShareAckOrigin,
         settings: &ShareGroupConfig,
     ) -> Option<ErrorCode> {
         if let Err(error) =
@@ -319,7 +319,7 @@ impl SharePartitionManager {
         self.complete_acks(&partition.take_written_acks(u64::MAX), error);
     }
 
-    fn complete_acks(&mut self, origins: &[ShareAckRequestSlot], error: ErrorCode) {
+    fn complete_acks(&mut self, origins: &[ShareAckOrigin], error: ErrorCode) {
         for origin in origins {
             if let Some(request) = self.requests.get_mut(&origin.request) {
                 request.acks[origin.index].1 = Some(error);

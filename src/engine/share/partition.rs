@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 /// The origin of an acknowledgement: a request, and an index in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ShareAckRequestSlot {
+pub struct ShareAckOrigin {
     pub request: u64,
     /// The index of the partition in the request.
     pub index: usize,
@@ -51,7 +51,7 @@ pub struct SharePartition {
     /// Its state has changes that are not stored.
     pub is_dirty: bool,
     /// Acknowledgements, each with the write that stores it.
-    pub acks: Vec<(u64, ShareAckRequestSlot)>,
+    pub acks: Vec<(u64, ShareAckOrigin)>,
     /// Fetches that wait for records.
     pub waiting: BTreeSet<u64>,
     /// The members that read it.
@@ -96,7 +96,7 @@ impl SharePartition {
     }
 
     /// Removes and returns the acknowledgements that a write contained.
-    pub fn take_written_acks(&mut self, write: u64) -> Vec<ShareAckRequestSlot> {
+    pub fn take_written_acks(&mut self, write: u64) -> Vec<ShareAckOrigin> {
         self.acks.extract_if(.., |(needed, _)| *needed <= write).map(|(_, origin)| origin).collect()
     }
 

@@ -10,7 +10,7 @@ use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorSh
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::share::record::{ShareStateRecord, StoredShareState, merge_state_batches};
-use crate::share::snapshot::StoredShareProgress;
+use crate::share::snapshot::SharePartitionProgressSnapshot;
 use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
 use crate::time::Instant;
 use kafkarium_protocol::batch::Batch;
@@ -38,7 +38,7 @@ pub struct OutgoingShareResponse {
 
 /// State that the share coordinators on a broker share: responses that are ready.
 #[derive(Debug, Clone, Default)]
-pub struct ShareStateOutbox {
+pub struct ShareCoordinatorResponseQueue {
     /// The responses.
     pub ready: Vec<OutgoingShareResponse>,
 }
@@ -55,9 +55,9 @@ pub struct ShareCoordinatorShard {
 
 impl ShareCoordinators {
     /// The progress in each share partition that is coordinated here and was read.
-    pub(crate) fn stored_progress(&self) -> Vec<StoredShareProgress> {
+    pub(crate) fn stored_progress(&self) -> Vec<SharePartitionProgressSnapshot> {
         let states = self.shards().flat_map(|shard| &shard.states).filter(|(_, state)| state.start_offset >= 0);
-        let to_progress = |(key, state): (&SharePartitionKey, &StoredShareState)| StoredShareProgress {
+        let to_progress = |(key, state): (&SharePartitionKey, &StoredShareState)| SharePartitionProgressSnapshot {
             group: key.group.clone(),
             partition: key.partition,
             start: state.start_offset,
@@ -66,7 +66,7 @@ impl ShareCoordinators {
         states.map(to_progress).collect()
     }
 
-    /// Handles a request about a share partition. [`ShareStateOutbox`] gets the response, at once or after the commit.
+    /// Handles a request about a share partition. [`ShareCoordinatorResponseQueue`] gets the response, at once or after the commit.
     pub(crate) fn operation(
         &mut self,
         cx: &mut Ctx,
@@ -255,7 +255,7 @@ impl CoordinatorShard for ShareCoordinatorShard {
     const LOADING_REASON: &'static str = "a share coordinator loads";
     const WRITE_TIMEOUT_REASON: &'static str = "the write of a share partition's state times out";
     type FollowUp = OutgoingShareResponse;
-    type Shared = ShareStateOutbox;
+    type Shared = ShareCoordinatorResponseQueue;
 
     fn new(
         _cx: &Ctx,
@@ -316,11 +316,11 @@ impl CoordinatorShard for ShareCoordinatorShard {
 
     fn on_due(&mut self, _cx: &mut Ctx, _context: &mut CoordinatorContext) {}
 
-    fn flush(&mut self, _cx: &mut Ctx, _context: &mut CoordinatorContext, shared: &mut ShareStateOutbox) {
+    fn flush(&mut self, _cx: &mut Ctx, _context: &mut CoordinatorContext, shared: &mut ShareCoordinatorResponseQueue) {
         shared.ready.append(&mut self.ready);
     }
 
-    fn unload(mut self, _cx: &mut Ctx, shared: &mut ShareStateOutbox) {
+    fn unload(mut self, _cx: &mut Ctx, shared: &mut ShareCoordinatorResponseQueue) {
         shared.ready.append(&mut self.ready);
         for OutgoingShareResponse { requester, response } in self.partition.take_all_follow_ups() {
             let response = ShareStateResponse::from_error(response.api_name, ErrorCode::NotCoordinator);

@@ -68,7 +68,7 @@ pub struct SharePartitionSnapshot {
 
 /// The progress of a share group in a partition, as its coordinator has stored it. A leader forgets a partition without members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StoredShareProgress {
+pub struct SharePartitionProgressSnapshot {
     pub group: Arc<str>,
     pub partition: PartitionId,
     /// The first unfinished record.

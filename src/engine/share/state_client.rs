@@ -25,7 +25,7 @@ pub(crate) struct ShareStateClient {
     pub(super) pending: BTreeMap<u64, PendingShareStateRequest>,
     pub(super) last: u64,
     pub(super) retries: BTreeSet<(Instant, u64)>,
-    pub(super) operations: PendingShareOperations,
+    pub(super) operations: PendingShareStateOperations,
 }
 
 impl ShareStateClient {
@@ -62,7 +62,7 @@ pub enum ShareStateOperationPurpose {
 
 /// An operation that needs responses of several share coordinators, with its requests.
 #[derive(Debug, Clone, PartialEq)]
-pub struct MultiShareStateOp {
+pub struct ShareStateRequestBatch {
     pub kind: ShareStateOperationPurpose,
     pub requests: Vec<ShareStateRequest>,
 }
@@ -79,7 +79,7 @@ pub(crate) struct PendingShareStateOperation {
 
 /// All operations on share states that are in progress.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct PendingShareOperations {
+pub(crate) struct PendingShareStateOperations {
     pub(super) operations: BTreeMap<u64, PendingShareStateOperation>,
     pub(super) last: u64,
 }

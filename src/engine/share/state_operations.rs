@@ -15,8 +15,8 @@ use crate::rpc::{RpcPurpose, RpcTracker};
 use crate::share::leader::SharePartitionManager;
 use crate::share::shard::{OutgoingShareResponse, ShareStateRequestOrigin};
 use crate::share::state_client::{
-    MultiShareStateOp, PendingShareStateOperation, PendingShareStateRequest, ShareStateCaller, ShareStateExchange,
-    ShareStateOperationPurpose,
+    PendingShareStateOperation, PendingShareStateRequest, ShareStateCaller, ShareStateExchange,
+    ShareStateOperationPurpose, ShareStateRequestBatch,
 };
 use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey, is_retriable};
 use kafkarium_protocol::api::ApiKey;
@@ -38,7 +38,7 @@ impl Broker {
     pub(crate) fn begin_share_operation(
         &mut self,
         cx: &mut Ctx,
-        MultiShareStateOp { kind, requests }: MultiShareStateOp,
+        ShareStateRequestBatch { kind, requests }: ShareStateRequestBatch,
     ) {
         if requests.is_empty() {
             return self.end_share_operation(cx, kind, Vec::new());
@@ -56,7 +56,7 @@ impl Broker {
     }
 
     /// Ends an operation that has not begun, as if each request had got this error.
-    pub(crate) fn fail_share_operation(&mut self, cx: &mut Ctx, operation: MultiShareStateOp, error: ErrorCode) {
+    pub(crate) fn fail_share_operation(&mut self, cx: &mut Ctx, operation: ShareStateRequestBatch, error: ErrorCode) {
         let fail = |request: ShareStateRequest| {
             let response = ShareStateResponse::from_error(request.api_name(), error);
             (request, response)

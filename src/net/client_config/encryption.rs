@@ -28,7 +28,7 @@ const SCRYPT_BYTES_MAX: u128 = 1 << 30;
 
 /// Why a store or a key cannot be decrypted. The texts continue the name of a setting.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum KeyStoreError {
+pub enum KeyStoreDecryptionError {
     /// The checksum or the decrypted data does not match.
     #[error("its password is wrong, or it is damaged")]
     WrongPassword,
@@ -50,11 +50,11 @@ pub enum KeyStoreError {
     TooManyIterations,
 }
 
-impl From<der::Error> for KeyStoreError {
-    fn from(error: der::Error) -> KeyStoreError {
+impl From<der::Error> for KeyStoreDecryptionError {
+    fn from(error: der::Error) -> KeyStoreDecryptionError {
         match error.kind() {
-            der::ErrorKind::OidUnknown { oid } => KeyStoreError::UnsupportedEncryption(oid.to_string()),
-            _ => KeyStoreError::Damaged,
+            der::ErrorKind::OidUnknown { oid } => KeyStoreDecryptionError::UnsupportedEncryption(oid.to_string()),
+            _ => KeyStoreDecryptionError::Damaged,
         }
     }
 }
@@ -76,10 +76,10 @@ impl KeyStorePassword<'_> {
 ///
 /// # Errors
 /// If there are none, or too many.
-pub fn check_iterations(count: impl Into<i64>) -> Result<(), KeyStoreError> {
+pub fn check_iterations(count: impl Into<i64>) -> Result<(), KeyStoreDecryptionError> {
     match count.into() {
-        ..1 => Err(KeyStoreError::Damaged),
-        count if count > i64::from(ITERATIONS_MAX) => Err(KeyStoreError::TooManyIterations),
+        ..1 => Err(KeyStoreDecryptionError::Damaged),
+        count if count > i64::from(ITERATIONS_MAX) => Err(KeyStoreDecryptionError::TooManyIterations),
         _ => Ok(()),
     }
 }
@@ -87,8 +87,8 @@ pub fn check_iterations(count: impl Into<i64>) -> Result<(), KeyStoreError> {
 /// Decrypts a key in PKCS8 (`EncryptedPrivateKeyInfo`).
 ///
 /// # Errors
-/// See [`KeyStoreError`].
-pub fn decrypt_key(encrypted: &[u8], password: &KeyStorePassword<'_>) -> Result<Vec<u8>, KeyStoreError> {
+/// See [`KeyStoreDecryptionError`].
+pub fn decrypt_key(encrypted: &[u8], password: &KeyStorePassword<'_>) -> Result<Vec<u8>, KeyStoreDecryptionError> {
     let info = EncryptedPrivateKeyInfo::from_der(encrypted)?;
     decrypt(&info.encryption_algorithm, info.encrypted_data.as_bytes(), password)
 }
@@ -96,14 +96,14 @@ pub fn decrypt_key(encrypted: &[u8], password: &KeyStorePassword<'_>) -> Result<
 /// Decrypts a value in DER.
 ///
 /// # Errors
-/// See [`KeyStoreError`].
+/// See [`KeyStoreDecryptionError`].
 pub fn decrypt(
     algorithm: &AlgorithmIdentifierOwned,
     data: &[u8],
     password: &KeyStorePassword<'_>,
-) -> Result<Vec<u8>, KeyStoreError> {
+) -> Result<Vec<u8>, KeyStoreDecryptionError> {
     let (oid, text) = (algorithm.oid.to_string(), password.text.as_bytes());
-    let unsupported = || KeyStoreError::UnsupportedEncryption(oid.clone());
+    let unsupported = || KeyStoreDecryptionError::UnsupportedEncryption(oid.clone());
     let parameters = algorithm.parameters.as_ref().ok_or_else(unsupported)?;
     if algorithm.oid == pbes2::PBES2_OID {
         let parameters: pbes2::Parameters = parameters.decode_as()?;
@@ -129,30 +129,30 @@ pub fn decrypt(
     })
 }
 
-fn check_kdf(kdf: &Kdf) -> Result<(), KeyStoreError> {
+fn check_kdf(kdf: &Kdf) -> Result<(), KeyStoreDecryptionError> {
     match kdf {
         Kdf::Pbkdf2(pbkdf2) => check_iterations(pbkdf2.iteration_count),
         Kdf::Scrypt(scrypt) => {
             let blocks = u128::from(scrypt.cost_parameter) * u128::from(scrypt.block_size);
             match 128 * blocks * u128::from(scrypt.parallelization) {
-                0 => Err(KeyStoreError::Damaged),
+                0 => Err(KeyStoreDecryptionError::Damaged),
                 1..=SCRYPT_BYTES_MAX => Ok(()),
-                _ => Err(KeyStoreError::TooManyIterations),
+                _ => Err(KeyStoreDecryptionError::TooManyIterations),
             }
         }
-        other => Err(KeyStoreError::UnsupportedEncryption(other.oid().to_string())),
+        other => Err(KeyStoreDecryptionError::UnsupportedEncryption(other.oid().to_string())),
     }
 }
 
 /// Decrypts a key in OpenSSL's traditional PEM, by its header `DEK-Info: CIPHER,IV`.
 ///
 /// # Errors
-/// See [`KeyStoreError`].
-pub fn decrypt_legacy_pem(dek_info: &str, data: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreError> {
-    let (cipher, iv) = dek_info.split_once(',').ok_or(KeyStoreError::Damaged)?;
-    let iv = hex::decode(iv.trim()).map_err(|_| KeyStoreError::Damaged)?;
+/// See [`KeyStoreDecryptionError`].
+pub fn decrypt_legacy_pem(dek_info: &str, data: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreDecryptionError> {
+    let (cipher, iv) = dek_info.split_once(',').ok_or(KeyStoreDecryptionError::Damaged)?;
+    let iv = hex::decode(iv.trim()).map_err(|_| KeyStoreDecryptionError::Damaged)?;
     // OpenSSL's `EVP_BytesToKey`, with MD5 and one iteration.
-    let seed = [password.as_bytes(), iv.get(..8).ok_or(KeyStoreError::Damaged)?].concat();
+    let seed = [password.as_bytes(), iv.get(..8).ok_or(KeyStoreDecryptionError::Damaged)?].concat();
     let first = Md5::digest(&seed);
     let key = [first, Md5::new().chain_update(first).chain_update(&seed).finalize()].concat();
     require_der(match cipher {
@@ -161,13 +161,18 @@ pub fn decrypt_legacy_pem(dek_info: &str, data: &[u8], password: &str) -> Result
         "AES-256-CBC" => decrypt_cbc::<Aes256>(&key, &iv, data),
         "DES-EDE3-CBC" => decrypt_cbc::<TdesEde3>(&key[..24], &iv, data),
         "DES-CBC" => decrypt_cbc::<Des>(&key[..8], &iv, data),
-        _ => return Err(KeyStoreError::UnsupportedEncryption(format!("{:.32}", cipher.escape_debug().to_string()))),
+        _ => {
+            return Err(KeyStoreDecryptionError::UnsupportedEncryption(format!(
+                "{:.32}",
+                cipher.escape_debug().to_string()
+            )));
+        }
     })
 }
 
 /// About one wrong password in 256 gives a valid padding, so the result also has to be one value in DER.
-fn require_der(decrypted: Option<Vec<u8>>) -> Result<Vec<u8>, KeyStoreError> {
-    decrypted.filter(|bytes| AnyRef::from_der(bytes).is_ok()).ok_or(KeyStoreError::WrongPassword)
+fn require_der(decrypted: Option<Vec<u8>>) -> Result<Vec<u8>, KeyStoreDecryptionError> {
+    decrypted.filter(|bytes| AnyRef::from_der(bytes).is_ok()).ok_or(KeyStoreDecryptionError::WrongPassword)
 }
 
 fn decrypt_cbc<C: BlockCipherDecrypt + KeyInit>(key: &[u8], iv: &[u8], data: &[u8]) -> Option<Vec<u8>> {

@@ -8,7 +8,7 @@
 //!
 //! Not here: which file is used, and for what.
 
-use super::encryption::{self, KeyStoreError, KeyStorePassword};
+use super::encryption::{self, KeyStoreDecryptionError, KeyStorePassword};
 use super::pkcs12;
 use crate::tls::TlsIdentity;
 use crate::x509;
@@ -61,7 +61,7 @@ pub fn parse_certificates(bytes: &[u8], password: Option<&Secret>) -> Result<Vec
     let found = match detect_format(bytes)? {
         KeyStoreFormat::Pem => parse_pem_certificates(bytes)?,
         KeyStoreFormat::Der if x509::parse(bytes).is_some() => vec![CertificateDer::from(bytes.to_vec())],
-        KeyStoreFormat::Der => return Err(KeyStoreError::Damaged.to_string()),
+        KeyStoreFormat::Der => return Err(KeyStoreDecryptionError::Damaged.to_string()),
         KeyStoreFormat::Jks => parse_jks(bytes, password)?.into_iter().flat_map(|entry| entry.chain).collect(),
         KeyStoreFormat::Pkcs12 => {
             open_pkcs12(bytes, password, None)?.certs.iter().map(|bag| bag.cert.as_der().to_vec().into()).collect()
@@ -151,7 +151,7 @@ pub fn parse_pem_identity(
 }
 
 /// Decrypts the first encrypted key of a text: in PKCS8, or in OpenSSL's traditional format.
-fn decrypt_pem_key(text: &str, password: &str) -> Result<PrivateKeyDer<'static>, KeyStoreError> {
+fn decrypt_pem_key(text: &str, password: &str) -> Result<PrivateKeyDer<'static>, KeyStoreDecryptionError> {
     // `pem` takes everything before an empty line for headers.
     let has_headers = text.contains("DEK-Info:");
     let lines: Vec<&str> = text.split_inclusive('\n').filter(|line| has_headers || !line.trim().is_empty()).collect();
@@ -165,21 +165,23 @@ fn decrypt_pem_key(text: &str, password: &str) -> Result<PrivateKeyDer<'static>,
             }
             None => continue,
         };
-        return PrivateKeyDer::try_from(key).map_err(|_| KeyStoreError::Damaged);
+        return PrivateKeyDer::try_from(key).map_err(|_| KeyStoreDecryptionError::Damaged);
     }
-    Err(KeyStoreError::Damaged)
+    Err(KeyStoreDecryptionError::Damaged)
 }
 
-fn key_error_message(error: KeyStoreError) -> String {
+fn key_error_message(error: KeyStoreDecryptionError) -> String {
     match error {
-        KeyStoreError::WrongPassword => "the key's password is wrong: ssl.key.password".to_owned(),
+        KeyStoreDecryptionError::WrongPassword => "the key's password is wrong: ssl.key.password".to_owned(),
         error => format!("the key cannot be read: {error}"),
     }
 }
 
 fn open_pkcs12(bytes: &[u8], password: Option<&Secret>, key: Option<&Secret>) -> Result<Pkcs12Archive, String> {
     pkcs12::open(bytes, password.map_or("", Secret::reveal), key.map(Secret::reveal)).map_err(|error| match error {
-        KeyStoreError::WrongPassword if password.is_none() => "it has a password, and none is given".to_owned(),
+        KeyStoreDecryptionError::WrongPassword if password.is_none() => {
+            "it has a password, and none is given".to_owned()
+        }
         error => error.to_string(),
     })
 }
@@ -279,19 +281,20 @@ fn parse_jks(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<JksEntry>, S
 }
 
 /// Decrypts a key of a JCEKS, or of a JKS (`sun.security.provider.KeyProtector`): XOR with repeated hashes of password and salt.
-fn decrypt_jks_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>, KeyStoreError> {
+fn decrypt_jks_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>, KeyStoreDecryptionError> {
     let info = EncryptedPrivateKeyInfo::from_der(encrypted)?;
     if info.encryption_algorithm.oid != JKS_KEY_PROTECTOR {
         return encryption::decrypt_key(encrypted, &KeyStorePassword::new(password.reveal()));
     }
-    let (salt, rest) = info.encrypted_data.as_bytes().split_at_checked(SHA1_BYTES).ok_or(KeyStoreError::Damaged)?;
-    let (key, check) = rest.split_last_chunk::<SHA1_BYTES>().ok_or(KeyStoreError::Damaged)?;
+    let (salt, rest) =
+        info.encrypted_data.as_bytes().split_at_checked(SHA1_BYTES).ok_or(KeyStoreDecryptionError::Damaged)?;
+    let (key, check) = rest.split_last_chunk::<SHA1_BYTES>().ok_or(KeyStoreDecryptionError::Damaged)?;
     let (password, mut pad, mut plain) = (utf16_password(password), salt.to_vec(), Vec::with_capacity(key.len()));
     for block in key.chunks(SHA1_BYTES) {
         pad = sha1(&[&password, &pad]).to_vec();
         plain.extend(block.iter().zip(&pad).map(|(encrypted, pad)| encrypted ^ pad));
     }
-    if sha1(&[&password, &plain]) == *check { Ok(plain) } else { Err(KeyStoreError::WrongPassword) }
+    if sha1(&[&password, &plain]) == *check { Ok(plain) } else { Err(KeyStoreDecryptionError::WrongPassword) }
 }
 
 #[cfg(test)]
@@ -432,7 +435,10 @@ mod tests {
         let mut key = pem::parse(fixture("formats/scrypt.pem")).expect("PEM").into_contents();
         let cost = key.windows(6).position(|bytes| bytes == [2, 1, 16, 2, 1, 8]).expect("cost and block size");
         key[cost + 2] = 0;
-        assert_eq!(encryption::decrypt_key(&key, &KeyStorePassword::new("changeit")), Err(KeyStoreError::Damaged));
+        assert_eq!(
+            encryption::decrypt_key(&key, &KeyStorePassword::new("changeit")),
+            Err(KeyStoreDecryptionError::Damaged)
+        );
     }
 
     #[test]

@@ -8,7 +8,7 @@
 //!
 //! Not here: other types of stores (`keystores.rs`), and ciphers (`encryption.rs`).
 
-use super::encryption::{KeyStoreError, KeyStorePassword, check_iterations, decrypt, decrypt_key};
+use super::encryption::{KeyStoreDecryptionError, KeyStorePassword, check_iterations, decrypt, decrypt_key};
 use hmac::digest::block_api::BlockSizeUser;
 use hmac::digest::{Digest, FixedOutputReset};
 use hmac::{KeyInit, Mac, SimpleHmac};
@@ -40,25 +40,29 @@ const PBMAC1_KEY_BYTES: RangeInclusive<u16> = 20..=256;
 /// Opens a store. `key_password` is tried for keys that `password` does not decrypt.
 ///
 /// # Errors
-/// See `KeyStoreError`.
-pub fn open(bytes: &[u8], password: &str, key_password: Option<&str>) -> Result<Pkcs12Archive, KeyStoreError> {
+/// See `KeyStoreDecryptionError`.
+pub fn open(
+    bytes: &[u8],
+    password: &str,
+    key_password: Option<&str>,
+) -> Result<Pkcs12Archive, KeyStoreDecryptionError> {
     // The library panics if the cost of scrypt is zero.
     panics::silence_expected();
     match panics::catch_expected(|| Pkcs12Archive::from_pkcs12(bytes, password)) {
         Ok(Ok(archive)) => return Ok(archive),
         Ok(Err(p12_keystore::error::Error::MacError(_))) if !password.is_empty() => {
-            return Err(KeyStoreError::WrongPassword);
+            return Err(KeyStoreDecryptionError::WrongPassword);
         }
         _ => {}
     }
     let plain = match strip_mac_and_encryption(bytes, &KeyStorePassword::new(password), key_password) {
         // OpenSSL hashes no final zero if there is no password.
-        Err(KeyStoreError::WrongPassword) if password.is_empty() => {
+        Err(KeyStoreDecryptionError::WrongPassword) if password.is_empty() => {
             strip_mac_and_encryption(bytes, &KeyStorePassword { text: "", utf16: Vec::new() }, key_password)
         }
         result => result,
     };
-    Pkcs12Archive::from_pkcs12(&plain?, "").map_err(|_| KeyStoreError::Damaged)
+    Pkcs12Archive::from_pkcs12(&plain?, "").map_err(|_| KeyStoreDecryptionError::Damaged)
 }
 
 /// The store without checksum and encryption.
@@ -66,14 +70,14 @@ fn strip_mac_and_encryption(
     bytes: &[u8],
     password: &KeyStorePassword<'_>,
     key_password: Option<&str>,
-) -> Result<Vec<u8>, KeyStoreError> {
+) -> Result<Vec<u8>, KeyStoreDecryptionError> {
     let mut pfx = Pfx::from_der(bytes)?;
     if let Some(mac) = pfx.mac_data.take() {
         let contents = pfx.auth_safe.content.value();
         if mac.mac.algorithm.oid == PBMAC1 {
             verify_pbmac1(&mac, password.text, contents)?;
         } else if compute_mac(&mac, password, contents)? != mac.mac.digest.as_bytes() {
-            return Err(KeyStoreError::WrongPassword);
+            return Err(KeyStoreDecryptionError::WrongPassword);
         }
     }
     decrypt_contents(&mut pfx, password, key_password)?;
@@ -83,8 +87,8 @@ fn strip_mac_and_encryption(
 /// The store with its checksum, and without encryption. Java reads such a trust store without a password.
 ///
 /// # Errors
-/// See `KeyStoreError`.
-pub fn strip_encryption(bytes: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreError> {
+/// See `KeyStoreDecryptionError`.
+pub fn strip_encryption(bytes: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreDecryptionError> {
     let (mut pfx, password) = (Pfx::from_der(bytes)?, KeyStorePassword::new(password));
     decrypt_contents(&mut pfx, &password, None)?;
     if let Some(mac) = &mut pfx.mac_data {
@@ -97,17 +101,17 @@ fn decrypt_contents(
     pfx: &mut Pfx,
     password: &KeyStorePassword<'_>,
     key_password: Option<&str>,
-) -> Result<(), KeyStoreError> {
+) -> Result<(), KeyStoreDecryptionError> {
     let mut safes = AuthenticatedSafe::from_der(pfx.auth_safe.content.value())?;
     for safe in &mut safes {
         let mut bags = match safe.content_type {
             DATA => SafeContents::from_der(safe.content.value())?,
             ENCRYPTED_DATA => {
                 let info = safe.content.decode_as::<EncryptedData>()?.enc_content_info;
-                let data = info.encrypted_content.ok_or(KeyStoreError::Damaged)?;
+                let data = info.encrypted_content.ok_or(KeyStoreDecryptionError::Damaged)?;
                 SafeContents::from_der(&decrypt(&info.content_enc_alg, data.as_bytes(), password)?)?
             }
-            other => return Err(KeyStoreError::UnsupportedEncryption(other.to_string())),
+            other => return Err(KeyStoreDecryptionError::UnsupportedEncryption(other.to_string())),
         };
         // Secret keys are of no use for TLS.
         bags.retain(|bag| bag.bag_id != pkcs12::PKCS_12_SECRET_BAG_OID);
@@ -117,7 +121,7 @@ fn decrypt_contents(
             if bag.bag_id == PKCS_12_PKCS8_KEY_BAG_OID {
                 bag.bag_id = PKCS_12_KEY_BAG_OID;
                 bag.bag_value = match (decrypt_key(&bag.bag_value, password), key_password) {
-                    (Err(KeyStoreError::WrongPassword), Some(own)) => {
+                    (Err(KeyStoreDecryptionError::WrongPassword), Some(own)) => {
                         decrypt_key(&bag.bag_value, &KeyStorePassword::new(own))
                     }
                     (result, _) => result,
@@ -131,8 +135,16 @@ fn decrypt_contents(
 }
 
 /// The checksum of RFC 7292, with the hash, salt and iterations of `mac`.
-fn compute_mac(mac: &MacData, password: &KeyStorePassword<'_>, contents: &[u8]) -> Result<Vec<u8>, KeyStoreError> {
-    fn with<D>(mac: &MacData, password: &KeyStorePassword<'_>, contents: &[u8]) -> Result<Vec<u8>, KeyStoreError>
+fn compute_mac(
+    mac: &MacData,
+    password: &KeyStorePassword<'_>,
+    contents: &[u8],
+) -> Result<Vec<u8>, KeyStoreDecryptionError> {
+    fn with<D>(
+        mac: &MacData,
+        password: &KeyStorePassword<'_>,
+        contents: &[u8],
+    ) -> Result<Vec<u8>, KeyStoreDecryptionError>
     where
         D: Digest + FixedOutputReset + BlockSizeUser,
     {
@@ -152,14 +164,15 @@ fn compute_mac(mac: &MacData, password: &KeyStorePassword<'_>, contents: &[u8]) 
         "2.16.840.1.101.3.4.2.4" => with::<sha2::Sha224>,
         "2.16.840.1.101.3.4.2.5" => with::<sha2::Sha512_224>,
         "2.16.840.1.101.3.4.2.6" => with::<sha2::Sha512_256>,
-        _ => return Err(KeyStoreError::UnsupportedChecksum(oid)),
+        _ => return Err(KeyStoreDecryptionError::UnsupportedChecksum(oid)),
     };
     with(mac, password, contents)
 }
 
 /// Checks a checksum of RFC 9579: HMAC with a key from PBKDF2.
-fn verify_pbmac1(mac: &MacData, password: &str, contents: &[u8]) -> Result<(), KeyStoreError> {
-    let unsupported = |oid: ObjectIdentifier| KeyStoreError::UnsupportedChecksum(format!("PBMAC1 with {oid}"));
+fn verify_pbmac1(mac: &MacData, password: &str, contents: &[u8]) -> Result<(), KeyStoreDecryptionError> {
+    let unsupported =
+        |oid: ObjectIdentifier| KeyStoreDecryptionError::UnsupportedChecksum(format!("PBMAC1 with {oid}"));
     let algorithms = |hash: ObjectIdentifier| {
         let known = [
             (Pbkdf2Prf::HmacWithSha1, pbkdf2::PBKDF2_HMAC_SHA1, ring::hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY),
@@ -169,20 +182,21 @@ fn verify_pbmac1(mac: &MacData, password: &str, contents: &[u8]) -> Result<(), K
         ];
         known.into_iter().find(|(prf, ..)| prf.oid() == hash).ok_or_else(|| unsupported(hash))
     };
-    let parameters = mac.mac.algorithm.parameters.as_ref().ok_or(KeyStoreError::Damaged)?;
+    let parameters = mac.mac.algorithm.parameters.as_ref().ok_or(KeyStoreDecryptionError::Damaged)?;
     let [kdf, scheme] = parameters.decode_as::<Vec<AlgorithmIdentifierRef<'_>>>()?[..] else {
-        return Err(KeyStoreError::Damaged);
+        return Err(KeyStoreDecryptionError::Damaged);
     };
     let (_, _, hmac) = algorithms(scheme.oid)?;
     let Ok(Kdf::Pbkdf2(kdf)) = Kdf::try_from(kdf) else { return Err(unsupported(kdf.oid)) };
     let (_, prf, _) = algorithms(kdf.prf.oid())?;
     check_iterations(kdf.iteration_count)?;
-    let iterations = NonZeroU32::new(kdf.iteration_count).ok_or(KeyStoreError::Damaged)?;
-    let length = kdf.key_length.filter(|length| PBMAC1_KEY_BYTES.contains(length)).ok_or(KeyStoreError::Damaged)?;
+    let iterations = NonZeroU32::new(kdf.iteration_count).ok_or(KeyStoreDecryptionError::Damaged)?;
+    let length =
+        kdf.key_length.filter(|length| PBMAC1_KEY_BYTES.contains(length)).ok_or(KeyStoreDecryptionError::Damaged)?;
     let mut key = vec![0; usize::from(length)];
     pbkdf2::derive(prf, iterations, kdf.salt.as_ref(), password.as_bytes(), &mut key);
     ring::hmac::verify(&ring::hmac::Key::new(hmac, &key), contents, mac.mac.digest.as_bytes())
-        .map_err(|_| KeyStoreError::WrongPassword)
+        .map_err(|_| KeyStoreDecryptionError::WrongPassword)
 }
 
 /// The first key by alias that has a certificate, in PKCS8, with its certificate chain.

@@ -7,7 +7,7 @@
 use super::broker::ObservedBroker;
 use super::coordinators::format_member_count;
 use super::event_ring::ClusterEvent;
-use super::{ATTENTION_MAX, Observer, ObserverConfig};
+use super::{ATTENTION_MAX, ObservedClusterInfo, Observer};
 use crate::view::{BrokerState, PartitionName, StaleLag, ViewRequest};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::CausalEventId;
@@ -29,7 +29,7 @@ pub enum AttachedGroupLag {
 
 impl Observer {
     /// An observer of an attached cluster.
-    pub fn for_attached(setup: ObserverConfig) -> Observer {
+    pub fn for_attached(setup: ObservedClusterInfo) -> Observer {
         // Nothing is in view before the console requests a view.
         let last_request = ViewRequest { row_count: 0, ..ViewRequest::default() };
         // Whether there is a controller is not known before a broker reports it.

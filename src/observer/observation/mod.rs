@@ -51,8 +51,8 @@ use super::ledger::LedgerReport;
 use super::rules::ObservedInvariantCheckers;
 use super::view::{
     ActiveFault, BrokerCard, BrokerState, ClusterView, FaultBadge, HealthSummary, HostCapabilities, LedgerView,
-    ObservedInvariantViolation, PartitionHealthCounts, PartitionSeverity, TimelineEventKind, ViewRequest,
-    ViewUpdateKind,
+    ObservedInvariantViolation, PartitionHealthCounts, PartitionSeverity, TimelineEventKind, ViewChangeLevel,
+    ViewRequest,
 };
 use crate::meter::TimeSeriesRing;
 use broker::ObservedBroker;
@@ -66,7 +66,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshotScope, CausalEventId};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use partition::{BrokerAvailability, LivenessByBroker, ObservedPartition};
-use partitions::{ObservedPartitions, SeverityChange};
+use partitions::{ObservedPartitions, PartitionSeverityChange};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -90,7 +90,7 @@ const ROUND_ROBIN_PARTITIONS: usize = 1_000;
 
 /// The fixed data of an observer.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct ObserverConfig {
+pub struct ObservedClusterInfo {
     /// `local`, or the name of the attached cluster.
     pub name: String,
     /// `HOST:PORT,…` for clients.
@@ -162,7 +162,7 @@ impl groups::ObservedGroupLookups for GroupObservationInputs<'_> {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Observer {
     #[serde(with = "crate::once")]
-    setup: Arc<ObserverConfig>,
+    setup: Arc<ObservedClusterInfo>,
     /// It observes an attached cluster: no bytes, no rules, no exact times.
     #[serde(rename = "is_outside")]
     is_attached: bool,
@@ -208,12 +208,12 @@ pub struct Observer {
     /// The clients that write and read.
     #[serde(default)]
     flows: ObservedClientTraffic,
-    quorum: quorum::ObservedQuorum,
+    quorum: quorum::ObservedQuorumHistory,
     xray: detail::PartitionDetailTracker,
     disk_losses: disk_loss::ObservedDiskRecordLosses,
     /// The disks and links whose measurements are not normal.
     #[serde(default)]
-    io: diagnosis::IoAnomalyDetector,
+    io: diagnosis::BrokerIoAnomalyDetector,
     /// Rises with every change of a state on the screen.
     revision: u64,
     /// Rises with every change of a number.
@@ -234,7 +234,7 @@ pub struct Observer {
 
 impl Observer {
     /// An observer that knows only which brokers there are.
-    pub fn new(setup: ObserverConfig) -> Observer {
+    pub fn new(setup: ObservedClusterInfo) -> Observer {
         let brokers: BTreeMap<BrokerId, ObservedBroker> =
             setup.brokers.iter().map(|(id, port)| (*id, ObservedBroker::new(*id, *port, 0))).collect();
         let liveness = brokers.iter().map(|(id, broker)| (*id, broker.availability())).collect();
@@ -267,10 +267,10 @@ impl Observer {
             deleted_topics: Vec::new(),
             groups: groups::ObservedGroups::default(),
             flows: ObservedClientTraffic::default(),
-            quorum: quorum::ObservedQuorum::default(),
+            quorum: quorum::ObservedQuorumHistory::default(),
             xray: detail::PartitionDetailTracker::default(),
             disk_losses: disk_loss::ObservedDiskRecordLosses::default(),
-            io: diagnosis::IoAnomalyDetector::default(),
+            io: diagnosis::BrokerIoAnomalyDetector::default(),
             revision: 0,
             progress: 0,
             shown: (u64::MAX, u64::MAX),
@@ -533,7 +533,7 @@ impl Observer {
         Some(changed)
     }
 
-    fn on_severity_change(&mut self, id: PartitionId, transition: SeverityChange) {
+    fn on_severity_change(&mut self, id: PartitionId, transition: PartitionSeverityChange) {
         self.revision += 1;
         let at_ms = self.time.at_ms;
         if transition.from == PartitionSeverity::Stalled {
@@ -649,13 +649,13 @@ impl Observer {
     }
 
     /// What has changed since the last view.
-    pub fn change_since_last_view(&self) -> ViewUpdateKind {
+    pub fn change_since_last_view(&self) -> ViewChangeLevel {
         if self.shown.0 != self.revision + self.events.revision {
-            ViewUpdateKind::State
+            ViewChangeLevel::State
         } else if self.shown.1 != self.progress {
-            ViewUpdateKind::Progress
+            ViewChangeLevel::Progress
         } else {
-            ViewUpdateKind::Nothing
+            ViewChangeLevel::Nothing
         }
     }
 

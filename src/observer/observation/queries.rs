@@ -13,7 +13,8 @@ use crate::view::{
     BrokerState, GroupState, PartitionCommittedOffsetsView, PartitionName, PartitionSeverity, TopicSummary,
 };
 use kafkarium_command::predicate::{
-    ClusterMetric, GroupPredicateValues, PartitionMetric, PredicateValueSource, ReplicaListKind, TopicAccessKind,
+    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric, PipelinePredicateDirection,
+    ReplicaListKind,
 };
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{BrokerSelector, CommandCompletionSource, CompletionCandidate, PartitionArg, TopicCommand};
@@ -123,7 +124,7 @@ impl Observer {
     }
 }
 
-impl PredicateValueSource for Observer {
+impl ClusterPredicateValueSource for Observer {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
         Some(self.find_partition(partition)?.reachable_leader(&self.liveness))
     }
@@ -178,7 +179,7 @@ impl PredicateValueSource for Observer {
         })
     }
 
-    fn applications_using_topic(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
+    fn applications_using_topic(&self, access: PipelinePredicateDirection, topic: &str) -> Option<Vec<String>> {
         self.image.topic_by_name(topic)?;
         Some(self.pipeline_graph(0).applications_accessing(access, topic))
     }

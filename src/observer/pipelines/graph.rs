@@ -48,7 +48,7 @@ pub struct GroupTopicLag {
 
 /// A group, with the data that pipelines need.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct PipelineGroupInput {
+pub struct PipelineConsumerGroup {
     pub name: Arc<str>,
     /// Its members: client id and host.
     pub members: Vec<(Arc<str>, Arc<str>)>,
@@ -58,12 +58,12 @@ pub struct PipelineGroupInput {
     pub waiting: BTreeMap<Arc<str>, GroupTopicLag>,
 }
 
-impl PipelineGroupInput {
+impl PipelineConsumerGroup {
     /// A group as its coordinator reports it.
     pub fn from_snapshot(
         snapshot: &GroupSnapshot,
         high_watermark: impl Fn(&str, i32) -> Option<i64>,
-    ) -> PipelineGroupInput {
+    ) -> PipelineConsumerGroup {
         let behind = |(topic, offsets): (&Arc<str>, &BTreeMap<i32, _>)| {
             let behind = offsets.iter().filter_map(|(partition, committed): (&i32, &CommittedOffset)| {
                 Some(lag(committed.offset, high_watermark(topic, *partition)?))
@@ -74,7 +74,7 @@ impl PipelineGroupInput {
         let owned =
             snapshot.members.iter().flat_map(|member| member.owns.iter().map(|(topic, _)| Arc::from(topic.as_str())));
         let subscribed = snapshot.members.iter().flat_map(|member| member.subscribes.iter().cloned());
-        PipelineGroupInput {
+        PipelineConsumerGroup {
             name: Arc::clone(&snapshot.group),
             members: snapshot.members.iter().map(|one| (Arc::clone(&one.client_id), Arc::clone(&one.host))).collect(),
             topics: owned.chain(subscribed).collect(),
@@ -97,7 +97,7 @@ pub struct PipelineGraphInput<'a> {
     pub flows: &'a ObservedClientTraffic,
     /// The topics.
     pub image: &'a MetadataImage,
-    pub groups: &'a [PipelineGroupInput],
+    pub groups: &'a [PipelineConsumerGroup],
     /// The known data of a topic besides its writers and readers; `None`: none.
     pub topic: &'a dyn Fn(&str) -> Option<PipelineTopic>,
     /// How many samples the histories of rates have.
@@ -200,7 +200,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         (!topic.name.starts_with("__")).then(|| Arc::from(topic.name.as_str()))
     }
 
-    fn add_group(&mut self, group: &'a PipelineGroupInput) {
+    fn add_group(&mut self, group: &'a PipelineConsumerGroup) {
         let of_flows = self.input.flows.clients().filter(|(_, client)| client.groups.contains(&group.name));
         let of_flows: Vec<&str> = of_flows.map(|(key, _)| &*key.client_id).collect();
         if group.members.is_empty() && of_flows.is_empty() {
@@ -270,7 +270,7 @@ impl<'a> PipelineGraphBuilder<'a> {
     fn client_groups(&self, key: &ObservedClientKey, client: &ObservedClient) -> BTreeSet<Arc<str>> {
         let known = client.groups.iter().filter(|group| self.application_of_group.contains_key(*group));
         let known: BTreeSet<Arc<str>> = known.cloned().collect();
-        let is_member = |group: &&PipelineGroupInput| {
+        let is_member = |group: &&PipelineConsumerGroup| {
             group.members.iter().any(|(client_id, host)| *client_id == key.client_id && *host == key.host)
         };
         // On connections to other brokers than the coordinator it does not name its group.

@@ -11,4 +11,4 @@ pub mod record_pairs;
 #[cfg(test)]
 mod tests;
 
-pub use graph::{GroupTopicLag, PipelineGraphInput, PipelineGroupInput, build_pipelines};
+pub use graph::{GroupTopicLag, PipelineConsumerGroup, PipelineGraphInput, build_pipelines};

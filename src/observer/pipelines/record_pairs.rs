@@ -21,7 +21,7 @@ const COMPARE_WINDOW: usize = 200;
 
 /// A header of a record.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct SampledRecordHeader {
+pub struct PipelineRecordHeader {
     pub key: String,
     /// Its value, as text.
     pub value: String,
@@ -39,13 +39,13 @@ pub struct SampledPipelineRecord {
     pub key: Option<String>,
     /// Its value as text; `None` for a tombstone.
     pub value: Option<String>,
-    pub headers: Vec<SampledRecordHeader>,
+    pub headers: Vec<PipelineRecordHeader>,
 }
 
 impl SampledPipelineRecord {
     pub fn from_record(topic: &str, record: DisplayRecord) -> SampledPipelineRecord {
         let DisplayRecord { partition, offset, timestamp_ms: timestamp, key, value, headers, .. } = record;
-        let headers = headers.into_iter().map(|(key, value)| SampledRecordHeader { key, value }).collect();
+        let headers = headers.into_iter().map(|(key, value)| PipelineRecordHeader { key, value }).collect();
         SampledPipelineRecord { topic: topic.to_owned(), partition, offset, timestamp, key, value, headers }
     }
 }

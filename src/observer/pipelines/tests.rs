@@ -1,12 +1,12 @@
 //! Tests of the graph that follows from the traffic of clients.
 
 use super::client_traffic::{LocalProcess, ObservedClientTraffic};
-use super::{GroupTopicLag, PipelineGraphInput, PipelineGroupInput, build_pipelines};
+use super::{GroupTopicLag, PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
 use crate::client_counters::{
     ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
 };
 use crate::view::{ApplicationFramework, ClusterTime, PipelineApplication, PipelineEdge, PipelineGraph};
-use kafkarium_command::predicate::TopicAccessKind;
+use kafkarium_command::predicate::PipelinePredicateDirection;
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{ConnectionId, TopicId};
@@ -55,7 +55,7 @@ struct FakeClient {
 }
 
 /// The graph after two seconds of traffic.
-fn graph_of(clients: &[FakeClient], groups: &[PipelineGroupInput]) -> PipelineGraph {
+fn graph_of(clients: &[FakeClient], groups: &[PipelineConsumerGroup]) -> PipelineGraph {
     let mut flows = ObservedClientTraffic::default();
     let mut moment = ClusterTime::default();
     let process = |connection: ConnectionId| {
@@ -108,12 +108,12 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineGroupInput]) -> PipelineGr
     })
 }
 
-fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineGroupInput {
+fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineConsumerGroup {
     let member = |client: &&str| (Arc::from(*client), Arc::from("/127.0.0.1"));
     let waiting = |(topic, records): &(&str, u64)| {
         (Arc::from(*topic), GroupTopicLag { records: Some(*records), ..GroupTopicLag::default() })
     };
-    PipelineGroupInput {
+    PipelineConsumerGroup {
         name: Arc::from(name),
         members: clients.iter().map(member).collect(),
         topics: topics.iter().map(|(topic, _)| Arc::from(*topic)).collect(),
@@ -139,8 +139,8 @@ fn writers_topics_and_groups_are_put_together() {
     assert_eq!(describe(&found), ["billing: orders 600 > ", "shop:  > orders 600"]);
     assert_eq!(
         (
-            found.applications_accessing(TopicAccessKind::Read, "orders"),
-            found.applications_accessing(TopicAccessKind::Write, "orders")
+            found.applications_accessing(PipelinePredicateDirection::Read, "orders"),
+            found.applications_accessing(PipelinePredicateDirection::Write, "orders")
         ),
         (vec!["billing".to_owned()], vec!["shop".to_owned()])
     );
@@ -342,7 +342,7 @@ fn flink_is_one_application_wherever_it_runs_and_what_waits_for_it_is_known() {
             },
         ]
     };
-    let committed = PipelineGroupInput { topics: BTreeSet::new(), ..group("sums", &[], &[("orders", 70)]) };
+    let committed = PipelineConsumerGroup { topics: BTreeSet::new(), ..group("sums", &[], &[("orders", 70)]) };
     let here = graph_of(&clients(Some(7)), std::slice::from_ref(&committed));
     assert_eq!(describe_shared(&here), ["sums: orders 600 > returns 20"]);
     let sums = here.application("sums").expect("it is there");

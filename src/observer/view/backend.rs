@@ -21,10 +21,10 @@ pub trait ConsoleBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView>;
 
     /// What has changed since the last `view`. Cheap: called every few milliseconds.
-    fn poll_change(&mut self) -> ViewUpdateKind;
+    fn poll_change(&mut self) -> ViewChangeLevel;
 
     /// Runs a line of the command language. Syntax errors come back as a reply too.
-    fn submit_command(&mut self, line: &str) -> ConsoleCommandId;
+    fn submit_command(&mut self, line: &str) -> SubmittedCommandId;
 
     /// All replies since the last call, oldest first.
     fn take_replies(&mut self) -> Vec<ConsoleCommandReply>;
@@ -75,7 +75,7 @@ pub trait ConsoleBackend {
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary>;
 
     /// Sends records by hand. The result arrives through [`ConsoleBackend::take_replies`].
-    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId;
+    fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId;
 
     /// Starts reading a topic as a consumer without a group would.
     fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId;
@@ -102,7 +102,7 @@ pub trait ConsoleBackend {
 
     /// Lets a user log in with a password. It is not in the command language, because lines are shown and kept. The result arrives through
     /// [`ConsoleBackend::take_replies`]. `None`: this cluster keeps no passwords.
-    fn set_password(&mut self, _new: &NewScramCredential) -> Option<ConsoleCommandId> {
+    fn set_password(&mut self, _new: &NewScramCredential) -> Option<SubmittedCommandId> {
         None
     }
 
@@ -131,7 +131,7 @@ pub struct NewScramCredential {
 
 /// What has changed since the last view, which decides how often to draw.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ViewUpdateKind {
+pub enum ViewChangeLevel {
     Nothing,
     /// Offsets, rates and clocks only.
     Progress,
@@ -141,12 +141,12 @@ pub enum ViewUpdateKind {
 
 /// Identifies a command until its reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ConsoleCommandId(pub u64);
+pub struct SubmittedCommandId(pub u64);
 
 /// The reply to a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsoleCommandReply {
-    pub id: ConsoleCommandId,
+    pub id: SubmittedCommandId,
     /// The line as it was run.
     pub line: String,
     /// Its result.

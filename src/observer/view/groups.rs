@@ -32,7 +32,7 @@ pub struct GroupsViewParameters {
 
 /// The groups at one moment.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct GroupsView {
+pub struct GroupsScreenData {
     /// The window of rows, in the requested order.
     pub rows: Vec<GroupRow>,
     /// Index of the first of them.

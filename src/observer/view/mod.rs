@@ -37,9 +37,9 @@ pub use faults::{
     LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
 };
 pub use groups::{
-    BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsView,
-    GroupsViewParameters, NON_CONSUMER_GROUP_TYPES, OpenTransaction, RebalanceOutcome, STUCK_AFTER_MS,
-    SharePartitionView, StaleLag, StuckGroup, TransactionRow, shorten_member_ids,
+    BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState,
+    GroupsScreenData, GroupsViewParameters, NON_CONSUMER_GROUP_TYPES, OpenTransaction, RebalanceOutcome,
+    STUCK_AFTER_MS, SharePartitionView, StaleLag, StuckGroup, TransactionRow, shorten_member_ids,
 };
 pub use kafkarium_protocol::ids::BrokerId;
 pub use lesson::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView};
@@ -63,7 +63,7 @@ pub use recorded::RecordedTimeRange;
 pub use sql::{SqlCell, SqlQueryState, SqlResult};
 pub use topics::{
     AllTopicsTotals, PartitionCommittedOffsetsView, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,
-    TopicConfigSourceView, TopicDetail, TopicRow, TopicSort, TopicsView, TopicsViewRequest,
+    TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort, TopicsViewRequest,
 };
 
 use serde::{Deserialize, Serialize};
@@ -196,9 +196,9 @@ pub struct ClusterView {
     /// The open lesson, if there is one.
     pub lesson: Option<LessonView>,
     /// The consumer groups, as far as they were requested.
-    pub groups: Option<GroupsView>,
+    pub groups: Option<GroupsScreenData>,
     /// The topics, as far as they were requested.
-    pub topics: Option<TopicsView>,
+    pub topics: Option<TopicListView>,
     /// The planned replicas of new partitions, if they were requested.
     pub placement: Option<PlacementPreview>,
     /// The pipelines between applications and topics, if they were requested.

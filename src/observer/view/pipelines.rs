@@ -7,7 +7,7 @@
 
 use super::PartitionSeverity;
 use super::groups::StaleLag;
-use kafkarium_command::predicate::TopicAccessKind;
+use kafkarium_command::predicate::PipelinePredicateDirection;
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
@@ -198,10 +198,10 @@ impl fmt::Display for PipelineBottleneck {
 
 impl PipelineApplication {
     /// The topics that it reads, or those that it writes.
-    pub fn edges(&self, access: TopicAccessKind) -> &[PipelineEdge] {
+    pub fn edges(&self, access: PipelinePredicateDirection) -> &[PipelineEdge] {
         match access {
-            TopicAccessKind::Read => &self.reads,
-            TopicAccessKind::Write => &self.writes,
+            PipelinePredicateDirection::Read => &self.reads,
+            PipelinePredicateDirection::Write => &self.writes,
         }
     }
 }
@@ -229,7 +229,7 @@ impl PipelineGraph {
     }
 
     /// The applications that write or read a topic, by name.
-    pub fn applications_accessing(&self, access: TopicAccessKind, topic: &str) -> Vec<String> {
+    pub fn applications_accessing(&self, access: PipelinePredicateDirection, topic: &str) -> Vec<String> {
         let is_match = |one: &&PipelineApplication| one.edges(access).iter().any(|edge| *edge.topic == *topic);
         self.applications.iter().filter(is_match).map(|one| one.name.to_string()).collect()
     }

@@ -40,7 +40,7 @@ pub enum TopicSort {
 
 /// The topics at one moment.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct TopicsView {
+pub struct TopicListView {
     /// The window of rows, in the requested order.
     pub rows: Vec<TopicRow>,
     /// Index of the first of them.

@@ -14,7 +14,7 @@ use super::Compression;
 
 /// The result of filtering the records of a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum BatchFilterResult {
+pub enum BatchAfterFiltering {
     /// All records remain: the batch is unchanged.
     Unchanged,
     /// Some records remain.
@@ -32,7 +32,7 @@ pub fn filter_batch(
     batch: &Batch,
     delete_horizon_ms: Option<i64>,
     mut should_retain: impl FnMut(&Record) -> bool,
-) -> Result<BatchFilterResult, BatchBodyError> {
+) -> Result<BatchAfterFiltering, BatchBodyError> {
     let mut header = batch.header;
     let base_timestamp = delete_horizon_ms.unwrap_or(header.base_timestamp);
     let mut records = iter_records(batch)?;
@@ -57,10 +57,10 @@ pub fn filter_batch(
         body.put_slice(&bytes);
     }
     if count == 0 {
-        return Ok(BatchFilterResult::Empty);
+        return Ok(BatchAfterFiltering::Empty);
     }
     if count == header.record_count && delete_horizon_ms.is_none() {
-        return Ok(BatchFilterResult::Unchanged);
+        return Ok(BatchAfterFiltering::Unchanged);
     }
     if delete_horizon_ms.is_some() {
         header = header.with_delete_horizon();
@@ -71,7 +71,7 @@ pub fn filter_batch(
         header.max_timestamp = max_timestamp;
     }
     let codec = Compression::from_number(header.compression_number()).expect("the batch was unpacked with it");
-    Ok(BatchFilterResult::Partial(Batch::from_parts(header, codec.compress(body.freeze())?)))
+    Ok(BatchAfterFiltering::Partial(Batch::from_parts(header, codec.compress(body.freeze())?)))
 }
 
 #[cfg(test)]
@@ -97,11 +97,11 @@ mod tests {
         for codec in Compression::ALL {
             let batch = batch(codec);
             let original = decode(&batch).expect("records");
-            assert_eq!(filter_batch(&batch, None, |_| true), Ok(BatchFilterResult::Unchanged));
-            assert_eq!(filter_batch(&batch, None, |_| false), Ok(BatchFilterResult::Empty));
+            assert_eq!(filter_batch(&batch, None, |_| true), Ok(BatchAfterFiltering::Unchanged));
+            assert_eq!(filter_batch(&batch, None, |_| false), Ok(BatchAfterFiltering::Empty));
             for horizon in [None, Some(90_000_000), Some(0)] {
                 let filtered = filter_batch(&batch, horizon, |record| record.offset != 11).expect("readable");
-                let BatchFilterResult::Partial(left) = filtered else { panic!("{filtered:?}") };
+                let BatchAfterFiltering::Partial(left) = filtered else { panic!("{filtered:?}") };
                 assert!(left.crc_is_valid());
                 assert_eq!(decode(&left).expect("records"), [original[0].clone(), original[2].clone()]);
                 assert_eq!(

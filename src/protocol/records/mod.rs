@@ -11,7 +11,7 @@ mod filter;
 mod scan;
 
 pub use crate::compression::{BatchBodyError, Compression};
-pub use filter::{BatchFilterResult, filter_batch};
+pub use filter::{BatchAfterFiltering, filter_batch};
 pub use scan::{ValidatedRecordSummary, renumber_offsets, scan_records};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

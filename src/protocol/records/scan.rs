@@ -65,10 +65,10 @@ fn scan_body(
     plain: &[u8],
     mut visit: impl FnMut(ValidatedRecordSummary) -> ControlFlow<()>,
 ) -> Result<(), BatchBodyError> {
-    let mut rest = RecordFieldReader(plain);
+    let mut rest = RecordWireFormatReader(plain);
     for _ in 0..header.record_count {
         let length = rest.read_length()?.ok_or(BatchBodyError::Malformed)?;
-        let summary = scan_record(header.base_timestamp, RecordFieldReader(rest.read_bytes(length)?))?;
+        let summary = scan_record(header.base_timestamp, RecordWireFormatReader(rest.read_bytes(length)?))?;
         if visit(summary).is_break() {
             return Ok(());
         }
@@ -76,9 +76,12 @@ fn scan_body(
     if rest.0.is_empty() { Ok(()) } else { Err(BatchBodyError::TrailingBytes(rest.0.len())) }
 }
 
-// `scan_body` is compiled in the crate that calls it, which could not inline this and the methods of `RecordFieldReader` otherwise.
+// `scan_body` is compiled in the crate that calls it, which could not inline this and the methods of `RecordWireFormatReader` otherwise.
 #[inline]
-fn scan_record(base_timestamp: i64, mut rest: RecordFieldReader<'_>) -> Result<ValidatedRecordSummary, BatchBodyError> {
+fn scan_record(
+    base_timestamp: i64,
+    mut rest: RecordWireFormatReader<'_>,
+) -> Result<ValidatedRecordSummary, BatchBodyError> {
     rest.read_bytes(1)?;
     let timestamp =
         base_timestamp.checked_add(rest.read_varint(varint::MAX_BYTES_64)?).ok_or(BatchBodyError::Malformed)?;
@@ -99,9 +102,9 @@ fn scan_record(base_timestamp: i64, mut rest: RecordFieldReader<'_>) -> Result<V
 }
 
 /// Reads the fields of a record from a slice.
-struct RecordFieldReader<'a>(&'a [u8]);
+struct RecordWireFormatReader<'a>(&'a [u8]);
 
-impl<'a> RecordFieldReader<'a> {
+impl<'a> RecordWireFormatReader<'a> {
     #[inline]
     fn read_bytes(&mut self, length: usize) -> Result<&'a [u8], BatchBodyError> {
         let (taken, rest) = self.0.split_at_checked(length).ok_or(BatchBodyError::Malformed)?;

@@ -110,17 +110,17 @@ impl AvroSchema {
     }
 
     /// The JSON type of a type's values. In a union of types with the same one, each value names its type.
-    fn json_kind(&self, kind: &AvroType) -> AvroJsonEncodingKind {
+    fn json_kind(&self, kind: &AvroType) -> AvroJsonValueKind {
         match kind {
-            AvroType::Null => AvroJsonEncodingKind::Null,
-            AvroType::Boolean => AvroJsonEncodingKind::Bool,
-            AvroType::Int | AvroType::Long | AvroType::Float | AvroType::Double => AvroJsonEncodingKind::Number,
-            AvroType::Bytes | AvroType::String | AvroType::Logical(_) => AvroJsonEncodingKind::Text,
-            AvroType::Array(_) => AvroJsonEncodingKind::List,
-            AvroType::Map(_) | AvroType::Union(_) => AvroJsonEncodingKind::Object,
+            AvroType::Null => AvroJsonValueKind::Null,
+            AvroType::Boolean => AvroJsonValueKind::Bool,
+            AvroType::Int | AvroType::Long | AvroType::Float | AvroType::Double => AvroJsonValueKind::Number,
+            AvroType::Bytes | AvroType::String | AvroType::Logical(_) => AvroJsonValueKind::Text,
+            AvroType::Array(_) => AvroJsonValueKind::List,
+            AvroType::Map(_) | AvroType::Union(_) => AvroJsonValueKind::Object,
             AvroType::Named(index) => match self.named_type(*index).kind {
-                AvroNamedKind::Record(_) => AvroJsonEncodingKind::Object,
-                AvroNamedKind::Enum { .. } | AvroNamedKind::Fixed { .. } => AvroJsonEncodingKind::Text,
+                AvroNamedKind::Record(_) => AvroJsonValueKind::Object,
+                AvroNamedKind::Enum { .. } | AvroNamedKind::Fixed { .. } => AvroJsonValueKind::Text,
             },
         }
     }
@@ -136,7 +136,7 @@ impl AvroSchema {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum AvroJsonEncodingKind {
+enum AvroJsonValueKind {
     Null,
     Bool,
     Number,

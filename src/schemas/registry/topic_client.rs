@@ -9,7 +9,7 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::Transport;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::producer::{Producer, ProducerOptions, ProducerRecord};
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -99,7 +99,8 @@ fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
         .with_replication_factor(replicas)
         .with_configs(vec![compacts]);
     let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(5_000);
-    let Response::CreateTopics(response) = transport.send(RequestTarget::Any, Request::CreateTopics(request))? else {
+    let Response::CreateTopics(response) = transport.send(DestinationBroker::Any, Request::CreateTopics(request))?
+    else {
         return Err("the answer to CreateTopics is of another kind".to_owned());
     };
     match response.topics.first().map(|topic| ErrorCode::from_code(topic.error_code)) {
@@ -111,7 +112,7 @@ fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
 pub(super) fn fetch_cluster_id(servers: &str) -> Result<String, String> {
     let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
     let nothing = MetadataRequest::default().with_topics(Some(Vec::new()));
-    match transport.send(RequestTarget::Any, Request::Metadata(nothing))? {
+    match transport.send(DestinationBroker::Any, Request::Metadata(nothing))? {
         Response::Metadata(response) => Ok(response.cluster_id.map(|id| id.to_string()).unwrap_or_default()),
         _ => Err("the answer to Metadata is of another kind".to_owned()),
     }

@@ -15,11 +15,11 @@ use std::sync::{Arc, PoisonError, RwLock};
 /// The file positions of unflushed writes, by the number of each segment's first write.
 #[derive(Debug, Default)]
 pub struct JournalIndex {
-    segments: RwLock<BTreeMap<WriteSeq, JournalSegmentIndex>>,
+    segments: RwLock<BTreeMap<WriteSeq, JournalSegmentPayloadPositions>>,
 }
 
 #[derive(Debug)]
-struct JournalSegmentIndex {
+struct JournalSegmentPayloadPositions {
     file: Arc<JournalSegmentFile>,
     /// Where the payload of each write begins, in bytes from the file's beginning.
     payload_positions: Vec<u64>,
@@ -29,9 +29,10 @@ impl JournalIndex {
     /// Adds the next writes of a segment.
     pub fn add_payload_positions(&self, first_op: WriteSeq, file: &Arc<JournalSegmentFile>, payload_positions: &[u64]) {
         let mut segments = self.segments.write().unwrap_or_else(PoisonError::into_inner);
-        let segment = segments
-            .entry(first_op)
-            .or_insert_with(|| JournalSegmentIndex { file: Arc::clone(file), payload_positions: Vec::new() });
+        let segment = segments.entry(first_op).or_insert_with(|| JournalSegmentPayloadPositions {
+            file: Arc::clone(file),
+            payload_positions: Vec::new(),
+        });
         segment.payload_positions.extend_from_slice(payload_positions);
     }
 

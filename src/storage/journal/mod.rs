@@ -67,12 +67,12 @@ const PREALLOCATED: usize = 128 * 1024;
 
 /// Makes a segment's checksums unique.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct CrcSeed {
+struct JournalChecksumSeed {
     generation: u64,
     salt: u32,
 }
 
-impl CrcSeed {
+impl JournalChecksumSeed {
     fn crc(self, length: u32, covered: &[u8]) -> u32 {
         let crc = crc32c::crc32c(&self.generation.to_le_bytes());
         let crc = crc32c::crc32c_append(crc, &self.salt.to_le_bytes());
@@ -92,7 +92,7 @@ impl CrcSeed {
 #[derive(Debug)]
 pub struct JournalSegment {
     file: Arc<JournalSegmentFile>,
-    seed: CrcSeed,
+    seed: JournalChecksumSeed,
     first_op: WriteSeq,
     /// The number of the next write.
     next_op: WriteSeq,
@@ -142,7 +142,7 @@ impl JournalEncoder {
     }
 
     /// Encodes writes, the first of which has the number `first_op` and goes to `position`, and an end mark. Returns the number of bytes.
-    fn encode(&mut self, seed: CrcSeed, first_op: WriteSeq, position: u64, ops: &[StorageOp]) -> u64 {
+    fn encode(&mut self, seed: JournalChecksumSeed, first_op: WriteSeq, position: u64, ops: &[StorageOp]) -> u64 {
         self.arena.clear();
         self.chunks.clear();
         self.payload_positions.clear();
@@ -252,7 +252,7 @@ impl JournalSegment {
         reuse: Option<&Path>,
     ) -> io::Result<JournalSegment> {
         let salt = RandomState::new().hash_one(generation).to_le_bytes();
-        let seed = CrcSeed { generation, salt: u32::from_le_bytes([salt[0], salt[1], salt[2], salt[3]]) };
+        let seed = JournalChecksumSeed { generation, salt: u32::from_le_bytes([salt[0], salt[1], salt[2], salt[3]]) };
         let path = directory.join(segment_file_name(seed));
         let (file, former_path) = match reuse {
             Some(old) => (DataFile::open(old)?, old.to_owned()),
@@ -406,7 +406,7 @@ impl JournalSegment {
     }
 }
 
-fn segment_file_name(seed: CrcSeed) -> String {
+fn segment_file_name(seed: JournalChecksumSeed) -> String {
     format!("journal-{:010}-{:08x}", seed.generation, seed.salt)
 }
 

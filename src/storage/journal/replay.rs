@@ -8,7 +8,7 @@
 //! another one follows it.
 
 use super::op::{self, APPEND, LAST_KIND};
-use super::{CrcSeed, END_MARK, FIXED_BYTES, MAGIC, PAGE, PREFIX_BYTES, RETIRED_MAGIC, SEGMENT_HEADER};
+use super::{END_MARK, FIXED_BYTES, JournalChecksumSeed, MAGIC, PAGE, PREFIX_BYTES, RETIRED_MAGIC, SEGMENT_HEADER};
 use crate::WriteSeq;
 use bytes::{Buf, Bytes};
 use kafkarium_engine::io::StorageOp;
@@ -76,7 +76,7 @@ pub struct ParsedJournalSegment {
     pub damage: Vec<JournalSegmentGap>,
     /// Where the records end.
     pub end: usize,
-    pub(super) seed: CrcSeed,
+    pub(super) seed: JournalChecksumSeed,
 }
 
 /// The generation and the first write of a segment, from its header.
@@ -127,7 +127,7 @@ pub(super) enum JournalFormat {
 struct JournalSegmentParser<'a> {
     bytes: &'a Bytes,
     format: JournalFormat,
-    seed: CrcSeed,
+    seed: JournalChecksumSeed,
     /// The number of the next write; `None` while not even the first is known.
     expected: Option<WriteSeq>,
     /// Whether the checksums of batches are checked.
@@ -170,7 +170,7 @@ impl ParsedJournalSegment {
             return Ok(None);
         }
         let format = if salt.is_some() { JournalFormat::Current } else { JournalFormat::V1 };
-        let from_name = CrcSeed { generation: generation.unwrap_or(0), salt: salt.unwrap_or(0) };
+        let from_name = JournalChecksumSeed { generation: generation.unwrap_or(0), salt: salt.unwrap_or(0) };
         let (format, seed, first_op) = match parse_header(head) {
             Some((format, seed, first_op)) => (format, seed, Some(first_op)),
             // The name has no salt: the file is new and has no header yet, or the first format has retired it by zeros.
@@ -393,19 +393,19 @@ fn v1_crc(generation: u64, length: u32, crc_covered: &[u8]) -> u32 {
 }
 
 /// Format, seed and first write by a segment's header. The checksum identifies a damaged mark: it fits only the right one.
-pub(super) fn parse_header(head: &[u8]) -> Option<(JournalFormat, CrcSeed, WriteSeq)> {
+pub(super) fn parse_header(head: &[u8]) -> Option<(JournalFormat, JournalChecksumSeed, WriteSeq)> {
     let fields = head.get(MAGIC.len()..SEGMENT_HEADER)?;
     let with_mark = |mark: &[u8; 8], to: usize| crc32c::crc32c_append(crc32c::crc32c(mark), &fields[..to]);
     let mut rest = fields;
     let (generation, first_op) = (rest.get_u64_le(), rest.get_u64_le());
     let (salt, crc) = (rest.get_u32_le(), rest.get_u32_le());
     if with_mark(MAGIC, 20) == crc {
-        return Some((JournalFormat::Current, CrcSeed { generation, salt }, first_op));
+        return Some((JournalFormat::Current, JournalChecksumSeed { generation, salt }, first_op));
     }
     // In the first format the checksum has eight bytes, and no salt comes before it.
     (with_mark(V1_MAGIC, 16) == salt && crc == 0).then_some((
         JournalFormat::V1,
-        CrcSeed { generation, salt: 0 },
+        JournalChecksumSeed { generation, salt: 0 },
         first_op,
     ))
 }

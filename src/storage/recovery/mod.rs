@@ -12,12 +12,12 @@ mod boot;
 mod repair;
 
 use crate::backlog::close_excess_segment_file;
-use crate::flush::{FlushChanges, StoredLogMetadata};
+use crate::flush::{StorageFlushChanges, StoredLogMetadata};
 use crate::full_segment::SealedJournalSegment;
 use crate::journal::{JournalIndex, JournalReadError, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
 use crate::redb::{self, DatabaseError, LogDatabase, LogDatabaseMetadata, OpenedDatabase};
 use crate::start_offsets::SyncedLogStarts;
-use crate::tail::{CachedLog, LogStoreCache};
+use crate::tail::{InMemoryLogTail, LogStoreCache};
 use crate::{Durability, StoreError, StoreOptions, WriteSeq, durable_file, files};
 use kafkarium_protocol::ids::LogId;
 use repair::JournalReplayer;
@@ -94,7 +94,8 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
     };
     let LogDatabaseMetadata { mut rows, meta, flushed: mut flushed_op } = contents;
     let begin = |meta| {
-        let logs = rows.iter().map(|(id, row)| (*id, CachedLog::new_uncached(row.partition, &row.topic, row.bounds)));
+        let logs =
+            rows.iter().map(|(id, row)| (*id, InMemoryLogTail::new_uncached(row.partition, &row.topic, row.bounds)));
         let mut repair =
             JournalReplayer::new(LogStoreCache::new_evicting(logs.collect(), meta), flushed_op, lost.clone());
         repair.record_damaged_ranges(&tables.first_damaged_ranges());
@@ -113,12 +114,14 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
         for SealedJournalSegment { segment, writes, last_op, .. } in waiting.drain(..) {
             let ops =
                 writes.read_unflushed_ops(flushed_op, &SyncedLogStarts::default()).map_err(io_error_at(directory))?;
-            tables.commit_flush(&FlushChanges::from_ops(ops, last_op, &rows), &mut rows).map_err(in_database)?;
+            tables.commit_flush(&StorageFlushChanges::from_ops(ops, last_op, &rows), &mut rows).map_err(in_database)?;
             flushed_op = last_op;
             obsolete.push(segment.path().to_owned());
         }
         let ops = std::mem::take(&mut repair.unflushed);
-        tables.commit_flush(&FlushChanges::from_ops(ops, repair.last_op, &rows), &mut rows).map_err(in_database)?;
+        tables
+            .commit_flush(&StorageFlushChanges::from_ops(ops, repair.last_op, &rows), &mut rows)
+            .map_err(in_database)?;
         flushed_op = repair.last_op;
         obsolete.extend(after_damage);
         rename_damaged_segments(directory, damaged)?;

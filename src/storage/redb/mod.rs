@@ -21,7 +21,7 @@ mod snapshot;
 mod stream;
 mod writer;
 
-use crate::flush::{FlushChanges, StoredLogMetadata};
+use crate::flush::{StorageFlushChanges, StoredLogMetadata};
 use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 pub use salvage::{OpenedDatabase, open_or_repair};
 
@@ -379,7 +379,11 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error; the database refuses further writes then.
-    pub fn commit_flush(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, StoredLogMetadata>) -> Result<()> {
+    pub fn commit_flush(
+        &self,
+        changes: &StorageFlushChanges,
+        rows: &mut BTreeMap<LogId, StoredLogMetadata>,
+    ) -> Result<()> {
         let touched = changes.deleted.iter().chain(changes.logs.keys());
         let before: Vec<_> = touched.map(|log| (*log, rows.get(log).cloned())).collect();
         match catch_redb_panic(|| self.commit_without_repair(changes, rows)) {
@@ -400,7 +404,7 @@ impl LogDatabase {
 
     fn commit_without_repair(
         &self,
-        changes: &FlushChanges,
+        changes: &StorageFlushChanges,
         rows: &mut BTreeMap<LogId, StoredLogMetadata>,
     ) -> Result<()> {
         let database = self.open_or_create()?;

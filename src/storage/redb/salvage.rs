@@ -11,7 +11,7 @@ use super::{
     DatabaseError, INDEX, LOGS, LogDatabase, LogDatabaseMetadata, META, REWRITTEN, Result, catch_redb_panic, io_error,
 };
 use crate::checksummed_file::checksums_path;
-use crate::flush::{FlushChanges, StoredLogMetadata, UnflushedLogChanges};
+use crate::flush::{StorageFlushChanges, StoredLogMetadata, UnflushedLogChanges};
 use crate::tail::{LogOffsetBounds, collect_within_max_bytes, meta_key_prefix, visit_headers};
 use crate::{WriteSeq, batch_size, files, lock_unpoisoned};
 use bytes::Bytes;
@@ -273,7 +273,10 @@ impl LogDatabase {
                 meta.insert(key, Some(value));
             }
         }
-        new.commit_without_repair(&FlushChanges { meta, last_op, ..FlushChanges::default() }, &mut new_rows)?;
+        new.commit_without_repair(
+            &StorageFlushChanges { meta, last_op, ..StorageFlushChanges::default() },
+            &mut new_rows,
+        )?;
         for (log, row) in rows.iter() {
             self.copy_log(*log, row, &new, &mut new_rows, last_op)?;
         }
@@ -300,7 +303,11 @@ impl LogDatabase {
         let mut waiting = UnflushedLogChanges::new(Some((row.partition, row.topic.clone())), bounds);
         let mut bytes = 0;
         let mut write = |change: UnflushedLogChanges| {
-            let changes = FlushChanges { logs: BTreeMap::from([(log, change)]), last_op, ..FlushChanges::default() };
+            let changes = StorageFlushChanges {
+                logs: BTreeMap::from([(log, change)]),
+                last_op,
+                ..StorageFlushChanges::default()
+            };
             new.commit_without_repair(&changes, new_rows)
         };
         self.visit_salvaged_ranges(log, row.bounds.start..row.bounds.end, &mut |part| {

@@ -57,7 +57,7 @@ pub(super) fn read_stream(
     let mut skip = usize::try_from(position - key).expect("an offset within a value");
     let taken = into.iter().map(Batch::size).sum();
     let is_first = into.is_empty();
-    let mut finder = BatchBoundaryFinder {
+    let mut finder = StoredBatchRangeScanner {
         from: within.start,
         cold_end: within.end,
         max_bytes,
@@ -90,7 +90,7 @@ pub(super) fn parse_checked_batch(log: LogId, bytes: &Bytes, at: usize) -> Resul
 }
 
 /// Finds where the requested batches begin and end in a growing buffer.
-struct BatchBoundaryFinder {
+struct StoredBatchRangeScanner {
     from: i64,
     cold_end: i64,
     max_bytes: usize,
@@ -104,7 +104,7 @@ struct BatchBoundaryFinder {
     bounds: Vec<usize>,
 }
 
-impl BatchBoundaryFinder {
+impl StoredBatchRangeScanner {
     fn scan_buffer(&mut self, buffer: &[u8]) -> Result<ControlFlow<()>> {
         while let Some(header) = buffer.get(self.at..).and_then(|rest| rest.first_chunk::<HEADER_SIZE>()) {
             let header = parse_checked_header(header)?;

@@ -2,7 +2,7 @@
 
 use super::*;
 use kafkarium_observer::view::{
-    AttachedClusterStatus, BrokerCard, BrokerId, DiskRecordLossView, GroupsView, HealthSummary, LostRecords,
+    AttachedClusterStatus, BrokerCard, BrokerId, DiskRecordLossView, GroupsScreenData, HealthSummary, LostRecords,
     OpenTransaction, PartitionHealthCounts, PartitionName, QuorumLeaderTerm, QuorumMemberView, QuorumOutage,
     QuorumReachability, QuorumRoleView, QuorumView, StuckGroup, TransactionRow,
 };
@@ -82,7 +82,10 @@ fn quorum(reach: QuorumReachability, from_ms: u64) -> ClusterView {
 fn open_transaction_view() -> ClusterView {
     let open = OpenTransaction { for_ms: 41_200, timeout_ms: 60_000, partitions: 3, is_ending: false };
     let row = TransactionRow { id: "payments-1".into(), coordinator: BrokerId(3), open: Some(open) };
-    ClusterView { groups: Some(GroupsView { transactions: vec![row], ..GroupsView::default() }), ..healthy_view() }
+    ClusterView {
+        groups: Some(GroupsScreenData { transactions: vec![row], ..GroupsScreenData::default() }),
+        ..healthy_view()
+    }
 }
 
 /// The same for headlines about the quorum.

@@ -11,8 +11,8 @@ use super::super::widgets::mark;
 use kafkarium_command::{CommandDoc, ConsoleCommandOutcome};
 use kafkarium_observer::rules::RULE_NAMES;
 use kafkarium_observer::view::{
-    BrokerCard, BrokerState, CausalExplanation, ClusterView, ConsoleCommandReply, GroupState, GroupsView, LedgerView,
-    PartitionRow, QuorumRoleView, SqlCell, SqlResult, UnavailableClusterData,
+    BrokerCard, BrokerState, CausalExplanation, ClusterView, ConsoleCommandReply, GroupState, GroupsScreenData,
+    LedgerView, PartitionRow, QuorumRoleView, SqlCell, SqlResult, UnavailableClusterData,
 };
 use std::fmt::Write;
 
@@ -176,7 +176,7 @@ fn describe_partition(row: &PartitionRow) -> String {
 }
 
 /// The groups in the view, and the number of others.
-pub fn describe_groups(groups: &GroupsView) -> Vec<String> {
+pub fn describe_groups(groups: &GroupsScreenData) -> Vec<String> {
     let state = |state| match state {
         GroupState::Empty => "empty",
         GroupState::Preparing => "waits for its members to join",

@@ -19,8 +19,8 @@ use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::{Command, ConsoleCommandOutcome, TopicCommand, parse_line, redact_line};
 use kafkarium_observer::observation::file::write_new_file;
 use kafkarium_observer::view::{
-    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandId, ExplanationSubject, GroupsViewParameters,
-    PartitionName, SqlQueryState, ViewRequest, ViewUpdateKind,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, ExplanationSubject, GroupsViewParameters, PartitionName,
+    SqlQueryState, SubmittedCommandId, ViewChangeLevel, ViewRequest,
 };
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -150,7 +150,7 @@ impl<W: Write> PlainModeOutput<W> {
 }
 
 /// A destructive line that waits for its confirmation.
-struct UnconfirmedCommand {
+struct CommandAwaitingConfirmation {
     line: String,
     expected: String,
     /// The cluster would refuse it: a script without a confirmation has failed.
@@ -163,9 +163,9 @@ struct PlainModeSession<'a, P, W> {
     out: PlainModeOutput<W>,
     reporter: PlainModeReporter,
     /// The command whose reply the next line waits for.
-    pending_command: Option<ConsoleCommandId>,
+    pending_command: Option<SubmittedCommandId>,
     /// The line that waits for a confirmation.
-    confirmation: Option<UnconfirmedCommand>,
+    confirmation: Option<CommandAwaitingConfirmation>,
     /// A user types the lines.
     is_interactive: bool,
     reported_at: Option<Instant>,
@@ -198,7 +198,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 break;
             }
         }
-        if let Some(UnconfirmedCommand { line, .. }) = self.confirmation.take() {
+        if let Some(CommandAwaitingConfirmation { line, .. }) = self.confirmation.take() {
             // A script has to see that the command did not run.
             self.has_failed = true;
             self.out.print_line(format!("No answer, so nothing was changed: {line}"))?;
@@ -218,7 +218,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         }
         self.reported_at = Some(Instant::now());
         // Countdowns and ages change the headline without an event.
-        if self.backend.poll_change() == ViewUpdateKind::Nothing && !self.reporter.has_suppressed_changes() && !at_once
+        if self.backend.poll_change() == ViewChangeLevel::Nothing && !self.reporter.has_suppressed_changes() && !at_once
         {
             return Ok(());
         }
@@ -381,7 +381,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         let would_fail = effect.is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
         let Some(preview) = preview else {
             self.confirmation =
-                Some(UnconfirmedCommand { line: command.to_string(), expected: "yes".to_owned(), would_fail });
+                Some(CommandAwaitingConfirmation { line: command.to_string(), expected: "yes".to_owned(), would_fail });
             return self.out.print_line(format!("{command} cannot be undone. Type yes to do it, no to leave it."));
         };
         // It belongs to an attached cluster.
@@ -389,7 +389,8 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         lines.push(format!("Sends {} to {}.", preview.request, preview.to));
         lines.extend(Some(format!("Same as {}", preview.same_as)).filter(|_| !preview.same_as.is_empty()));
         lines.push(format!("It cannot be undone. Type {} to do it, no to leave it.", preview.name));
-        self.confirmation = Some(UnconfirmedCommand { line: command.to_string(), expected: preview.name, would_fail });
+        self.confirmation =
+            Some(CommandAwaitingConfirmation { line: command.to_string(), expected: preview.name, would_fail });
         self.out.print_lines(&lines)
     }
 

@@ -8,7 +8,7 @@ use crate::overlays::{Dialog, confirm, menu};
 use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{
-    Command, ConfigCommand, ConfigEntity, ConsumeCommand, ReassignCommand, TopicCommand, parse_line,
+    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ReassignCommand, TopicCommand, parse_line,
 };
 use kafkarium_engine::controller::config_def::ConfigScope;
 use kafkarium_engine::controller::config_table;
@@ -264,9 +264,13 @@ fn irreversible_warning(command: &Command) -> &'static str {
 fn invalid_setting_reason(command: &Command, is_attached: bool) -> Option<String> {
     let (scope, settings) = match command {
         Command::Topic(TopicCommand::Alter { config, .. }) => (ConfigScope::Topic, config),
-        Command::Config(ConfigCommand::Alter { entity: ConfigEntity::Topic(_), set, .. }) => (ConfigScope::Topic, set),
+        Command::Config(ConfigCommand::Alter { entity: ConfigResourceArg::Topic(_), set, .. }) => {
+            (ConfigScope::Topic, set)
+        }
         Command::Config(ConfigCommand::Alter {
-            entity: ConfigEntity::Broker(_) | ConfigEntity::Brokers, set, ..
+            entity: ConfigResourceArg::Broker(_) | ConfigResourceArg::Brokers,
+            set,
+            ..
         }) => (ConfigScope::Broker, set),
         _ => return None,
     };

@@ -5,12 +5,12 @@ use super::reassigner::ReassignerTask;
 use super::{WorkloadTasks, lock_ignoring_poison, one_shot};
 use crate::COMMAND_TIMEOUT;
 use crate::any_consumer::{AnyConsumer, new_member_id};
-use crate::commands::{ConsumerControlAction, WorkloadClientControl};
+use crate::commands::{ConsumerControlAction, WorkloadLauncher};
 use crate::consumers::RateLimitedConsumer;
 use crate::one_shot::{OneShotProduceSpec, records_reply};
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::consumer::ConsumerOptions;
-use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceCommandArgs, Reply};
+use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceRecordsCommandArgs, Reply};
 use kafkarium_engine::time::Instant;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -18,12 +18,12 @@ use std::time::Duration;
 /// A writer gives up after [`COMMAND_TIMEOUT`], and reports that within this time.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
-impl WorkloadClientControl for &WorkloadTasks {
+impl WorkloadLauncher for &WorkloadTasks {
     fn start_demo(&mut self) -> bool {
         WorkloadTasks::start_demo(self)
     }
 
-    fn start_load(&mut self, produce: &ProduceCommandArgs) -> bool {
+    fn start_load(&mut self, produce: &ProduceRecordsCommandArgs) -> bool {
         self.spawn_load(produce)
     }
 
@@ -31,7 +31,7 @@ impl WorkloadClientControl for &WorkloadTasks {
         self.stop_load(name)
     }
 
-    fn produce_once(&mut self, produce: &ProduceCommandArgs) -> Reply {
+    fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply {
         let (done, outcome) = mpsc::channel();
         let written = one_shot::produce_once(
             self.shared.connection_config(one_shot::CLIENT_ID),

@@ -6,14 +6,14 @@ use super::consumer::BackgroundConsumerTask;
 use super::ledger_consumer::run_ledger_consumer;
 use super::{WorkloadShared, lock_ignoring_poison};
 use crate::consumers::RateLimitedConsumer;
-use crate::load::{LoadProducer, LoadProducerStatus};
+use crate::load::{BackgroundProducerStatus, LoadProducer};
 use crate::source::LoadRecordSource;
 use crate::{DEMO, demo};
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::admin::RetryingAdminRequest;
 use kafkarium_client::consumer::StartOffset;
 use kafkarium_client::metadata::ClientMetadataCache;
-use kafkarium_command::ProduceCommandArgs;
+use kafkarium_command::ProduceRecordsCommandArgs;
 use kafkarium_engine::time::Instant;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_observer::ledger::WorkloadId;
@@ -39,7 +39,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 pub(crate) struct LoadProducerTask {
     task: JoinHandle<()>,
     stop: watch::Sender<bool>,
-    status: Arc<Mutex<LoadProducerStatus>>,
+    status: Arc<Mutex<BackgroundProducerStatus>>,
     topics: Vec<String>,
 }
 
@@ -58,7 +58,7 @@ impl LoadProducerTask {
         runtime: &Handle,
         shared: Arc<WorkloadShared>,
         id: WorkloadId,
-        produce: ProduceCommandArgs,
+        produce: ProduceRecordsCommandArgs,
     ) -> LoadProducerTask {
         let name = produce.workload_name().to_owned();
         LoadProducerTask::spawn(runtime, shared, id, LoadRecordSource::Command(Box::new(produce)), &name)
@@ -72,7 +72,8 @@ impl LoadProducerTask {
         name: &str,
     ) -> LoadProducerTask {
         let (stop, stopped) = watch::channel(false);
-        let status = Arc::new(Mutex::new(LoadProducerStatus { is_running: true, ..LoadProducerStatus::default() }));
+        let status =
+            Arc::new(Mutex::new(BackgroundProducerStatus { is_running: true, ..BackgroundProducerStatus::default() }));
         lock_ignoring_poison(&shared.ledger).start_workload(id, source.acks());
         let topics = source.topics();
         let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
@@ -101,8 +102,8 @@ impl LoadProducerTask {
         self.task.abort();
     }
 
-    pub(crate) fn status(&self) -> LoadProducerStatus {
-        LoadProducerStatus { is_running: self.is_running(), ..*lock_ignoring_poison(&self.status) }
+    pub(crate) fn status(&self) -> BackgroundProducerStatus {
+        BackgroundProducerStatus { is_running: self.is_running(), ..*lock_ignoring_poison(&self.status) }
     }
 }
 
@@ -110,7 +111,7 @@ impl LoadProducerTask {
 struct LoadTaskRunner {
     shared: Arc<WorkloadShared>,
     source: LoadRecordSource,
-    status: Arc<Mutex<LoadProducerStatus>>,
+    status: Arc<Mutex<BackgroundProducerStatus>>,
     stopped: watch::Receiver<bool>,
     client_id: String,
 }
@@ -170,7 +171,7 @@ impl LoadTaskRunner {
 
     async fn send_request(&self, request: Request) -> Option<Response> {
         // If the first broker is down, the next one is tried. This ends with the load.
-        let admin = RetryingAdminRequest::new(RequestTarget::Any, request, u64::MAX);
+        let admin = RetryingAdminRequest::new(DestinationBroker::Any, request, u64::MAX);
         let mut driver = TcpClientDriver::from_config(admin, self.shared.connection_config(&self.client_id));
         while driver.client.outcome.is_none() {
             driver.step(Duration::from_secs(1)).await;

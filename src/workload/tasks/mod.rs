@@ -14,9 +14,9 @@ mod tail;
 pub use one_shot::to_decoded_record;
 
 use crate::one_shot::OneShotProduceSpec;
-use crate::{ClockSpeed, DEMO, LoadProducerStatus, demo};
+use crate::{BackgroundProducerStatus, ClockSpeed, DEMO, demo};
 use consumer::BackgroundConsumerTask;
-use kafkarium_command::{DisplayRecord, ProduceCommandArgs, ProduceFormInput};
+use kafkarium_command::{DisplayRecord, ProduceFormInput, ProduceRecordsCommandArgs};
 use kafkarium_net::address::BrokerAddress;
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::wall_ms;
@@ -174,7 +174,7 @@ impl WorkloadTasks {
         self.start_load_unless_running(DEMO, || LoadProducerTask::spawn_demo(&self.runtime, shared, id))
     }
 
-    fn spawn_load(&self, produce: &ProduceCommandArgs) -> bool {
+    fn spawn_load(&self, produce: &ProduceRecordsCommandArgs) -> bool {
         let id = WorkloadId(self.run_id + self.allocate_id());
         let shared = Arc::clone(&self.shared);
         let name = produce.workload_name();
@@ -230,7 +230,7 @@ impl WorkloadTasks {
     }
 
     /// How every load is doing, by name; ended ones too.
-    pub fn load_statuses(&self) -> Vec<(String, LoadProducerStatus)> {
+    pub fn load_statuses(&self) -> Vec<(String, BackgroundProducerStatus)> {
         lock_ignoring_poison(&self.loads).iter().map(|(name, load)| (name.clone(), load.status())).collect()
     }
 

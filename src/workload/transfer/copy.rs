@@ -13,7 +13,7 @@ use kafkarium_client::transaction::{TransactionOutcome, TransactionalProducer, T
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_net::topic_lock::GroupMembershipTopicLock;
+use kafkarium_net::topic_lock::GroupBackedTopicLock;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
@@ -63,7 +63,7 @@ pub struct TopicCopyTaskStatus<'a> {
 pub async fn run_copy(
     options: &TopicCopyOptions,
     copier: &mut TopicCopier,
-    lock: &GroupMembershipTopicLock,
+    lock: &GroupBackedTopicLock,
     is_ending: &AtomicBool,
     on_progress: &mut dyn FnMut(TopicCopyTaskStatus<'_>),
 ) -> CopyOrResendOutcome {
@@ -166,7 +166,7 @@ fn pass_batches_to_copier(consumer: &mut Consumer, copier: &mut TopicCopier) {
 fn advance_transaction(
     producer: &mut TransactionalProducer,
     copier: &mut TopicCopier,
-    (group, lock): (&str, &GroupMembershipTopicLock),
+    (group, lock): (&str, &GroupBackedTopicLock),
     elapsed: Duration,
 ) -> Result<(), CopyOrResendOutcome> {
     if let Some(at) = producer.written_base_offsets() {

@@ -11,14 +11,14 @@ use crate::to_display_record;
 use kafkarium_admin::groups::topic_lock::MemberIdAndGeneration;
 use kafkarium_client::ConsumerError;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, StartOffset};
-use kafkarium_client::dead_letter::{DeadLetterOrigin, ProcessedOffsets, is_error_header};
+use kafkarium_client::dead_letter::{DeadLetterOrigin, ResentDeadLetterOffsets, is_error_header};
 use kafkarium_client::member::OffsetAndEpoch;
 use kafkarium_client::metadata::{TopicPartition, partition_for_key};
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{TransactionOutcome, TransactionRecordsAndOffsets, TxnGroupOffsets};
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_net::topic_lock::GroupMembershipTopicLock;
+use kafkarium_net::topic_lock::GroupBackedTopicLock;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -73,7 +73,7 @@ pub struct ResentDeadLetter {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeadLetterResendProgress {
     /// Which of them were sent.
-    pub done: ProcessedOffsets,
+    pub done: ResentDeadLetterOffsets,
     /// It ends before this offset.
     pub end: i64,
 }
@@ -107,7 +107,7 @@ struct DeadLetterResender<'a> {
 /// `lock` holds; a dry run needs none. `on_sent` gets each record that was sent.
 pub async fn run_resend(
     config: &DeadLetterResendOptions,
-    lock: Option<&GroupMembershipTopicLock>,
+    lock: Option<&GroupBackedTopicLock>,
     partitions: BTreeMap<TopicPartition, DeadLetterResendProgress>,
     stats: &mut DeadLetterResendStats,
     is_ending: &AtomicBool,
@@ -135,7 +135,7 @@ pub async fn run_resend(
                 break CopyOrResendOutcome::Interrupted;
             }
             match resender
-                .build_next_transaction(&lock.map(GroupMembershipTopicLock::member_generation).unwrap_or_default())
+                .build_next_transaction(&lock.map(GroupBackedTopicLock::member_generation).unwrap_or_default())
             {
                 Ok(Some((transaction, metadata))) if !config.is_dry_run => {
                     started_at = Instant::now();
@@ -362,7 +362,7 @@ mod tests {
             kafkarium_command::record_filter::parse_record_filter("value = 3 or value = 6", 0, 0).expect("a condition");
         let at = TopicPartition::new("dead", 0);
         let partitions: BTreeMap<_, _> =
-            [(at.clone(), DeadLetterResendProgress { done: ProcessedOffsets::default(), end: 9 })].into();
+            [(at.clone(), DeadLetterResendProgress { done: ResentDeadLetterOffsets::default(), end: 9 })].into();
         let mut resender = DeadLetterResender::new(&config, partitions, DeadLetterResendStats::default());
         // 4 and 5 are markers.
         resender.waiting.extend([1, 2, 3, 6, 7].map(|offset| read(offset, "orders")));
@@ -376,7 +376,7 @@ mod tests {
         assert_eq!(offset, 1, "the first that was left out");
         assert!(resender.on_committed(&mut |_| true));
 
-        let done = ProcessedOffsets::new(offset, &metadata[&at]).expect("it is read back");
+        let done = ResentDeadLetterOffsets::new(offset, &metadata[&at]).expect("it is read back");
         config.filter = RecordFilter::default();
         let mut resender = DeadLetterResender::new(
             &config,
@@ -394,9 +394,11 @@ mod tests {
     #[test]
     fn a_record_without_origin_is_not_resent() {
         let config = config(1);
-        let partitions =
-            [(TopicPartition::new("dead", 0), DeadLetterResendProgress { done: ProcessedOffsets::default(), end: 9 })]
-                .into();
+        let partitions = [(
+            TopicPartition::new("dead", 0),
+            DeadLetterResendProgress { done: ResentDeadLetterOffsets::default(), end: 9 },
+        )]
+        .into();
         let mut resender = DeadLetterResender::new(&config, partitions, DeadLetterResendStats::default());
         resender.waiting.extend([read(0, "gone"), read(1, ""), read(2, "orders"), read(3, "orders")]);
         let (transaction, _) =

@@ -156,8 +156,8 @@ impl FakeCluster {
         }
     }
 
-    fn reply(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> ConsoleCommandId {
-        let id = ConsoleCommandId(self.next_id);
+    fn reply(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> SubmittedCommandId {
+        let id = SubmittedCommandId(self.next_id);
         self.next_id += 1;
         self.replies.push(ConsoleCommandReply { id, line: line.to_string(), outcome });
         id
@@ -544,7 +544,7 @@ impl FakeCluster {
 
 impl FakeCluster {
     /// The groups; their lag is still unknown if `is_asking` is set.
-    fn groups(&self, request: &GroupsViewParameters) -> GroupsView {
+    fn groups(&self, request: &GroupsViewParameters) -> GroupsScreenData {
         let mut groups = fake_groups::view(request, NOW_MS, self.scenario);
         if self.attached.as_ref().is_some_and(|attached| attached.is_loading) {
             groups.rows.iter_mut().for_each(|row| (row.lag, row.is_lag_awaited) = (None, true));
@@ -629,11 +629,11 @@ impl ConsoleBackend for FakeCluster {
         self.attached.as_ref().and_then(|_| fake_attached::preview(line))
     }
 
-    fn poll_change(&mut self) -> ViewUpdateKind {
-        ViewUpdateKind::Nothing
+    fn poll_change(&mut self) -> ViewChangeLevel {
+        ViewChangeLevel::Nothing
     }
 
-    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
+    fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
         self.submitted.push(line.to_string());
         match line {
             "pause" => self.paused = true,
@@ -716,7 +716,7 @@ impl ConsoleBackend for FakeCluster {
         [("clicks", 4), ("orders", 6), ("payments", 4)].into_iter().map(topic).take(limit).collect()
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         self.produced.push(draft.clone());
         self.reply(
             "produce",
@@ -749,9 +749,9 @@ impl ConsoleBackend for FakeCluster {
         self.tapped.push(line.to_owned());
     }
 
-    fn set_password(&mut self, new: &NewScramCredential) -> Option<ConsoleCommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {
         self.passwords.push(new.clone());
-        Some(ConsoleCommandId(0))
+        Some(SubmittedCommandId(0))
     }
 
     fn set_sql_query(&mut self, query: Option<&str>) {

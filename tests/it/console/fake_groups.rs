@@ -215,7 +215,7 @@ fn rack_aware_group(now_ms: u64) -> GroupDetail {
 }
 
 /// The groups that a host would return.
-pub fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario) -> GroupsView {
+pub fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario) -> GroupsScreenData {
     let mut rows = Vec::new();
     if !matches!(scene, Scenario::Empty | Scenario::Starting) {
         let row = |name: &str, state, members, lag| GroupRow {
@@ -278,5 +278,5 @@ pub fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario) -> Gro
         ],
     };
     let (first_row, transactional_ids) = (request.first_row, transactions.len());
-    GroupsView { rows, first_row, total, known, selected_index, detail, transactions, transactional_ids }
+    GroupsScreenData { rows, first_row, total, known, selected_index, detail, transactions, transactional_ids }
 }

@@ -80,7 +80,7 @@ fn failover_row(index: usize, request: &TopicsViewRequest) -> TopicRow {
 }
 
 /// The requested window.
-pub fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicsView {
+pub fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicListView {
     let total = match scene {
         Scenario::Large => 500,
         Scenario::Failover => FAILOVER_TOPICS.len(),
@@ -107,7 +107,7 @@ pub fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicsView {
     let row =
         |index: usize| if scene == Scenario::Failover { failover_row(index, request) } else { one_of_many(index) };
     let selected = (0..total).find(|index| request.selected.as_deref() == Some(&*row(*index).name)).unwrap_or(0);
-    TopicsView {
+    TopicListView {
         rows: (request.first_row..total.min(request.first_row + request.row_count)).map(row).collect(),
         first_row: request.first_row,
         total,

@@ -7,7 +7,7 @@ use crate::support::{TIMEOUT, eventually, on_all_cores};
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
 use kafkarium_admin::Transport;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_cluster::data_dir::{DataDir, DataDirError};
 use kafkarium_cluster::live::{BrokerOrHostEvent, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
@@ -55,7 +55,7 @@ fn move_replica(cluster: &LiveCluster) {
     let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
     let servers = cluster.bootstrap_servers();
     let mut remote = TcpTransport::new(servers.split(',').next().expect("broker 1"), "test").expect("a runtime");
-    remote.send(RequestTarget::Any, Request::AlterReplicaLogDirs(request)).expect("a response");
+    remote.send(DestinationBroker::Any, Request::AlterReplicaLogDirs(request)).expect("a response");
     eventually("the move", || has_event(cluster, |kind| matches!(kind, EventKind::LogDirChanged { .. })).then_some(()));
 }
 

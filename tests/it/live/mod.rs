@@ -7,7 +7,7 @@ mod large;
 
 use crate::support::TIMEOUT;
 use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::{BrokerExitReason, BrokerHostEvent, BrokerOrHostEvent, LiveBackend, LiveCluster};
+use kafkarium_cluster::live::{BrokerExitReason, BrokerOrHostEvent, HostHistoryEvent, LiveBackend, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_command::values::ByteSize;
 use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
@@ -453,7 +453,7 @@ fn a_full_disk_takes_its_broker_down_and_no_other() {
     let crashed = cluster.events_after(0).0.into_iter().any(|event| {
         matches!(
             event.kind,
-            BrokerOrHostEvent::Host(BrokerHostEvent::BrokerEnded {
+            BrokerOrHostEvent::Host(HostHistoryEvent::BrokerEnded {
                 broker: BrokerId(2),
                 reason: BrokerExitReason::Crashed { .. }
             })
@@ -707,7 +707,7 @@ fn a_broker_that_cannot_open_its_store_is_reported_at_once() {
     let error = cluster.wait_ready(TIMEOUT).expect_err("broker 2 has no store");
     assert!(error.is_final && error.reason.contains("broker 2 crashed: "), "{error}");
     let ended = |kind: &BrokerOrHostEvent| {
-        matches!(kind, BrokerOrHostEvent::Host(BrokerHostEvent::BrokerEnded { broker: BrokerId(2), .. }))
+        matches!(kind, BrokerOrHostEvent::Host(HostHistoryEvent::BrokerEnded { broker: BrokerId(2), .. }))
     };
     assert!(cluster.events_after(0).0.iter().any(|event| ended(&event.kind)));
     // A manual start reports the same, until the broker has a new disk.
@@ -787,7 +787,7 @@ fn hostile_frames_cost_their_own_connection() {
     let events = cluster.events_after(0).0;
     let refused = events
         .iter()
-        .filter(|event| matches!(event.kind, BrokerOrHostEvent::Host(BrokerHostEvent::ClientRefused { .. })));
+        .filter(|event| matches!(event.kind, BrokerOrHostEvent::Host(HostHistoryEvent::ClientRefused { .. })));
     assert_eq!(refused.count(), hostile.len());
     produce(&cluster, "orders", 10);
 }

@@ -6,7 +6,7 @@ use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
 use kafkarium_engine::observe::{BrokerSnapshot, QuorumNodeStatus, QuorumRole, ReplicaRole, ReplicaStateReport};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::observation::{ClusterTime, Observer, ObserverConfig};
+use kafkarium_observer::observation::{ClusterTime, ObservedClusterInfo, Observer};
 use kafkarium_observer::view::{BrokerState, HostCapabilities, ViewTimeMode};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
 use std::collections::BTreeSet;
@@ -30,7 +30,7 @@ impl SnapshotFeed {
     /// A cluster with these brokers and partitions, with three replicas each.
     pub fn new(brokers: i32, partitions: usize, busy: usize) -> SnapshotFeed {
         let brokers: Vec<BrokerId> = (1..=brokers).map(BrokerId).collect();
-        let setup = ObserverConfig {
+        let setup = ObservedClusterInfo {
             name: "local".into(),
             bootstrap_servers: "localhost:9092".into(),
             can: HostCapabilities { recall: true, ..HostCapabilities::default() },

@@ -10,7 +10,7 @@ mod scram;
 use crate::support::{ServerProcess, eventually};
 use certificates::{TestCa, server_tls_config};
 use kafkarium_admin::Transport;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties};
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -218,7 +218,7 @@ fn a_session_is_renewed_before_it_ends() {
     let mut remote = TcpTransport::from_config(access).expect("a runtime");
     eventually("three logins on one connection", || {
         remote
-            .send(RequestTarget::Any, ClientMetadataCache::build_request(None, false))
+            .send(DestinationBroker::Any, ClientMetadataCache::build_request(None, false))
             .expect("the front answers whoever is logged in");
         (proxy.stats.max_logins_per_connection.load(Ordering::SeqCst) >= 3).then_some(())
     });

@@ -270,7 +270,7 @@ fn requests_to_the_coordinator_go_to_it_on_a_connection_of_their_own() {
     let mut script = ScriptedMember::new(|_| {});
     script.respond_find_coordinator(3);
     let (call, _) = script.join_call();
-    assert_eq!(call.to, RequestTarget::Coordinator(BrokerId(3)));
+    assert_eq!(call.to, DestinationBroker::Coordinator(BrokerId(3)));
     assert!(call.timeout_ms > u64::from(script.member.options.rebalance_timeout_ms));
 }
 
@@ -418,7 +418,7 @@ fn a_member_rediscovers_a_dead_coordinator_and_keeps_its_generation() {
     script.wait(RETRY_BACKOFF_MS);
     script.respond_find_coordinator(3);
     let call = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
-    assert_eq!(call.to, RequestTarget::Coordinator(BrokerId(3)));
+    assert_eq!(call.to, DestinationBroker::Coordinator(BrokerId(3)));
     script.respond(&call, Response::Heartbeat(m::HeartbeatResponse::default()));
     assert_eq!((script.events(), script.member.owned_partitions()), (Vec::new(), &parts(&[0])));
 }
@@ -433,7 +433,7 @@ fn a_loading_coordinator_is_retried_and_a_moved_one_is_rediscovered() {
     script.wait(RETRY_BACKOFF_MS);
     script.respond_find_coordinator(1);
     let (call, _) = script.join_call();
-    assert_eq!(call.to, RequestTarget::Coordinator(BrokerId(1)));
+    assert_eq!(call.to, DestinationBroker::Coordinator(BrokerId(1)));
 }
 
 #[test]

@@ -36,7 +36,7 @@ impl ScriptedMember {
         response: m::ConsumerGroupHeartbeatResponse,
     ) -> m::ConsumerGroupHeartbeatRequest {
         let call = self.take_request("a heartbeat", |request| matches!(request, Request::ConsumerGroupHeartbeat(_)));
-        assert!(matches!(call.to, RequestTarget::Coordinator(_)));
+        assert!(matches!(call.to, DestinationBroker::Coordinator(_)));
         self.respond(&call, Response::ConsumerGroupHeartbeat(response.with_heartbeat_interval_ms(500)));
         let Request::ConsumerGroupHeartbeat(heartbeat) = call.request else { unreachable!() };
         heartbeat

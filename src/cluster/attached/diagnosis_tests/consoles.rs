@@ -6,7 +6,7 @@ use super::super::poller::{AttachedClusterPollScope, ClusterPoller};
 use crate::sim::run::SimRun;
 use crate::sim::run::timeline::SimTimeline;
 use crate::sim::world::wall_time;
-use kafkarium_client::{Client, ClientRequestError, ClientRequestResult, RequestTarget};
+use kafkarium_client::{Client, ClientRequestError, ClientRequestResult, DestinationBroker};
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::parse_line;
 use kafkarium_observer::observation::Observer;
@@ -92,8 +92,8 @@ impl ObservedSimulation {
         self.poller.set_scope(AttachedClusterPollScope { partitions, groups, transactions, ..Default::default() });
         for request in self.poller.poll(now_ms).requests {
             let broker = match request.to {
-                RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => broker,
-                RequestTarget::Any => BrokerId(1 + i32::try_from(request.id % 3).expect("below 3")),
+                DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => broker,
+                DestinationBroker::Any => BrokerId(1 + i32::try_from(request.id % 3).expect("below 3")),
             };
             let is_cut =
                 [(CLIENTS, broker), (broker, CLIENTS)].iter().any(|link| world.links.faults(*link).is_blocked());

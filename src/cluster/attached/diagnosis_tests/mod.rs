@@ -4,7 +4,7 @@
 mod consoles;
 
 use consoles::{ConsoleAnswer, ObservedSimulation};
-use kafkarium_command::predicate::PredicateValueSource;
+use kafkarium_command::predicate::ClusterPredicateValueSource;
 use kafkarium_observer::view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionName};
 use kafkarium_protocol::ids::BrokerId;
 

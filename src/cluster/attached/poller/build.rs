@@ -4,7 +4,7 @@ use super::super::remote_state::DescribedGroupType;
 use super::super::requests::{self, CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
 use super::poll_kind::AttachedClusterPollKind;
 use super::{ClusterPoller, DETAILS_MAX, FULL_POLL_PARTITIONS_MAX, GROUPS_TOPIC, TRANSACTIONS_TOPIC};
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -16,29 +16,29 @@ impl ClusterPoller {
     pub(super) fn build_request(
         &self,
         poll_kind: AttachedClusterPollKind,
-    ) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
+    ) -> Option<(DestinationBroker, Request, Vec<Arc<str>>)> {
         use AttachedClusterPollKind as Kind;
         let some = |partitions: PartitionsByTopic<'_>, replica, timestamp| {
             (!partitions.is_empty()).then(|| requests::build_list_offsets(partitions, replica, timestamp))
         };
         let describe = |broker, wanted: DescribedGroupType, request: fn(&[Arc<str>]) -> Request| {
             let names = self.groups_in_view(broker, |kind| kind == wanted);
-            (!names.is_empty()).then(|| (RequestTarget::Broker(broker), request(&names), names))
+            (!names.is_empty()).then(|| (DestinationBroker::Broker(broker), request(&names), names))
         };
         let shows_groups = self.scope.groups.is_some();
-        let alone = |to: RequestTarget, request: Request| Some((to, request, Vec::new()));
+        let alone = |to: DestinationBroker, request: Request| Some((to, request, Vec::new()));
         let hosted = |broker, timestamp| {
             let request = some(self.hosted_partitions_in_view(broker), DEBUGGING_REPLICA_ID, timestamp)?;
-            alone(RequestTarget::Broker(broker), request)
+            alone(DestinationBroker::Broker(broker), request)
         };
         match poll_kind {
             Kind::Metadata => alone(self.any_broker(), ClientMetadataCache::build_request(None, false)),
             Kind::MetadataInView => alone(self.any_broker(), self.build_metadata_in_view_request()?),
             Kind::Probe(broker) => {
-                alone(RequestTarget::Broker(broker), ClientMetadataCache::build_request(Some(&[]), false))
+                alone(DestinationBroker::Broker(broker), ClientMetadataCache::build_request(Some(&[]), false))
             }
             Kind::HighWatermarks(broker) => alone(
-                RequestTarget::Broker(broker),
+                DestinationBroker::Broker(broker),
                 some(self.led_partitions_in_scope(broker), CONSUMER_REPLICA_ID, LATEST)?,
             ),
             Kind::EndOffsets(broker) => hosted(broker, LATEST),
@@ -50,7 +50,7 @@ impl ClusterPoller {
             Kind::Groups(broker) => {
                 let has_some = self.remote.groups.get(&broker).is_some_and(|groups| !groups.is_empty());
                 let is_due = shows_groups && (has_some || self.may_lead_topic(broker, GROUPS_TOPIC));
-                is_due.then(|| (RequestTarget::Broker(broker), requests::build_list_groups(), Vec::new()))
+                is_due.then(|| (DestinationBroker::Broker(broker), requests::build_list_groups(), Vec::new()))
             }
             Kind::ClassicGroups(broker) => {
                 describe(broker, DescribedGroupType::Classic, requests::build_describe_groups)
@@ -71,12 +71,12 @@ impl ClusterPoller {
             Kind::TopicConfigs => alone(self.any_broker(), self.build_topic_configs_request()?),
             Kind::BrokerConfigs => {
                 let broker = *self.responding.keys().next()?;
-                alone(RequestTarget::Broker(broker), requests::build_describe_broker_configs(broker))
+                alone(DestinationBroker::Broker(broker), requests::build_describe_broker_configs(broker))
             }
             Kind::LogDirs(broker) => {
                 let all = self.partition_count() <= FULL_POLL_PARTITIONS_MAX;
                 let partitions = (!all).then(|| self.hosted_partitions_in_view(broker));
-                alone(RequestTarget::Broker(broker), requests::build_describe_log_dirs(partitions))
+                alone(DestinationBroker::Broker(broker), requests::build_describe_log_dirs(partitions))
             }
             Kind::Reassignments => alone(self.any_broker(), requests::build_list_reassignments()),
             poll_kind => self.build_detail_request(poll_kind),
@@ -101,19 +101,22 @@ impl ClusterPoller {
     }
 
     /// [`ClusterPoller::build_request`] for what only one screen shows.
-    fn build_detail_request(&self, kind: AttachedClusterPollKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
+    fn build_detail_request(
+        &self,
+        kind: AttachedClusterPollKind,
+    ) -> Option<(DestinationBroker, Request, Vec<Arc<str>>)> {
         match kind {
             AttachedClusterPollKind::Transactions(broker) => {
                 let has_some = self.remote.transactions.get(&broker).is_some_and(|known| !known.is_empty());
                 let is_due = self.scope.transactions && (has_some || self.may_lead_topic(broker, TRANSACTIONS_TOPIC));
-                is_due.then(|| (RequestTarget::Broker(broker), requests::build_list_transactions(), Vec::new()))
+                is_due.then(|| (DestinationBroker::Broker(broker), requests::build_list_transactions(), Vec::new()))
             }
             AttachedClusterPollKind::TransactionDetails(broker) => {
                 let known = self.remote.transactions.get(&broker).filter(|_| self.scope.transactions);
                 let open = known.into_iter().flatten().filter(|(_, one)| one.is_open()).map(|(id, _)| Arc::clone(id));
                 let open: Vec<Arc<str>> = open.take(DETAILS_MAX).collect();
                 let request = (!open.is_empty()).then(|| requests::build_describe_transactions(&open))?;
-                Some((RequestTarget::Broker(broker), request, Vec::new()))
+                Some((DestinationBroker::Broker(broker), request, Vec::new()))
             }
             AttachedClusterPollKind::Producers => {
                 let id = self.scope.detail?;
@@ -122,7 +125,7 @@ impl ClusterPoller {
                 let is_responding = !self.unresponsive.contains_key(&leader);
                 is_responding.then(|| {
                     (
-                        RequestTarget::Broker(leader),
+                        DestinationBroker::Broker(leader),
                         requests::build_describe_producers(&topic.name, id.partition),
                         Vec::new(),
                     )
@@ -137,16 +140,16 @@ impl ClusterPoller {
         }
     }
 
-    fn build_offset_fetch(&self, broker: BrokerId) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
+    fn build_offset_fetch(&self, broker: BrokerId) -> Option<(DestinationBroker, Request, Vec<Arc<str>>)> {
         let names = self.next_offset_fetch_groups(broker);
         let first = names.first()?.clone();
         if !self.one_group_at_a_time {
-            return Some((RequestTarget::Broker(broker), requests::build_offset_fetch(&names), names));
+            return Some((DestinationBroker::Broker(broker), requests::build_offset_fetch(&names), names));
         }
         // A group without known offsets comes first, then the next in turn.
         let index = usize::try_from(self.last_request_id).unwrap_or(0) % names.len();
         let name = self.first_group_without_offsets(broker).or(names.get(index).cloned()).unwrap_or(first);
-        Some((RequestTarget::Broker(broker), requests::build_single_offset_fetch(&name), vec![name]))
+        Some((DestinationBroker::Broker(broker), requests::build_single_offset_fetch(&name), vec![name]))
     }
 
     fn topics_in_view(&self) -> Vec<String> {

@@ -14,7 +14,7 @@ use super::remote_state::{DescribedGroupType, PolledClusterState};
 use super::requests::PartitionsByTopic;
 use kafkarium_client::{
     Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, ClientStateMachineOutput,
-    OutgoingClientRequest, RequestTarget,
+    DestinationBroker, OutgoingClientRequest,
 };
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::record::PartitionState;
@@ -101,7 +101,7 @@ pub(super) struct BrokerPollFailure {
 struct InFlightClusterPoll {
     at_ms: u64,
     kind: AttachedClusterPollKind,
-    to: RequestTarget,
+    to: DestinationBroker,
     groups: Vec<Arc<str>>,
     is_full: bool,
     /// The first request of its kind since the data came into view.
@@ -485,7 +485,7 @@ impl ClusterPoller {
 
     /// Whether a request to a broker without failures is in flight: any response shows that it is alive.
     fn awaits_response_from(&self, broker: BrokerId) -> bool {
-        let has_request = self.in_flight.values().any(|pending| pending.to == RequestTarget::Broker(broker));
+        let has_request = self.in_flight.values().any(|pending| pending.to == DestinationBroker::Broker(broker));
         has_request && !self.suspect.contains(&broker) && !self.unresponsive.contains_key(&broker)
     }
 
@@ -526,15 +526,15 @@ impl ClusterPoller {
     }
 
     /// The receiver of requests that any broker answers: always the same one, to keep one connection.
-    fn any_broker(&self) -> RequestTarget {
+    fn any_broker(&self) -> DestinationBroker {
         self.failover_target(0)
     }
 
     /// Another broker after each failure: a broker may forward a request to a controller that is gone, and wait.
-    fn failover_target(&self, failures: usize) -> RequestTarget {
+    fn failover_target(&self, failures: usize) -> DestinationBroker {
         let healthy = || self.responding.keys().filter(|broker| !self.suspect.contains(broker));
         let index = failures.checked_rem(healthy().count()).unwrap_or(0);
-        healthy().nth(index).map_or(RequestTarget::Any, |broker| RequestTarget::Broker(*broker))
+        healthy().nth(index).map_or(DestinationBroker::Any, |broker| DestinationBroker::Broker(*broker))
     }
 
     /// Records that the cluster does not support a kind of request.
@@ -571,7 +571,7 @@ impl ClusterPoller {
         }
         let error = ClientRequestError::new(error.kind, short_failure_reason(&error.message));
         match pending.to {
-            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => {
+            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
                 if let Some(silence) = self.unresponsive.get_mut(&broker) {
                     silence.error = error;
                     return;
@@ -595,7 +595,7 @@ impl ClusterPoller {
                     });
                 }
             }
-            RequestTarget::Any => self.bootstrap_error = Some(error),
+            DestinationBroker::Any => self.bootstrap_error = Some(error),
         }
     }
 }
@@ -673,7 +673,7 @@ impl Client for ClusterPoller {
             ClientRequestResult::Response(response) => {
                 // A slow response counts less with time.
                 self.slowest_ms = now_ms.saturating_sub(pending.at_ms).max(self.slowest_ms * 15 / 16);
-                if let RequestTarget::Broker(broker) = pending.to {
+                if let DestinationBroker::Broker(broker) = pending.to {
                     self.suspect.remove(&broker);
                     let is_new = self.responding.insert(broker, now_ms).is_none();
                     let was_silent = self.unresponsive.remove(&broker).is_some();

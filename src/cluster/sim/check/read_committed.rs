@@ -18,7 +18,7 @@ const SUM_RULE: &str = "TransfersBalance";
 
 /// A partition's transactions.
 #[derive(Debug, Clone, Default)]
-struct PartitionTxnVisibility {
+struct ReadCommittedCheckerPartition {
     /// How many batches were checked.
     checked_batches: usize,
     /// The batches of each open transaction.
@@ -37,7 +37,7 @@ struct ReadCommittedCheckProgress {
 /// Checks that a `read_committed` consumer gets exactly the records of committed transactions.
 #[derive(Debug, Clone, Default)]
 pub struct ReadCommittedChecker {
-    partitions: BTreeMap<PartitionId, PartitionTxnVisibility>,
+    partitions: BTreeMap<PartitionId, ReadCommittedCheckerPartition>,
     readers: BTreeMap<SimClientId, ReadCommittedCheckProgress>,
 }
 
@@ -77,7 +77,7 @@ impl ReadCommittedChecker {
     }
 }
 
-impl PartitionTxnVisibility {
+impl ReadCommittedCheckerPartition {
     fn update(&mut self, history: &CommittedBatchHistory, world: &World, partition: PartitionId) {
         let batches = history.batches(partition);
         for committed in batches.iter_from(self.checked_batches) {

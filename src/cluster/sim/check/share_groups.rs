@@ -11,7 +11,7 @@ use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::clients::{SimClient, SimClientId, SimShareMember};
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_client::share::{AcknowledgeType, AcquiredOffsetRange, ShareAckStatus};
+use kafkarium_client::share::{AcknowledgeType, AcquiredOffsetRange, ShareAckOutcome};
 use kafkarium_engine::observe::{BrokerSnapshotScope, ReplicaRole};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,17 +110,17 @@ impl ShareGroupChecker {
             let is_sure = self.is_from_current_leader(world, delivery);
             let key = (member.config.group.clone(), delivery.partition.clone());
             let records = self.partitions.entry(key).or_default();
-            if is_sure && settled.outcome == ShareAckStatus::Stored {
+            if is_sure && settled.outcome == ShareAckOutcome::Stored {
                 records.first = Some(records.first.map_or(delivery.first, |first| first.min(delivery.first)));
             }
             for offset in (delivery.first..=delivery.last).filter(|_| settled.ack_type == AcknowledgeType::Accept) {
                 let is_again = match settled.outcome {
-                    ShareAckStatus::Stored if is_sure => records.accepted.insert(offset, settled.at_ms).is_some(),
-                    ShareAckStatus::Stored | ShareAckStatus::Unknown => {
+                    ShareAckOutcome::Stored if is_sure => records.accepted.insert(offset, settled.at_ms).is_some(),
+                    ShareAckOutcome::Stored | ShareAckOutcome::Unknown => {
                         records.unknown.insert(offset);
                         false
                     }
-                    ShareAckStatus::Invalid => false,
+                    ShareAckOutcome::Invalid => false,
                 };
                 if is_again {
                     let what = format!("the record at {offset} of {} is accepted twice", delivery.partition);

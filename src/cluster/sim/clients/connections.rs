@@ -7,7 +7,7 @@
 //! Not here: the network (`world/clients`), and the requests (`clients`).
 
 use kafkarium_client::address_rotation::AddressRotation;
-use kafkarium_client::{OutgoingClientRequest, RequestTarget, max_request_version};
+use kafkarium_client::{DestinationBroker, OutgoingClientRequest, max_request_version};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Response;
@@ -101,12 +101,12 @@ impl SimConnectionPool {
     }
 
     /// Where a call goes; `None` if the broker's address is not known.
-    pub fn connection_key_for_request(&mut self, to: RequestTarget, is_second: bool) -> Option<SimConnectionKey> {
+    pub fn connection_key_for_request(&mut self, to: DestinationBroker, is_second: bool) -> Option<SimConnectionKey> {
         let plain = if is_second { SimConnectionKind::Second } else { SimConnectionKind::Plain };
         let (broker, kind) = match to {
-            RequestTarget::Any => return self.next_broker().map(|broker| SimConnectionKey { broker, kind: plain }),
-            RequestTarget::Broker(broker) => (broker, plain),
-            RequestTarget::Coordinator(broker) => (broker, SimConnectionKind::Coordinator),
+            DestinationBroker::Any => return self.next_broker().map(|broker| SimConnectionKey { broker, kind: plain }),
+            DestinationBroker::Broker(broker) => (broker, plain),
+            DestinationBroker::Coordinator(broker) => (broker, SimConnectionKind::Coordinator),
         };
         self.addresses.contains(&broker).then_some(SimConnectionKey { broker, kind })
     }

@@ -104,7 +104,7 @@ pub struct OwnedPartitions<'a> {
 }
 
 #[derive(Debug, Clone)]
-enum SimGroupMemberClient {
+enum SimConsumerOrProcessor {
     Consumer(Box<GroupConsumer>),
     Processor(Box<SimTransactionalProcessor>),
 }
@@ -116,7 +116,7 @@ pub struct SimGroupMember {
     pub config: SimMemberConfig,
     client: SimClientId,
     rng: Prng,
-    worker: Option<SimGroupMemberClient>,
+    worker: Option<SimConsumerOrProcessor>,
     /// How often it has started.
     starts: u32,
     /// When it joins or leaves next.
@@ -186,15 +186,15 @@ impl SimGroupMember {
 
     fn consumer(&self) -> Option<&GroupConsumer> {
         match self.worker.as_ref()? {
-            SimGroupMemberClient::Consumer(consumer) => Some(consumer),
-            SimGroupMemberClient::Processor(processor) => Some(&processor.consumer),
+            SimConsumerOrProcessor::Consumer(consumer) => Some(consumer),
+            SimConsumerOrProcessor::Processor(processor) => Some(&processor.consumer),
         }
     }
 
     pub(super) fn state_machine_mut(&mut self) -> Option<&mut dyn Client> {
         match self.worker.as_mut()? {
-            SimGroupMemberClient::Consumer(consumer) => Some(consumer.as_mut()),
-            SimGroupMemberClient::Processor(processor) => Some(processor.as_mut()),
+            SimConsumerOrProcessor::Consumer(consumer) => Some(consumer.as_mut()),
+            SimConsumerOrProcessor::Processor(processor) => Some(processor.as_mut()),
         }
     }
 
@@ -236,8 +236,8 @@ impl SimGroupMember {
             let is_at_end = consumer.is_at_end() && consumer.is_transaction_free_since(settled_ms);
             let is_at_end = consumer.member().owned_partitions().is_empty() || is_at_end;
             let is_idle = match self.worker.as_ref()? {
-                SimGroupMemberClient::Consumer(consumer) => consumer.member().has_committed_all(),
-                SimGroupMemberClient::Processor(processor) => processor.is_idle(),
+                SimConsumerOrProcessor::Consumer(consumer) => consumer.member().has_committed_all(),
+                SimConsumerOrProcessor::Processor(processor) => processor.is_idle(),
             };
             Some(!(is_in && is_at_end && is_idle && self.works_until.is_none()))
         };
@@ -263,13 +263,13 @@ impl SimGroupMember {
         }
         if self.works_until.is_some_and(|at| at <= now) {
             self.works_until = None;
-            if let Some(SimGroupMemberClient::Consumer(consumer)) = &mut self.worker {
+            if let Some(SimConsumerOrProcessor::Consumer(consumer)) = &mut self.worker {
                 consumer.mark_processed();
             }
         }
         if self.works_until.is_none()
             && !self.is_leaving
-            && let Some(SimGroupMemberClient::Processor(processor)) = &mut self.worker
+            && let Some(SimConsumerOrProcessor::Processor(processor)) = &mut self.worker
         {
             processor.begin_transaction(cx.wall);
         }
@@ -277,8 +277,8 @@ impl SimGroupMember {
 
     fn leave_group(&mut self, now: Instant) {
         match &mut self.worker {
-            Some(SimGroupMemberClient::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
-            Some(SimGroupMemberClient::Processor(processor)) => {
+            Some(SimConsumerOrProcessor::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
+            Some(SimConsumerOrProcessor::Processor(processor)) => {
                 processor.consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS)
             }
             None => {}
@@ -317,7 +317,7 @@ impl SimGroupMember {
             self.next_change_at = now.plus_millis(membership_ms).min(self.config.until);
             match &mut self.worker {
                 // A member that has not finished leaving loses its connections.
-                Some(SimGroupMemberClient::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
+                Some(SimConsumerOrProcessor::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
                     consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS);
                     self.is_leaving = true;
                 }
@@ -328,7 +328,7 @@ impl SimGroupMember {
         }
     }
 
-    fn build_client(&mut self) -> SimGroupMemberClient {
+    fn build_client(&mut self) -> SimConsumerOrProcessor {
         self.starts += 1;
         let config = &self.config;
         let protocol = match config.rebalance_protocol {
@@ -362,7 +362,7 @@ impl SimGroupMember {
         };
         let consumer = GroupConsumer::new(member, options);
         match &config.output {
-            None => SimGroupMemberClient::Consumer(Box::new(consumer)),
+            None => SimConsumerOrProcessor::Consumer(Box::new(consumer)),
             Some((topic, partitions)) => {
                 let options = TxnProducerOptions {
                     transactional_id: format!("{}-{}", config.group, self.client.0),
@@ -370,7 +370,7 @@ impl SimGroupMember {
                     request_timeout_ms: REQUEST_TIMEOUT_MS,
                     retry_backoff_ms: 50,
                 };
-                SimGroupMemberClient::Processor(Box::new(SimTransactionalProcessor::new(
+                SimConsumerOrProcessor::Processor(Box::new(SimTransactionalProcessor::new(
                     consumer,
                     options,
                     config.group.clone(),
@@ -388,7 +388,7 @@ impl SimGroupMember {
         let can_take = self.works_until.is_none() && !self.is_leaving;
         let Some(worker) = &mut self.worker else { return };
         let (events, errors, taken) = match worker {
-            SimGroupMemberClient::Consumer(consumer) => {
+            SimConsumerOrProcessor::Consumer(consumer) => {
                 let (events, errors) = (consumer.take_events(), consumer.take_errors());
                 let taken: Vec<ConsumerRecord> = if can_take { consumer.take_records(100) } else { Vec::new() };
                 if can_take && taken.is_empty() {
@@ -397,7 +397,7 @@ impl SimGroupMember {
                 }
                 (events, errors, taken.len())
             }
-            SimGroupMemberClient::Processor(processor) => {
+            SimConsumerOrProcessor::Processor(processor) => {
                 let ((events, has_lost), errors) = (processor.take_events(), processor.consumer.take_errors());
                 let must_restart = processor.handle_transaction_outcome(trace) || has_lost;
                 let taken = if can_take && !must_restart { processor.take_input_records() } else { 0 };
@@ -472,12 +472,12 @@ impl SimGroupMember {
             }
         }
         let committed: Vec<(TopicPartition, i64)> = match &mut self.worker {
-            Some(SimGroupMemberClient::Consumer(consumer)) => consumer
+            Some(SimConsumerOrProcessor::Consumer(consumer)) => consumer
                 .member()
                 .committed_offsets()
                 .map(|(partition, position)| (partition.clone(), position.offset))
                 .collect(),
-            Some(SimGroupMemberClient::Processor(processor)) => {
+            Some(SimConsumerOrProcessor::Processor(processor)) => {
                 let Some((generation, positions)) = processor.take_committed_offsets() else { return };
                 let known_offsets = positions.into_iter().map(|(partition, position)| SimMemberCommittedOffset {
                     partition,

@@ -7,11 +7,11 @@
 //!
 //! Not here: the producers of its topics (`run/clients`).
 
-use kafkarium_admin::runner::AdminRunner;
+use kafkarium_admin::runner::NonBlockingAdminClient;
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::values::{KeyValueArg, PartitionArg};
 use kafkarium_command::{
-    Command, ConfigCommand, ConfigEntity, ElectCommand, ReassignCommand, ReassignOptions, Reply, TopicCommand,
+    Command, ConfigCommand, ConfigResourceArg, ElectCommand, ReassignCommand, ReassignOptions, Reply, TopicCommand,
 };
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
@@ -64,7 +64,7 @@ pub struct SimAdminConfig {
 pub struct SimAdminClient {
     pub(super) config: SimAdminConfig,
     rng: Prng,
-    admin: Option<AdminRunner>,
+    admin: Option<NonBlockingAdminClient>,
     next_at: Instant,
     last_call: u64,
     /// Each partition's last known log start offset, and the largest that it requested.
@@ -136,7 +136,7 @@ impl SimAdminClient {
             return;
         };
         let give_up_at_ms = now.plus_millis(COMMAND_TIMEOUT_MS).as_millis();
-        self.admin = Some(AdminRunner::new(command, self.last_call, give_up_at_ms));
+        self.admin = Some(NonBlockingAdminClient::new(command, self.last_call, give_up_at_ms));
     }
 
     pub(super) fn collect_results(&mut self, now: Instant, trace: &mut dyn FnMut(std::fmt::Arguments)) {
@@ -165,7 +165,7 @@ impl SimAdminClient {
         let mut commands = VecDeque::from([preferred_election_command(Vec::new())]);
         if let Some((topic, _)) = &self.config.expiring {
             let set = vec![KeyValueArg { key: "retention.ms".to_owned(), value: RETENTION_MS_MIN.to_string() }];
-            let entity = ConfigEntity::Topic(topic.clone());
+            let entity = ConfigResourceArg::Topic(topic.clone());
             commands.push_back(Command::Config(ConfigCommand::Alter { entity, set, delete: Vec::new() }));
         }
         for (topic, partitions) in self.config.expiring.iter().chain(&self.config.trimmed) {
@@ -260,7 +260,7 @@ impl SimAdminClient {
     }
 
     fn random_retention_change(&mut self) -> Option<Command> {
-        let entity = ConfigEntity::Topic(self.config.expiring.clone()?.0);
+        let entity = ConfigResourceArg::Topic(self.config.expiring.clone()?.0);
         let (keys, by_size) = (["retention.ms", "retention.bytes"], self.rng.chance(1, 2));
         let key = keys[usize::from(by_size)].to_owned();
         if self.rng.chance(1, 4) {

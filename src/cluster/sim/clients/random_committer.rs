@@ -13,7 +13,9 @@ use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_client::transaction::{
     TransactionRecordsAndOffsets, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions,
 };
-use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, OutgoingClientRequest, RequestTarget};
+use kafkarium_client::{
+    Client, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, OutgoingClientRequest,
+};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, Response};
@@ -56,11 +58,11 @@ impl SimNonTransactionalCommitter {
         }
         self.last_call += 1;
         let (to, request) = match self.coordinator {
-            Some(coordinator) => (RequestTarget::Broker(coordinator), pending.clone()),
+            Some(coordinator) => (DestinationBroker::Broker(coordinator), pending.clone()),
             None => {
                 let keys = vec![StrBytes::from_static_str(RANDOM_COMMITS_GROUP)];
                 (
-                    RequestTarget::Any,
+                    DestinationBroker::Any,
                     Request::FindCoordinator(FindCoordinatorRequest::default().with_coordinator_keys(keys)),
                 )
             }

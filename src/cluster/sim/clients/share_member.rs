@@ -9,7 +9,7 @@
 use super::{ClientContext, SimClientId};
 use kafkarium_client::Client;
 use kafkarium_client::share::{
-    AcknowledgeType, AcquiredOffsetRange, ShareAckResult, ShareAckStatus, ShareConsumer, ShareConsumerOptions,
+    AcknowledgeType, AcquiredOffsetRange, CompletedShareAck, ShareAckOutcome, ShareConsumer, ShareConsumerOptions,
 };
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
@@ -64,7 +64,7 @@ pub struct SimShareMember {
     /// All deliveries to it, in order.
     pub delivered: Vec<AcquiredOffsetRange>,
     /// Results of its acknowledgements, in order.
-    pub ack_results: Vec<ShareAckResult>,
+    pub ack_results: Vec<CompletedShareAck>,
 }
 
 impl SimShareMember {
@@ -198,11 +198,11 @@ impl SimShareMember {
         if let Some(error) = errors.into_iter().next() {
             self.violation.get_or_insert(format!("a member of a share group got {error}"));
         }
-        for ShareAckResult { range, ack_type, outcome: fate, .. } in &settled {
+        for CompletedShareAck { range, ack_type, outcome: fate, .. } in &settled {
             let outcome = match fate {
-                ShareAckStatus::Stored => "stored",
-                ShareAckStatus::Invalid => "rejected",
-                ShareAckStatus::Unknown => "unknown",
+                ShareAckOutcome::Stored => "stored",
+                ShareAckOutcome::Invalid => "rejected",
+                ShareAckOutcome::Unknown => "unknown",
             };
             let (first, last, partition, kind) = (range.first, range.last, &range.partition, *ack_type as i8);
             trace(format_args!("acknowledges {first} to {last} of {partition} with type {kind}: {outcome}"));

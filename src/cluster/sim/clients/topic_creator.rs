@@ -4,7 +4,7 @@
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::RequestTarget;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::admin::RetryingAdminRequest;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_engine::time::Instant;
@@ -66,7 +66,7 @@ impl SimTopicCreator {
     }
 
     fn new_retrying_request(request: &Request) -> RetryingAdminRequest {
-        RetryingAdminRequest::new(RequestTarget::Any, request.clone(), u64::MAX)
+        RetryingAdminRequest::new(DestinationBroker::Any, request.clone(), u64::MAX)
     }
 
     pub(super) fn feed_client(&mut self, now: Instant) {

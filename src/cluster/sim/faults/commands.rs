@@ -5,7 +5,7 @@ use crate::sim::faults::{SimDiskFault, SimFault, corruption};
 use kafkarium_command::values::{ApiKeyArg, ByteRate, ByteSize, LinkSelector, Percentage, SkewMillis};
 use kafkarium_command::{
     ApiMessageSelector, BrokerSelector, ClockSkewArgs, ClockSkewCommand, Command, DiskFaultCommand, DropMessageCommand,
-    LinkFaultCommand, RequestOrResponse,
+    DroppedMessageDirection, LinkFaultCommand,
 };
 use kafkarium_protocol::ids::BrokerId;
 use std::time::Duration;
@@ -57,7 +57,8 @@ fn to_command(fault: SimFault, brokers: i32) -> Command {
         }),
         SimFault::Link(from, to, fault) => Command::Link(to_link_command(link(vec![from], vec![to], true), fault)),
         SimFault::DropNext { broker, api, of_responses } => {
-            let direction = if of_responses { RequestOrResponse::Response } else { RequestOrResponse::Request };
+            let direction =
+                if of_responses { DroppedMessageDirection::Response } else { DroppedMessageDirection::Request };
             let traffic = ApiMessageSelector { direction, api: ApiKeyArg(api) };
             Command::Drop(DropMessageCommand::Next { traffic, broker: Some(broker), count: 1 })
         }

@@ -231,10 +231,10 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         return SimStepOutcome::default();
     }
     world.trace.add_line(world.now, format_args!("fault {line}"));
-    let before = FaultStateSnapshot::capture(world);
+    let before = SimFaultStateSnapshot::capture(world);
     let outcome = apply_fault(world, fault);
     // Faults without an effect do not count; a dropped message takes effect only later.
-    if matches!(fault, SimFault::DropNext { .. }) || before != FaultStateSnapshot::capture(world) {
+    if matches!(fault, SimFault::DropNext { .. }) || before != SimFaultStateSnapshot::capture(world) {
         *world.counts.entry(summary_label(fault)).or_default() += 1;
     }
     outcome
@@ -242,14 +242,14 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
 
 /// What faults change.
 #[derive(PartialEq)]
-struct FaultStateSnapshot {
-    brokers: Vec<BrokerFaultSnapshot>,
+struct SimFaultStateSnapshot {
+    brokers: Vec<SimBrokerFaultSnapshot>,
     network: Vec<(Link, bool, u64)>,
     links: Vec<(Link, LinkFaults)>,
 }
 
 #[derive(PartialEq)]
-struct BrokerFaultSnapshot {
+struct SimBrokerFaultSnapshot {
     power: SimProcessState,
     incarnation: u32,
     is_shutting_down: bool,
@@ -260,9 +260,9 @@ struct BrokerFaultSnapshot {
     disk: Option<DiskFailureMode>,
 }
 
-impl FaultStateSnapshot {
-    fn capture(world: &World) -> FaultStateSnapshot {
-        let broker = |node: &SimBroker| BrokerFaultSnapshot {
+impl SimFaultStateSnapshot {
+    fn capture(world: &World) -> SimFaultStateSnapshot {
+        let broker = |node: &SimBroker| SimBrokerFaultSnapshot {
             power: node.power,
             incarnation: node.incarnation,
             is_shutting_down: node.broker.as_ref().is_some_and(Broker::is_shutting_down),
@@ -272,7 +272,7 @@ impl FaultStateSnapshot {
             write_delay: node.write_delay,
             disk: node.disk.fault(),
         };
-        FaultStateSnapshot {
+        SimFaultStateSnapshot {
             brokers: world.nodes.values().map(broker).collect(),
             network: world.network.faulty_links().map(|(ends, link)| (ends, link.is_cut, link.delay_us_max)).collect(),
             links: world.links.faulty_links().collect(),

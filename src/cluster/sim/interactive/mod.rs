@@ -16,10 +16,11 @@ use crate::sim::run::timeline::execute::resolve_brokers;
 use crate::sim::run::timeline::execute::tail::SimTailReader;
 use crate::sim::run::{SimPhase, SimRun};
 use crate::sim::world::World;
-use kafkarium_command::values::MessageApiName;
+use kafkarium_command::values::ApiNameArg;
 use kafkarium_command::{
-    ClusterPredicate, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceCommand, ProduceCommandArgs,
-    ProduceFormInput, Reply, RunCommandDuration, command_docs, parse_line, resolve_selector,
+    ClusterPredicate, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput,
+    ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply, RunCommandDuration, command_docs, parse_line,
+    resolve_selector,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
@@ -27,9 +28,9 @@ use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonReaderAction, NetworkMessageRow,
-    NetworkMessagesRequest, PredictedCommandEffect, SimulationInfo, TailId, TailUpdate, TopicSummary, TopicTailRequest,
-    ViewRequest, ViewTimeMode, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, NetworkMessageRow, NetworkMessagesRequest,
+    PredictedCommandEffect, SimulationInfo, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
+    ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -158,7 +159,11 @@ impl InteractiveSim {
         let is_broken = self.go_to_violation();
         if let Some(violation) = self.timeline.first_violation().filter(|_| is_broken) {
             let (reason, hint) = (violation.violation.to_string(), "`rewind 1s` goes to before it".to_owned());
-            self.push_reply(ConsoleCommandId(0), "rewind --violation", ConsoleCommandOutcome::Failed { reason, hint });
+            self.push_reply(
+                SubmittedCommandId(0),
+                "rewind --violation",
+                ConsoleCommandOutcome::Failed { reason, hint },
+            );
         }
         is_broken
     }
@@ -192,7 +197,7 @@ impl InteractiveSim {
             self.pause_at_current_time();
             let outcome =
                 ConsoleCommandOutcome::Done { summary: format!("Stopped at {api}: {route}"), output: Vec::new() };
-            self.replies.push(ConsoleCommandReply { id: ConsoleCommandId(0), line: format!("break {api}"), outcome });
+            self.replies.push(ConsoleCommandReply { id: SubmittedCommandId(0), line: format!("break {api}"), outcome });
             return false;
         }
         if is_behind {
@@ -331,16 +336,14 @@ impl InteractiveSim {
         Reply::success(format!("{}.", self.pause_at_current_time()))
     }
 
-    fn set_or_clear_breakpoint(&mut self, api: Option<MessageApiName>, off: bool) -> Reply {
+    fn set_or_clear_breakpoint(&mut self, api: Option<ApiNameArg>, off: bool) -> Reply {
         match (api, off) {
-            (Some(MessageApiName(api)), false) => {
+            (Some(ApiNameArg(api)), false) => {
                 self.breakpoints.insert(api);
                 Reply::success(format!("Time pauses at each {api}."))
             }
-            (Some(MessageApiName(api)), true) if self.breakpoints.remove(api) => {
-                Reply::success(format!("{api} passes."))
-            }
-            (Some(MessageApiName(api)), true) => Reply::failed(format!("time does not pause at {api}")),
+            (Some(ApiNameArg(api)), true) if self.breakpoints.remove(api) => Reply::success(format!("{api} passes.")),
+            (Some(ApiNameArg(api)), true) => Reply::failed(format!("time does not pause at {api}")),
             (None, _) => {
                 self.breakpoints.clear();
                 Reply::success("Every message passes.")
@@ -405,7 +408,7 @@ impl InteractiveSim {
             };
             let outcome = ConsoleCommandOutcome::Done { summary, output: Vec::new() };
             self.replies.push(ConsoleCommandReply {
-                id: ConsoleCommandId(0),
+                id: SubmittedCommandId(0),
                 line: "end of the run".to_owned(),
                 outcome,
             });
@@ -438,16 +441,16 @@ impl InteractiveSim {
         }
     }
 
-    fn next_command_id(&mut self) -> ConsoleCommandId {
+    fn next_command_id(&mut self) -> SubmittedCommandId {
         self.last_id += 1;
-        ConsoleCommandId(self.last_id)
+        SubmittedCommandId(self.last_id)
     }
 
-    fn push_reply(&mut self, id: ConsoleCommandId, line: &str, outcome: ConsoleCommandOutcome) {
+    fn push_reply(&mut self, id: SubmittedCommandId, line: &str, outcome: ConsoleCommandOutcome) {
         self.replies.push(ConsoleCommandReply { id, line: line.to_owned(), outcome });
     }
 
-    pub fn reject_command(&mut self, line: &str, reason: &str) -> ConsoleCommandId {
+    pub fn reject_command(&mut self, line: &str, reason: &str) -> SubmittedCommandId {
         let id = self.next_command_id();
         self.push_reply(id, line, ConsoleCommandOutcome::Failed { reason: reason.to_owned(), hint: String::new() });
         id
@@ -519,24 +522,24 @@ impl ConsoleBackend for InteractiveSim {
         Ok(self.timeline.command_history(self.seed))
     }
 
-    fn poll_change(&mut self) -> ViewUpdateKind {
-        let Some((steps, at, clock, branch)) = self.last_view else { return ViewUpdateKind::State };
+    fn poll_change(&mut self) -> ViewChangeLevel {
+        let Some((steps, at, clock, branch)) = self.last_view else { return ViewChangeLevel::State };
         let is_same_mode = std::mem::discriminant(&clock) == std::mem::discriminant(&self.clock_mode());
         if !is_same_mode || branch != self.timeline.branch_count() || self.timeline.now() < at {
-            return ViewUpdateKind::State;
+            return ViewChangeLevel::State;
         }
         if self.is_paused {
-            return if steps == self.timeline.step_count() { ViewUpdateKind::Nothing } else { ViewUpdateKind::State };
+            return if steps == self.timeline.step_count() { ViewChangeLevel::Nothing } else { ViewChangeLevel::State };
         }
         match self.observer().change_since_last_view() {
-            ViewUpdateKind::Progress if self.timeline.now() < at.plus_millis(VIEW_REFRESH_MS) => {
-                ViewUpdateKind::Nothing
+            ViewChangeLevel::Progress if self.timeline.now() < at.plus_millis(VIEW_REFRESH_MS) => {
+                ViewChangeLevel::Nothing
             }
             change => change,
         }
     }
 
-    fn submit_command(&mut self, line: &str) -> ConsoleCommandId {
+    fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
         let id = self.next_command_id();
         let outcome = match parse_line(line) {
             Ok(command) => self.execute(command).into_console_outcome(),
@@ -593,9 +596,9 @@ impl ConsoleBackend for InteractiveSim {
         self.handle_lesson_action(&action);
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         let id = self.next_command_id();
-        let command = Command::Produce(ProduceCommand::Records(ProduceCommandArgs::from_form(draft)));
+        let command = Command::Produce(ProduceOrStopCommand::Records(ProduceRecordsCommandArgs::from_form(draft)));
         let line = command.to_string();
         let outcome = self.execute(command).into_console_outcome();
         self.push_reply(id, &line, outcome);

@@ -14,7 +14,9 @@ use kafkarium_engine::replica::moves::current_logs;
 use kafkarium_engine::time::{Instant, format_duration};
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::active_faults::{self, ActiveFaultDescription};
-use kafkarium_observer::observation::{ClusterTime, DisplayedFault, HostEventDescription, Observer, ObserverConfig};
+use kafkarium_observer::observation::{
+    ClusterTime, DisplayedFault, HostEventDescription, ObservedClusterInfo, Observer,
+};
 use kafkarium_observer::view::{BrokerState, FaultGlyphKind, HostCapabilities, TimelineEventKind, ViewTimeMode};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
@@ -35,7 +37,7 @@ struct SimBrokerProcessState {
 
 /// When an active fault began, and the event that reports it.
 #[derive(Debug, Clone)]
-struct SimActiveFault {
+struct SimFaultStart {
     since: Instant,
     event: Option<CausalEventId>,
 }
@@ -46,7 +48,7 @@ pub struct SimObserver {
     /// The resulting view.
     pub observer: Observer,
     processes: BTreeMap<BrokerId, SimBrokerProcessState>,
-    active_faults: BTreeMap<String, SimActiveFault>,
+    active_faults: BTreeMap<String, SimFaultStart>,
     next_snapshot: Instant,
 }
 
@@ -56,7 +58,7 @@ impl SimObserver {
         world.observed_events = Some(Vec::new());
         world.wire = Some(MessageCaptureRing::default());
         let cluster = world.nodes.values().next().expect("a cluster has brokers").config.cluster.clone();
-        let setup = ObserverConfig {
+        let setup = ObservedClusterInfo {
             name: "simulated".to_owned(),
             bootstrap_servers: String::new(),
             can: HostCapabilities {
@@ -250,7 +252,7 @@ impl SimObserver {
                     is_ongoing: true,
                 })
             });
-            self.active_faults.insert(found.text.clone(), SimActiveFault { since: world.now, event });
+            self.active_faults.insert(found.text.clone(), SimFaultStart { since: world.now, event });
         }
         active_faults::to_displayed_faults(found, |text| {
             self.active_faults.get(text).map_or(0, |active_faults| active_faults.since.as_millis())

@@ -12,8 +12,8 @@ use crate::sim::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions, SimRun, SimRunRe
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    BrokerSelector, ClockSkewCommand, Command, DiskFaultCommand, DropMessageCommand, LinkFaultCommand,
-    RequestOrResponse, parse_line,
+    BrokerSelector, ClockSkewCommand, Command, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection,
+    LinkFaultCommand, parse_line,
 };
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::time::Instant;
@@ -272,7 +272,7 @@ fn command_to_fault(command: &Command) -> Option<SimFault> {
             Some(SimFault::DropNext {
                 broker: *broker,
                 api: traffic.api.0,
-                of_responses: traffic.direction == RequestOrResponse::Response,
+                of_responses: traffic.direction == DroppedMessageDirection::Response,
             })
         }
         _ => None,

@@ -180,7 +180,7 @@ pub struct World {
     /// The newest messages; `None` without an observer.
     pub wire: Option<kafkarium_observer::messages::MessageCaptureRing>,
     /// What clients write and read.
-    traffic: traffic::SimTrafficCounter,
+    traffic: traffic::SimClientTrafficCounter,
     /// Connections whose clients have used up a quota.
     quotas: quotas::SimQuotaState,
     /// Events counted by name, to prove that rare ones occur.
@@ -247,7 +247,7 @@ impl World {
             last_admin_request: 0,
             observed_events: None,
             wire: None,
-            traffic: traffic::SimTrafficCounter::default(),
+            traffic: traffic::SimClientTrafficCounter::default(),
             quotas: quotas::SimQuotaState::default(),
             counts: BTreeMap::new(),
         }

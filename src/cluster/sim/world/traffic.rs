@@ -19,13 +19,13 @@ const AGGREGATE_INTERVAL_MS: u64 = 100;
 
 /// Counts what the clients of a simulated cluster write and read.
 #[derive(Debug, Clone, Default)]
-pub(super) struct SimTrafficCounter {
+pub(super) struct SimClientTrafficCounter {
     counters: ClientTrafficCounters,
     flows: ObservedClientTraffic,
     next_aggregate_at: Instant,
 }
 
-impl SimTrafficCounter {
+impl SimClientTrafficCounter {
     fn update_traffic_flows(&mut self, now: Instant) {
         let moment = ClusterTime { at_ms: now.as_millis(), wall_ms: wall_time(now).0, clock: ViewTimeMode::default() };
         self.flows.apply_counts(&self.counters.take_reports(now), |_| None, &moment);

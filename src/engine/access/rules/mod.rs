@@ -47,7 +47,7 @@ mod topics;
 mod transactions;
 
 use crate::access::acl::{AclDecision, CLUSTER_NAME, Operation, ResourceType, WILDCARD};
-use crate::access::denials::AccessDenial;
+use crate::access::denials::AclDenial;
 use crate::access::login::ClientPrincipalAndHost;
 use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
@@ -66,7 +66,7 @@ pub(crate) struct Authorizer<'a> {
     pub config: &'a ClusterConfig,
     pub client: &'a ClientPrincipalAndHost,
     /// Stores the last right that the client lacked; `None` if that is not needed.
-    pub last_denial: Option<&'a RefCell<Option<AccessDenial>>>,
+    pub last_denial: Option<&'a RefCell<Option<AclDenial>>>,
 }
 
 impl<'a> Authorizer<'a> {
@@ -91,7 +91,7 @@ impl<'a> Authorizer<'a> {
 
     fn record_denial(&self, operation: Operation, resource: ResourceType, name: &str, has_deny_acl: bool) {
         if let Some(last_denial) = self.last_denial {
-            last_denial.replace(Some(AccessDenial { operation, resource, name: name.to_owned(), has_deny_acl }));
+            last_denial.replace(Some(AclDenial { operation, resource, name: name.to_owned(), has_deny_acl }));
         }
     }
 

@@ -4,8 +4,8 @@
 use crate::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
 use crate::access::filter::AclBindingFilter;
 use crate::access::scram::{ITERATIONS_MAX, ScramCredential, mechanism_from_code};
-use crate::api::{ControllerRequestHandler, ToErrorResponse};
-use crate::controller::admin_context::ControllerRequestContext;
+use crate::api::{ControllerAdminRequestHandler, ToErrorResponse};
+use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
@@ -44,8 +44,8 @@ impl ToErrorResponse for CreateAclsRequest {
     }
 }
 
-impl ControllerRequestHandler for CreateAclsRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for CreateAclsRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         if !context.draft.config.has_authorizer {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
             return build_create_acls_response(self.creations.iter().map(|_| disabled()));
@@ -108,8 +108,8 @@ impl ToErrorResponse for DeleteAclsRequest {
     }
 }
 
-impl ControllerRequestHandler for DeleteAclsRequest {
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+impl ControllerAdminRequestHandler for DeleteAclsRequest {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         let image = context.draft.image;
         if !context.draft.config.has_authorizer {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
@@ -166,9 +166,9 @@ impl ToErrorResponse for AlterUserScramCredentialsRequest {
     }
 }
 
-impl ControllerRequestHandler for AlterUserScramCredentialsRequest {
+impl ControllerAdminRequestHandler for AlterUserScramCredentialsRequest {
     /// A request can change a user only once, whatever the mechanism.
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         let mut results: BTreeMap<&str, Result<MetadataRecord, ApiError>> = BTreeMap::new();
         let deletions = self
             .deletions

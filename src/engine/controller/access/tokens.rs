@@ -7,8 +7,8 @@ use crate::access::delegation::{DelegationToken, USER_TYPE, split_principal};
 use crate::access::login::ANONYMOUS;
 use crate::access::rules::Authorizer;
 use crate::api::delegation_tokens::{authorizer_for, check_token_requester};
-use crate::api::{BrokerMetadataContext, ControllerRequestHandler, RequestContext, ToErrorResponse};
-use crate::controller::admin_context::ControllerRequestContext;
+use crate::api::{BrokerMetadataContext, ControllerAdminRequestHandler, RequestContext, ToErrorResponse};
+use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use bytes::Bytes;
@@ -62,12 +62,12 @@ impl ToErrorResponse for CreateDelegationTokenRequest {
     }
 }
 
-impl ControllerRequestHandler for CreateDelegationTokenRequest {
+impl ControllerAdminRequestHandler for CreateDelegationTokenRequest {
     fn validate_on_broker(&self, view: &BrokerMetadataContext, caller: &RequestContext) -> Option<Response> {
         validate_create_token(view, caller, self)
     }
 
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         let config = context.draft.config;
         let Some(key) = &config.clients.tokens.key else {
             return self.error_response(context.version, ErrorCode::DelegationTokenAuthDisabled);
@@ -101,14 +101,14 @@ impl ControllerRequestHandler for CreateDelegationTokenRequest {
 }
 
 /// The token with this HMAC.
-fn find_token(context: &ControllerRequestContext, hmac: &[u8]) -> Result<DelegationToken, ErrorCode> {
+fn find_token(context: &ControllerAdminDecisionContext, hmac: &[u8]) -> Result<DelegationToken, ErrorCode> {
     let key = context.draft.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
     let found =
         key.find_token_by_hmac(&context.draft.image.access.tokens, hmac).ok_or(ErrorCode::DelegationTokenNotFound)?;
     Ok(found.clone())
 }
 
-fn check_owner_or_renewer(context: &ControllerRequestContext, token: &DelegationToken) -> Result<(), ErrorCode> {
+fn check_owner_or_renewer(context: &ControllerAdminDecisionContext, token: &DelegationToken) -> Result<(), ErrorCode> {
     if token.is_owner_or_renewer(context.principal) { Ok(()) } else { Err(ErrorCode::DelegationTokenOwnerMismatch) }
 }
 
@@ -124,12 +124,12 @@ impl ToErrorResponse for RenewDelegationTokenRequest {
     }
 }
 
-impl ControllerRequestHandler for RenewDelegationTokenRequest {
+impl ControllerAdminRequestHandler for RenewDelegationTokenRequest {
     fn validate_on_broker(&self, view: &BrokerMetadataContext, caller: &RequestContext) -> Option<Response> {
         check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
 
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         let mut renew = || {
             let token = find_token(context, &self.hmac)?;
             if token.is_expired(context.wall_ms) {
@@ -160,12 +160,12 @@ impl ToErrorResponse for ExpireDelegationTokenRequest {
     }
 }
 
-impl ControllerRequestHandler for ExpireDelegationTokenRequest {
+impl ControllerAdminRequestHandler for ExpireDelegationTokenRequest {
     fn validate_on_broker(&self, view: &BrokerMetadataContext, caller: &RequestContext) -> Option<Response> {
         check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
 
-    fn decide_response(&self, context: &mut ControllerRequestContext) -> Response {
+    fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         let mut expire = || {
             let token = find_token(context, &self.hmac)?;
             check_owner_or_renewer(context, &token)?;

@@ -107,7 +107,7 @@ fn alter_resources<T>(
     values: impl Fn(&T, &ConfigResource, &ConfigValues) -> Result<ConfigValues, ApiError>,
 ) -> Vec<AlterConfigResult> {
     let duplicates = find_duplicate_resources(requested.iter().map(|(key, _)| key.clone()));
-    let mut changes = PendingConfigChanges::default();
+    let mut changes = UnwrittenConfigRecords::default();
     let mut results = Vec::with_capacity(requested.len());
     for (key, requested) in requested {
         let outcome = resolve_resource(draft, &key, &duplicates).and_then(|resource| {
@@ -287,12 +287,12 @@ fn validate_configs(
 
 /// Changes that were accepted and are not written yet.
 #[derive(Default)]
-struct PendingConfigChanges {
+struct UnwrittenConfigRecords {
     records: Vec<MetadataRecord>,
     after: BTreeMap<ConfigResource, BTreeMap<String, String>>,
 }
 
-impl PendingConfigChanges {
+impl UnwrittenConfigRecords {
     fn add(
         &mut self,
         draft: &ControllerDecisionBuilder,

@@ -10,7 +10,7 @@
 //! cannot use one. So it is fenced before the session timeout; `RESTART_GRACE_DIVISOR` explains why not at once.
 
 use crate::controller::damaged;
-use crate::controller::decision_builder::{ControllerDecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
+use crate::controller::decision_builder::{BulkPartitionChangeCause, ControllerDecisionBuilder, LeaderAndIsrSweep};
 use crate::controller::image::{BrokerImage, MetadataImage};
 use crate::controller::leaders::{self};
 use crate::controller::record::MetadataRecord;
@@ -32,7 +32,7 @@ const RESTART_GRACE_DIVISOR: u64 = 12;
 
 /// What the controller knows of a broker from its requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct BrokerSession {
+struct BrokerHeartbeatSession {
     expires_at: Instant,
     is_fenced: bool,
     metadata_offset: i64,
@@ -53,7 +53,7 @@ struct PreviousBrokerShutdown {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct BrokerHeartbeatSessions {
     timeout_ms: u64,
-    by_broker: BTreeMap<BrokerId, BrokerSession>,
+    by_broker: BTreeMap<BrokerId, BrokerHeartbeatSession>,
     /// When the old sessions of returned brokers end.
     restart_grace_until: Instant,
 }
@@ -86,10 +86,15 @@ impl BrokerHeartbeatSessions {
         }
     }
 
-    fn renew(&mut self, broker: BrokerId, now: Instant, metadata_offset: i64) -> &mut BrokerSession {
+    fn renew(&mut self, broker: BrokerId, now: Instant, metadata_offset: i64) -> &mut BrokerHeartbeatSession {
         let expires_at = now.plus_millis(self.timeout_ms);
-        let fresh =
-            BrokerSession { expires_at, is_fenced: true, metadata_offset, shutdown_offset: None, restart: None };
+        let fresh = BrokerHeartbeatSession {
+            expires_at,
+            is_fenced: true,
+            metadata_offset,
+            shutdown_offset: None,
+            restart: None,
+        };
         let session = self.by_broker.entry(broker).or_insert(fresh);
         session.expires_at = expires_at;
         session.metadata_offset = metadata_offset;
@@ -173,8 +178,11 @@ pub(super) fn register_broker(
     let is_wiped = existing.is_some_and(|existing| existing.directory != request.directory);
     let is_clean = !is_wiped && existing.is_some_and(|existing| is_clean_restart(draft, existing, request));
     damaged::on_broker_registered(draft, broker, &request.damage);
-    let kind =
-        if is_clean { IsrSweepCause::BrokerLeft(broker) } else { IsrSweepCause::UncleanRestart { broker, is_wiped } };
+    let kind = if is_clean {
+        BulkPartitionChangeCause::BrokerLeft(broker)
+    } else {
+        BulkPartitionChangeCause::UncleanRestart { broker, is_wiped }
+    };
     let is_unfenced = existing.is_some_and(|existing| !existing.fenced);
     let has_left = LeaderAndIsrSweep::new(kind).run_before_registration(draft, is_unfenced);
     if is_unfenced {
@@ -256,7 +264,7 @@ pub(super) fn handle_heartbeat(
         && has_leaderships(draft, broker)
     {
         // The previous controller had not moved all leaderships.
-        LeaderAndIsrSweep::new(IsrSweepCause::BrokerLeft(broker)).run_batch(draft);
+        LeaderAndIsrSweep::new(BulkPartitionChangeCause::BrokerLeft(broker)).run_batch(draft);
     }
     let has_handed_over = !draft.is_leaving_isrs(broker);
     let last_offset = draft.next_offset() - 1;
@@ -319,16 +327,16 @@ fn apply_state_transition(
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow if registration.fenced => true,
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow => {
             draft.emit_event(EventKind::BrokerFenced { broker });
-            LeaderAndIsrSweep::with_fencing(IsrSweepCause::BrokerLeft(broker)).run_batch(draft)
+            LeaderAndIsrSweep::with_fencing(BulkPartitionChangeCause::BrokerLeft(broker)).run_batch(draft)
         }
         BrokerControlState::Unfenced => {
             draft.push_record(change(Some(false), None));
             draft.emit_event(EventKind::BrokerUnfenced { broker });
-            LeaderAndIsrSweep::new(IsrSweepCause::BrokerUnfenced(broker)).run_batch(draft)
+            LeaderAndIsrSweep::new(BulkPartitionChangeCause::BrokerUnfenced(broker)).run_batch(draft)
         }
         BrokerControlState::ControlledShutdown => {
             draft.push_record(change(None, Some(true)));
-            LeaderAndIsrSweep::new(IsrSweepCause::BrokerLeft(broker)).run_batch(draft)
+            LeaderAndIsrSweep::new(BulkPartitionChangeCause::BrokerLeft(broker)).run_batch(draft)
         }
     }
 }
@@ -341,7 +349,7 @@ pub(super) fn fence_expired_brokers(
 ) {
     let image = draft.image;
     let is_unfenced = |broker: &BrokerId| image.brokers.get(broker).is_some_and(|registration| !registration.fenced);
-    let is_expired = |session: &BrokerSession| session.expires_at <= now && !session.is_fenced;
+    let is_expired = |session: &BrokerHeartbeatSession| session.expires_at <= now && !session.is_fenced;
     let expired = sessions.by_broker.iter_mut().filter(|(id, session)| is_expired(session) && is_unfenced(id));
     let (mut brokers, mut unclean) = (Vec::new(), Vec::new());
     for (broker, session) in expired {
@@ -352,7 +360,8 @@ pub(super) fn fence_expired_brokers(
         draft.emit_event(EventKind::BrokerFenced { broker: *broker });
     }
     if !brokers.is_empty() {
-        LeaderAndIsrSweep::with_fencing(IsrSweepCause::SessionsExpired { brokers, unclean }).run_batch(draft);
+        LeaderAndIsrSweep::with_fencing(BulkPartitionChangeCause::SessionsExpired { brokers, unclean })
+            .run_batch(draft);
     }
 }
 

@@ -1,6 +1,6 @@
 //! The life cycle of brokers.
 
-use crate::controller::ControllerRequest;
+use crate::controller::BrokerToControllerRequest;
 use crate::controller::brokers::check_broker_epoch;
 use crate::controller::harness::{ControllerHarness, broker_ids, directory_id};
 use crate::controller::record::MetadataRecord;
@@ -58,9 +58,9 @@ fn a_repeated_registration_of_the_same_incarnation_changes_nothing() {
         is_controller: true,
         damage: DamagedReplicas::default(),
     };
-    let first = cluster.send_broker_request(&ControllerRequest::Register(request.clone()));
+    let first = cluster.send_broker_request(&BrokerToControllerRequest::Register(request.clone()));
     let end = cluster.end_offset();
-    assert_eq!(cluster.send_broker_request(&ControllerRequest::Register(request)), first);
+    assert_eq!(cluster.send_broker_request(&BrokerToControllerRequest::Register(request)), first);
     assert_eq!(cluster.end_offset(), end);
 }
 
@@ -259,7 +259,8 @@ fn requests_under_an_old_broker_epoch_are_stale() {
         want_shut_down: false,
         damaged: BTreeMap::new(),
     };
-    let PeerResponse::BrokerHeartbeat(response) = cluster.send_broker_request(&ControllerRequest::Heartbeat(request))
+    let PeerResponse::BrokerHeartbeat(response) =
+        cluster.send_broker_request(&BrokerToControllerRequest::Heartbeat(request))
     else {
         panic!("a heartbeat is answered");
     };
@@ -341,7 +342,7 @@ fn blocks_of_producer_ids_do_not_overlap_and_need_a_current_broker() {
     let epoch = cluster.broker_epoch_of(1);
     let mut allocate = |broker_epoch| {
         let request = AllocateProducerIdsRequest { broker: BrokerId(1), broker_epoch };
-        match cluster.send_broker_request(&ControllerRequest::AllocateProducerIds(request)) {
+        match cluster.send_broker_request(&BrokerToControllerRequest::AllocateProducerIds(request)) {
             PeerResponse::AllocateProducerIds(response) => response,
             other => panic!("AllocateProducerIds is answered, not {other:?}"),
         }

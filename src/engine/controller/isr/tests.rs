@@ -1,6 +1,6 @@
 //! AlterPartition, check by check, in Kafka's order.
 
-use crate::controller::ControllerRequest;
+use crate::controller::BrokerToControllerRequest;
 use crate::controller::harness::{ControllerHarness, broker_ids};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
@@ -112,7 +112,7 @@ fn an_old_broker_epoch_fails_the_entire_request() {
     let (mut cluster, item) = cluster();
     let request = AlterPartitionRequest { broker: BrokerId(1), broker_epoch: 0, partitions: vec![item] };
     let PeerResponse::AlterPartition(response) =
-        cluster.send_broker_request(&ControllerRequest::AlterPartition(request))
+        cluster.send_broker_request(&BrokerToControllerRequest::AlterPartition(request))
     else {
         panic!("AlterPartition is answered");
     };
@@ -125,7 +125,7 @@ fn one_request_may_change_a_partition_twice_only_if_the_second_knows_of_the_firs
     let partitions = vec![item.clone(), item.clone()];
     let request = AlterPartitionRequest { broker: BrokerId(1), broker_epoch: cluster.broker_epoch_of(1), partitions };
     let PeerResponse::AlterPartition(response) =
-        cluster.send_broker_request(&ControllerRequest::AlterPartition(request))
+        cluster.send_broker_request(&BrokerToControllerRequest::AlterPartition(request))
     else {
         panic!("AlterPartition is answered");
     };

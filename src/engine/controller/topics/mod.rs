@@ -5,7 +5,7 @@
 //!
 //! Not here: the automatic creation of a topic on a metadata request, which the broker decides.
 
-use crate::controller::admin_context::ControllerRequestContext;
+use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::alter_configs::{ApiError, validate_topic_configs};
 use crate::controller::config_entries::{self, ConfigEntry};
 use crate::controller::configs;
@@ -43,10 +43,10 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// CreateTopics (key 19).
 pub(super) fn create_topics(
-    context: &mut ControllerRequestContext,
+    context: &mut ControllerAdminDecisionContext,
     request: &CreateTopicsRequest,
 ) -> CreateTopicsResponse {
-    let ControllerRequestContext { draft, rng, permits, version, .. } = context;
+    let ControllerAdminDecisionContext { draft, rng, permits, version, .. } = context;
     let mut seen = BTreeSet::new();
     let repeated: BTreeSet<&TopicName> =
         request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
@@ -353,10 +353,10 @@ pub(super) fn validate_replica_assignment(
 
 /// CreatePartitions (key 37).
 pub(super) fn create_partitions(
-    context: &mut ControllerRequestContext,
+    context: &mut ControllerAdminDecisionContext,
     request: &CreatePartitionsRequest,
 ) -> CreatePartitionsResponse {
-    let ControllerRequestContext { draft, rng, permits, version, .. } = context;
+    let ControllerAdminDecisionContext { draft, rng, permits, version, .. } = context;
     let mut seen = BTreeSet::new();
     let repeated: BTreeSet<&TopicName> =
         request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
@@ -448,10 +448,10 @@ fn plan_added_partitions(
 
 /// DeleteTopics (key 20), by name or, from version 6 on, by id.
 pub(super) fn delete_topics(
-    context: &mut ControllerRequestContext,
+    context: &mut ControllerAdminDecisionContext,
     request: &DeleteTopicsRequest,
 ) -> DeleteTopicsResponse {
-    let ControllerRequestContext { draft, permits, version, .. } = context;
+    let ControllerAdminDecisionContext { draft, permits, version, .. } = context;
     let version = *version;
     let is_enabled = draft.config.properties.get("delete.topic.enable").is_none_or(|value| configs::is_true(value));
     let disabled = if version < 3 { ErrorCode::InvalidRequest } else { ErrorCode::TopicDeletionDisabled };

@@ -14,7 +14,7 @@ use crate::group::consumer::record::{
 };
 use crate::group::consumer::update::{ConsumerGroupUpdater, GroupCoordinatorError};
 use crate::group::member::ClassicGroupMember;
-use crate::group::record::{ClassicGroupMetadata, GenerationMember, GroupRecord};
+use crate::group::record::{ClassicGroupMemberRecord, ClassicGroupMetadata, GroupRecord};
 use bytes::Bytes;
 use kafkarium_protocol::consumer_protocol::{decode_subscription, has_user_data};
 use kafkarium_protocol::error::ErrorCode;
@@ -150,7 +150,7 @@ pub fn downgrade_records(group: &Arc<str>, update: ConsumerGroupUpdater, without
     let member = |(id, member, classic): &(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)| {
         let supported = classic.protocols.iter().find(|(name, _)| Some(name) == protocol.as_ref());
         let subscription = supported.map(|(_, metadata)| metadata.clone()).unwrap_or_default();
-        GenerationMember {
+        ClassicGroupMemberRecord {
             member: Arc::clone(id),
             instance: member.instance.clone(),
             client_id: Arc::clone(&member.client_id),

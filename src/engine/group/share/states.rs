@@ -9,7 +9,7 @@ use crate::group::share::record::{ShareGroupRecord, ShareGroupTopicPartitions, S
 use crate::group::{GroupOperationResult, GroupWriteFollowUp};
 use crate::io::Ctx;
 use crate::observe::GroupCoordinatorEvent;
-use crate::share::state_client::{MultiShareStateOp, ShareStateOperationPurpose};
+use crate::share::state_client::{ShareStateOperationPurpose, ShareStateRequestBatch};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateRequest};
@@ -28,7 +28,7 @@ impl GroupShard {
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         records: Vec<GroupRecord>,
-        operation: MultiShareStateOp,
+        operation: ShareStateRequestBatch,
     ) {
         let follow_ups = vec![GroupWriteFollowUp::ShareWork(Box::new(operation))];
         self.apply_operation_result(
@@ -52,7 +52,7 @@ impl GroupShard {
         let op = ShareStateOperation::Initialize { state_epoch, start_offset: NO_START_OFFSET };
         let requests = missing.into_iter().map(|partition| share_state_request(id, partition, op.clone())).collect();
         let kind = ShareStateOperationPurpose::Initialize { group: Arc::clone(id) };
-        self.queue_share_operation(cx, context, Vec::new(), MultiShareStateOp { kind, requests });
+        self.queue_share_operation(cx, context, Vec::new(), ShareStateRequestBatch { kind, requests });
     }
 
     /// States were initialized, or their coordinators refused: the next heartbeat requests missing ones again.
@@ -146,7 +146,7 @@ impl GroupShard {
                 cx,
                 context,
                 Vec::new(),
-                MultiShareStateOp { kind, requests: Vec::new() },
+                ShareStateRequestBatch { kind, requests: Vec::new() },
             );
         }
         let mut update = self.share_group_updater(context, id);
@@ -171,7 +171,7 @@ impl GroupShard {
             )
         };
         let requests = offsets.iter().map(op).collect();
-        self.queue_share_operation(cx, context, update.into_records(), MultiShareStateOp { kind, requests });
+        self.queue_share_operation(cx, context, update.into_records(), ShareStateRequestBatch { kind, requests });
     }
 
     /// Deletes the states of a share group in some topics. Writes its record about states again, which only a coordinator
@@ -190,7 +190,12 @@ impl GroupShard {
             states.map(|state| share_state_request(id, state, ShareStateOperation::Delete)).collect();
         let record = ShareGroupRecord::States(Some(image.state_partition_metadata()));
         let record = (!requests.is_empty()).then(|| GroupRecord::Share { group: Arc::clone(id), record });
-        self.queue_share_operation(cx, context, record.into_iter().collect(), MultiShareStateOp { kind, requests });
+        self.queue_share_operation(
+            cx,
+            context,
+            record.into_iter().collect(),
+            ShareStateRequestBatch { kind, requests },
+        );
     }
 
     /// The states of a share group are deleted: deletes the group too.

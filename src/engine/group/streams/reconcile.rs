@@ -6,7 +6,7 @@
 
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::streams::image::StreamsGroupImage;
-use crate::group::streams::record::{StreamsAssignment, SubtopologyTasks, TaskRole, TasksByRole};
+use crate::group::streams::record::{StreamsAssignment, StreamsTaskRole, SubtopologyTasks, TasksByRole};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -28,15 +28,17 @@ impl OtherMembersTasks {
             for set in [&current.assigned, &current.pending_revocation] {
                 others.active.extend(iter_tasks(&set.active));
                 if is_same_process {
-                    others.same_process.extend(TaskRole::ALL.iter().flat_map(|role| iter_tasks(set.tasks_for(*role))));
+                    others
+                        .same_process
+                        .extend(StreamsTaskRole::ALL.iter().flat_map(|role| iter_tasks(set.tasks_for(*role))));
                 }
             }
         }
         others
     }
 
-    fn conflicts_with(&self, role: TaskRole, task: &(Arc<str>, i32)) -> bool {
-        self.same_process.contains(task) || (role == TaskRole::Active && self.active.contains(task))
+    fn conflicts_with(&self, role: StreamsTaskRole, task: &(Arc<str>, i32)) -> bool {
+        self.same_process.contains(task) || (role == StreamsTaskRole::Active && self.active.contains(task))
     }
 }
 
@@ -60,7 +62,7 @@ fn contains_task(tasks: &SubtopologyTasks, id: &str, number: i32) -> bool {
 /// Whether a member still owns any of these. If it did not report its tasks, it may.
 fn still_owns(owned: Option<&TasksByRole>, tasks: &TasksByRole) -> bool {
     let Some(owned) = owned else { return true };
-    TaskRole::ALL.iter().any(|role| {
+    StreamsTaskRole::ALL.iter().any(|role| {
         iter_tasks(tasks.tasks_for(*role)).any(|(id, number)| contains_task(owned.tasks_for(*role), &id, number))
     })
 }

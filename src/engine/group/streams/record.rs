@@ -30,7 +30,7 @@ pub type SubtopologyTasks = BTreeMap<Arc<str>, BTreeSet<i32>>;
 
 /// What a member does with a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum TaskRole {
+pub enum StreamsTaskRole {
     /// It processes records.
     Active,
     /// It keeps a replica of the state.
@@ -39,9 +39,9 @@ pub enum TaskRole {
     Warmup,
 }
 
-impl TaskRole {
+impl StreamsTaskRole {
     /// In the order of messages and records.
-    pub const ALL: [TaskRole; 3] = [TaskRole::Active, TaskRole::Standby, TaskRole::Warmup];
+    pub const ALL: [StreamsTaskRole; 3] = [StreamsTaskRole::Active, StreamsTaskRole::Standby, StreamsTaskRole::Warmup];
 }
 
 /// The tasks of a member.
@@ -53,25 +53,25 @@ pub struct TasksByRole {
 }
 
 impl TasksByRole {
-    pub fn tasks_for(&self, role: TaskRole) -> &SubtopologyTasks {
+    pub fn tasks_for(&self, role: StreamsTaskRole) -> &SubtopologyTasks {
         match role {
-            TaskRole::Active => &self.active,
-            TaskRole::Standby => &self.standby,
-            TaskRole::Warmup => &self.warmup,
+            StreamsTaskRole::Active => &self.active,
+            StreamsTaskRole::Standby => &self.standby,
+            StreamsTaskRole::Warmup => &self.warmup,
         }
     }
 
     /// Builds a set from the tasks of each role.
-    pub fn from_fn(mut tasks_for: impl FnMut(TaskRole) -> SubtopologyTasks) -> TasksByRole {
+    pub fn from_fn(mut tasks_for: impl FnMut(StreamsTaskRole) -> SubtopologyTasks) -> TasksByRole {
         TasksByRole {
-            active: tasks_for(TaskRole::Active),
-            standby: tasks_for(TaskRole::Standby),
-            warmup: tasks_for(TaskRole::Warmup),
+            active: tasks_for(StreamsTaskRole::Active),
+            standby: tasks_for(StreamsTaskRole::Standby),
+            warmup: tasks_for(StreamsTaskRole::Warmup),
         }
     }
 
     pub fn is_empty(&self) -> bool {
-        TaskRole::ALL.iter().all(|role| self.tasks_for(*role).is_empty())
+        StreamsTaskRole::ALL.iter().all(|role| self.tasks_for(*role).is_empty())
     }
 }
 
@@ -304,13 +304,13 @@ fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<StreamsMember,
 
 /// Writes the tasks of each role. Active ones have their assignment epochs if the record has them.
 fn write_tasks(to: &mut BytesMut, tasks: &TasksByRole, assignment_epochs: Option<&BTreeMap<(Arc<str>, i32), i32>>) {
-    for role in TaskRole::ALL {
+    for role in StreamsTaskRole::ALL {
         put_compact_length(to, tasks.tasks_for(role).len());
         for (subtopology, numbers) in tasks.tasks_for(role) {
             put_compact_string(to, subtopology);
             put_compact_length(to, numbers.len());
             numbers.iter().for_each(|number| to.put_i32(*number));
-            let Some(assignment_epochs) = assignment_epochs.filter(|_| role == TaskRole::Active) else {
+            let Some(assignment_epochs) = assignment_epochs.filter(|_| role == StreamsTaskRole::Active) else {
                 put_varint(to, 0);
                 continue;
             };

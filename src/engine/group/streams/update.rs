@@ -11,7 +11,8 @@ use crate::group::streams::assignor::{TaskAssignorMember, assign};
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::reconcile::{OtherMembersTasks, iter_tasks, reconcile_step};
 use crate::group::streams::record::{
-    NOT_VALIDATED, StreamsAssignment, StreamsEpochRecord, StreamsGroupRecord, StreamsMember, TaskRole, TasksByRole,
+    NOT_VALIDATED, StreamsAssignment, StreamsEpochRecord, StreamsGroupRecord, StreamsMember, StreamsTaskRole,
+    TasksByRole,
 };
 use crate::group::streams::topics::{ConfiguredTopology, resolve_topology, topic_names};
 use kafkarium_protocol::error::ErrorCode;
@@ -182,14 +183,14 @@ impl<'a> StreamsGroupUpdater<'a> {
         }
         let current = self.image.current_assignment(&heartbeat.member);
         let has_lost_response = || {
-            let has_it = |owned: &TasksByRole, role: TaskRole| {
+            let has_it = |owned: &TasksByRole, role: StreamsTaskRole| {
                 iter_tasks(owned.tasks_for(role)).all(|(id, number)| {
                     current.assigned.tasks_for(role).get(&id).is_some_and(|numbers| numbers.contains(&number))
                 })
             };
             let owned = heartbeat.owned.as_ref();
             heartbeat.epoch == current.previous_epoch
-                && owned.is_some_and(|owned| TaskRole::ALL.iter().all(|role| has_it(owned, *role)))
+                && owned.is_some_and(|owned| StreamsTaskRole::ALL.iter().all(|role| has_it(owned, *role)))
         };
         let which = match heartbeat.epoch.cmp(&current.epoch) {
             std::cmp::Ordering::Equal => return Ok(()),
@@ -246,7 +247,7 @@ impl<'a> StreamsGroupUpdater<'a> {
         topology: &ConfiguredTopology,
     ) -> Result<(), GroupCoordinatorError> {
         let Some(owned) = heartbeat.owned.as_ref().filter(|_| topology.is_ready()) else { return Ok(()) };
-        for (id, number) in TaskRole::ALL.iter().flat_map(|role| iter_tasks(owned.tasks_for(*role))) {
+        for (id, number) in StreamsTaskRole::ALL.iter().flat_map(|role| iter_tasks(owned.tasks_for(*role))) {
             let message = match topology.tasks.get(&id) {
                 None => format!("Subtopology {id} does not exist in the topology."),
                 Some(count) if !(0..*count).contains(&number) => format!(

@@ -9,7 +9,7 @@
 use crate::config::{TimestampType, TopicConfig};
 use crate::io::{Ctx, StorageOp};
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
-use crate::log::producer_state::{EndTxnMarker, HeaderOnlyTxnMarker, ProducerStateError};
+use crate::log::producer_state::{EndTxnMarker, PartlyAppliedTxnMarker, ProducerStateError};
 use crate::mutant::Mutant;
 use crate::observe::EventKind;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -249,7 +249,7 @@ impl PartitionLog {
     }
 
     /// Updates the log's state for a batch at its end. A marker's content has to be resolved later.
-    pub(super) fn apply_batch_header(&mut self, header: &BatchHeader, wall_ms: i64) -> Option<HeaderOnlyTxnMarker> {
+    pub(super) fn apply_batch_header(&mut self, header: &BatchHeader, wall_ms: i64) -> Option<PartlyAppliedTxnMarker> {
         self.segments.append(header, wall_ms);
         self.time_index.append(header);
         self.bytes_since_checkpoint += u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");

@@ -22,7 +22,7 @@ use crate::time::WallTime;
 use bytes::{Buf, Bytes};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
-use kafkarium_protocol::records::{self, BatchFilterResult};
+use kafkarium_protocol::records::{self, BatchAfterFiltering};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How much of a log one step reads, in bytes: about a millisecond's work.
@@ -310,7 +310,7 @@ impl PartitionLog {
         let is_listed_as_aborted =
             || cleaning.aborted.iter().any(|aborted| aborted.last_offset == header.last_offset());
         let filtered = if is_marker && can_discard && is_past && horizon.is_some() && !is_listed_as_aborted() {
-            Ok(BatchFilterResult::Empty)
+            Ok(BatchAfterFiltering::Empty)
         } else if is_marker && can_discard && horizon.is_none() && header.record_count > 0 {
             records::filter_batch(batch, Some(new_horizon), |_| true)
         } else if header.is_control() {
@@ -320,7 +320,7 @@ impl PartitionLog {
                 self.decide_empty_batch_retention(cleaning, batch)
             };
         } else if can_discard {
-            Ok(BatchFilterResult::Empty)
+            Ok(BatchAfterFiltering::Empty)
         } else {
             let has_tombstones = |batch: &Batch| {
                 let mut found = false;
@@ -339,9 +339,9 @@ impl PartitionLog {
             }
         };
         match filtered {
-            Ok(BatchFilterResult::Partial(other)) => BatchRetention::Replace(other),
-            Ok(BatchFilterResult::Empty) => self.decide_empty_batch_retention(cleaning, batch),
-            Ok(BatchFilterResult::Unchanged) | Err(_) => BatchRetention::Retain,
+            Ok(BatchAfterFiltering::Partial(other)) => BatchRetention::Replace(other),
+            Ok(BatchAfterFiltering::Empty) => self.decide_empty_batch_retention(cleaning, batch),
+            Ok(BatchAfterFiltering::Unchanged) | Err(_) => BatchRetention::Retain,
         }
     }
 

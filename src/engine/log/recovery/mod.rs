@@ -10,7 +10,7 @@ use crate::config::TopicConfig;
 use crate::io::{Ctx, LogReadError, LogReader, StorageOp, StoreLogSummary};
 use crate::log::epochs::LeaderEpochCache;
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
-use crate::log::producer_state::{EndTxnMarker, HeaderOnlyTxnMarker, ProducerStateManager};
+use crate::log::producer_state::{EndTxnMarker, PartlyAppliedTxnMarker, ProducerStateManager};
 use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -26,7 +26,7 @@ const CHECKPOINTS_TO_RETAIN: usize = 3;
 
 /// The state of a log up to an offset, without its leader epochs, which are stored separately.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct LogCheckpoint {
+struct LogRecoveryCheckpoint {
     offset: i64,
     last_batch: Option<BatchFingerprint>,
     segments: LogSegments,
@@ -34,8 +34,8 @@ struct LogCheckpoint {
     producers: ProducerStateManager,
 }
 
-impl LogCheckpoint {
-    fn decode(offset: i64, mut from: Bytes, config: &TopicConfig) -> Option<LogCheckpoint> {
+impl LogRecoveryCheckpoint {
+    fn decode(offset: i64, mut from: Bytes, config: &TopicConfig) -> Option<LogRecoveryCheckpoint> {
         if from.try_get_u8().ok()? != VERSION {
             return None;
         }
@@ -46,7 +46,7 @@ impl LogCheckpoint {
         let segments = LogSegments::decode(&mut from, config)?;
         let time_index = TimeIndex::decode(&mut from)?;
         let producers = ProducerStateManager::decode(&mut from)?;
-        from.is_empty().then_some(LogCheckpoint { offset, last_batch, segments, time_index, producers })
+        from.is_empty().then_some(LogRecoveryCheckpoint { offset, last_batch, segments, time_index, producers })
     }
 }
 
@@ -97,7 +97,7 @@ impl PartitionLog {
         &mut self,
         read: &dyn LogReader,
         from: i64,
-    ) -> Result<Vec<HeaderOnlyTxnMarker>, LogReadError> {
+    ) -> Result<Vec<PartlyAppliedTxnMarker>, LogReadError> {
         let mut unresolved = Vec::new();
         let (id, start_offset) = (self.id, self.start_offset);
         let mut end = from;
@@ -160,7 +160,7 @@ impl PartitionLog {
     fn read_and_apply_markers(
         &mut self,
         read: &dyn LogReader,
-        unresolved: Vec<HeaderOnlyTxnMarker>,
+        unresolved: Vec<PartlyAppliedTxnMarker>,
     ) -> Result<(), LogReadError> {
         for unresolved in unresolved {
             let batch = read.read(self.id, unresolved.offset, 1)?.into_iter().next();
@@ -245,10 +245,10 @@ impl PartitionLog {
         &self,
         read: &dyn LogReader,
         config: &TopicConfig,
-    ) -> Result<Option<LogCheckpoint>, LogReadError> {
+    ) -> Result<Option<LogRecoveryCheckpoint>, LogReadError> {
         for &offset in self.checkpoints.iter().rev().filter(|&&offset| offset <= self.end_offset) {
             let value = read.meta_value(&self.checkpoint_key(offset));
-            let Some(checkpoint) = value.and_then(|value| LogCheckpoint::decode(offset, value, config)) else {
+            let Some(checkpoint) = value.and_then(|value| LogRecoveryCheckpoint::decode(offset, value, config)) else {
                 continue;
             };
             if self.is_valid_checkpoint(read, &checkpoint)? {
@@ -258,7 +258,11 @@ impl PartitionLog {
         Ok(None)
     }
 
-    fn is_valid_checkpoint(&self, read: &dyn LogReader, checkpoint: &LogCheckpoint) -> Result<bool, LogReadError> {
+    fn is_valid_checkpoint(
+        &self,
+        read: &dyn LogReader,
+        checkpoint: &LogRecoveryCheckpoint,
+    ) -> Result<bool, LogReadError> {
         match checkpoint.last_batch {
             // The batch before the checkpoint may be deleted by retention.
             Some(fingerprint) if fingerprint.base_offset >= self.start_offset => Ok(self

@@ -3,7 +3,7 @@
 use super::world::{World, id};
 use crate::controller::record::MetadataRecord;
 use crate::observe::{QuorumNodeStatus, QuorumRole};
-use crate::quorum::{QuorumRequestSummary, VoteRejection};
+use crate::quorum::{PendingQuorumRequestKind, VoteRejection};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_protocol::peer::{PeerRequest, VoteRequest};
 use uuid::Uuid;
@@ -64,15 +64,15 @@ fn every_role_reports_its_timer_and_requests() {
     assert_eq!(snapshot(&world, leader).timer.expect("others may fall silent").reason, "a majority is silent");
     let report = snapshot(&world, others[0]);
     assert_eq!(report.timer.expect("it may miss its leader").reason, "fetch timeout");
-    assert_eq!(report.requests, [(leader, QuorumRequestSummary::Fetch { offset: report.log_end })]);
+    assert_eq!(report.requests, [(leader, PendingQuorumRequestKind::Fetch { offset: report.log_end })]);
     world.kill(leader);
     world.kill(others[1]);
     let is_prospective = |world: &World| world.role(others[0]) == QuorumRole::Prospective;
     world.run_until(1_000, "it stands", is_prospective);
     let report = snapshot(&world, others[0]);
     assert_eq!(report.votes_granted, [others[0]]);
-    let is_pre_vote = |(_, request): &(BrokerId, QuorumRequestSummary)| {
-        matches!(request, QuorumRequestSummary::Vote { is_pre_vote: true, .. })
+    let is_pre_vote = |(_, request): &(BrokerId, PendingQuorumRequestKind)| {
+        matches!(request, PendingQuorumRequestKind::Vote { is_pre_vote: true, .. })
     };
     assert_eq!(report.requests.iter().filter(|request| is_pre_vote(request)).count(), 2);
     assert_eq!(report.timer.expect("it gives up at some time").reason, "election timeout");

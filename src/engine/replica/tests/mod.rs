@@ -9,7 +9,7 @@ mod many_partitions;
 mod random;
 mod scenarios;
 
-use super::{ReplicaEnv, ReplicaManager};
+use super::{ReplicaManager, ReplicaManagerContext};
 use crate::api::{RequestContext, produce};
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage, TopicImage};
 use crate::controller::record::{ConfigResource, PartitionState};
@@ -152,7 +152,7 @@ fn handle_request(
     replicas: &mut ReplicaManager,
     cx: &mut Ctx,
     rpc: &mut RpcTracker,
-    env: &ReplicaEnv,
+    env: &ReplicaManagerContext,
     caller: &RequestContext,
     request: Request,
 ) {
@@ -303,12 +303,12 @@ impl World {
     fn step<T>(
         &mut self,
         id: BrokerId,
-        run: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut RpcTracker, &ReplicaEnv) -> T,
+        run: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut RpcTracker, &ReplicaManagerContext) -> T,
     ) -> T {
         self.with_node(id, |node, _, config| {
             let QuorumProcess { replicas, rpc, image, broker_epoch } = node.process.as_mut().expect("it runs");
             let (broker_epoch, controller) = (Some(*broker_epoch), Some(CONTROLLER));
-            let env = ReplicaEnv { config, broker: id, broker_epoch, image, controller, is_fenced: false };
+            let env = ReplicaManagerContext { config, broker: id, broker_epoch, image, controller, is_fenced: false };
             node.harness.step(|cx| run(replicas, cx, rpc, &env))
         })
     }

@@ -7,14 +7,14 @@
 //! Not here: the texts for metadata records (`events/metadata_text`), and the explanation (`explain/quorum`).
 
 use super::super::Observer;
-use super::super::metadata_text::{TopicNameResolver, describe_record};
+use super::super::metadata_text::{MetadataRecordTopicNames, describe_record};
 use super::broker::ObservedBroker;
 use crate::view::{
     BrokerState, CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, NextBrokerTimer, QuorumLeaderTerm,
     QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
 };
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumNodeStatus, QuorumRole};
-use kafkarium_engine::quorum::{MetadataLogEntry, QuorumRequestSummary, VoteDecision, VoteRejection};
+use kafkarium_engine::quorum::{MetadataLogEntry, PendingQuorumRequestKind, VoteDecision, VoteRejection};
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -41,7 +41,7 @@ struct ObservedMetadataRecord {
 
 /// The metadata records, terms and voters that are retained beyond the last snapshots.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct ObservedQuorum {
+pub(crate) struct ObservedQuorumHistory {
     #[serde(with = "crate::once")]
     records: Arc<BTreeMap<i64, ObservedMetadataRecord>>,
     #[serde(with = "crate::once")]
@@ -52,9 +52,9 @@ pub(crate) struct ObservedQuorum {
     voters: Vec<BrokerId>,
 }
 
-impl ObservedQuorum {
+impl ObservedQuorumHistory {
     /// Its approximate size in memory, without the data that it shares with another.
-    pub(crate) fn unshared_bytes(&self, other: &ObservedQuorum) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &ObservedQuorumHistory) -> usize {
         let records = if Arc::ptr_eq(&self.records, &other.records) { 0 } else { self.records.len() * 160 };
         let terms = if Arc::ptr_eq(&self.terms, &other.terms) {
             0
@@ -72,7 +72,13 @@ impl ObservedQuorum {
     }
 
     /// Applies the metadata records that a broker reports.
-    fn apply_records(&mut self, at_ms: u64, quorum: &QuorumNodeStatus, applied: i64, names: TopicNameResolver<'_>) {
+    fn apply_records(
+        &mut self,
+        at_ms: u64,
+        quorum: &QuorumNodeStatus,
+        applied: i64,
+        names: MetadataRecordTopicNames<'_>,
+    ) {
         let is_known = |one: &MetadataLogEntry| {
             let known = self.records.get(&one.offset);
             known.is_some_and(|known| known.epoch >= one.epoch && (known.is_final || one.offset >= applied))
@@ -215,7 +221,8 @@ impl Observer {
     /// Applies what a broker reports of the quorum. Called before its metadata is adopted.
     pub(crate) fn apply_quorum_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         let (quorum, at_ms) = (&snapshot.quorum, snapshot.at.as_millis());
-        let names = TopicNameResolver { images: [&snapshot.image, &self.image], records: &quorum.recent_records };
+        let names =
+            MetadataRecordTopicNames { images: [&snapshot.image, &self.image], records: &quorum.recent_records };
         self.quorum.apply_records(at_ms, quorum, snapshot.image.end_offset, names);
         for (id, ends_at) in &snapshot.sessions {
             if let Some(broker) = self.brokers.get_mut(id) {
@@ -380,7 +387,7 @@ impl Observer {
         let is_pre_vote = known.role == QuorumRole::Prospective;
         let vote = |voter: BrokerId| {
             let is_requested = known.requests.iter().any(|(to, request)| {
-                *to == voter && matches!(request, QuorumRequestSummary::Vote { epoch, .. } if *epoch == known.epoch)
+                *to == voter && matches!(request, PendingQuorumRequestKind::Vote { epoch, .. } if *epoch == known.epoch)
             });
             if known.votes_granted.contains(&voter) {
                 VoterAnswer::Granted
@@ -478,15 +485,17 @@ impl Observer {
             let Some(known) = &broker.quorum else { continue };
             for (to, request) in &known.requests {
                 let (name, detail) = match request {
-                    QuorumRequestSummary::Vote { epoch, is_pre_vote } => {
+                    PendingQuorumRequestKind::Vote { epoch, is_pre_vote } => {
                         let name = if *is_pre_vote { "PreVote" } else { "Vote" };
                         let epoch = election_epoch(*epoch, *is_pre_vote);
                         (name, format!("epoch {epoch}, log end {}", format_thousands(known.log_end)))
                     }
-                    QuorumRequestSummary::Begin => ("BeginEpoch", format!("leads epoch {}", known.epoch)),
-                    QuorumRequestSummary::End => ("EndEpoch", format!("leads epoch {} no more", known.epoch)),
-                    QuorumRequestSummary::Fetch { offset } => ("Fetch", format!("from {}", format_thousands(*offset))),
-                    QuorumRequestSummary::Snapshot => ("Snapshot", "its log begins too late".to_owned()),
+                    PendingQuorumRequestKind::Begin => ("BeginEpoch", format!("leads epoch {}", known.epoch)),
+                    PendingQuorumRequestKind::End => ("EndEpoch", format!("leads epoch {} no more", known.epoch)),
+                    PendingQuorumRequestKind::Fetch { offset } => {
+                        ("Fetch", format!("from {}", format_thousands(*offset)))
+                    }
+                    PendingQuorumRequestKind::Snapshot => ("Snapshot", "its log begins too late".to_owned()),
                 };
                 let lost = self.unreachable_reason(broker.id, *to);
                 messages.push((request, InFlightQuorumRequestView { from: broker.id, to: *to, name, detail, lost }));

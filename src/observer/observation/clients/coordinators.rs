@@ -6,10 +6,10 @@
 
 use super::super::Observer;
 use super::super::partition::{BrokerAvailability, LivenessByBroker, liveness_of};
-use crate::view::{GroupsView, GroupsViewParameters, OpenTransaction, PartitionName, TransactionRow};
+use crate::view::{GroupsScreenData, GroupsViewParameters, OpenTransaction, PartitionName, TransactionRow};
 use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::BrokerSnapshot;
-use kafkarium_engine::share::snapshot::{SharePartitionSnapshot, StoredShareProgress};
+use kafkarium_engine::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -69,7 +69,7 @@ pub(crate) struct CoordinatorSnapshots {
     pub(super) shares: BTreeMap<BrokerId, Arc<Vec<SharePartitionSnapshot>>>,
     /// The stored progress of share groups, by the coordinator of their partitions.
     #[serde(default, with = "crate::once::values")]
-    pub(super) stored_shares: BTreeMap<BrokerId, Arc<Vec<StoredShareProgress>>>,
+    pub(super) stored_shares: BTreeMap<BrokerId, Arc<Vec<SharePartitionProgressSnapshot>>>,
 }
 
 impl CoordinatorSnapshots {
@@ -194,7 +194,7 @@ impl Observer {
     }
 
     /// The groups and transactional ids.
-    pub(crate) fn groups_view(&self, request: &GroupsViewParameters) -> GroupsView {
+    pub(crate) fn groups_view(&self, request: &GroupsViewParameters) -> GroupsScreenData {
         let known = &self.coordinated.transactions;
         let up = known.iter().filter(|(id, _)| is_broker_up(&self.liveness, **id));
         let mut all: Vec<(BrokerId, &ObservedTransactionalId)> =
@@ -210,7 +210,7 @@ impl Observer {
             self.fill_read_replicas(detail);
         }
         self.fill_share_partitions(&mut view);
-        GroupsView {
+        GroupsScreenData {
             transactions: all.iter().map(|(id, one)| one.to_transaction_row(*id, self.time.wall_ms)).collect(),
             transactional_ids,
             ..view

@@ -6,7 +6,7 @@ use super::super::partition::{LivenessByBroker, ObservedPartition};
 use super::super::{ObservedPartitions, Observer};
 use super::coordinators::CoordinatorSnapshots;
 use crate::observation::partition::{BrokerAvailability, liveness_of};
-use crate::view::{GroupPartitionView, GroupsView, PartitionName, SharePartitionView};
+use crate::view::{GroupPartitionView, GroupsScreenData, PartitionName, SharePartitionView};
 use kafkarium_command::predicate::ShareRecordCounts;
 use kafkarium_engine::share::snapshot::{SharePartitionSnapshot, ShareRecordRange, ShareRecordState};
 use kafkarium_protocol::ids::BrokerId;
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 impl Observer {
     /// Adds the records of share groups to the groups in view.
-    pub(super) fn fill_share_partitions(&self, view: &mut GroupsView) {
+    pub(super) fn fill_share_partitions(&self, view: &mut GroupsScreenData) {
         let Some(detail) = view.detail.as_mut().filter(|detail| detail.is_share_group()) else { return };
         detail.shared = share_partitions(&self.coordinated, &self.partitions, &self.liveness, &detail.name);
         for one in share_partition_lags(&self.coordinated, &self.partitions, &self.liveness, &detail.name) {

@@ -6,7 +6,7 @@
 //! Not here: whether an anomaly has a symptom (`cluster`).
 
 use kafkarium_command::link_faults::Link;
-use kafkarium_engine::io_metrics::{BrokerIoMetrics, ReceivedMessageMetrics};
+use kafkarium_engine::io_metrics::{BrokerIoMetrics, PeerMessageArrivalMetrics};
 use kafkarium_engine::observe::BrokerSnapshot;
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
@@ -82,7 +82,7 @@ struct ObservedLinkDeliveryState {
 
 /// Compares the measurements of brokers, and keeps the anomalies that last.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct IoAnomalyDetector {
+pub(crate) struct BrokerIoAnomalyDetector {
     pub(super) anomalies: BTreeMap<MonitoredDiskOrLink, DiskOrNetworkAnomaly>,
     #[serde(skip)]
     reports: BTreeMap<BrokerId, BrokerIoReport>,
@@ -90,10 +90,10 @@ pub(crate) struct IoAnomalyDetector {
     links: BTreeMap<Link, ObservedLinkDeliveryState>,
 }
 
-impl IoAnomalyDetector {
+impl BrokerIoAnomalyDetector {
     /// A copy without the measurements, which only later reports need.
-    pub(crate) fn clone_for_recording(&self) -> IoAnomalyDetector {
-        IoAnomalyDetector { anomalies: self.anomalies.clone(), ..IoAnomalyDetector::default() }
+    pub(crate) fn clone_for_recording(&self) -> BrokerIoAnomalyDetector {
+        BrokerIoAnomalyDetector { anomalies: self.anomalies.clone(), ..BrokerIoAnomalyDetector::default() }
     }
 
     /// Drops everything about a broker whose process has changed its state.
@@ -185,7 +185,7 @@ impl ObservedLinkDeliveryState {
     fn detect_anomaly(
         &mut self,
         sent_ms: Option<u64>,
-        received: Option<&ReceivedMessageMetrics>,
+        received: Option<&PeerMessageArrivalMetrics>,
         valid_since_ms: u64,
         now_ms: u64,
     ) -> Option<(DiskOrNetworkAnomalyKind, u64)> {

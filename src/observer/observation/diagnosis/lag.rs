@@ -9,8 +9,8 @@ use super::super::groups::{COMMIT_DELAY_MS, PartitionLagTrend};
 use super::super::numbers::format_thousands;
 use super::certain_diagnosis;
 use crate::view::{
-    ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupState, GroupsView,
-    STUCK_AFTER_MS, shorten_member_ids,
+    ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupState,
+    GroupsScreenData, STUCK_AFTER_MS, shorten_member_ids,
 };
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
@@ -64,7 +64,7 @@ fn format_number(value: u64) -> String {
 
 impl Observer {
     /// The selected group if it falls behind, else the worst one that does.
-    pub(in crate::observation) fn lagging_group_for(&self, view: &GroupsView) -> Option<GroupLagDiagnosis> {
+    pub(in crate::observation) fn lagging_group_for(&self, view: &GroupsScreenData) -> Option<GroupLagDiagnosis> {
         let selected = view.detail.as_ref().and_then(|detail| self.diagnose_lag(&detail.name));
         selected.or_else(|| {
             self.groups.lagging_group_names(CANDIDATES_MAX, false).iter().find_map(|name| self.diagnose_lag(name))

@@ -13,19 +13,19 @@ const IDLE_MS: u64 = 1_000;
 
 /// The last measurements of a running broker. All times are milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct BrokerMeasurements {
+pub(super) struct BrokerIoTimings {
     broker: BrokerId,
     /// How long its last write took, or a longer one that is in progress.
     write_ms: Option<u64>,
     /// The time since the last Produce or Fetch of a client.
     client_request_age_ms: Option<u64>,
     /// The last message from each other broker.
-    received: BTreeMap<BrokerId, LastReceivedMessage>,
+    received: BTreeMap<BrokerId, LastPeerMessageAge>,
 }
 
 /// The last message that has arrived from one broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-struct LastReceivedMessage {
+struct LastPeerMessageAge {
     /// The time since it arrived.
     age_ms: u64,
     /// How many messages of that broker have not arrived.
@@ -36,7 +36,7 @@ struct LastReceivedMessage {
 
 impl Observer {
     /// The measurements of every broker that reports some.
-    pub(super) fn broker_measurements(&self) -> Vec<BrokerMeasurements> {
+    pub(super) fn broker_measurements(&self) -> Vec<BrokerIoTimings> {
         let age = |at_ms: u64| self.time.at_ms.saturating_sub(at_ms);
         let senders: BTreeMap<BrokerId, &BrokerIoMetrics> = self.io.broker_metrics().collect();
         let measure = |(broker, metrics): (BrokerId, &BrokerIoMetrics)| {
@@ -44,9 +44,9 @@ impl Observer {
             let received = metrics.received.iter().filter(|(from, _)| **from != broker).map(|(from, last)| {
                 let sent = senders.get(from).and_then(|sender| sender.sent.get(&broker));
                 let is_outdated = sent.is_some_and(|sent| sent.sent_at_ms > last.newest.sent_at_ms);
-                (*from, LastReceivedMessage { age_ms: age(last.arrived_at_ms), missing: last.missing, is_outdated })
+                (*from, LastPeerMessageAge { age_ms: age(last.arrived_at_ms), missing: last.missing, is_outdated })
             });
-            BrokerMeasurements {
+            BrokerIoTimings {
                 broker,
                 write_ms: last_write_ms.max(metrics.oldest_pending_write_ms.map(age)),
                 client_request_age_ms: metrics.last_data_request_ms.map(age),
@@ -58,7 +58,7 @@ impl Observer {
 }
 
 /// The reply of `broker metrics`.
-pub(super) fn measurements_reply(brokers: &[BrokerMeasurements]) -> Reply {
+pub(super) fn measurements_reply(brokers: &[BrokerIoTimings]) -> Reply {
     let time = |ms: Option<u64>| match ms {
         None => "–".to_owned(),
         Some(ms @ ..1_000) => format!("{ms} ms"),
@@ -70,7 +70,7 @@ pub(super) fn measurements_reply(brokers: &[BrokerMeasurements]) -> Reply {
     let headings = brokers.iter().map(|from| format!("FROM {}", from.broker)).collect();
     let mut lines = vec![row(["BROKER", "DISK", "CLIENTS"].map(str::to_owned), headings)];
     for one in brokers {
-        let last_message = |from: &BrokerMeasurements| match one.received.get(&from.broker) {
+        let last_message = |from: &BrokerIoTimings| match one.received.get(&from.broker) {
             Some(last) if last.age_ms >= IDLE_MS && !last.is_outdated => "idle".to_owned(),
             last => time(last.map(|last| last.age_ms)),
         };

@@ -12,12 +12,12 @@ mod lag;
 mod measurements;
 mod symptoms;
 
-pub(super) use io_anomalies::IoAnomalyDetector;
+pub(super) use io_anomalies::BrokerIoAnomalyDetector;
 
 use super::Observer;
 use crate::view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
 use kafkarium_command::Reply;
-use measurements::{BrokerMeasurements, measurements_reply};
+use measurements::{BrokerIoTimings, measurements_reply};
 use serde::Serialize;
 
 /// The most groups in a [`ClusterDiagnosisReport`].
@@ -31,7 +31,7 @@ pub struct ClusterDiagnosisReport {
     /// The groups that fall behind: those with members first, then by lag.
     pub groups: Vec<GroupLagDiagnosis>,
     #[serde(skip)]
-    measurements: Vec<BrokerMeasurements>,
+    measurements: Vec<BrokerIoTimings>,
 }
 
 impl ClusterDiagnosisReport {

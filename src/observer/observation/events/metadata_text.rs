@@ -14,12 +14,12 @@ use kafkarium_protocol::ids::{BrokerId, TopicId};
 
 /// The sources of topic names: metadata that may be older or newer than the record, and the records beside it.
 #[derive(Clone, Copy)]
-pub(crate) struct TopicNameResolver<'a> {
+pub(crate) struct MetadataRecordTopicNames<'a> {
     pub(crate) images: [&'a MetadataImage; 2],
     pub(crate) records: &'a [MetadataLogEntry],
 }
 
-impl TopicNameResolver<'_> {
+impl MetadataRecordTopicNames<'_> {
     fn topic_name(&self, id: TopicId) -> String {
         let known = self.images.iter().find_map(|image| image.topics.get(&id).map(|topic| topic.name.clone()));
         let beside = || {
@@ -40,7 +40,7 @@ fn format_broker_ids(brokers: &[BrokerId]) -> String {
 }
 
 /// The text of a record.
-pub(crate) fn describe_record(record: &MetadataRecord, names: TopicNameResolver<'_>) -> String {
+pub(crate) fn describe_record(record: &MetadataRecord, names: MetadataRecordTopicNames<'_>) -> String {
     match record {
         MetadataRecord::LeaderChange { leader, epoch } => format!("{leader} leads the quorum in epoch {epoch}"),
         MetadataRecord::Voters { voters } => {
@@ -135,11 +135,11 @@ mod tests {
         (change.leader, change.isr, change.elr) = (None, Vec::new(), vec![BrokerId(2)]);
         let created = MetadataRecord::Partition { topic: id, partition: 3, state };
         let changed = MetadataRecord::PartitionChange { topic: id, partition: 3, state: change };
-        let alone = TopicNameResolver { images: [&image, &image], records: &[] };
+        let alone = MetadataRecordTopicNames { images: [&image, &image], records: &[] };
         assert_eq!(describe_record(&created, alone), "topic abcdef…-3 created on 1,2");
         let topic = MetadataRecord::Topic { name: "orders".to_owned(), id };
         let beside = [MetadataLogEntry { offset: 7, epoch: 1, record: Arc::new(topic) }];
-        let names = TopicNameResolver { records: &beside, ..alone };
+        let names = MetadataRecordTopicNames { records: &beside, ..alone };
         assert_eq!(describe_record(&created, names), "orders-3 created on 1,2");
         assert_eq!(describe_record(&changed, names), "orders-3 has no leader, epoch 0, ISR none, ELR 2");
     }

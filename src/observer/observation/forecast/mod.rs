@@ -16,7 +16,7 @@ use kafkarium_command::resolve_selector;
 use kafkarium_command::values::{LinkSelector, format_duration_arg, join_ids};
 use kafkarium_command::{
     AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, DiskFaultCommand, ElectCommand, GroupCommand,
-    LinkFaultCommand, ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserAccountCommand,
+    LinkFaultCommand, ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserLoginFaultCommand,
 };
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
@@ -113,11 +113,11 @@ impl Observer {
             Command::Disk(DiskFaultCommand::Slow { who: selector, by }) => self.predict_slow_disk(selector, *by),
             Command::Disk(DiskFaultCommand::Full { who: selector }) => self.predict_outage(selector, "dead"),
             Command::Disk(DiskFaultCommand::Fail { who: selector }) => self.predict_outage(selector, "dead"),
-            Command::User(UserAccountCommand::Scram(ScramUserCommand::Remove { .. })) => predicted_effect(
+            Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove { .. })) => predicted_effect(
                 CommandEffectSeverity::Severe,
                 "The user cannot log in any more. Open connections stay.",
             ),
-            Command::User(UserAccountCommand::Scram(_)) => None,
+            Command::User(UserLoginFaultCommand::Scram(_)) => None,
             Command::Cert(_) | Command::User(_) => self.predict_security_command(command),
             Command::Heal => self.predict_heal(),
             Command::Topic(TopicCommand::Replicate { .. }) => self.predict_replica_moves(command),
@@ -172,7 +172,7 @@ impl Observer {
                 ),
                 Err(reason) => rejection_effect(&reason),
             },
-            Command::User(UserAccountCommand::Lock { name } | UserAccountCommand::Password { name }) => {
+            Command::User(UserLoginFaultCommand::Lock { name } | UserLoginFaultCommand::Password { name }) => {
                 predicted_effect(
                     CommandEffectSeverity::Notice,
                     format!("New logins of {name} fail. Open connections continue."),

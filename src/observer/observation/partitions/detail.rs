@@ -34,7 +34,7 @@ const UNKNOWN_OFFSET: i64 = -1;
 
 /// A broker's report of its log in detail.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct CachedLogDetail {
+struct ReportedReplicaLogDetail {
     batches: Arc<[BatchSummary]>,
     epochs: Arc<[(i32, i64)]>,
     /// The rest of the report.
@@ -58,7 +58,7 @@ pub(crate) struct PartitionDetailTracker {
     #[serde(rename = "looked_into")]
     selected: Option<PartitionId>,
     #[serde(rename = "told", with = "crate::once::values")]
-    reports: BTreeMap<BrokerId, Arc<CachedLogDetail>>,
+    reports: BTreeMap<BrokerId, Arc<ReportedReplicaLogDetail>>,
     /// The ranges that were last read from the stores of brokers that do not answer.
     read: BTreeMap<BrokerId, PartitionOffsetRange>,
     #[serde(rename = "cuts")]
@@ -70,8 +70,9 @@ impl PartitionDetailTracker {
     /// ended since cannot report them again.
     fn select(&mut self, partition: Option<PartitionId>) {
         self.selected = partition;
-        let is_of_another =
-            |report: &Arc<CachedLogDetail>| partition.is_some_and(|partition| report.detail.partition != partition);
+        let is_of_another = |report: &Arc<ReportedReplicaLogDetail>| {
+            partition.is_some_and(|partition| report.detail.partition != partition)
+        };
         if self.reports.values().any(is_of_another) {
             self.reports.clear();
         }
@@ -86,7 +87,7 @@ impl PartitionDetailTracker {
     }
 
     fn store_report(&mut self, broker: BrokerId, detail: &ReplicaLogOutline) {
-        let is_same = |report: &Arc<CachedLogDetail>| {
+        let is_same = |report: &Arc<ReportedReplicaLogDetail>| {
             let known = &report.detail;
             (known.partition, known.from, known.last_stable_offset, known.producer_count)
                 == (detail.partition, detail.from, detail.last_stable_offset, detail.producer_count)
@@ -97,18 +98,21 @@ impl PartitionDetailTracker {
         if !self.reports.get(&broker).is_some_and(is_same) {
             let (batches, epochs) = (detail.batches.as_slice().into(), detail.epochs.as_slice().into());
             let detail = ReplicaLogOutline { batches: Vec::new(), epochs: Vec::new(), ..detail.clone() };
-            self.reports.insert(broker, Arc::new(CachedLogDetail { batches, epochs, detail }));
+            self.reports.insert(broker, Arc::new(ReportedReplicaLogDetail { batches, epochs, detail }));
         }
     }
 
     /// Its size in memory, without the data that it shares with another.
     pub(crate) fn unshared_bytes(&self, other: &PartitionDetailTracker) -> usize {
-        let is_own = |(id, report): &(&BrokerId, &Arc<CachedLogDetail>)| {
+        let is_own = |(id, report): &(&BrokerId, &Arc<ReportedReplicaLogDetail>)| {
             !other.reports.get(id).is_some_and(|other| Arc::ptr_eq(other, report))
         };
-        let bytes_of = |report: &Arc<CachedLogDetail>| {
+        let bytes_of = |report: &Arc<ReportedReplicaLogDetail>| {
             let producers = report.detail.producers.capacity() * 128;
-            size_of::<CachedLogDetail>() + size_of_val(&*report.batches) + size_of_val(&*report.epochs) + producers
+            size_of::<ReportedReplicaLogDetail>()
+                + size_of_val(&*report.batches)
+                + size_of_val(&*report.epochs)
+                + producers
         };
         let own: usize = self.reports.iter().filter(is_own).map(|(_, report)| bytes_of(report)).sum();
         own + self.truncations.len() * (size_of::<PastTruncation>() + 32)

@@ -256,7 +256,7 @@ pub(crate) struct ObservedPartitions {
 
 /// How a partition's state changed in a refresh.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct SeverityChange {
+pub(super) struct PartitionSeverityChange {
     pub(super) from: PartitionSeverity,
     pub(super) to: PartitionSeverity,
 }
@@ -377,12 +377,12 @@ impl ObservedPartitions {
         now_ms: u64,
         liveness: &LivenessByBroker,
         change: impl FnOnce(&mut ObservedPartition) -> Option<T>,
-    ) -> Option<(T, SeverityChange)> {
+    ) -> Option<(T, PartitionSeverityChange)> {
         let partition = self.map.get_mut(&id)?;
         let changed = change(partition);
         changed.map(|changed| {
             let counted = partition.totals_contribution(now_ms, liveness);
-            let transition = SeverityChange { from: partition.counted.severity, to: counted.severity };
+            let transition = PartitionSeverityChange { from: partition.counted.severity, to: counted.severity };
             if counted != partition.counted {
                 self.tally.add_or_remove(partition, false);
                 partition.counted = counted;

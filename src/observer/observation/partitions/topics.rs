@@ -12,7 +12,7 @@ use crate::meter::TimeSeriesRing;
 use crate::partition_name::is_internal;
 use crate::view::{
     AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,
-    TopicConfigSourceView, TopicDetail, TopicRow, TopicSort, TopicsView, TopicsViewRequest,
+    TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort, TopicsViewRequest,
 };
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::config_entries;
@@ -225,7 +225,7 @@ impl ObservedTopics {
         request: &TopicsViewRequest,
         image: &MetadataImage,
         cluster: &ClusterConfig,
-    ) -> TopicsView {
+    ) -> TopicListView {
         let SortedTopicRows { internal, filter, sort, is_unsorted, .. } = &self.listing;
         if *is_unsorted || (request.internal, &request.filter, request.sort) != (*internal, filter, *sort) {
             self.rebuild_listing(request);
@@ -240,7 +240,7 @@ impl ObservedTopics {
         let window: Vec<TopicRow> =
             rows.iter_from_rank(request.first_row).take(request.row_count).filter_map(row).collect();
         self.rows_touched += window.len() + 1;
-        TopicsView {
+        TopicListView {
             rows: window,
             first_row: request.first_row,
             total: rows.len(),

@@ -8,7 +8,7 @@ use crate::view::{
     TopicSort, TopicsViewRequest, ViewTimeMode,
 };
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::predicate::{ClusterMetric, PartitionMetric, PredicateValueSource as _, ReplicaListKind};
+use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource as _, PartitionMetric, ReplicaListKind};
 use kafkarium_command::{Acks, BrokerSelector, CommandCompletionSource as _, PartitionArg, complete, parse_line};
 use kafkarium_engine::config::Timing;
 use kafkarium_engine::controller::image::{BrokerImage, TopicImage};
@@ -64,7 +64,7 @@ impl FakeHost {
     fn new(partitions: i32) -> FakeHost {
         let ids = [broker_id(1), broker_id(2), broker_id(3)];
         let cluster = ClusterConfig::for_timing(Timing::Lab, "test", 3);
-        let setup = ObserverConfig {
+        let setup = ObservedClusterInfo {
             name: "local".into(),
             bootstrap_servers: "localhost:9092".into(),
             can: HostCapabilities::default(),
@@ -678,12 +678,12 @@ fn rows_can_be_filtered_sorted_and_selected() {
 fn a_change_is_of_state_or_progress_or_nothing() {
     let mut host = FakeHost::new(3);
     host.view();
-    assert_eq!(host.observer.change_since_last_view(), ViewUpdateKind::Nothing);
+    assert_eq!(host.observer.change_since_last_view(), ViewChangeLevel::Nothing);
     host.advance(100);
     host.report_snapshots();
-    assert_eq!(host.observer.change_since_last_view(), ViewUpdateKind::Progress);
+    assert_eq!(host.observer.change_since_last_view(), ViewChangeLevel::Progress);
     host.kill_2();
-    assert_eq!(host.observer.change_since_last_view(), ViewUpdateKind::State);
+    assert_eq!(host.observer.change_since_last_view(), ViewChangeLevel::State);
 }
 
 /// With 10,000 partitions a view touches only the rows in its window, also during a failover.

@@ -12,7 +12,7 @@ use prost_reflect::prost_types::{
 
 /// The features of a field, inherited from the file on.
 #[derive(Debug, Clone, Copy)]
-struct EditionFeatures {
+struct ProtoEditionFeatures {
     presence: ProtoFieldPresence,
     is_packed: bool,
     is_delimited: bool,
@@ -26,15 +26,15 @@ enum ProtoFieldPresence {
 }
 
 /// The defaults of the editions 2023 and 2024.
-const DEFAULT_FEATURES: EditionFeatures =
-    EditionFeatures { presence: ProtoFieldPresence::Explicit, is_packed: true, is_delimited: false };
+const DEFAULT_FEATURES: ProtoEditionFeatures =
+    ProtoEditionFeatures { presence: ProtoFieldPresence::Explicit, is_packed: true, is_delimited: false };
 
-impl EditionFeatures {
+impl ProtoEditionFeatures {
     /// Removes the features from some options, and applies them.
     ///
     /// # Errors
     /// If a feature has an invalid value.
-    fn apply_options(mut self, options: Option<&mut Vec<UninterpretedOption>>) -> Result<EditionFeatures, String> {
+    fn apply_options(mut self, options: Option<&mut Vec<UninterpretedOption>>) -> Result<ProtoEditionFeatures, String> {
         let Some(options) = options else { return Ok(self) };
         let is_feature = |option: &UninterpretedOption| {
             option.name.first().is_some_and(|part| part.name_part == "features" && !part.is_extension)
@@ -106,7 +106,7 @@ fn enums_start_at_zero(enums: &[EnumDescriptorProto], messages: &[DescriptorProt
         && messages.iter().all(|one| enums_start_at_zero(&one.enum_type, &one.nested_type))
 }
 
-fn convert_enum(one: &mut EnumDescriptorProto, features: EditionFeatures) -> Result<(), String> {
+fn convert_enum(one: &mut EnumDescriptorProto, features: ProtoEditionFeatures) -> Result<(), String> {
     let features = features.apply_options(one.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
     let mut values = one.value.iter_mut().filter_map(|value| value.options.as_mut());
     values.try_for_each(|options| features.apply_options(Some(&mut options.uninterpreted_option)).map(drop))
@@ -125,7 +125,7 @@ impl ProtoEditionConverter {
         message.nested_type.iter().for_each(|one| self.collect_enums(one));
     }
 
-    fn convert_message(&mut self, message: &mut DescriptorProto, features: EditionFeatures) -> Result<(), String> {
+    fn convert_message(&mut self, message: &mut DescriptorProto, features: ProtoEditionFeatures) -> Result<(), String> {
         let features =
             features.apply_options(message.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
         message.enum_type.iter_mut().try_for_each(|one| convert_enum(one, features))?;
@@ -143,7 +143,11 @@ impl ProtoEditionConverter {
         Ok(())
     }
 
-    fn convert_field(&mut self, field: &mut FieldDescriptorProto, features: EditionFeatures) -> Result<(), String> {
+    fn convert_field(
+        &mut self,
+        field: &mut FieldDescriptorProto,
+        features: ProtoEditionFeatures,
+    ) -> Result<(), String> {
         let features =
             features.apply_options(field.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
         let short = field.type_name().rsplit('.').next().unwrap_or_default();

@@ -6,7 +6,7 @@ use crate::search::matches_search;
 use kafkarium_command::access::{
     AclChangeArgs, AclJson, QuotaJson, QuotaTarget, ScramCredentialJson, resource_type_name,
 };
-use kafkarium_command::{AclCommand, Command, QuotaCommand, Reply, ScramUserCommand, UserAccountCommand};
+use kafkarium_command::{AclCommand, Command, QuotaCommand, Reply, ScramUserCommand, UserLoginFaultCommand};
 use kafkarium_engine::access::acl::ResourceType;
 use serde::de::DeserializeOwned;
 
@@ -30,7 +30,7 @@ impl AccessPane {
             AccessPane::Acls => {
                 Command::Acl(AclCommand::List { resource: Default::default(), principal: None, operation: None })
             }
-            AccessPane::Users => Command::User(UserAccountCommand::Scram(ScramUserCommand::List)),
+            AccessPane::Users => Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::List)),
             AccessPane::Quotas => Command::Quota(QuotaCommand::List),
         }
     }
@@ -139,7 +139,7 @@ fn build_acl_row(acl: AclJson) -> AccessTableRow {
 
 fn build_user_row(one: ScramCredentialJson) -> AccessTableRow {
     let remove_command =
-        Command::User(UserAccountCommand::Scram(ScramUserCommand::Remove { name: one.user.clone() })).to_string();
+        Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::Remove { name: one.user.clone() })).to_string();
     let times = u64::try_from(one.iterations).unwrap_or(0);
     AccessTableRow {
         cells: vec![one.user, one.mechanism, format_count(times)],

@@ -7,7 +7,7 @@ use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::list::{VisibleListRange, visible_range};
 use crate::pen::width;
 use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
-use kafkarium_observer::view::{GroupDetail, GroupPartitionView, GroupsView, PartitionName, SharePartitionView};
+use kafkarium_observer::view::{GroupDetail, GroupPartitionView, GroupsScreenData, PartitionName, SharePartitionView};
 use ratatui::layout::{Position, Rect};
 use std::sync::Arc;
 
@@ -40,7 +40,7 @@ impl GroupsLayout {
     /// The position of each pane.
     pub(super) fn new(
         screen: &GroupsScreen,
-        groups: &GroupsView,
+        groups: &GroupsScreenData,
         group: &GroupDetail,
         frame: ScreenLayout,
     ) -> GroupsLayout {
@@ -89,7 +89,7 @@ impl GroupsLayout {
     /// Without borders, the list above.
     fn without_borders(
         screen: &GroupsScreen,
-        groups: &GroupsView,
+        groups: &GroupsScreenData,
         group: &GroupDetail,
         frame: ScreenLayout,
     ) -> GroupsLayout {
@@ -226,7 +226,7 @@ pub(super) enum GroupsClickTarget {
 /// The target at a cell.
 pub(super) fn hit_test(
     screen: &GroupsScreen,
-    groups: &GroupsView,
+    groups: &GroupsScreenData,
     frame: ScreenLayout,
     (x, y): (u16, u16),
 ) -> GroupsClickTarget {
@@ -278,7 +278,7 @@ pub(super) fn narrow_list_height(frame: ScreenLayout) -> u16 {
 }
 
 /// The visible groups, with the selected one among them.
-pub(super) fn visible_groups(groups: &GroupsView, available: usize) -> VisibleListRange {
+pub(super) fn visible_groups(groups: &GroupsScreenData, available: usize) -> VisibleListRange {
     visible_range(groups.first_row, groups.selected_index, available, groups.total)
 }
 

@@ -6,11 +6,11 @@ use crate::glyphs;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, styled, truncate_middle};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{GroupsView, OpenTransaction, TransactionRow};
+use kafkarium_observer::view::{GroupsScreenData, OpenTransaction, TransactionRow};
 use ratatui::layout::Rect;
 
 /// The most rows: the heading, and one for each id.
-pub(super) fn max_list_height(groups: &GroupsView) -> u16 {
+pub(super) fn max_list_height(groups: &GroupsScreenData) -> u16 {
     match groups.transactional_ids {
         0 => 0,
         ids => u16::try_from(ids).unwrap_or(u16::MAX).min(8) + 1,
@@ -18,7 +18,7 @@ pub(super) fn max_list_height(groups: &GroupsView) -> u16 {
 }
 
 /// Draws them into an area that begins with their heading.
-pub(super) fn draw_transaction_list(pen: &mut Pen<'_>, groups: &GroupsView, area: Rect) {
+pub(super) fn draw_transaction_list(pen: &mut Pen<'_>, groups: &GroupsScreenData, area: Rect) {
     let theme = pen.theme;
     let available = usize::from(area.height.saturating_sub(1));
     let is_cut = groups.transactional_ids > available;

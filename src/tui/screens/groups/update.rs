@@ -17,7 +17,7 @@ use crate::update::actions::{dismiss_notices, open_palette, show_refusal, show_t
 use crate::update::changes;
 use kafkarium_command::values::{RateTimeUnit, RecordRate};
 use kafkarium_command::{Command, ConsumeCommand, GroupCommand};
-use kafkarium_observer::view::{GroupDetail, GroupMember, GroupsView};
+use kafkarium_observer::view::{GroupDetail, GroupMember, GroupsScreenData};
 use std::sync::Arc;
 
 /// A key of movement, in the list of the pane.
@@ -54,7 +54,7 @@ fn visible_group_count(model: &Model) -> usize {
     model.layout().map_or(10, |frame| usize::from(list_capacity(frame))).max(1)
 }
 
-fn select_group(model: &mut Model, groups: &GroupsView, index: usize) {
+fn select_group(model: &mut Model, groups: &GroupsScreenData, index: usize) {
     let (capacity, name) = (visible_group_count(model), group_name_at(groups, index));
     let GroupsScreen { list, is_member_open, .. } = &mut model.groups;
     list.select_index(index, name);
@@ -63,7 +63,7 @@ fn select_group(model: &mut Model, groups: &GroupsView, index: usize) {
 }
 
 /// The name of the group at an index, if the view has it.
-fn group_name_at(groups: &GroupsView, index: usize) -> Option<Arc<str>> {
+fn group_name_at(groups: &GroupsScreenData, index: usize) -> Option<Arc<str>> {
     groups.rows.get(index.checked_sub(groups.first_row)?).map(|row| Arc::clone(&row.name))
 }
 

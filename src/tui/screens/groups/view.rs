@@ -27,7 +27,7 @@ use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
 use crate::widgets::sparkline;
 use kafkarium_observer::view::{
-    ClusterView, GroupDetail, GroupMember, GroupRebalance, GroupRow, GroupState, GroupsView, PartitionName,
+    ClusterView, GroupDetail, GroupMember, GroupRebalance, GroupRow, GroupState, GroupsScreenData, PartitionName,
     RebalanceOutcome, shorten_member_ids,
 };
 use ratatui::layout::Rect;
@@ -118,7 +118,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 }
 
 /// The number of groups, or the filter with the number of matches.
-fn format_group_count(model: &Model, groups: &GroupsView) -> String {
+fn format_group_count(model: &Model, groups: &GroupsScreenData) -> String {
     if groups.total == groups.known {
         return format_count(groups.known as u64);
     }
@@ -141,7 +141,7 @@ fn example_consume_command(view: &ClusterView) -> String {
     }
 }
 
-fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsView, body: Rect) {
+fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsScreenData, body: Rect) {
     let theme = pen.theme;
     if groups.known > 0 {
         let text = format!("None of {} matches: Esc shows all.", pluralize(groups.known as u64, "group"));
@@ -158,7 +158,7 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsView, 
     pen.draw_centered_lines(body, lines);
 }
 
-fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsView, area: Rect) {
+fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsScreenData, area: Rect) {
     let theme = pen.theme;
     let state_at = area.x + area.width.saturating_sub(17).max(10);
     let available = usize::from(area.height.saturating_sub(1));
@@ -182,7 +182,7 @@ fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsView, area: Rect) 
 }
 
 /// The lag of the last minute below the list, where there is room.
-fn draw_lag_histories(pen: &mut Pen<'_>, groups: &GroupsView, skip: usize, area: Rect) {
+fn draw_lag_histories(pen: &mut Pen<'_>, groups: &GroupsScreenData, skip: usize, area: Rect) {
     let theme = pen.theme;
     let mut y = area.y + 1 + u16::try_from(groups.rows.len() - skip).unwrap_or(u16::MAX).min(area.height) + 1;
     if y + 2 > area.bottom() {

@@ -19,7 +19,7 @@ type QuizQuestionId = (usize, usize);
 
 /// The choice whose hands are being counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct QuizVoteCountInput {
+struct QuizHandCountField {
     question: QuizQuestionId,
     choice: usize,
     /// Nothing was typed yet: the first digit replaces an earlier count.
@@ -30,7 +30,7 @@ struct QuizVoteCountInput {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct QuizVotes {
     counts: BTreeMap<QuizQuestionId, Vec<u32>>,
-    counting: Option<QuizVoteCountInput>,
+    counting: Option<QuizHandCountField>,
 }
 
 fn question_id(lesson: &LessonView) -> QuizQuestionId {
@@ -72,7 +72,7 @@ impl QuizVotes {
             }
             (Some(_), _) => return None,
         };
-        self.counting = to.map(|choice| QuizVoteCountInput { question, choice, is_fresh: true });
+        self.counting = to.map(|choice| QuizHandCountField { question, choice, is_fresh: true });
         Some(if to.is_none() { self.choose_winner(question) } else { Vec::new() })
     }
 

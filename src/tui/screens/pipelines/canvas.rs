@@ -1,6 +1,6 @@
 //! The graph in terminal cells: the positions of boxes, and the lines between them.
 //!
-//! Invariants: drawing and clicks use the same [`GraphNodeGrid`]. Each cell of a line knows its direction, so lines that join
+//! Invariants: drawing and clicks use the same [`PipelineNodeGrid`]. Each cell of a line knows its direction, so lines that join
 //! and lines that cross look different. The selected item is always visible.
 //!
 //! Not here: the content of boxes (`view`).
@@ -27,7 +27,7 @@ const WEST: u8 = 8;
 
 /// The positions of the boxes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct GraphNodeGrid {
+pub(super) struct PipelineNodeGrid {
     area: Rect,
     box_width: u16,
     gap: u16,
@@ -42,12 +42,12 @@ pub(super) struct GraphNodeGrid {
     rows: usize,
 }
 
-impl GraphNodeGrid {
+impl PipelineNodeGrid {
     pub(super) fn new(
         plan: &PipelineGraphLayout,
         area: Rect,
         selected: Option<&SelectablePipelineNode>,
-    ) -> GraphNodeGrid {
+    ) -> PipelineNodeGrid {
         let most = usize::from((area.width + GAP.0) / (BOX.0 + GAP.0)).max(1);
         let columns = plan.columns.clamp(1, most);
         let each = area.width / u16::try_from(columns).unwrap_or(1);
@@ -60,7 +60,7 @@ impl GraphNodeGrid {
         let rows = usize::from((area.height + between) / step).max(1);
         let slot = selected.and_then(|node| plan.slot_of(node));
         let first = |at: usize, room: usize, all: usize| at.saturating_sub(room / 2).min(all.saturating_sub(room));
-        GraphNodeGrid {
+        PipelineNodeGrid {
             area,
             box_width,
             gap,
@@ -180,7 +180,7 @@ pub(super) fn draw_edges(
     pen: &mut Pen<'_>,
     pipelines: &PipelineGraph,
     plan: &PipelineGraphLayout,
-    grid: &GraphNodeGrid,
+    grid: &PipelineNodeGrid,
 ) {
     let drawn = visible_segments(plan, grid);
     let mut wires = GraphEdgeCanvas::default();
@@ -206,7 +206,7 @@ pub(super) fn draw_edges(
     draw_traffic_labels(pen, pipelines, plan, &drawn, &wires);
 }
 
-fn visible_segments<'a>(plan: &'a PipelineGraphLayout, grid: &GraphNodeGrid) -> Vec<VisibleEdgeSegment<'a>> {
+fn visible_segments<'a>(plan: &'a PipelineGraphLayout, grid: &PipelineNodeGrid) -> Vec<VisibleEdgeSegment<'a>> {
     let mut drawn = Vec::new();
     // Lines from different places turn at different columns, so that users can follow them.
     let mut turns: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();

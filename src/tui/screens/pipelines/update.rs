@@ -2,7 +2,7 @@
 //!
 //! Invariant: the selection is a name, because the layout can change with every view.
 
-use super::canvas::GraphNodeGrid;
+use super::canvas::PipelineNodeGrid;
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
 use super::{PipelineSamplePaneState, PipelineSampleRequest, SelectablePipelineNode, list, view};
 use crate::headline::sentence::HeadlineSeverity;
@@ -180,10 +180,10 @@ pub(crate) fn request_sample(model: &mut Model) -> Vec<Cmd> {
     if !is_due {
         return Vec::new();
     }
-    let options = kafkarium_command::PipelineRecordsArgs {
+    let options = kafkarium_command::ShowPipelineRecordsArgs {
         records: true,
         max: RECORDS,
-        ..kafkarium_command::PipelineRecordsArgs::default()
+        ..kafkarium_command::ShowPipelineRecordsArgs::default()
     };
     let line = Command::Pipelines { name: Some(name.to_string()), tapping: options }.to_string();
     sampling.request = Some(PipelineSampleRequest { name, at_ms: now_ms, cluster_ms, has_response: false });
@@ -236,7 +236,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
     let found = if view::uses_list_layout(frame) {
         list::node_at(&plan, selected.as_ref()?, frame, click.at)
     } else {
-        GraphNodeGrid::new(&plan, view::graph_area(frame), selected.as_ref()).node_at(&plan, click.at)
+        PipelineNodeGrid::new(&plan, view::graph_area(frame), selected.as_ref()).node_at(&plan, click.at)
     };
     model.pipelines.chosen = Some(found?);
     Some(if click.is_double { open_selected(model) } else { Vec::new() })

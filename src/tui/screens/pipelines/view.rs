@@ -8,7 +8,7 @@
 //! ```
 //! Not here: the positions of boxes (`layout`) and the lines (`canvas`).
 
-use super::canvas::{self, GraphNodeGrid};
+use super::canvas::{self, PipelineNodeGrid};
 use super::layout::PipelineGraphLayout;
 use super::records::sampled_application;
 use super::{SelectablePipelineNode, details, list, records};
@@ -59,7 +59,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     }
     let theme = pen.theme;
     let plan = PipelineGraphLayout::new(pipelines);
-    let grid = GraphNodeGrid::new(&plan, graph_area(frame), Some(&selected));
+    let grid = PipelineNodeGrid::new(&plan, graph_area(frame), Some(&selected));
     let (panel, left, right) = panel_areas(frame);
     pen.draw_pane_border(panel, "Producers and consumers", &hidden_nodes_summary(pen, &plan, &grid), true);
     canvas::draw_edges(pen, pipelines, &plan, &grid);
@@ -83,7 +83,11 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 }
 
 /// The items that are not visible.
-fn hidden_nodes_summary(pen: &Pen<'_>, plan: &PipelineGraphLayout, grid: &GraphNodeGrid) -> Vec<StyledText<'static>> {
+fn hidden_nodes_summary(
+    pen: &Pen<'_>,
+    plan: &PipelineGraphLayout,
+    grid: &PipelineNodeGrid,
+) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut notes = Vec::new();
     let after = plan.columns.saturating_sub(grid.first_column + grid.columns);

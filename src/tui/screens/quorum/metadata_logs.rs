@@ -21,7 +21,7 @@ const NAME_CELLS: u16 = 12;
 
 /// The height and number of the lanes.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct MetadataLaneLayout {
+pub(super) struct MetadataLogChartLayout {
     /// Rows of a voter's lane; an observer's has one.
     pub(super) rows: u16,
     /// Empty rows below each voter's lane.
@@ -120,7 +120,7 @@ pub(super) fn draw_metadata_logs(
     pen: &mut Pen<'_>,
     quorum: &QuorumView,
     area: Rect,
-    shape: MetadataLaneLayout,
+    shape: MetadataLogChartLayout,
     frame: ScreenLayout,
 ) {
     let theme = pen.theme;
@@ -164,7 +164,7 @@ fn draw_committed_label(
     quorum: &QuorumView,
     axis: MetadataLogAxis,
     area: Rect,
-    shape: MetadataLaneLayout,
+    shape: MetadataLogChartLayout,
 ) {
     let theme = pen.theme;
     let text = format!("committed up to {}", format_offset(quorum.committed));

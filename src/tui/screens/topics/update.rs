@@ -14,7 +14,7 @@ use crate::screens::pipelines::SelectablePipelineNode;
 use crate::screens::{MouseClick, cluster, query, records};
 use crate::update::actions::{dismiss_notices, open_new_topic_form, reject_if_read_only};
 use crate::update::changes;
-use kafkarium_observer::view::{PartitionName, TopicConfigSourceView, TopicDetail, TopicSort, TopicsView};
+use kafkarium_observer::view::{PartitionName, TopicConfigSourceView, TopicDetail, TopicListView, TopicSort};
 use std::sync::Arc;
 
 /// A key of movement, in the topics or the settings of one.
@@ -35,18 +35,18 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
 }
 
 /// The number of visible topics.
-fn visible_row_count(model: &Model, topics: &TopicsView) -> usize {
+fn visible_row_count(model: &Model, topics: &TopicListView) -> usize {
     model.layout().map_or(10, |frame| list_capacity(topics, frame)).max(1)
 }
 
-fn select_topic(model: &mut Model, topics: &TopicsView, index: usize) {
+fn select_topic(model: &mut Model, topics: &TopicListView, index: usize) {
     let capacity = visible_row_count(model, topics);
     model.topics.list.select_index(index, topic_name_at(topics, index));
     model.topics.list.scroll_to_selection(topics.total, capacity, |_| true);
 }
 
 /// The name of the topic at an index, if the view has it.
-fn topic_name_at(topics: &TopicsView, index: usize) -> Option<Arc<str>> {
+fn topic_name_at(topics: &TopicListView, index: usize) -> Option<Arc<str>> {
     topics.rows.get(index.checked_sub(topics.first_row)?).map(|row| Arc::clone(&row.name))
 }
 

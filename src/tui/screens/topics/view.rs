@@ -25,7 +25,8 @@ use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::panel::{draw_panel, has_borders};
 use crate::widgets::sparkline;
 use kafkarium_observer::view::{
-    ClusterView, PartitionSeverity, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicRow, TopicSort, TopicsView,
+    ClusterView, PartitionSeverity, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView, TopicRow,
+    TopicSort,
 };
 use ratatui::layout::Rect;
 
@@ -73,7 +74,7 @@ fn fitting_columns(cells: u16) -> (Vec<(TopicsScreenColumn, &'static str, u16)>,
 }
 
 /// The area of the list with its border (none on a narrow terminal), and that of the settings.
-fn list_and_settings_areas(topics: &TopicsView, frame: ScreenLayout) -> (Rect, Rect) {
+fn list_and_settings_areas(topics: &TopicListView, frame: ScreenLayout) -> (Rect, Rect) {
     let edge = if has_borders(frame) { 3 } else { 2 };
     let wanted = u16::try_from(topics.total.max(1)).unwrap_or(u16::MAX).saturating_add(edge);
     let most = if has_borders(frame) { frame.body.height / 2 } else { frame.body.height * 3 / 5 };
@@ -83,12 +84,12 @@ fn list_and_settings_areas(topics: &TopicsView, frame: ScreenLayout) -> (Rect, R
 }
 
 /// The number of topics in the list.
-pub(super) fn list_capacity(topics: &TopicsView, frame: ScreenLayout) -> usize {
+pub(super) fn list_capacity(topics: &TopicListView, frame: ScreenLayout) -> usize {
     usize::from(list_and_settings_areas(topics, frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
 }
 
 /// The index of the topic in a row of the terminal.
-pub(super) fn topic_index_at(model: &Model, topics: &TopicsView, frame: ScreenLayout, y: u16) -> Option<usize> {
+pub(super) fn topic_index_at(model: &Model, topics: &TopicListView, frame: ScreenLayout, y: u16) -> Option<usize> {
     let list = list_and_settings_areas(topics, frame).0;
     let capacity = list_capacity(topics, frame);
     let shown = visible_topics(model, topics, capacity);
@@ -96,7 +97,7 @@ pub(super) fn topic_index_at(model: &Model, topics: &TopicsView, frame: ScreenLa
 }
 
 /// The visible topics, with the selected one among them.
-fn visible_topics(model: &Model, topics: &TopicsView, capacity: usize) -> VisibleListRange {
+fn visible_topics(model: &Model, topics: &TopicListView, capacity: usize) -> VisibleListRange {
     visible_range(model.topics.list.first.max(topics.first_row), topics.selected_index, capacity, topics.total)
 }
 
@@ -125,7 +126,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 }
 
 /// `7 topics, 24 partitions, 10.5 GB   i shows 2 internal`
-fn summary_text(pen: &Pen<'_>, model: &Model, topics: &TopicsView, is_long: bool) -> Vec<StyledText<'static>> {
+fn summary_text(pen: &Pen<'_>, model: &Model, topics: &TopicListView, is_long: bool) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let (own, internal) = (topics.own, topics.internal);
     let is_shown = model.topics.internal;
@@ -153,7 +154,7 @@ fn summary_text(pen: &Pen<'_>, model: &Model, topics: &TopicsView, is_long: bool
     pieces
 }
 
-fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area: Rect) {
+fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, topics: &TopicListView, area: Rect) {
     let theme = pen.theme;
     let text = if model.topics.list.active_filter().is_empty() {
         if topics.internal.topics > 0 {
@@ -182,7 +183,7 @@ fn topic_health(row: &TopicRow) -> (&'static str, ColorRole, String) {
     }
 }
 
-fn draw_list(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area: Rect) {
+fn draw_list(pen: &mut Pen<'_>, model: &Model, topics: &TopicListView, area: Rect) {
     let theme = pen.theme;
     let (columns, name_cells) = fitting_columns(area.width);
     let mut at = area.x + name_cells;

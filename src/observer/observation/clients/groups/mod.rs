@@ -11,9 +11,9 @@ pub(crate) use lag::{COMMIT_DELAY_MS, PartitionLagTrend};
 
 use super::shares::SharePartitionLag;
 use crate::meter::TimeSeriesRing;
-use crate::pipelines::PipelineGroupInput;
+use crate::pipelines::PipelineConsumerGroup;
 use crate::view::{
-    GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsView,
+    GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsScreenData,
     GroupsViewParameters, NON_CONSUMER_GROUP_TYPES, PartitionName, RebalanceOutcome, StuckGroup,
 };
 use kafkarium_command::PartitionArg;
@@ -232,7 +232,7 @@ impl ObservedGroups {
     }
 
     /// The window of rows, and one group in detail. Other groups cost only a comparison.
-    pub(crate) fn view(&self, request: &GroupsViewParameters, context: &dyn ObservedGroupLookups) -> GroupsView {
+    pub(crate) fn view(&self, request: &GroupsViewParameters, context: &dyn ObservedGroupLookups) -> GroupsScreenData {
         let (is_inverted, pattern) = match request.filter.strip_prefix('!') {
             Some(pattern) => (true, pattern),
             None => (false, &request.filter[..]),
@@ -248,7 +248,7 @@ impl ObservedGroups {
         let selected_index = shown.iter().position(is_selected).unwrap_or(0);
         let rows = shown.iter().skip(request.first_row).take(request.row_count);
         let detail = shown.get(selected_index).map(|(_, known)| known.detail(request.spark_samples, context));
-        GroupsView {
+        GroupsScreenData {
             rows: rows.map(|(name, known)| known.row(name, request.spark_samples, context)).collect(),
             first_row: request.first_row,
             total: shown.len(),
@@ -312,10 +312,10 @@ impl ObservedGroups {
         &self,
         now_ms: u64,
         context: &dyn ObservedGroupLookups,
-    ) -> Vec<PipelineGroupInput> {
+    ) -> Vec<PipelineConsumerGroup> {
         let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
         let input = |known: &Arc<ObservedGroup>| {
-            let mut input = PipelineGroupInput::from_snapshot(&known.snapshot, high_watermark);
+            let mut input = PipelineConsumerGroup::from_snapshot(&known.snapshot, high_watermark);
             if known.is_share_group() {
                 input.add_share_lags(
                     context.share_partition_lags(&input.name).iter().map(|one| (&one.name.topic, one.lag)),

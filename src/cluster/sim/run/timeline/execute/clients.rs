@@ -14,13 +14,13 @@ use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine
 use kafkarium_client::consumer::{ConsumerOptions, StartOffset};
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
-    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, ProduceCommandArgs, Reply,
+    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, ProduceRecordsCommandArgs, Reply,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::ledger::WorkloadId;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_workload::any_consumer::AnyConsumer;
-use kafkarium_workload::commands::{ConsumerControlAction, WorkloadClientControl};
+use kafkarium_workload::commands::{ConsumerControlAction, WorkloadLauncher};
 use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
 use kafkarium_workload::load::LoadProducer;
 use kafkarium_workload::{
@@ -38,7 +38,7 @@ const ONE_SHOT_TIMEOUT_MS: u64 = 24 * 60 * 60 * 1_000;
 /// The clients that commands start in a simulated cluster.
 pub(super) struct SimWorkloadControl<'a>(pub &'a mut SimTimeline);
 
-impl WorkloadClientControl for SimWorkloadControl<'_> {
+impl WorkloadLauncher for SimWorkloadControl<'_> {
     fn start_demo(&mut self) -> bool {
         if is_load_running(self.0.world(), DEMO) {
             return false;
@@ -56,7 +56,7 @@ impl WorkloadClientControl for SimWorkloadControl<'_> {
         true
     }
 
-    fn start_load(&mut self, produce: &ProduceCommandArgs) -> bool {
+    fn start_load(&mut self, produce: &ProduceRecordsCommandArgs) -> bool {
         let is_free = !is_load_running(self.0.world(), produce.workload_name());
         if is_free {
             start_load_with_reader(
@@ -97,7 +97,7 @@ impl WorkloadClientControl for SimWorkloadControl<'_> {
         names
     }
 
-    fn produce_once(&mut self, produce: &ProduceCommandArgs) -> Reply {
+    fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply {
         let writer = SimOneShotProducer::new(OneShotProducer::new(OneShotProduceSpec::from_command(produce)));
         let id = add_client(
             &mut self.0.run_mut().world,

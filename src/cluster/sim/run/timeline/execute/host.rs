@@ -5,7 +5,7 @@ use super::query::{self, build_pipeline_graph, newest_image, serving_leader};
 use super::tail::SimTailReader;
 use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_election_timers, resolve_brokers};
 use crate::execute::{
-    BrokerListEntry, BrokerStopMode, ClusterCommandHost, CommandTargetProcessState, DiskFault, NOT_SECURED_ERROR,
+    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, DiskFault, NOT_SECURED_ERROR,
 };
 use crate::sim::run::SimPhase;
 use crate::sim::run::timeline::SimTimeline;
@@ -13,10 +13,10 @@ use crate::sim::world::disk::DiskFailureMode;
 use crate::sim::world::{SimBroker, SimProcessState, World};
 use kafkarium_admin::Transport;
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults, MessageDropRule};
-use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
+use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, ElectCommand, LinkFaultCommand,
-    Reply, RequestOrResponse,
+    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, DroppedMessageDirection,
+    ElectCommand, LinkFaultCommand, Reply,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
@@ -27,7 +27,7 @@ use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_observer::view::{BrokerState, PipelineGraph, TailUpdate, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_protocol::peer::PeerMessage;
-use kafkarium_workload::commands::WorkloadClientControl;
+use kafkarium_workload::commands::WorkloadLauncher;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,7 +81,11 @@ impl ClusterCommandHost for SimTimeline {
         resolve_brokers(self.world(), selector)
     }
 
-    fn query_state<T>(&mut self, _: &ClusterReportScope, query: impl FnOnce(&dyn PredicateValueSource) -> T) -> T {
+    fn query_state<T>(
+        &mut self,
+        _: &ClusterReportScope,
+        query: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
+    ) -> T {
         query(self.world())
     }
 
@@ -109,11 +113,11 @@ impl ClusterCommandHost for SimTimeline {
         newest_image(self.world()).cloned()
     }
 
-    fn process_state(&mut self, id: BrokerId) -> Option<CommandTargetProcessState> {
+    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessRunState> {
         self.world().nodes.get(&id).map(|node| match node.power {
-            SimProcessState::On => CommandTargetProcessState::Running,
-            SimProcessState::Suspended => CommandTargetProcessState::Suspended,
-            SimProcessState::Off => CommandTargetProcessState::Ended,
+            SimProcessState::On => BrokerProcessRunState::Running,
+            SimProcessState::Suspended => BrokerProcessRunState::Suspended,
+            SimProcessState::Off => BrokerProcessRunState::Ended,
         })
     }
 
@@ -122,14 +126,14 @@ impl ClusterCommandHost for SimTimeline {
         Some((config.directory, config.initial_voters.contains_key(&id)))
     }
 
-    fn list_brokers(&mut self) -> Vec<BrokerListEntry> {
+    fn list_brokers(&mut self) -> Vec<BrokerListCommandRow> {
         let world = self.world();
         let image = newest_image(world);
         let count = |is_counted: &dyn Fn(&PartitionState) -> bool| {
             let states = image.into_iter().flat_map(|image| image.partitions());
             u32::try_from(states.filter(|(_, _, state)| is_counted(state)).count()).unwrap_or(u32::MAX)
         };
-        let listed = |(id, node): (&BrokerId, &SimBroker)| BrokerListEntry {
+        let listed = |(id, node): (&BrokerId, &SimBroker)| BrokerListCommandRow {
             id: *id,
             port: node.config.port,
             state: broker_state(self, *id),
@@ -220,7 +224,7 @@ impl ClusterCommandHost for SimTimeline {
 
     fn drop_next_messages(&mut self, command: &DropMessageCommand) {
         let DropMessageCommand::Next { traffic, broker, count } = command;
-        let drops_responses = traffic.direction == RequestOrResponse::Response;
+        let drops_responses = traffic.direction == DroppedMessageDirection::Response;
         let drops =
             MessageDropRule { drops_responses, api: traffic.api.to_string(), sender: *broker, remaining: *count };
         self.run_mut().world.links.add_drop_rule(drops);
@@ -310,7 +314,7 @@ impl ClusterCommandHost for SimTimeline {
         self.undo_stack().clear();
     }
 
-    fn workload_clients(&mut self) -> Box<dyn WorkloadClientControl + '_> {
+    fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_> {
         Box::new(SimWorkloadControl(self))
     }
 

@@ -19,10 +19,11 @@ use query::{group_coordinator, has_offsets_topic};
 use crate::sim::run::timeline::SimTimeline;
 use crate::sim::world::{SimProcessState, World, wall_time};
 use kafkarium_admin::Transport;
-use kafkarium_client::RequestTarget;
-use kafkarium_command::predicate::PredicateValueSource;
+use kafkarium_client::DestinationBroker;
+use kafkarium_command::predicate::ClusterPredicateValueSource;
 use kafkarium_command::{
-    BrokerSelector, Command, DiskFaultCommand, ElectCommand, ProduceCommand, Reply, TopicCommand, resolve_selector,
+    BrokerSelector, Command, DiskFaultCommand, ElectCommand, ProduceOrStopCommand, Reply, TopicCommand,
+    resolve_selector,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, Response};
@@ -50,7 +51,9 @@ const STARTUP_TIMEOUT_MS: u64 = 10_000;
 pub(in crate::sim) fn execute(timeline: &mut SimTimeline, command: &Command) -> Reply {
     let makes_topics = matches!(
         command,
-        Command::Demo | Command::Topic(TopicCommand::Create { .. }) | Command::Produce(ProduceCommand::Records(_))
+        Command::Demo
+            | Command::Topic(TopicCommand::Create { .. })
+            | Command::Produce(ProduceOrStopCommand::Records(_))
     );
     if makes_topics {
         let left_ms = STARTUP_TIMEOUT_MS.saturating_sub(timeline.now().as_millis());
@@ -185,7 +188,7 @@ impl SimTransport<'_> {
     /// Sends a request, and waits for the response for at most so many milliseconds.
     fn send_with_timeout(
         &mut self,
-        to: RequestTarget,
+        to: DestinationBroker,
         request: Request,
         timeout_ms: u64,
     ) -> Result<Response, ClientRequestError> {
@@ -193,16 +196,18 @@ impl SimTransport<'_> {
         let running: Vec<BrokerId> =
             world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::On).map(|(id, _)| *id).collect();
         let broker = match to {
-            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) if world.nodes.contains_key(&broker) => {
+            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)
+                if world.nodes.contains_key(&broker) =>
+            {
                 broker
             }
-            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => {
+            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
                 return Err(ClientRequestError::connection_failed(format!("there is no broker {broker}")));
             }
-            RequestTarget::Any if running.is_empty() => {
+            DestinationBroker::Any if running.is_empty() => {
                 return Err(ClientRequestError::connection_failed("no broker runs"));
             }
-            RequestTarget::Any => running[self.next % running.len()],
+            DestinationBroker::Any => running[self.next % running.len()],
         };
         let request_id = self.timeline.run_mut().world.send_admin_request(broker, request);
         let end = self.timeline.now().plus_millis(timeout_ms);
@@ -230,11 +235,11 @@ impl Transport for SimTransport<'_> {
         Some(wall_time(self.timeline.now()).0)
     }
 
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
+    fn send(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
         self.send_with_timeout(to, request, REQUEST_TIMEOUT_MS)
     }
 
-    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
+    fn send_best_effort(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
         self.send_with_timeout(to, request, SHORT_TIMEOUT_MS)
     }
 

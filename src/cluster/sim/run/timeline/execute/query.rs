@@ -8,7 +8,8 @@ use crate::sim::run::observer_feed;
 use crate::sim::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{
-    ClusterMetric, GroupPredicateValues, PartitionMetric, PredicateValueSource, ReplicaListKind, TopicAccessKind,
+    ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric, PipelinePredicateDirection,
+    ReplicaListKind,
 };
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -18,7 +19,7 @@ use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
 use kafkarium_observer::observation::groups::{group_predicate_stats, group_state};
 use kafkarium_observer::observation::{ClusterTime, shares};
-use kafkarium_observer::pipelines::{PipelineGraphInput, PipelineGroupInput, build_pipelines};
+use kafkarium_observer::pipelines::{PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
 use kafkarium_observer::view::{BrokerState, PartitionName, PipelineGraph, SharePartitionView, ViewTimeMode};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
@@ -77,7 +78,7 @@ pub(super) fn build_pipeline_graph(world: &World) -> PipelineGraph {
         let snapshots = broker.group_coordinators().snapshot(image, &broker.config().cluster);
         let coordinated = snapshots.iter().filter(|group| group::coordinator_of(image, &group.group) == Some(id));
         groups.extend(coordinated.map(|group| {
-            let mut input = PipelineGroupInput::from_snapshot(group, |topic, partition| {
+            let mut input = PipelineConsumerGroup::from_snapshot(group, |topic, partition| {
                 world.partition_metric(
                     PartitionMetric::HighWatermark,
                     &PartitionArg { topic: topic.to_owned(), partition },
@@ -122,7 +123,7 @@ fn share_partition_views(world: &World, group: &str) -> Vec<SharePartitionView> 
     snapshots.filter_map(shared).collect()
 }
 
-impl PredicateValueSource for World {
+impl ClusterPredicateValueSource for World {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
         Some(serving_leader(self, newest_image(self)?.partition(resolve_partition_id(self, partition)?)?))
     }
@@ -189,7 +190,7 @@ impl PredicateValueSource for World {
         u64::try_from(number).ok()
     }
 
-    fn applications_using_topic(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
+    fn applications_using_topic(&self, access: PipelinePredicateDirection, topic: &str) -> Option<Vec<String>> {
         newest_image(self)?.topic_by_name(topic)?;
         Some(build_pipeline_graph(self).applications_accessing(access, topic))
     }

@@ -8,7 +8,7 @@ use crate::sim::world::World;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::PartitionArg;
-use kafkarium_command::predicate::{PartitionMetric, PredicateValueSource};
+use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric};
 use kafkarium_observer::view::{TailStart, TailUpdate, TopicTailRequest};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::ids::PartitionId;
