@@ -15,10 +15,13 @@ use kafkarium_observer::view::{
 use kafkarium_tui::plain::lesson::{format_lesson_part, parse_choice};
 use std::io::{self, BufRead};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 /// The cluster time that passes after each line.
 const LINE_TIME: Duration = Duration::from_secs(1);
+const SHUTDOWN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const INSTRUCTIONS: &str = "Type a command such as `status`, `broker metrics` or `run 10s`, the letter of a cause, `hint`, `check` or `restart`.";
 
 /// An incident with this seed, or with a new one. A lesson stays as it is.
@@ -113,16 +116,28 @@ fn print_explanation(sim: &mut InteractiveSim, focus: &LessonFocus) -> CliResult
     explanation.steps.iter().try_for_each(|step| output::print_text(&format!("  {}", step.text)))
 }
 
-/// Starts an incident on a live cluster that is ready, and prints its symptom and its question.
+/// Starts an incident on a live cluster that is ready, and prints its symptom and its question. It returns early if
+/// `shutdown` is set.
 ///
 /// # Errors
 /// If the cluster contradicts a line of it.
-pub fn start_on_live_cluster(incident: &Arc<Lesson>, cluster: &LiveCluster) -> CliResult {
+pub fn start_on_live_cluster(incident: &Arc<Lesson>, cluster: &LiveCluster, shutdown: &AtomicBool) -> CliResult {
     let player = IncidentPlayer::new(incident).expect("the caller has an incident");
     if incident.is_secure {
         cluster.set_workload_user("app").map_err(CliError::failed)?;
     }
-    player.start(&mut LiveLessonHost::new(cluster.clone())).map_err(CliError::failed)?;
+    let (mut host, (sender, started)) = (LiveLessonHost::new(cluster.clone()), mpsc::channel());
+    std::thread::Builder::new().name("incident".to_owned()).spawn(move || sender.send(player.start(&mut host)))?;
+    loop {
+        match started.recv_timeout(SHUTDOWN_POLL_INTERVAL) {
+            Ok(result) => break result.map(drop).map_err(CliError::failed)?,
+            Err(RecvTimeoutError::Timeout) if shutdown.load(Ordering::Acquire) => return Ok(()),
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Disconnected) => {
+                return Err(CliError::internal("the incident's thread has panicked"));
+            }
+        }
+    }
     let question = incident.incident.iter().map(|incident| ShownLessonPart::Question(incident.question.clone()));
     let parts = incident.scenes[0].paragraphs().cloned().map(ShownLessonPart::Text).chain(question);
     let text: Vec<String> = parts.map(|part| format_lesson_part(&part)).collect();

@@ -194,9 +194,13 @@ impl ServeArgs {
         cluster.create_users().map_err(CliError::failed)?;
         match &incident {
             Some(incident) => {
-                incident::start_on_live_cluster(incident, cluster).inspect_err(|_| cluster.shut_down())?
+                incident::start_on_live_cluster(incident, cluster, &shutdown).inspect_err(|_| cluster.shut_down())?
             }
             None => cluster.spawn_preferred_leader_restore(),
+        }
+        if shutdown.load(Ordering::Acquire) {
+            cluster.shut_down();
+            return Ok(());
         }
         let mut ready_event = json!({ "event": "ready", "bootstrap_servers": bootstrap });
         for (name, url) in [("http", hosted.http_url()), ("schema_registry", hosted.registry_url())] {

@@ -39,9 +39,9 @@ pub(crate) fn with_read_deduplication<T>(read: impl FnOnce() -> T) -> T {
 }
 
 /// A shared value that is written or read.
-pub(crate) struct SerializeOnceArc<T>(pub(crate) T);
+pub(crate) struct DeduplicatedArc<T>(pub(crate) T);
 
-impl<T: Serialize> Serialize for SerializeOnceArc<&Arc<T>> {
+impl<T: Serialize> Serialize for DeduplicatedArc<&Arc<T>> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let address = Arc::as_ptr(self.0).addr();
         let known = WRITTEN.with_borrow_mut(|written| {
@@ -56,14 +56,14 @@ impl<T: Serialize> Serialize for SerializeOnceArc<&Arc<T>> {
     }
 }
 
-impl<'de, T: Deserialize<'de> + Any + Send + Sync> Deserialize<'de> for SerializeOnceArc<Arc<T>> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<SerializeOnceArc<Arc<T>>, D::Error> {
+impl<'de, T: Deserialize<'de> + Any + Send + Sync> Deserialize<'de> for DeduplicatedArc<Arc<T>> {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<DeduplicatedArc<Arc<T>>, D::Error> {
         let (number, new) = <(u32, Option<T>)>::deserialize(from)?;
         let Some(new) = new else {
             let known = READ.with_borrow(|read| read.as_ref()?.get(&number).cloned());
             let known = known.and_then(|known| known.downcast().ok());
             return known
-                .map(SerializeOnceArc)
+                .map(DeduplicatedArc)
                 .ok_or_else(|| D::Error::custom("it refers to something that is not there"));
         };
         let new = Arc::new(new);
@@ -72,13 +72,13 @@ impl<'de, T: Deserialize<'de> + Any + Send + Sync> Deserialize<'de> for Serializ
                 read.insert(number, Arc::<T>::clone(&new));
             }
         });
-        Ok(SerializeOnceArc(new))
+        Ok(DeduplicatedArc(new))
     }
 }
 
 /// Writes an `Arc`.
 pub(crate) fn serialize<T: Serialize, S: Serializer>(shared: &Arc<T>, to: S) -> Result<S::Ok, S::Error> {
-    SerializeOnceArc(shared).serialize(to)
+    DeduplicatedArc(shared).serialize(to)
 }
 
 /// Reads an `Arc`.
@@ -87,15 +87,15 @@ where
     T: Deserialize<'de> + Any + Send + Sync,
     D: Deserializer<'de>,
 {
-    SerializeOnceArc::deserialize(from).map(|once| once.0)
+    DeduplicatedArc::deserialize(from).map(|once| once.0)
 }
 
 /// The same for an `Option`.
 pub(crate) mod option {
-    use super::{Any, Arc, Deserialize, Deserializer, Serialize, SerializeOnceArc, Serializer};
+    use super::{Any, Arc, DeduplicatedArc, Deserialize, Deserializer, Serialize, Serializer};
 
     pub(crate) fn serialize<T: Serialize, S: Serializer>(shared: &Option<Arc<T>>, to: S) -> Result<S::Ok, S::Error> {
-        shared.as_ref().map(SerializeOnceArc).serialize(to)
+        shared.as_ref().map(DeduplicatedArc).serialize(to)
     }
 
     pub(crate) fn deserialize<'de, T, D>(from: D) -> Result<Option<Arc<T>>, D::Error>
@@ -103,20 +103,20 @@ pub(crate) mod option {
         T: Deserialize<'de> + Any + Send + Sync,
         D: Deserializer<'de>,
     {
-        let read = Option::<SerializeOnceArc<Arc<T>>>::deserialize(from)?;
+        let read = Option::<DeduplicatedArc<Arc<T>>>::deserialize(from)?;
         Ok(read.map(|once| once.0))
     }
 }
 
 /// The same for the values of a map.
 pub(crate) mod values {
-    use super::{Any, Arc, BTreeMap, Deserialize, Deserializer, Serialize, SerializeOnceArc, Serializer};
+    use super::{Any, Arc, BTreeMap, DeduplicatedArc, Deserialize, Deserializer, Serialize, Serializer};
 
     pub(crate) fn serialize<K: Serialize, V: Serialize, S: Serializer>(
         map: &BTreeMap<K, Arc<V>>,
         to: S,
     ) -> Result<S::Ok, S::Error> {
-        to.collect_map(map.iter().map(|(key, value)| (key, SerializeOnceArc(value))))
+        to.collect_map(map.iter().map(|(key, value)| (key, DeduplicatedArc(value))))
     }
 
     pub(crate) fn deserialize<'de, K, V, D>(from: D) -> Result<BTreeMap<K, Arc<V>>, D::Error>
@@ -125,7 +125,7 @@ pub(crate) mod values {
         V: Deserialize<'de> + Any + Send + Sync,
         D: Deserializer<'de>,
     {
-        let read = BTreeMap::<K, SerializeOnceArc<Arc<V>>>::deserialize(from)?;
+        let read = BTreeMap::<K, DeduplicatedArc<Arc<V>>>::deserialize(from)?;
         Ok(read.into_iter().map(|(key, once)| (key, once.0)).collect())
     }
 }
@@ -160,6 +160,6 @@ mod tests {
         assert!(Arc::ptr_eq(&read.numbered[&2], &read.name) && *read.numbered[&1] == "another");
         assert!(to_vec_named(&state).is_err(), "nothing is being written");
         let dangling = to_vec_named(&(7_u32, None::<String>)).expect("written");
-        assert!(with_read_deduplication(|| from_slice::<SerializeOnceArc<Arc<String>>>(&dangling).is_err()));
+        assert!(with_read_deduplication(|| from_slice::<DeduplicatedArc<Arc<String>>>(&dangling).is_err()));
     }
 }

@@ -41,7 +41,7 @@ const FLUSH_SEGMENTS: usize = 32;
 
 /// What has to be synced before a write counts as safe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FsyncPolicy {
+pub enum FsyncScope {
     /// Nothing: the operating system has it.
     Nothing,
     /// All votes and metadata up to here.
@@ -149,7 +149,7 @@ impl WriteAheadJournal {
     pub fn append(
         &mut self,
         ops: Vec<StorageOp>,
-        sync: FsyncPolicy,
+        sync: FsyncScope,
         options: &StoreOptions,
         shared: &DiskStoreShared,
     ) -> io::Result<()> {
@@ -209,11 +209,11 @@ impl WriteAheadJournal {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn sync(&mut self, what: FsyncPolicy, shared: &DiskStoreShared) -> io::Result<()> {
+    pub fn sync(&mut self, what: FsyncScope, shared: &DiskStoreShared) -> io::Result<()> {
         let sync = match what {
-            FsyncPolicy::Nothing => return Ok(()),
-            FsyncPolicy::Votes => JournalSegment::sync_votes_and_metadata,
-            FsyncPolicy::Everything => JournalSegment::sync,
+            FsyncScope::Nothing => return Ok(()),
+            FsyncScope::Votes => JournalSegment::sync_votes_and_metadata,
+            FsyncScope::Everything => JournalSegment::sync,
         };
         // The write that requires the sync is here.
         self.current.sync()?;
@@ -387,7 +387,7 @@ impl WriteAheadJournal {
         let first_unsynced_start = || shared.start_offsets.mark_synced(shared.synced_op.load(Ordering::Acquire));
         if first_unsynced_start().is_some_and(|op| op <= self.last_op) && self.full_bytes > options.flush_bytes * 2 {
             // One sync costs less than flushing the deleted batches.
-            self.sync(FsyncPolicy::Votes, shared)?;
+            self.sync(FsyncScope::Votes, shared)?;
             first_unsynced_start();
         }
         if self.full_segments.is_empty() && self.first_write_at.is_some() {
@@ -508,7 +508,7 @@ mod tests {
         for _ in 0..5 {
             let batch = BatchBuilder::new().with_keyless_record(1, &[7; 10_000]).build().expect("a batch");
             let ops = vec![StorageOp::Append { log: LogId(0), batch }];
-            journal.append(ops, FsyncPolicy::Nothing, &limits, &shared).expect("written");
+            journal.append(ops, FsyncScope::Nothing, &limits, &shared).expect("written");
             let task = journal.take_due_task(&limits, &shared, Instant::now()).expect("no error");
             if let Some(FlushThreadTask::Sync { first_op, file, evicts }) = task {
                 file.sync(evicts).expect("synced");

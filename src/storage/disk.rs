@@ -6,7 +6,7 @@
 //!
 //! Not here: the threads (`storage_thread.rs`).
 
-use crate::backlog::{FsyncPolicy, WriteAheadJournal};
+use crate::backlog::{FsyncScope, WriteAheadJournal};
 use crate::faults::DiskStoreShared;
 use crate::full_segment::op_batch_size;
 use crate::memory::unknown_log_error;
@@ -163,7 +163,7 @@ impl DiskStore {
             return Err(ops);
         }
         let begins = journal.is_empty_or_synced();
-        let written = journal.append(ops, FsyncPolicy::Nothing, &self.options, &self.shared);
+        let written = journal.append(ops, FsyncScope::Nothing, &self.options, &self.shared);
         let is_due = journal.unflushed_bytes() >= self.options.backlog_bytes;
         drop(journal);
         match written {
@@ -186,7 +186,7 @@ impl DiskStore {
     /// The disk's error.
     pub fn sync_at_start(&mut self) -> Result<(), StoreError> {
         let ops = std::mem::take(&mut self.unpersisted);
-        let written = lock_unpoisoned(&self.journal).append(ops, FsyncPolicy::Votes, &self.options, &self.shared);
+        let written = lock_unpoisoned(&self.journal).append(ops, FsyncScope::Votes, &self.options, &self.shared);
         drop(self.jobs.send(JournalJob::Wake));
         written.map_err(|error| StoreError::Io { path: self.directory.clone(), error })
     }

@@ -7,7 +7,7 @@
 //!
 //! Not here: when a flush is due (`backlog.rs`), recovery (`recovery.rs`), reads (`disk.rs`).
 
-use crate::backlog::{FlushThreadTask, FsyncPolicy, WriteAheadJournal};
+use crate::backlog::{FlushThreadTask, FsyncScope, WriteAheadJournal};
 use crate::faults::DiskStoreShared;
 use crate::flush::{StorageFlushChanges, StoredLogMetadata};
 use crate::full_segment::{JournalFlushBatch, JournalSegmentOpsSource, op_batch_size};
@@ -106,11 +106,11 @@ impl JournalThread {
         lock_unpoisoned(&self.journal)
     }
 
-    fn fsync_policy(&self, is_requested: bool) -> FsyncPolicy {
+    fn fsync_policy(&self, is_requested: bool) -> FsyncScope {
         match self.options.durability {
-            Durability::Sync => FsyncPolicy::Everything,
-            _ if is_requested => FsyncPolicy::Votes,
-            _ => FsyncPolicy::Nothing,
+            Durability::Sync => FsyncScope::Everything,
+            _ if is_requested => FsyncScope::Votes,
+            _ => FsyncScope::Nothing,
         }
     }
 
@@ -140,7 +140,7 @@ impl JournalThread {
             match written {
                 Ok(()) => {
                     self.shared.pending_groups.fetch_sub(groups, Ordering::AcqRel);
-                    if sync != FsyncPolicy::Nothing {
+                    if sync != FsyncScope::Nothing {
                         self.shared.notify_capacity_available(&self.notify);
                     }
                     (self.notify)(StorageThreadEvent::Persisted { seq });
@@ -221,7 +221,7 @@ impl JournalThread {
                 return journal.remove_unused_files();
             }
             if journal.unflushed_bytes() > self.options.flush_bytes / STOP_FLUSH_DIVISOR {
-                if let Err(error) = journal.sync(FsyncPolicy::Everything, &self.shared) {
+                if let Err(error) = journal.sync(FsyncScope::Everything, &self.shared) {
                     self.mark_disk_failed(&format!("journal: {error}"));
                 }
                 return journal.remove_unused_files();

@@ -104,10 +104,8 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         Ok(store) => store,
         Err(error) => {
             let reason = crash_reason(&error);
-            host.emit_with_cause(
-                HostHistoryEvent::BrokerEnded { broker: config.broker, reason: reason.clone() },
-                cause,
-            );
+            let ended = HostHistoryEvent::BrokerEnded { broker: config.broker, reason: reason.clone() };
+            host.emit_with_cause(ended, cause);
             return BrokerThreadResult { reason, memory: None, seqs, logs: Vec::new() };
         }
     };

@@ -124,7 +124,7 @@ impl Supervisor {
         change: impl FnOnce(&mut LiveDiskFaultState),
     ) {
         let faults = self.lock_faults().update_disk_faults(id, change);
-        if let Some(store) = self.lock_brokers().get(&id).and_then(|slot| slot.status.store_fault_control()) {
+        if let Some(store) = self.lock_brokers().get(&id).and_then(|slot| slot.status.storage_fault_control()) {
             store.set_disk_delay(faults.delay);
             store.set_disk_full(faults.is_full);
             store.set_disk_failing(faults.is_failing);
@@ -155,7 +155,7 @@ impl Supervisor {
         let store = match self.lock_brokers().get(&id) {
             None => return Err(format!("there is no broker {id}")),
             Some(slot) if !is_broker_alive(slot) => None,
-            Some(slot) => Some(slot.status.store_fault_control().ok_or_else(|| format!("broker {id} is starting"))?),
+            Some(slot) => Some(slot.status.storage_fault_control().ok_or_else(|| format!("broker {id} is starting"))?),
         };
         let damaged = match store {
             Some(store) => self.corrupt_running_broker(id, &store, partition, offset)?,

@@ -279,7 +279,7 @@ impl Supervisor {
             if matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)) && !slot.logs.is_empty() {
                 dead.push((*id, Arc::clone(&slot.logs)));
             }
-            disks.extend(slot.status.store_fault_control().map(|store| (*id, store.store_size_bytes())));
+            disks.extend(slot.status.storage_fault_control().map(|store| (*id, store.store_size_bytes())));
         }
         let faults = self.active_faults();
         let passed = self.host.link_traffic();

@@ -89,7 +89,7 @@ impl SharedBrokerStatus {
     }
 
     /// Its store, while it is open.
-    pub fn store_fault_control(&self) -> Option<StoreFaultControl> {
+    pub fn storage_fault_control(&self) -> Option<StoreFaultControl> {
         self.lock().store.clone()
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! Not here: the content (`partitions`, `topics`, `groups`), and how long it is kept (`recorder`).
 
-use crate::once::SerializeOnceArc;
+use crate::once::DeduplicatedArc;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::any::Any;
@@ -36,7 +36,7 @@ impl<K, V> DerefMut for CowMapChunk<K, V> {
 
 impl<K: Serialize, V: Serialize> Serialize for CowMapChunk<K, V> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_seq(self.iter().map(|(key, value)| (key, SerializeOnceArc(value))))
+        to.collect_seq(self.iter().map(|(key, value)| (key, DeduplicatedArc(value))))
     }
 }
 
@@ -46,7 +46,7 @@ where
     V: Deserialize<'de> + Any + Send + Sync,
 {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<CowMapChunk<K, V>, D::Error> {
-        let entries = Vec::<(K, SerializeOnceArc<Arc<V>>)>::deserialize(from)?;
+        let entries = Vec::<(K, DeduplicatedArc<Arc<V>>)>::deserialize(from)?;
         Ok(CowMapChunk(entries.into_iter().map(|(key, once)| (key, once.0)).collect()))
     }
 }
@@ -66,7 +66,7 @@ impl<K, V> Default for CowMap<K, V> {
 
 impl<K: Serialize, V: Serialize> Serialize for CowMap<K, V> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_seq(self.chunks.iter().map(SerializeOnceArc))
+        to.collect_seq(self.chunks.iter().map(DeduplicatedArc))
     }
 }
 
@@ -77,7 +77,7 @@ where
 {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<CowMap<K, V>, D::Error> {
         let chunks: Vec<Arc<CowMapChunk<K, V>>> =
-            Vec::<SerializeOnceArc<_>>::deserialize(from)?.into_iter().map(|once| once.0).collect();
+            Vec::<DeduplicatedArc<_>>::deserialize(from)?.into_iter().map(|once| once.0).collect();
         let is_valid = chunks.iter().all(|chunk| !chunk.is_empty());
         let is_sorted = chunks.iter().flat_map(|chunk| chunk.iter()).is_sorted_by(|(one, _), (next, _)| one < next);
         if !is_valid || !is_sorted {

@@ -129,11 +129,7 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
     let JournalReplayer { cache, last_op, last_op_by_log, .. } = repair;
     let current = JournalSegment::create(directory, generation, last_op + 1, None).map_err(io_error_at(directory))?;
     // After the new segment: a log directory without files counts as lost.
-    for path in obsolete.into_iter().chain([directory.join(CLEAN_MARK_FILE)]) {
-        files::remove_file(&path).map_err(io_error_at(&path))?;
-    }
-    boot::record_boot(directory);
-    files::sync_folder(directory).map_err(io_error_at(directory))?;
+    finish_recovery(directory, obsolete)?;
     Ok(RecoveredStore {
         tables,
         rows,
@@ -147,6 +143,15 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
         generation,
         was_clean: !is_damaged && clean_mark.is_some_and(|mark| mark.last_op == last_op),
     })
+}
+
+/// Removes the files that recovery has replaced, and syncs the folder.
+fn finish_recovery(directory: &Path, obsolete: Vec<PathBuf>) -> Result<(), StoreError> {
+    for path in obsolete.into_iter().chain([directory.join(CLEAN_MARK_FILE)]) {
+        files::remove_file(&path).map_err(io_error_at(&path))?;
+    }
+    boot::record_boot(directory);
+    files::sync_folder(directory).map_err(io_error_at(directory))
 }
 
 /// Keeps damaged segments for inspection, under names that no recovery reads.

@@ -80,6 +80,14 @@ fn an_incident_whose_checks_prove_nothing_fails_its_test() {
 }
 
 #[test]
+fn the_example_of_the_manual_holds() {
+    let manual = include_str!("../../../docs/incidents.md");
+    let source = manual.split("````").nth(1).and_then(|block| block.strip_prefix("markdown\n")).expect("an example");
+    let incident = Arc::new(kafkarium_lessons::parse_lesson("a.md", source).expect("valid"));
+    assert_eq!(IncidentPlayer::new(&incident).expect("an incident").verify(&mut initial_timeline(&incident)), Ok(()));
+}
+
+#[test]
 fn seeds_vary_the_cause_and_its_letter() {
     for incident in incidents() {
         let varied = (0..20).map(|seed| reseed_incident(incident, seed).expect("valid").incident.expect("an incident"));

@@ -103,8 +103,8 @@ pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
     let Some(lesson) = &view.lesson else {
         return model.learn.selected_lesson().map_or_else(Vec::new, |lesson| open_lesson(model, lesson));
     };
-    if !lesson.is_away && !(lesson.conceals_cause() && chosen_answer(lesson).is_some()) && try_page_down(model, lesson)
-    {
+    let is_answering = lesson.conceals_cause() && chosen_answer(lesson).is_some();
+    if !lesson.is_away && !is_answering && try_page_down(model, lesson) {
         return Vec::new();
     }
     if lesson.state == LessonState::Finished && !lesson.is_away {

@@ -13,7 +13,7 @@ const MIN_TABLE_ROWS: u16 = 5;
 
 /// A replica's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ReplicaRowLayout {
+pub(super) struct ReplicaRowSpan {
     /// Its index in [`PartitionDetailView::replicas`].
     pub index: usize,
     /// Its first row.
@@ -32,7 +32,7 @@ pub(super) struct PartitionScreenLayout {
     /// Row of the ruler's marks.
     pub marks: Option<u16>,
     /// The visible replicas.
-    pub tracks: Vec<ReplicaRowLayout>,
+    pub tracks: Vec<ReplicaRowSpan>,
     /// Replicas that do not fit.
     pub hidden: usize,
     /// The axis, without its content.
@@ -108,9 +108,9 @@ pub(super) fn layout(
     let (height, between) = shapes.into_iter().find(fits).unwrap_or((1, 0));
     let in_view = usize::from(((available + between) / (height + between)).max(1)).min(replicas.max(1));
     let first = (selected + 1).saturating_sub(in_view).min(replicas.saturating_sub(in_view));
-    let tracks: Vec<ReplicaRowLayout> = (first..replicas.min(first + in_view))
+    let tracks: Vec<ReplicaRowSpan> = (first..replicas.min(first + in_view))
         .zip(0_u16..)
-        .map(|(index, row)| ReplicaRowLayout { index, y: top + row * (height + between), height })
+        .map(|(index, row)| ReplicaRowSpan { index, y: top + row * (height + between), height })
         .collect();
     let watermark_row = tracks.last().map_or(top, |track| track.y + track.height);
     let strip_y = watermark_row + 1 + gap;

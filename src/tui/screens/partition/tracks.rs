@@ -4,7 +4,7 @@
 //! Invariants: a column is the same offset in every row. The colour is the epoch of the first offset in a cell, and
 //! unknown epochs have none.
 
-use super::layout::{PartitionScreenLayout, ReplicaRowLayout, name_width, selected_replica_index};
+use super::layout::{PartitionScreenLayout, ReplicaRowSpan, name_width, selected_replica_index};
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
@@ -66,7 +66,7 @@ fn epoch_spans(replica: &ReplicaLogView, axis: &OffsetAxis) -> Vec<(i32, i64, i6
 }
 
 /// The offsets that compaction has removed.
-fn draw_compacted_offsets(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayout, axis: &OffsetAxis) {
+fn draw_compacted_offsets(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowSpan, axis: &OffsetAxis) {
     let end = replica.log_end.unwrap_or(0);
     for (from, to) in replica.compacted_ranges() {
         let columns = axis.columns_of(from.max(axis.from), to.min(end));
@@ -154,7 +154,7 @@ fn draw_replica_name(
     view: &ClusterView,
     detail: &PartitionDetailView,
     replica: &ReplicaLogView,
-    track: &ReplicaRowLayout,
+    track: &ReplicaRowSpan,
     is_selected: bool,
     frame: ScreenLayout,
 ) {
@@ -222,7 +222,7 @@ fn truncated_range(detail: &PartitionDetailView, replica: &ReplicaLogView) -> Op
 }
 
 /// The visible log: a colour for each leader epoch, a line and three digits for each batch. `dead`: the text for a dead broker.
-fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayout, axis: &OffsetAxis, dead: &str) {
+fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowSpan, axis: &OffsetAxis, dead: &str) {
     let theme = pen.theme;
     let rows = track.y..track.y + track.height;
     let known = epoch_spans(replica, axis);
@@ -295,7 +295,7 @@ fn draw_annotations(
     pen: &mut Pen<'_>,
     detail: &PartitionDetailView,
     replica: &ReplicaLogView,
-    track: &ReplicaRowLayout,
+    track: &ReplicaRowSpan,
     axis: &OffsetAxis,
 ) {
     let theme = pen.theme;
@@ -355,7 +355,7 @@ fn draw_divergent_tail(
     pen: &mut Pen<'_>,
     detail: &PartitionDetailView,
     replica: &ReplicaLogView,
-    track: &ReplicaRowLayout,
+    track: &ReplicaRowSpan,
     axis: &OffsetAxis,
     shown: Option<u8>,
 ) {
@@ -477,7 +477,7 @@ fn draw_log_end(
     pen: &mut Pen<'_>,
     detail: &PartitionDetailView,
     replica: &ReplicaLogView,
-    track: &ReplicaRowLayout,
+    track: &ReplicaRowSpan,
     layout: &PartitionScreenLayout,
 ) {
     let theme = pen.theme;
