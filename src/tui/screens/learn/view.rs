@@ -230,7 +230,8 @@ pub(super) fn draw_embedded_screen(
     inner: ScreenLayout,
 ) {
     let theme = pen.theme;
-    let has_begun = lesson.scene > 0 && !view.health.no_topics
+    let awaits_topic = view.health.no_topics && matches!(lesson.focus, LessonFocus::Partition(_));
+    let has_begun = lesson.scene > 0 && !awaits_topic
         || lesson.incident.is_some()
         || lesson.pages.iter().any(|page| matches!(page.part, ShownLessonPart::Command { .. }));
     if !has_begun && !lesson.is_away {
