@@ -76,7 +76,7 @@ fn stuck_group_headline(stuck: &StuckGroup) -> StatusHeadline {
             ],
             vec![
                 waiting_span(format!("{name} has committed nothing in {partition}{more} for {ago}, {behind} wait. ")),
-                plain_span("Its member is stuck, or gets no records."),
+                plain_span("Its member is slow, stuck, or gets none."),
             ],
         ],
     )
