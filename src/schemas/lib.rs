@@ -280,7 +280,7 @@ impl SchemaMismatchError {
     }
 }
 
-/// `customer.total: a string is no double`
+/// `customer.total: found a string, expected double`
 impl fmt::Display for SchemaMismatchError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, name) in self.path.iter().rev().enumerate() {

@@ -119,7 +119,8 @@ impl AvroEncoder<'_> {
     }
 
     fn encode_value(&mut self, kind: &AvroType, value: &Json) -> EncodeResult {
-        let error = || SchemaMismatchError::new(format!("{} is no {}", value.type_name(), self.avro.type_name(kind)));
+        let error =
+            || SchemaMismatchError::new(format!("found {}, expected {}", value.type_name(), self.avro.type_name(kind)));
         self.depth += 1;
         if self.depth > DEPTH_MAX {
             return Err(SchemaMismatchError::new(format!("values stand in values deeper than {DEPTH_MAX} times")));
@@ -247,7 +248,7 @@ impl AvroEncoder<'_> {
                 self.bytes.extend(logical.or_else(plain).ok_or_else(wrong)?);
                 Ok(())
             }
-            _ => Err(SchemaMismatchError::new(format!("{} is no {}", value.type_name(), named.name))),
+            _ => Err(SchemaMismatchError::new(format!("found {}, expected {}", value.type_name(), named.name))),
         }
     }
 

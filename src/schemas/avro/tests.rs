@@ -201,10 +201,13 @@ fn a_schema_error_names_the_field_path() {
            "fields":[{"name":"count","type":"int"}]}},"default":[]}"#,
     ));
     let error_of = |text: &str| order.encode(&Json::parse(text).expect("JSON")).expect_err(text).to_string();
-    assert_eq!(error_of(r#"{"id":1,"lines":[{"count":1},{"count":"x"}]}"#), "lines.1.count: a string is no int");
+    assert_eq!(
+        error_of(r#"{"id":1,"lines":[{"count":1},{"count":"x"}]}"#),
+        "lines.1.count: found a string, expected int"
+    );
     assert_eq!(error_of(r#"{"id":1,"number":2}"#), "Order has no field number");
     assert_eq!(error_of("{}"), "Order requires the field id");
-    assert_eq!(error_of(r#"{"id":1.5}"#), "id: a number is no long");
+    assert_eq!(error_of(r#"{"id":1.5}"#), "id: found a number, expected long");
     let bytes = order.encode(&Json::parse(r#"{"id":1}"#).expect("JSON")).expect("the default fills in");
     assert_eq!(bytes, [2, 0]);
     let wrong = |bytes: &[u8]| order.decode_to_json(bytes).expect_err("no order").to_string();

@@ -66,7 +66,7 @@ fn a_schema_error_names_the_field_path() {
         (r#"{"id":1,"city":"Bern","lines":[{"count":2}],"kind":"b"}"#, ""),
         (r#"{"id":1,"city":null}"#, ""),
         (r#"{"city":"Bern"}"#, "the field id is missing"),
-        (r#"{"id":"1"}"#, "id: a string is no integer"),
+        (r#"{"id":"1"}"#, "id: found a string, expected integer"),
         (r#"{"id":1,"town":"Bern"}"#, "there is no field town"),
         (r#"{"id":1,"city":"bern"}"#, "city: \"bern\" does not match ^[A-Z]"),
         (r#"{"id":1,"lines":[{"count":1},{"count":0}]}"#, "lines.1.count: 0 is too small"),

@@ -98,7 +98,7 @@ impl<'a> JsonSchemaValidator<'a> {
         let types = declared_types(schema);
         if !types.is_empty() && !types.iter().filter_map(Json::as_str).any(|name| has_type(value, name)) {
             let names: Vec<&str> = types.iter().filter_map(Json::as_str).collect();
-            return validation_error(format!("{} is no {}", value.type_name(), names.join(" or ")));
+            return validation_error(format!("found {}, expected {}", value.type_name(), names.join(" or ")));
         }
         if schema.get("const").is_some_and(|expected| !json_equals(expected, value)) {
             return validation_error(format!("it is not {}", schema.get("const").expect("there is one")));

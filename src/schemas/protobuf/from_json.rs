@@ -66,7 +66,9 @@ pub(super) fn parse_message(descriptor: &MessageDescriptor, json: &Json) -> Pars
             message.set_field(&chosen, parse_field(&chosen, json)?);
         }
         (_, Json::Object(members)) => parse_fields(&mut message, members)?,
-        (_, other) => return mismatch_error(format!("{} is no {}", other.type_name(), descriptor.full_name())),
+        (_, other) => {
+            return mismatch_error(format!("found {}, expected {}", other.type_name(), descriptor.full_name()));
+        }
     }
     Ok(message)
 }
@@ -158,7 +160,7 @@ fn decode_base64(text: &str) -> ParseResult<Bytes> {
 }
 
 fn parse_list(kind: &Kind, json: &Json) -> ParseResult<Value> {
-    let Json::List(items) = json else { return mismatch_error(format!("{} is no list", json.type_name())) };
+    let Json::List(items) = json else { return mismatch_error(format!("found {}, expected a list", json.type_name())) };
     let item = |(index, json): (usize, &Json)| {
         parse_singular_value(kind, json).map_err(|error| error.with_parent_field(&index.to_string()))
     };
@@ -172,7 +174,9 @@ fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
     if !field.is_map() {
         return parse_singular_value(&field.kind(), json);
     }
-    let Json::Object(members) = json else { return mismatch_error(format!("{} is no map", json.type_name())) };
+    let Json::Object(members) = json else {
+        return mismatch_error(format!("found {}, expected a map", json.type_name()));
+    };
     let kind = field.kind();
     let entry = kind.as_message().expect("a map's entries are messages");
     let (keys, values) = (entry.map_entry_key_field().kind(), entry.map_entry_value_field().kind());
@@ -240,5 +244,5 @@ fn parse_singular_value(kind: &Kind, json: &Json) -> ParseResult<Value> {
         (Kind::Message(inner), json) => Some(Value::Message(parse_message(inner, json)?)),
         _ => None,
     };
-    value.ok_or_else(|| SchemaMismatchError::new(format!("{} is no {kind:?}", json.type_name())))
+    value.ok_or_else(|| SchemaMismatchError::new(format!("found {}, expected {kind:?}", json.type_name())))
 }

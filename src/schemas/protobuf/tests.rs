@@ -146,9 +146,9 @@ fn every_record_decodes_to_json() {
         Ok(r#"{"city":"","share":"NaN","names":{},"id":7}"#)
     );
     for (wrong, reason) in [
-        (r#"{"id":1.5}"#, "id: a number is no uint64"),
+        (r#"{"id":1.5}"#, "id: found a number, expected uint64"),
         (r#"{"id":1,"id":2}"#, "the field id is there twice"),
-        (r#"{"price":{"units":"x"}}"#, "price.units: a string is no int64"),
+        (r#"{"price":{"units":"x"}}"#, "price.units: found a string, expected int64"),
         (r#"{"at":"soon"}"#, "at: soon is no time, as 2026-01-31T12:00:00Z"),
     ] {
         let json = Json::parse_with_duplicates(wrong).expect("JSON");
