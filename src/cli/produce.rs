@@ -4,9 +4,6 @@
 //! Invariants: with acks=all the producer is idempotent, so no record is written twice. The number of records in memory
 //! is bounded, however fast the input is. The exit code is 0 only if every record was acknowledged.
 //!
-//! The language's `produce` (`kafkarium_command::ProduceRecordsCommandArgs`) has nine options of the same names. Their help texts,
-//! conflicts and order differ, so the two share only the parsers of values.
-//!
 //! Not here: the producer (`client::producer`) and the input format (`records`).
 
 use super::connection::ConnectionArgs;
@@ -22,8 +19,8 @@ use clap::{Args, ValueEnum};
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::topic_copy;
 use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
-use kafkarium_command::values::{ByteSize, KeyValueArg, RecordRate, parse_duration, unescape};
-use kafkarium_command::{Acks, parse_acks};
+use kafkarium_command::values::{KeyValueArg, parse_duration, unescape};
+use kafkarium_command::{Acks, ProduceRecordOptions};
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::Compression;
@@ -74,9 +71,16 @@ CSV needs a header line. Cells are separated by commas, semicolons or tabs. Thes
 All other columns become fields of a JSON object, which is the value. Numbers and booleans stay as they are, empty cells become null, and the rest \
 becomes text. Spaces around a cell are ignored unless they are in quotes. Errors are reported with line and column.";
 
+/// The options that generate records instead of reading them.
+const GENERATOR_OPTIONS: [&str; 4] = ["value", "tombstone", "size", "count"];
+
 /// Arguments of `produce`.
 #[derive(Debug, Args)]
 #[command(after_long_help = LONG_HELP)]
+// Unlike a load, this command has no ledger, reads keys from its input, and may write no record.
+#[command(mut_arg("rate", |rate| rate.help("The highest rate")))]
+#[command(mut_arg("key", |key| key.help("The key of records without one; %n is the record's number")))]
+#[command(mut_arg("count", |count| count.value_parser(clap::value_parser!(u64))))]
 pub struct ProduceArgs {
     /// The topic
     topic: String,
@@ -85,7 +89,7 @@ pub struct ProduceArgs {
     #[command(flatten)]
     schemas: RegistryUrlArgs,
     /// Read records from this file, one per line; - reads standard input
-    #[arg(long, value_name = "FILE", help_heading = "Input")]
+    #[arg(long, value_name = "FILE", conflicts_with_all = GENERATOR_OPTIONS, help_heading = "Input")]
     file: Option<PathBuf>,
     /// The format of the input
     #[arg(long, value_enum, default_value_t = ProduceInputFormat::Text, help_heading = "Input")]
@@ -102,39 +106,14 @@ pub struct ProduceArgs {
     /// Treat the CSV column `value` as a field of the JSON object, like other columns
     #[arg(long, help_heading = "Input")]
     object: bool,
-    /// Generate records with this value; %n is the record's number
-    #[arg(long, value_name = "TEXT", conflicts_with_all = ["file", "size"], help_heading = "Generated records")]
-    value: Option<String>,
-    /// Generate tombstones: records with a null value, which delete their key in a compacted topic
-    #[arg(long, conflicts_with_all = ["file", "value", "size"], help_heading = "Generated records")]
-    tombstone: bool,
-    /// Generate records of this size
-    #[arg(long, value_name = "SIZE", conflicts_with = "file", help_heading = "Generated records")]
-    size: Option<ByteSize>,
-    /// Number of records to generate [default: 1, with --rate unlimited]
-    #[arg(long, value_name = "N", conflicts_with = "file", help_heading = "Generated records")]
-    count: Option<u64>,
-    /// The highest rate
-    #[arg(long, value_name = "N/s", help_heading = "Records")]
-    rate: Option<RecordRate>,
-    /// The key of records without one; %n is the record's number
-    #[arg(long, value_name = "TEXT", help_heading = "Records")]
-    key: Option<String>,
-    /// A header for every record; repeat the option for more
-    #[arg(long, value_name = "KEY=VALUE", help_heading = "Records")]
-    header: Vec<KeyValueArg>,
-    /// The partition [default: by key; without a key in turn]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..), help_heading = "Records")]
-    partition: Option<i32>,
+    #[command(flatten, next_help_heading = "Records")]
+    records: ProduceRecordOptions,
     /// Encode values, which have to be JSON, with the latest schema of this subject
     #[arg(long, value_name = "SUBJECT", help_heading = "Records")]
     schema: Option<String>,
     /// Encode keys with the latest schema of this subject
     #[arg(long, value_name = "SUBJECT", help_heading = "Records")]
     key_schema: Option<String>,
-    /// The acknowledgement to wait for: all, 1 or 0
-    #[arg(long, value_name = "ACKS", default_value = "all", value_parser = parse_acks, help_heading = "Records")]
-    acks: Acks,
     /// The compression of record batches
     #[arg(long, value_enum, value_name = "CODEC", default_value_t = CompressionArg::None, help_heading = "Records")]
     compression: CompressionArg,
@@ -263,9 +242,9 @@ impl ProduceArgs {
             topic: self.topic.clone(),
             format: self.format,
             key_separator: self.key_separator.clone(),
-            key: self.key.clone(),
-            headers: self.header.iter().map(header).collect(),
-            partition: self.partition,
+            key: self.records.key.clone(),
+            headers: self.records.header.iter().map(header).collect(),
+            partition: self.records.partition,
             null: self.null.clone(),
             separator: self.separator,
             is_object: self.object,
@@ -296,8 +275,8 @@ impl ProduceArgs {
     }
 
     fn open_input_source(&self, file: Option<File>, parser: InputRecordParser) -> Result<ProduceInputSource, CliError> {
-        if self.value.is_some() || self.tombstone || self.size.is_some() || self.count.is_some() {
-            let left = self.count.or(if self.rate.is_some() { None } else { Some(1) });
+        if self.records.value.is_some() || self.records.tombstone || self.records.size.is_some() || self.records.count.is_some() {
+            let left = self.records.count.or(if self.records.rate.is_some() { None } else { Some(1) });
             return Ok(ProduceInputSource::Generated { left, parser });
         }
         let input: Box<dyn Read + Send> = match file {
@@ -318,7 +297,7 @@ impl ProduceArgs {
     }
 
     fn generate_record(&self, number: u64, parser: &InputRecordParser) -> Result<ProducerRecord, CliError> {
-        let value = match (&self.value, self.size) {
+        let value = match (&self.records.value, self.records.size) {
             (Some(value), _) => substitute_record_number(value, number),
             (None, Some(size)) => {
                 let size = usize::try_from(size.0).unwrap_or(usize::MAX);
@@ -330,14 +309,14 @@ impl ProduceArgs {
             (None, None) => Bytes::from(format!("record {number}")),
         };
         let mut record = parser.default_record(number, wall_ms());
-        record.value = (!self.tombstone).then_some(value);
+        record.value = (!self.records.tombstone).then_some(value);
         let written = parser.encoders.encode(&mut record).and_then(|()| parser.check_size(&record));
         written.map_err(|reason| CliError::failed(format!("record {number}: {reason}")))?;
         Ok(record)
     }
 
     fn producer_options(&self) -> ProducerOptions {
-        let acks = match self.acks {
+        let acks = match self.records.acks {
             Acks::All => -1,
             Acks::Leader => 1,
             Acks::None => 0,
@@ -382,7 +361,7 @@ impl ProduceArgs {
                 next = next_record(self, &mut source, stats.sent, next_at), if has_capacity && ended.is_none() => match next {
                     Some(Ok(record)) => {
                         self.send_record(&mut driver, record, &mut stats);
-                        if let Some(rate) = self.rate {
+                        if let Some(rate) = self.records.rate {
                             next_at += rate.interval();
                         }
                         // Waiting records go into the same batches; one record per turn would fill none.
@@ -407,7 +386,7 @@ impl ProduceArgs {
                 });
             }
         }
-        if self.acks == Acks::None && leave_at.is_none() {
+        if self.records.acks == Acks::None && leave_at.is_none() {
             driver.flush_and_close().await;
         }
         let ended = stats.input_failure.take().map_or(ended.unwrap_or(Ok(())), Err);
@@ -435,7 +414,7 @@ impl ProduceArgs {
         source: &mut ProduceInputSource,
         stats: &mut ProduceCommandProgress,
     ) {
-        while self.rate.is_none() && driver.client.pending_count() < IN_FLIGHT_MAX && stats.window.has_capacity() {
+        while self.records.rate.is_none() && driver.client.pending_count() < IN_FLIGHT_MAX && stats.window.has_capacity() {
             let record = match source {
                 ProduceInputSource::Lines(lines) => match lines.try_recv() {
                     Ok(Ok(record)) => record,

@@ -4,6 +4,7 @@
 //!
 //! Not here: the format of values (`values.rs`, `broker_selector.rs`, `predicate.rs`).
 
+use crate::ProduceRecordOptions;
 use super::subcommands::{
     AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConsumeOptions, DiskFaultCommand,
     DropMessageCommand, ElectCommand, GroupCommand, GroupMembershipArgs, GroupProtocolArg, InFlightMessageCommand,
@@ -340,20 +341,9 @@ fn config_command_line(command: &ConfigCommand) -> CommandLine {
     }
 }
 
-fn produce_command_line(records: &ProduceRecordsCommandArgs) -> CommandLine {
-    let ProduceRecordsCommandArgs {
-        topic,
-        value,
-        tombstone,
-        key,
-        header,
-        escapes,
-        partition,
-        acks,
-        open_transaction,
-        transaction_timeout,
-        load,
-    } = records;
+fn produce_command_line(produce: &ProduceRecordsCommandArgs) -> CommandLine {
+    let ProduceRecordsCommandArgs { topic, records, name, escapes, open_transaction, transaction_timeout } = produce;
+    let ProduceRecordOptions { value, tombstone, size, count, rate, key, header, partition, acks } = records;
     let acks: Option<&str> = match acks {
         Acks::All => None,
         Acks::Leader => Some("1"),
@@ -367,13 +357,13 @@ fn produce_command_line(records: &ProduceRecordsCommandArgs) -> CommandLine {
         .repeated_flag::<KeyValueArg>("--header", header)
         .flag_if("--escapes", *escapes)
         .optional_flag("--partition", *partition)
-        .optional_flag("--rate", load.rate)
-        .optional_flag("--count", load.count)
-        .optional_flag("--size", load.size)
+        .optional_flag("--rate", *rate)
+        .optional_flag("--count", *count)
+        .optional_flag("--size", *size)
         .optional_flag("--acks", acks)
         .optional_flag("--open-transaction", open_transaction.as_ref())
         .optional_flag("--transaction-timeout", transaction_timeout.map(values::format_duration_arg))
-        .optional_flag("--name", load.name.as_ref())
+        .optional_flag("--name", name.as_ref())
 }
 
 pub(super) fn consume_command_line(command: &ConsumeOptions) -> CommandLine {

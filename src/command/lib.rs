@@ -57,7 +57,7 @@ pub use subcommands::{
     ApiMessageSelector, AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand,
     ConfigResourceArg, ConsumeOptions, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection, ElectCommand,
     GroupCommand, GroupMembershipArgs, GroupProtocolArg, InFlightMessageCommand, LinkFaultCommand, OnOff,
-    ProduceLoadOptions, ProduceOrStopCommand, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
+    ProduceRecordOptions, ProduceOrStopCommand, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
     ReassignOptions, RunCommandDuration, TopicCommand, TransactionCommand, parse_acks,
 };
 pub use values::PartitionArg;
@@ -495,10 +495,8 @@ impl Command {
                 let skew = values::SkewMillis { millis: 0 };
                 Some(Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers: brokers.clone(), skew })))
             }
-            Command::Produce(ProduceOrStopCommand::Records(ProduceRecordsCommandArgs { topic, load, .. }))
-                if load.rate.is_some() =>
-            {
-                let name = load.name.clone().unwrap_or_else(|| topic.clone());
+            Command::Produce(ProduceOrStopCommand::Records(produce)) if produce.records.rate.is_some() => {
+                let name = produce.workload_name().to_owned();
                 Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) }))
             }
             Command::Consume(consume) => consume.undo_command().map(Command::Consume),

@@ -559,27 +559,14 @@ pub enum ProduceOrStopCommand {
 pub struct ProduceRecordsCommandArgs {
     /// The topic
     pub topic: String,
-    /// The value; %n is the record's number [default: generated values]
-    #[arg(long, value_name = "TEXT", conflicts_with = "size")]
-    pub value: Option<String>,
-    /// Write tombstones: records with a null value, which delete their key in a compacted topic
-    #[arg(long, conflicts_with_all = ["value", "size"])]
-    pub tombstone: bool,
-    /// The key; %n is the record's number [default: no key]
-    #[arg(long, value_name = "TEXT")]
-    pub key: Option<String>,
-    /// A header; repeat the option for more
-    #[arg(long, value_name = "KEY=VALUE")]
-    pub header: Vec<KeyValueArg>,
+    #[command(flatten)]
+    pub records: ProduceRecordOptions,
+    /// The load's name, for `produce stop` [default: the topic]
+    #[arg(long, value_name = "NAME")]
+    pub name: Option<String>,
     /// Read \xNN in key, value and headers as a byte, and the header value \N as null
     #[arg(long)]
     pub escapes: bool,
-    /// The partition [default: by key; without a key in turn]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
-    pub partition: Option<i32>,
-    /// The acknowledgement to wait for: all, 1 or 0
-    #[arg(long, value_name = "ACKS", default_value = "all", value_parser = parse_acks)]
-    pub acks: Acks,
     /// Write in a transaction with this id and leave it open, as a hanging producer does
     #[arg(long, value_name = "TRANSACTIONAL-ID", conflicts_with_all = ["acks", "rate"])]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
@@ -587,9 +574,6 @@ pub struct ProduceRecordsCommandArgs {
     /// The time after which the coordinator aborts the open transaction (transaction.timeout.ms) [default: 1m]
     #[arg(long, value_name = "DURATION", requires = "open_transaction", value_parser = parse_duration)]
     pub transaction_timeout: Option<Duration>,
-    /// How much, how fast.
-    #[command(flatten)]
-    pub load: ProduceLoadOptions,
 }
 
 impl ProduceRecordsCommandArgs {
@@ -607,40 +591,60 @@ impl ProduceRecordsCommandArgs {
         };
         ProduceRecordsCommandArgs {
             topic: draft.topic.clone(),
-            value: value.as_deref().map(text),
-            tombstone: value.is_none(),
-            key: key.as_deref().map(text),
-            header: headers.iter().map(header).collect(),
+            records: ProduceRecordOptions {
+                value: value.as_deref().map(text),
+                tombstone: value.is_none(),
+                size: None,
+                count: Some(u64::from(draft.count.max(1))),
+                rate: None,
+                key: key.as_deref().map(text),
+                header: headers.iter().map(header).collect(),
+                partition: draft.partition,
+                acks: draft.acks,
+            },
+            name: None,
             escapes,
-            partition: draft.partition,
-            acks: draft.acks,
             open_transaction: None,
             transaction_timeout: None,
-            load: ProduceLoadOptions { count: Some(u64::from(draft.count.max(1))), ..ProduceLoadOptions::default() },
         }
     }
 
     /// The name of the load that these options start.
     pub fn workload_name(&self) -> &str {
-        self.load.name.as_deref().unwrap_or(&self.topic)
+        self.name.as_deref().unwrap_or(&self.topic)
     }
 }
 
-/// How many records, how large, how fast.
-#[derive(Debug, Clone, PartialEq, Eq, Args, Default)]
-pub struct ProduceLoadOptions {
-    /// Number of records [default: 1, with --rate unlimited]
+/// The options that `produce` has both in the command language and on the command line.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct ProduceRecordOptions {
+    /// Generate records with this value; %n is the record's number
+    #[arg(long, value_name = "TEXT", conflicts_with = "size")]
+    pub value: Option<String>,
+    /// Generate tombstones: records with a null value, which delete their key in a compacted topic
+    #[arg(long, conflicts_with_all = ["value", "size"])]
+    pub tombstone: bool,
+    /// Generate records of this size
+    #[arg(long, value_name = "SIZE")]
+    pub size: Option<ByteSize>,
+    /// Number of records to generate [default: 1, with --rate unlimited]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub count: Option<u64>,
     /// Keep writing at this rate, and track every acknowledged record in the ledger
     #[arg(long, value_name = "N/s")]
     pub rate: Option<RecordRate>,
-    /// The size of generated values
-    #[arg(long, value_name = "SIZE")]
-    pub size: Option<ByteSize>,
-    /// The load's name, for `produce stop` [default: the topic]
-    #[arg(long, value_name = "NAME")]
-    pub name: Option<String>,
+    /// The key; %n is the record's number [default: no key]
+    #[arg(long, value_name = "TEXT")]
+    pub key: Option<String>,
+    /// A header for every record; repeat the option for more
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub header: Vec<KeyValueArg>,
+    /// The partition [default: by key; without a key in turn]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    pub partition: Option<i32>,
+    /// The acknowledgement to wait for: all, 1 or 0
+    #[arg(long, value_name = "ACKS", default_value = "all", value_parser = parse_acks)]
+    pub acks: Acks,
 }
 
 /// Reads Kafka's `acks`: `all` (or `-1`), `1`, `0`.

@@ -203,9 +203,9 @@ fn produce_writes_or_stops() {
     else {
         panic!("no records")
     };
-    assert_eq!((produce.topic.as_str(), produce.acks), ("orders", Acks::Leader));
-    assert_eq!(produce.load.rate, Some(RecordRate { count: 50, per: RateTimeUnit::Second }));
-    assert_eq!(produce.load.rate.map(RecordRate::interval), Some(Duration::from_millis(20)));
+    assert_eq!((produce.topic.as_str(), produce.records.acks), ("orders", Acks::Leader));
+    assert_eq!(produce.records.rate, Some(RecordRate { count: 50, per: RateTimeUnit::Second }));
+    assert_eq!(produce.records.rate.map(RecordRate::interval), Some(Duration::from_millis(20)));
     let stop = |name: Option<&str>| Command::Produce(ProduceOrStopCommand::Stop { name: name.map(str::to_owned) });
     assert_eq!(parsed("produce stop"), stop(None));
     assert_eq!(parsed("produce stop shop"), stop(Some("shop")));
@@ -218,7 +218,7 @@ fn a_line_is_split_like_a_shell_does() {
     else {
         panic!("no records")
     };
-    assert_eq!((produce.value.as_deref(), produce.key.as_deref()), (Some("two words"), Some("a b")));
+    assert_eq!((produce.records.value.as_deref(), produce.records.key.as_deref()), (Some("two words"), Some("a b")));
     assert_eq!(parse_line("kill '2"), Err(CommandParseError::UnclosedQuote));
     assert_eq!(parse_line("  # nothing"), Err(CommandParseError::Empty));
 }
@@ -513,20 +513,15 @@ fn any_produce() -> impl Strategy<Value = Command> {
             let size = value.is_none().then_some(size);
             // A transaction takes neither.
             let open_transaction = (acks == Acks::All && rate.is_none()).then(|| name.clone()).flatten();
-            let load = ProduceLoadOptions { count, rate, size, name };
+            let tombstone = value.is_none() && size.is_none() && key.is_some();
             let topic = if topic == "stop" || topic == "help" { "halt".to_owned() } else { topic };
             Command::Produce(ProduceOrStopCommand::Records(ProduceRecordsCommandArgs {
                 topic,
-                tombstone: value.is_none() && load.size.is_none() && key.is_some(),
-                value,
-                key,
-                header,
-                partition,
-                acks,
+                records: ProduceRecordOptions { value, tombstone, size, count, rate, key, header, partition, acks },
+                name,
                 escapes: open_transaction.is_some(),
                 transaction_timeout: open_transaction.as_ref().map(|_| Duration::from_secs(90)),
                 open_transaction,
-                load,
             }))
         },
     )

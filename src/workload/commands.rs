@@ -81,8 +81,8 @@ pub fn format_auto_created(topic: &str) -> String {
 /// Adds to the reply of `produce` that its topic did not exist before.
 pub fn append_new_topic_note(reply: Reply, command: &ProduceOrStopCommand) -> Reply {
     match (reply, command) {
-        (Reply::Done { text, data }, ProduceOrStopCommand::Records(ProduceRecordsCommandArgs { topic, load, .. })) => {
-            let note = match load.rate {
+        (Reply::Done { text, data }, ProduceOrStopCommand::Records(ProduceRecordsCommandArgs { topic, records, .. })) => {
+            let note = match records.rate {
                 None => format_auto_created(topic),
                 Some(_) => format!(
                     "There is no topic {topic} yet: the first record creates it, if auto.create.topics.enable is on."
@@ -106,7 +106,7 @@ pub fn execute_produce(clients: &mut dyn WorkloadLauncher, command: &ProduceOrSt
             ),
         },
         ProduceOrStopCommand::Records(produce) => {
-            let Some(rate) = produce.load.rate else { return clients.produce_once(produce) };
+            let Some(rate) = produce.records.rate else { return clients.produce_once(produce) };
             let (name, topic) = (produce.workload_name(), &produce.topic);
             if !clients.start_load(produce) {
                 return Reply::failed(format!("a load {name} runs already: stop it, or choose another --name"));

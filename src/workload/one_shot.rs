@@ -33,11 +33,11 @@ const CHECK_INTERVAL_MS: u64 = 100;
 pub fn generate_record(produce: &ProduceRecordsCommandArgs, number: u64, timestamp_ms: i64) -> ProducerRecord {
     let to_bytes = |text: String| if produce.escapes { decode_byte_escapes(&text) } else { text.into_bytes() };
     let expand = |template: &str| Bytes::from(to_bytes(template.replace("%n", &number.to_string())));
-    let mut value = match &produce.value {
+    let mut value = match &produce.records.value {
         Some(value) => Some(expand(value)),
-        None => (!produce.tombstone).then(|| Bytes::from(format!("record {number}"))),
+        None => (!produce.records.tombstone).then(|| Bytes::from(format!("record {number}"))),
     };
-    if let (Some(size), Some(text)) = (produce.load.size, &value) {
+    if let (Some(size), Some(text)) = (produce.records.size, &value) {
         let mut padded = text.to_vec();
         padded.resize(usize::try_from(size.0).unwrap_or(usize::MAX), b'.');
         value = Some(padded.into());
@@ -49,10 +49,10 @@ pub fn generate_record(produce: &ProduceRecordsCommandArgs, number: u64, timesta
     };
     ProducerRecord {
         topic: produce.topic.clone(),
-        partition: produce.partition,
-        key: produce.key.as_deref().map(expand),
+        partition: produce.records.partition,
+        key: produce.records.key.as_deref().map(expand),
         value,
-        headers: produce.header.iter().map(header).collect(),
+        headers: produce.records.header.iter().map(header).collect(),
         timestamp_ms,
     }
 }
@@ -88,7 +88,7 @@ pub struct OneShotProduceSpec {
 
 impl OneShotProduceSpec {
     pub fn from_command(produce: &ProduceRecordsCommandArgs) -> OneShotProduceSpec {
-        let (acks, count) = (produce.acks, produce.load.count.unwrap_or(1));
+        let (acks, count) = (produce.records.acks, produce.records.count.unwrap_or(1));
         let transaction = produce.open_transaction.clone();
         OneShotProduceSpec { acks, count, transaction, template: Box::new(produce.clone()) }
     }

@@ -32,7 +32,7 @@ impl LoadRecordSource {
         match self {
             LoadRecordSource::Demo => demo::INTERVAL,
             LoadRecordSource::Command(produce) => {
-                produce.load.rate.map_or(Duration::from_secs(1), |rate| rate.interval())
+                produce.records.rate.map_or(Duration::from_secs(1), |rate| rate.interval())
             }
         }
     }
@@ -41,7 +41,7 @@ impl LoadRecordSource {
     pub fn acks(&self) -> Acks {
         match self {
             LoadRecordSource::Demo => Acks::All,
-            LoadRecordSource::Command(produce) => produce.acks,
+            LoadRecordSource::Command(produce) => produce.records.acks,
         }
     }
 
@@ -49,7 +49,7 @@ impl LoadRecordSource {
     pub fn record_limit(&self) -> Option<u64> {
         match self {
             LoadRecordSource::Demo => None,
-            LoadRecordSource::Command(produce) => produce.load.count,
+            LoadRecordSource::Command(produce) => produce.records.count,
         }
     }
 
@@ -65,7 +65,7 @@ impl LoadRecordSource {
     pub fn target_partitions(&self) -> Vec<i32> {
         match self {
             LoadRecordSource::Demo => Vec::new(),
-            LoadRecordSource::Command(produce) => produce.partition.into_iter().collect(),
+            LoadRecordSource::Command(produce) => produce.records.partition.into_iter().collect(),
         }
     }
 }

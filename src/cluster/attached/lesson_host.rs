@@ -372,7 +372,7 @@ impl LessonHost for AttachedLessonHost {
             return self.apply_process_actions(actions, selector).unwrap_or_else(Reply::failed);
         }
         if let Command::Produce(ProduceOrStopCommand::Records(produce)) = &command {
-            self.has_load |= produce.load.rate.is_some();
+            self.has_load |= produce.records.rate.is_some();
         }
         let topic = match &command {
             Command::Topic(
