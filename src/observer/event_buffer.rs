@@ -2,7 +2,8 @@
 //!
 //! Brokers and the host report events, and the observer derives its timeline from them. Programs read the stream with
 //! `ClusterApi::events_after`, in one of two JSON views: a live cluster returns the reported events, and every other
-//! cluster returns the timeline (`event_to_json`).
+//! cluster returns the timeline (`event_to_json`). SQL's table of events reads the timeline too. The HTTP API caches the
+//! encoded view, so that an event is encoded once for all readers, and keeps its id when a simulated cluster is rewound.
 //!
 //! Invariants: the oldest events are dropped first. Numbers start at 1 and rise by one, so a reader's position is the
 //! number of its last event, and the distance to the oldest event is what it has missed.
@@ -49,10 +50,6 @@ impl<T, const CAPACITY: usize> RecentEventBuffer<T, CAPACITY> {
     /// Drops an event before the buffer is full, for an owner that has a second limit.
     pub fn pop_oldest(&mut self) -> Option<T> {
         self.0.pop_front()
-    }
-
-    pub(crate) fn newest_mut(&mut self) -> Option<&mut T> {
-        self.0.back_mut()
     }
 }
 

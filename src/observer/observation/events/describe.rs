@@ -152,17 +152,8 @@ impl Observer {
             self.events.link_cause(event.id, cause);
             return;
         };
-        self.events.add_or_merge(NewClusterEvent {
-            event: event.id,
-            cause,
-            at_ms,
-            kind,
-            text,
-            broker,
-            partition,
-            is_ongoing,
-        });
-        self.events.log.set_last_topic_or_group(&event.kind);
+        let new = NewClusterEvent { event: event.id, cause, at_ms, kind, text, broker, partition, is_ongoing };
+        self.events.add_with_source(new, Some(&event.kind));
     }
 
     /// Clients retry many times a second, which would push other events out of the timeline: a text is shown once a minute.

@@ -7,17 +7,18 @@
 //!
 //! Not here: the meaning of the engine's events (`describe`), and explanations (`explain`).
 
-use super::event_log::ObservedEventLog;
 use crate::event_buffer::{NumberedEvent, RecentEventBuffer};
 use crate::view::{PartitionName, Timeline, TimelineEvent, TimelineEventKind};
-use kafkarium_engine::observe::CausalEventId;
+use kafkarium_engine::observe::{CausalEventId, EventKind, GroupCoordinatorEvent};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
 /// The maximum number of entries that are kept.
-pub(crate) const EVENTS_MAX: usize = 4_096;
+pub(crate) const EVENTS_MAX: usize = 10_000;
+/// The maximum number of single events that are kept for entries that combine several.
+const COMBINED_MAX: usize = 10_000;
 /// The maximum number of events whose cause is kept, with or without an entry.
 const LINKS_MAX: usize = 65_536;
 /// The maximum number of entries in a timeline.
@@ -47,6 +48,17 @@ pub(crate) struct ClusterEvent {
     pub(crate) partition: Option<PartitionName>,
     /// How many similar entries it combines.
     pub(crate) count: u32,
+    /// The events that it combines, if they are still kept. A recording has neither them nor the following fields.
+    #[serde(skip)]
+    combined: Vec<ClusterEvent>,
+    /// Its position among all single events.
+    #[serde(skip)]
+    pub(super) arrival: u64,
+    /// The topic, if it is about all partitions.
+    #[serde(skip)]
+    pub(super) topic: Option<String>,
+    #[serde(skip)]
+    pub(super) group: Option<String>,
 }
 
 /// A cluster event before it is added to the ring.
@@ -161,9 +173,9 @@ pub(crate) struct EventRing {
     pub(crate) since_ms: Option<u64>,
     /// Rises with every change.
     pub(crate) revision: u64,
-    /// The entries before they are combined. A recording does not have them.
+    /// The number of single events in all entries that combine several.
     #[serde(skip)]
-    pub(crate) log: ObservedEventLog,
+    combined_count: usize,
 }
 
 impl EventRing {
@@ -193,21 +205,20 @@ impl EventRing {
         self.ring.by_number(id)
     }
 
-    /// Adds an entry, and returns the id of the entry that it is or is combined with.
-    pub(crate) fn add_or_merge(&mut self, mut new: NewClusterEvent) -> u64 {
+    /// Adds an event of the host or the observer, and returns the id of the entry that it is or is combined with.
+    pub(crate) fn add_or_merge(&mut self, new: NewClusterEvent) -> u64 {
+        self.add_with_source(new, None)
+    }
+
+    /// The same for an event that may be made from a broker's, which names its topic or group.
+    pub(crate) fn add_with_source(&mut self, mut new: NewClusterEvent, source: Option<&EventKind>) -> u64 {
         self.revision += 1;
-        let name = new.partition.as_ref().map(|(_, name)| name.clone());
-        self.log.add(new.at_ms, new.kind, new.text.clone(), new.broker, name);
         new.cause = self.controller_decision_cause(&new);
         let partition = new.partition.as_ref().map(|(id, _)| *id);
-        let id = match self.find_merge_target(&new).and_then(|id| self.ring.by_number_mut(id)) {
-            Some(entry) => {
-                entry.count += 1;
-                entry.partition = None;
-                entry.open += u32::from(new.is_ongoing);
-                entry.id
-            }
-            None => self.push(&new),
+        let single = self.new_entry(&new, source);
+        let id = match self.find_merge_target(&new) {
+            Some(id) => self.merge_into(id, single),
+            None => self.push(single),
         };
         if new.is_ongoing {
             Arc::make_mut(&mut self.ongoing).insert(id);
@@ -219,10 +230,15 @@ impl EventRing {
         id
     }
 
-    fn push(&mut self, new: &NewClusterEvent) -> u64 {
-        self.last_id += 1;
-        let evicted = self.ring.push(ClusterEvent {
-            id: self.last_id,
+    fn new_entry(&self, new: &NewClusterEvent, source: Option<&EventKind>) -> ClusterEvent {
+        use GroupCoordinatorEvent::{Rebalancing, Stable};
+        let (topic, group) = match source {
+            Some(EventKind::TopicCreated { topic, .. } | EventKind::TopicDeleted { topic }) => (Some(topic), None),
+            Some(EventKind::Group(Rebalancing { group, .. } | Stable { group, .. })) => (None, Some(group)),
+            _ => (None, None),
+        };
+        ClusterEvent {
+            id: self.last_id + 1,
             event: new.event,
             cause: new.cause,
             at_ms: new.at_ms,
@@ -234,7 +250,40 @@ impl EventRing {
             broker: new.broker,
             partition: new.partition.as_ref().map(|(_, name)| name.clone()),
             count: 1,
-        });
+            combined: Vec::new(),
+            arrival: self.revision,
+            topic: topic.cloned(),
+            group: group.cloned(),
+        }
+    }
+
+    fn merge_into(&mut self, id: u64, single: ClusterEvent) -> u64 {
+        if self.combined_count >= COMBINED_MAX
+            && let Some(oldest) = self.ring.iter().find(|entry| !entry.combined.is_empty()).map(|entry| entry.id)
+            && let Some(oldest) = self.ring.by_number_mut(oldest)
+        {
+            self.combined_count -= std::mem::take(&mut oldest.combined).len();
+        }
+        let entry = self.ring.by_number_mut(id).expect("the entry was found in the ring");
+        if entry.count == 1 {
+            entry.combined.push(entry.clone());
+            self.combined_count += 1;
+        }
+        entry.count += 1;
+        entry.partition = None;
+        entry.topic = None;
+        entry.open += single.open;
+        if !entry.combined.is_empty() {
+            entry.combined.push(single);
+            self.combined_count += 1;
+        }
+        id
+    }
+
+    fn push(&mut self, entry: ClusterEvent) -> u64 {
+        self.last_id = entry.id;
+        let evicted = self.ring.push(entry);
+        self.combined_count -= evicted.as_ref().map_or(0, |evicted| evicted.combined.len());
         if let Some(evicted) = evicted.filter(|evicted| self.ongoing.contains(&evicted.id)) {
             Arc::make_mut(&mut self.ongoing).remove(&evicted.id);
             Arc::make_mut(&mut self.ongoing_for).retain(|_, id| *id != evicted.id);
@@ -353,6 +402,14 @@ impl EventRing {
         self.ring.iter().filter(move |entry| entry.kind == kind && entry.at_ms >= at_ms)
     }
 
+    /// Every single event. An entry whose single events are no longer kept stands for them.
+    pub(super) fn single_events(&self) -> impl Iterator<Item = &ClusterEvent> {
+        self.ring.iter().flat_map(|entry| match &entry.combined[..] {
+            [] => std::slice::from_ref(entry),
+            combined => combined,
+        })
+    }
+
     /// The number of the newest entry; 0 before the first.
     pub(crate) fn last_id(&self) -> u64 {
         self.last_id
@@ -380,6 +437,7 @@ impl EventRing {
     /// Lends the ring to the ongoing entries of another time, or takes it back.
     pub(crate) fn swap_history(&mut self, other: &mut EventRing) {
         std::mem::swap(&mut self.ring, &mut other.ring);
+        std::mem::swap(&mut self.combined_count, &mut other.combined_count);
         std::mem::swap(&mut self.links, &mut other.links);
         std::mem::swap(&mut self.order, &mut other.order);
     }
@@ -464,6 +522,21 @@ mod tests {
         events.end_for_partition(TimelineEventKind::LeaderLost, partition(49).0, 3_500);
         let lost = events.timeline(4_000, 60_000).events[1].clone();
         assert_eq!((lost.ongoing, lost.until_ms), (false, Some(3_500)));
+    }
+
+    #[test]
+    fn single_events_are_bounded_and_an_older_entry_stands_for_its_own() {
+        let mut events = EventRing::default();
+        let mut elect = |at_ms, count| {
+            for number in 0..count {
+                let elected = new(&mut events, at_ms, TimelineEventKind::LeaderElected, None, Some(number));
+                events.add_or_merge(elected);
+            }
+            events.single_events().map(ClusterEvent::text).collect::<Vec<_>>()
+        };
+        assert_eq!(elect(1_000, 2), ["LeaderElected Some(0)", "LeaderElected Some(1)"]);
+        let texts = elect(2_000, 9_999);
+        assert_eq!((&texts[0][..], texts.len()), ("2 partitions have new leaders", 1 + 9_999));
     }
 
     #[test]
