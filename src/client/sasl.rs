@@ -206,7 +206,7 @@ fn scram_client_final(
     let salted = hash.salted_password(password.reveal(), &salt, iterations);
     // `biws` is the header `n,,` of the first message.
     let without_proof = format!("c=biws,r={both}");
-    let challenge = std::str::from_utf8(challenge).map_err(|_| SaslError::UnexpectedMessage("it is no text"))?;
+    let challenge = std::str::from_utf8(challenge).map_err(|_| SaslError::UnexpectedMessage("it is not text"))?;
     let messages = format!("{first_bare},{challenge},{without_proof}");
     let client_key = hash.hmac(&salted, b"Client Key");
     let stored_key = hash.digest(client_key.as_ref());

@@ -31,7 +31,7 @@ struct ListenerSpec {
 
 fn parse_listeners(setting: &str, text: &str) -> Result<Vec<ListenerSpec>, String> {
     let read = |one: &str| {
-        let wrong = || format!("--set {setting}: `{one}` is no listener: write NAME://HOST:PORT, as SSL://:9093");
+        let wrong = || format!("--set {setting}: `{one}` is not a listener: write NAME://HOST:PORT, as SSL://:9093");
         let (name, authority) = one.split_once("://").ok_or_else(wrong)?;
         let is_anywhere = authority.starts_with(':');
         let full = if is_anywhere { format!("any{authority}") } else { authority.to_owned() };

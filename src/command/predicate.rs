@@ -658,7 +658,7 @@ fn parse_group_state(text: &str) -> Result<PredicateGroupState, String> {
 }
 
 fn parse_number<T: FromStr>(text: &str) -> Result<T, String> {
-    text.replace(['_', ','], "").parse().map_err(|_| format!("`{text}` is no number"))
+    text.replace(['_', ','], "").parse().map_err(|_| format!("`{text}` is not a number"))
 }
 
 fn unknown_subject_error(subject: &str) -> String {

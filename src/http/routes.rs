@@ -203,9 +203,9 @@ async fn get_events(State(service): SharedApiState, query: Query<UrlQueryParams>
     let [from_ms, after] = query.extract_rejecting_unknown(["from_ms", "after"])?;
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let wrong = |problem: String| HttpError(StatusCode::BAD_REQUEST, problem);
-    let from_ms = from_ms.map(|text| text.parse().map_err(|_| wrong(format!("from_ms={text} is no number"))));
+    let from_ms = from_ms.map(|text| text.parse().map_err(|_| wrong(format!("from_ms={text} is not a number"))));
     let from = match (last.or(after), from_ms.transpose()?) {
-        (Some(id), _) => service.events.parse_event_id(id).ok_or_else(|| wrong(format!("{id:?} is no event's id")))?,
+        (Some(id), _) => service.events.parse_event_id(id).ok_or_else(|| wrong(format!("{id:?} is not the id of an event")))?,
         (None, Some(at_ms)) => EventStreamStart::Moment(at_ms),
         (None, None) => EventStreamStart::Now,
     };

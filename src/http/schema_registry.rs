@@ -78,7 +78,7 @@ impl<S: Sync> FromRequest<S> for SchemaRegistryRequest {
         let Path(path_params) = request
             .extract_parts::<Path<RegistryPathParams>>()
             .await
-            .map_err(|_| error_response(400, "the path is no UTF-8 text"))?;
+            .map_err(|_| error_response(400, "the path is not UTF-8 text"))?;
         let Query(query) =
             Query::try_from_uri(request.uri()).map_err(|error| error_response(400, error.body_text()))?;
         Ok(SchemaRegistryRequest { path_params, query, json_body: read_body(request, BODY_BYTES_MAX).await })
@@ -98,7 +98,7 @@ impl SchemaRegistryRequest {
     /// The schema's number.
     fn schema_id(&self) -> HandlerResult<i32> {
         let text = &self.path_params.id;
-        text.parse().map_err(|_| registry_error(404, format!("{text} is no schema's number")))
+        text.parse().map_err(|_| registry_error(404, format!("{text} is not the id of a schema")))
     }
 
     /// The object in the body.
@@ -107,10 +107,10 @@ impl SchemaRegistryRequest {
             .json_body
             .as_ref()
             .map_err(|HttpError(status, reason)| registry_error(status.as_u16().into(), reason))?;
-        let text = std::str::from_utf8(body).map_err(|_| registry_error(400, "the request is no UTF-8 text"))?;
+        let text = std::str::from_utf8(body).map_err(|_| registry_error(400, "the request is not UTF-8 text"))?;
         let json = Json::parse(text.trim_start_matches('\u{feff}'))
-            .map_err(|parse_error| registry_error(400, format!("the request is no JSON: {parse_error}")))?;
-        if matches!(json, Json::Object(_)) { Ok(json) } else { Err(registry_error(42201, "the request is no object")) }
+            .map_err(|parse_error| registry_error(400, format!("the request is not JSON: {parse_error}")))?;
+        if matches!(json, Json::Object(_)) { Ok(json) } else { Err(registry_error(42201, "the request is not an object")) }
     }
 
     fn query_param(&self, name: &str) -> Option<&str> {
@@ -142,7 +142,7 @@ fn parse_version(text: &str) -> HandlerResult<Option<i32>> {
         "latest" | "-1" => Ok(None),
         number => match number.parse::<i32>() {
             Ok(number) if number > 0 => Ok(Some(number)),
-            _ => Err(registry_error(42202, format!("{text} is no version: write a number from 1 on, or latest"))),
+            _ => Err(registry_error(42202, format!("{text} is not a version: write a number from 1 on, or latest"))),
         },
     }
 }

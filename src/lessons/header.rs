@@ -12,10 +12,10 @@ pub(crate) fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), S
         return Ok(());
     }
     let Some((key, value)) = line.split_once(':') else {
-        return Err(format!("`{line}` is no line of a header: write `seed: 7`"));
+        return Err(format!("`{line}` is not a line of a header: write `seed: 7`"));
     };
     let value = value.trim();
-    let number = |text: &str| text.parse::<u64>().map_err(|_| format!("`{text}` is no number"));
+    let number = |text: &str| text.parse::<u64>().map_err(|_| format!("`{text}` is not a number"));
     match key.trim() {
         "title" => lesson.title = value.to_owned(),
         "teaches" => lesson.teaches = value.to_owned(),
@@ -50,7 +50,7 @@ pub(crate) fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), S
         }
         other => {
             return Err(format!(
-                "`{other}` is no field of the header: title, teaches, level, needs, racks, timing, set, seed, vary, live, secure"
+                "`{other}` is not a field of the header: title, teaches, level, needs, racks, timing, set, seed, vary, live, secure"
             ));
         }
     }

@@ -251,7 +251,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             _ => {
                 return Err((
                     range.start,
-                    format!("`{role}` is no block of an incident: setup, cause, check, solution, wrong"),
+                    format!("`{role}` is not a block of an incident: setup, cause, check, solution, wrong"),
                 ));
             }
         }
@@ -652,7 +652,7 @@ mod tests {
             error("kafkarium solution", "kafkarium wrong").ends_with("an incident needs a block `kafkarium solution`")
         );
         assert!(error("kafkarium setup", "kafkarium").ends_with("a second word in every tag, and no [!PREDICT]"));
-        assert!(error("kafkarium setup", "kafkarium start").contains("`start` is no block of an incident"));
+        assert!(error("kafkarium setup", "kafkarium start").contains("`start` is not a block of an incident"));
         assert!(error("check\n#", "check\n\n#").contains("a check begins with its requirement"));
         assert_eq!(
             parse_error("---\nvary: a from 1\n---\n```kafkarium\nkill {a}\n```\n"),
@@ -668,7 +668,7 @@ mod tests {
         assert!(parse_error("```kafkarium\nsleep 1s\n```\n").ends_with("did you mean `run`?"));
         assert_eq!(
             parse_error("---\ntitle: a\nteaches: b\ncolour: red\n---\n"),
-            "a.md:4: `colour` is no field of the header: title, teaches, level, needs, racks, timing, set, seed, vary, live, secure"
+            "a.md:4: `colour` is not a field of the header: title, teaches, level, needs, racks, timing, set, seed, vary, live, secure"
         );
         let message = parse_error(&format!("{HEADER}```kafkarium\nrun 1s\nkil 2\n```\n"));
         assert_eq!(message, "a.md:10: no such command `kil`: did you mean `kill`?");

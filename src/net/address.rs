@@ -46,7 +46,7 @@ fn is_bare_ipv6(text: &str) -> bool {
 impl FromStr for BrokerAddress {
     type Err = String;
     fn from_str(text: &str) -> Result<BrokerAddress, String> {
-        let wrong = || format!("`{text}` is no address: write HOST:PORT");
+        let wrong = || format!("`{text}` is not an address: write HOST:PORT");
         let (listener, rest) = text.split_once("://").unwrap_or(("", text));
         if ["http", "https"].iter().any(|web| web.eq_ignore_ascii_case(listener)) {
             return Err(format!("`{text}` is a web page's address: write HOST:PORT of a broker"));

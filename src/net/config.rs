@@ -125,7 +125,7 @@ impl ConnectionConfig {
     /// Why the first invalid address is invalid, or that it belongs to another listener.
     pub fn plaintext(bootstrap: &str, client_id: &str) -> Result<ConnectionConfig, String> {
         if let Some(protocol) = address::listener_protocol(bootstrap) {
-            return Err(format!("`{bootstrap}`: {protocol} is no plain text"));
+            return Err(format!("`{bootstrap}`: {protocol} is not plain text"));
         }
         Ok(ConnectionConfig::from_addresses(BrokerAddress::parse_list(bootstrap)?, client_id))
     }

@@ -124,7 +124,7 @@ impl TlsClientConfig {
         // An IPv6 address may have a zone, and a name a final dot; certificates have neither.
         let name = host.split('%').next().unwrap_or(host).trim_end_matches('.');
         let name = ServerName::try_from(name.to_owned())
-            .map_err(|_| io::Error::other(format!("{host} is no name that a certificate can have")))?;
+            .map_err(|_| io::Error::other(format!("{host} is not a name that a certificate can have")))?;
         let connector = TlsConnector::from(Arc::clone(&self.config));
         connector.connect(name, stream).await.map_err(|error| explain_handshake_error(error, host))
     }

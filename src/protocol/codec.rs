@@ -320,7 +320,7 @@ pub fn read_request_header(frame: &[u8]) -> Result<(RequestHeader, usize), Reque
         Err(_) => None,
         Ok(length) => {
             let text = rest.split_off(..length).ok_or_else(|| malformed("the client id is cut short"))?;
-            let text = std::str::from_utf8(text).map_err(|_| malformed("the client id is no UTF-8"))?;
+            let text = std::str::from_utf8(text).map_err(|_| malformed("the client id is not UTF-8"))?;
             Some(text.to_owned())
         }
     };

@@ -66,7 +66,7 @@ impl SchemaCache {
         let text = response.body_mut().read_to_string().map_err(failed)?;
         let json = Json::parse(&text);
         if response.status().is_success() {
-            return json.map_err(|_| format!("{url} answers no JSON: it is no schema registry"));
+            return json.map_err(|_| format!("{url} answers no JSON: it is not a schema registry"));
         }
         let message = json.ok().and_then(|json| json.get_str("message").map(str::to_owned)).unwrap_or_default();
         Err(format!("the schema registry refuses ({}): {message}", response.status().as_u16()))
@@ -156,7 +156,7 @@ impl SchemaSerializer {
     /// # Errors
     /// What does not fit, and why.
     pub fn serialize(&self, value: &[u8]) -> Result<Vec<u8>, String> {
-        let text = std::str::from_utf8(value).map_err(|_| "it is no UTF-8 text".to_owned())?;
+        let text = std::str::from_utf8(value).map_err(|_| "it is not UTF-8 text".to_owned())?;
         let parsed = match Json::parse_with_duplicates(text) {
             Err(reason) if text.trim_start().starts_with(['{', '[', '"']) => return Err(reason),
             parsed => parsed.ok(),

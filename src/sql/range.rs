@@ -119,7 +119,7 @@ impl TopicScanRange {
                     Ok(number) => float_comparison_range(operator, number),
                     Err(_) if column == 't' => {
                         return Err(format!(
-                            "timestamp is in milliseconds since 1970, and '{text}' is no number: \
+                            "timestamp is in milliseconds since 1970, and '{text}' is not a number: \
                              write ago('5 min') or unixepoch('2026-01-31 12:00') * 1000"
                         ));
                     }

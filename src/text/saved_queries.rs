@@ -23,7 +23,7 @@ fn folder() -> Result<PathBuf, String> {
 fn query_path(name: &str) -> Result<PathBuf, String> {
     let is_plain = |sign: char| sign.is_alphanumeric() || ['_', '-', '.'].contains(&sign);
     if name.is_empty() || name.starts_with('.') || !name.chars().all(is_plain) {
-        return Err(format!("“{name}” is no name of a query: letters, digits, dot, dash and underscore"));
+        return Err(format!("“{name}” is not a valid name for a query: letters, digits, dot, dash and underscore"));
     }
     Ok(folder()?.join(format!("{name}.{EXTENSION}")))
 }

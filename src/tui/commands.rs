@@ -133,10 +133,10 @@ fn parse_save(args: &[String], overwrite: bool) -> Result<ConsoleOnlyCommand, St
     let name = match args {
         [] => None,
         [name] => Some(name.strip_suffix(".md").unwrap_or(name).to_owned()),
-        _ => return Err("a demo's name is one word: save lost-leader".to_owned()),
+        _ => return Err("a lesson's name is one word: save lost-leader".to_owned()),
     };
     if let Some(name) = name.as_ref().filter(|name| !is_valid_lesson_name(name)) {
-        return Err(format!("“{name}” is no name of a demo: letters, digits, dot, dash and underscore"));
+        return Err(format!("“{name}” is not a valid name for a lesson: letters, digits, dot, dash and underscore"));
     }
     Ok(ConsoleOnlyCommand::Save { name, overwrite })
 }

@@ -188,7 +188,7 @@ fn a_request_goes_to_the_route_of_its_path_and_method() {
         ("POST /readyz", 405, r#"{"error":"this page has only GET,HEAD"}"#),
         ("GET /groups?group=a&group=b", 400, "the parameter `group` is there twice"),
         ("GET /events?from=1", 400, "there is no parameter `from`: this page has `from_ms`, `after`"),
-        ("GET /events?from_ms=x", 400, "from_ms=x is no number"),
+        ("GET /events?from_ms=x", 400, "from_ms=x is not a number"),
     ];
     assert_responses(&server.http(), &[], &cases);
     let cases = [("GET /nothing", 403, "cross-site"), ("PUT /status", 403, "cross-site"), ("GET /healthz", 200, "ok")];

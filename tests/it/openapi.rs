@@ -112,7 +112,7 @@ fn check_schema(all: &Value, schema: &Value, what: &str) {
     ];
     assert_keys(what, schema, &[], &keywords);
     resolve_ref(all, schema);
-    schema_types(schema).iter().for_each(|name| assert!(TYPES.contains(name), "{what}: {name} is no type"));
+    schema_types(schema).iter().for_each(|name| assert!(TYPES.contains(name), "{what}: {name} is not a type"));
     let properties = schema["properties"].as_object();
     for name in schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         assert!(properties.is_some_and(|all| all.contains_key(name)), "{what}: {name} is required and not described");

@@ -100,9 +100,9 @@ fn a_request_goes_to_the_route_of_its_path_and_method() {
     let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
     let cases = [
         ("HEAD /schemas/types", 200, "content-type: application/vnd.schemaregistry.v1+json\r\n"),
-        ("GET /schemas/ids/a%2Fb%20%C3%9F/schema", 404, "a/b ß is no schema's number"),
-        ("DELETE /subjects/a%2Fb/versions/x", 422, "x is no version"),
-        ("GET /subjects/%FF/versions/1", 400, "the path is no UTF-8 text"),
+        ("GET /schemas/ids/a%2Fb%20%C3%9F/schema", 404, "a/b ß is not the id of a schema"),
+        ("DELETE /subjects/a%2Fb/versions/x", 422, "x is not a version"),
+        ("GET /subjects/%FF/versions/1", 400, "the path is not UTF-8 text"),
         ("PUT /subjects/a/versions/1", 405, "allow: GET,HEAD,DELETE\r\n"),
         ("POST /config/a", 405, "allow: GET,HEAD,PUT,DELETE\r\n"),
         ("GET /subjects/a", 405, "this path does not support the method"),

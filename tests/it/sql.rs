@@ -229,7 +229,7 @@ fn a_query_runs_on_the_command_line() {
         "null           1                  null",
     ];
     assert_eq!(out.lines().collect::<Vec<_>>(), table);
-    assert_eq!(err, "1 value of 101 is no JSON: -> and ->> give null for it, and json_each no rows.\n");
+    assert_eq!(err, "1 value of 101 is not JSON: -> and ->> give null for it, and json_each no rows.\n");
     let each = "select count(*) from orders o, json_each(o.value) each where each.key = 'city'";
     assert_eq!(sql_command(&server, &["--output", "csv", each]).0, "count(*)\n100\n");
     let (out, _) = sql_command(
@@ -248,7 +248,7 @@ fn a_query_runs_on_the_command_line() {
     );
     assert!(sql_command(&server, &["select * from orders where timestamp > ago(5)"]).1.contains("ago('5 min')"));
     assert!(sql_command(&server, &[" "]).1.contains("no query"));
-    assert!(sql_command(&server, &["--chart", "select key, value from orders"]).1.contains("is no number"));
+    assert!(sql_command(&server, &["--chart", "select key, value from orders"]).1.contains("is not a number"));
     assert!(
         sql_command(&server, &["select * from big-orders"])
             .1

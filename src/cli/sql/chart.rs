@@ -42,7 +42,7 @@ impl RowSink for ChartPrinter<'_> {
         let wrong = |reason| Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
         let Some(value) = to_number(*last) else {
             let (name, cell) = (self.columns.last().map_or("", String::as_str), format_cell(*last));
-            return wrong(format!("a chart draws the last column, {name}, and {cell} is no number"));
+            return wrong(format!("a chart draws the last column, {name}, and {cell} is not a number"));
         };
         if self.points.len() == ROWS_MAX {
             return wrong(format!("a chart of more than {ROWS_MAX} rows: group them, or take fewer"));

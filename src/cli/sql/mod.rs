@@ -209,7 +209,7 @@ fn print_query_warnings(monitor: &SqlQueryProgressHandle) {
         let (is, them) = if not_json == 1 { ("is", "it") } else { ("are", "them") };
         let some = format_counted_noun(usize::try_from(not_json).unwrap_or(usize::MAX), "value");
         output::print_notice(&format!(
-            "{some} of {values} {is} no JSON: -> and ->> give null for {them}, and json_each no rows."
+            "{some} of {values} {is} not JSON: -> and ->> give null for {them}, and json_each no rows."
         ));
         if monitor.needs_schema_registry() {
             output::print_notice("Some values have a schema: use --schema-registry to decode them.");

@@ -162,7 +162,7 @@ fn parse_json_path(path: &str) -> Result<Vec<JsonPathStep>, String> {
             rest = &after[end..];
         } else {
             let end = rest.find(']').ok_or_else(|| format!("`{rest}` is not closed"))?;
-            let index = rest[1..end].parse().map_err(|_| format!("{} is no index", &rest[..=end]))?;
+            let index = rest[1..end].parse().map_err(|_| format!("{} is not an index", &rest[..=end]))?;
             steps.push(JsonPathStep::Index(index));
             rest = &rest[end + 1..];
             if !rest.is_empty() && !rest.starts_with(['.', '[']) {
@@ -185,7 +185,7 @@ fn parse_operand(
             parse_time(text, now_ms, utc_offset_s).map(|ms| FilterOperand::Number(ms.into()))
         }
         (RecordFilterField::Partition | RecordFilterField::Offset, _) => {
-            let number = text.replace(',', "").parse::<i64>().map_err(|_| format!("`{text}` is no number"))?;
+            let number = text.replace(',', "").parse::<i64>().map_err(|_| format!("`{text}` is not a number"))?;
             Ok(FilterOperand::Number(number.into()))
         }
         (_, FilterToken::Quoted(text)) => Ok(FilterOperand::Text(text.clone())),
@@ -201,7 +201,7 @@ fn parse_operand(
 /// # Errors
 /// If the text is no time.
 pub fn parse_time(text: &str, now_ms: i64, utc_offset_s: i32) -> Result<i64, String> {
-    let error = || format!("`{text}` is no time: write -10m, 12:04:31");
+    let error = || format!("`{text}` is not a time: write -10m, 12:04:31");
     let ago = text.strip_prefix('-').or_else(|| text.strip_prefix('−'));
     if let Some(ago) = ago {
         let ago = parse_duration(ago).map_err(|_| error())?;

@@ -196,7 +196,7 @@ impl JwtValidator {
     /// If it is invalid.
     pub fn from_jwks(key_set: &str, expected: ExpectedJwtClaims) -> Result<JwtValidator, String> {
         let set: JwkSet =
-            serde_json::from_str(key_set).map_err(|error| format!("this is no JSON Web Key Set: {error}"))?;
+            serde_json::from_str(key_set).map_err(|error| format!("this is not a JSON Web Key Set: {error}"))?;
         Ok(JwtValidator { keys: set.keys.iter().filter_map(JwtVerificationKey::from_jwk).collect(), expected })
     }
 

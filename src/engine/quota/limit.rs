@@ -106,7 +106,7 @@ impl fmt::Display for QuotaLimit {
 
 /// A text that is not a valid limit: limits are numbers above 0.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no number above 0")]
+#[error("{0:?} is not a number above 0")]
 pub struct ParseQuotaLimitError(String);
 
 impl FromStr for QuotaLimit {

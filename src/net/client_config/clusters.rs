@@ -108,7 +108,7 @@ impl ClustersFile {
             };
             return Err(format!("no cluster is named {name}: {known}"));
         };
-        let table = item.as_table_like().ok_or_else(|| format!("{location}: it is no table"))?;
+        let table = item.as_table_like().ok_or_else(|| format!("{location}: it is not a table"))?;
         let mut pairs = Vec::new();
         flatten_table(table, "", &mut pairs).map_err(|reason| format!("{location}: {reason}"))?;
         let folder = self.path.parent().map(Path::to_owned).unwrap_or_default();
@@ -156,7 +156,7 @@ impl ClustersFile {
     pub fn add(&mut self, name: &str, pairs: &[(String, String)], is_read_only: Option<bool>) -> Result<(), String> {
         let is_name = |sign: char| sign.is_alphanumeric() || matches!(sign, '-' | '_' | '.');
         if name.is_empty() || !name.chars().all(is_name) {
-            return Err(format!("`{name}` is no name: letters, digits, `-`, `_` and `.` make one"));
+            return Err(format!("`{name}` is not a valid name: letters, digits, `-`, `_` and `.` make one"));
         }
         if self.document.contains_key(name) {
             return Err(format!("there is a cluster {name} already, in {}", self.path.display()));

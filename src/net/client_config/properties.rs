@@ -57,7 +57,7 @@ pub fn parse(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
 
 fn invalid_line_error(line: usize) -> String {
     // The line itself may contain a password.
-    format!("line {line} is no setting: KEY=VALUE is one")
+    format!("line {line} is not a setting: KEY=VALUE is one")
 }
 
 /// Reads lines without escapes.
@@ -194,8 +194,8 @@ mod tests {
 
     #[test]
     fn an_invalid_line_is_reported_by_its_number_alone() {
-        assert_eq!(parse("a=b\n\nhunter2"), Err("line 3 is no setting: KEY=VALUE is one".to_owned()));
-        assert_eq!(parse("sasl.password=x\nhunter2"), Err("line 2 is no setting: KEY=VALUE is one".to_owned()));
+        assert_eq!(parse("a=b\n\nhunter2"), Err("line 3 is not a setting: KEY=VALUE is one".to_owned()));
+        assert_eq!(parse("sasl.password=x\nhunter2"), Err("line 2 is not a setting: KEY=VALUE is one".to_owned()));
         assert_eq!(parse("a=\\u12"), Err("line 1: \\u wants four hexadecimal digits".to_owned()));
         assert!(!format!("{:?}", parse("a=hunter2")).contains("hunter2"));
     }

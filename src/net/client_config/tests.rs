@@ -108,7 +108,7 @@ fn an_unsupported_security_setting_is_an_error_with_its_line() {
         ),
         ("security.protocol=SSL\nssl.enabled.protocols=TLSv1.1", "TLSv1.1 is not spoken here"),
         ("bootstrap.servers=SSL://a:1\nsecurity.protocol=SASL_SSL", "says something else"),
-        ("hunter2", "line 1 is no setting"),
+        ("hunter2", "line 1 is not a setting"),
     ] {
         let refused = folder.connection_config(text).expect_err(text);
         assert!(refused.contains(reason), "{refused}");

@@ -40,7 +40,7 @@ fn describe_malformed(state: &PartitionState, needed: impl Fn() -> usize) -> Opt
         return Some(format!("broker {member} is in both"));
     }
     if let Some(member) = members().find(|member| !state.replicas.contains(member)) {
-        return Some(format!("broker {member} is no replica"));
+        return Some(format!("broker {member} is not a replica"));
     }
     (!state.elr.is_empty() && state.isr.len() >= needed())
         .then(|| format!("an ELR beside an ISR that is as large as it must be ({})", needed()))

@@ -73,18 +73,18 @@ impl<'a> AvroDecoder<'a> {
 
     fn read_int(&mut self) -> Result<i64, SchemaMismatchError> {
         let value = self.read_long()?;
-        i32::try_from(value).map_or_else(|_| Err(SchemaMismatchError::new(format!("{value} is no int"))), |_| Ok(value))
+        i32::try_from(value).map_or_else(|_| Err(SchemaMismatchError::new(format!("{value} is not an int"))), |_| Ok(value))
     }
 
     fn read_bytes(&mut self) -> Result<&'a [u8], SchemaMismatchError> {
         let length = self.read_long()?;
-        let length = usize::try_from(length).map_err(|_| SchemaMismatchError::new(format!("{length} is no length")))?;
+        let length = usize::try_from(length).map_err(|_| SchemaMismatchError::new(format!("{length} is not a length")))?;
         self.read_exact(length)
     }
 
     fn read_string(&mut self) -> Result<&'a str, SchemaMismatchError> {
         std::str::from_utf8(self.read_bytes()?)
-            .map_err(|_| SchemaMismatchError::new("a string is no UTF-8 text".to_owned()))
+            .map_err(|_| SchemaMismatchError::new("a string is not UTF-8 text".to_owned()))
     }
 
     fn write_json_float(&mut self, value: f64, shown: String) {
@@ -105,7 +105,7 @@ impl<'a> AvroDecoder<'a> {
             AvroType::Boolean => match self.read_exact(1)?[0] {
                 0 => self.text.push_str("false"),
                 1 => self.text.push_str("true"),
-                other => return Err(SchemaMismatchError::new(format!("{other} is no truth value"))),
+                other => return Err(SchemaMismatchError::new(format!("{other} is not a boolean"))),
             },
             AvroType::Int => self.decode_integer(|reader| reader.read_int())?,
             AvroType::Long => self.decode_integer(|reader| reader.read_long())?,
@@ -151,7 +151,7 @@ impl<'a> AvroDecoder<'a> {
             }
             if count < 0 {
                 self.read_long()?;
-                count = count.checked_neg().ok_or_else(|| SchemaMismatchError::new(format!("{count} is no count")))?;
+                count = count.checked_neg().ok_or_else(|| SchemaMismatchError::new(format!("{count} is not a count")))?;
             }
             for _ in 0..count {
                 if index > 0 {

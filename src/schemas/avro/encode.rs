@@ -240,7 +240,7 @@ impl AvroEncoder<'_> {
                 let plain = || latin1_bytes(text).filter(|bytes| bytes.len() == *size);
                 let wrong = || {
                     SchemaMismatchError::new(format!(
-                        "{text} is no {}: it has {size} bytes, as {}",
+                        "{text} is not a valid {}: it has {size} bytes, as {}",
                         named.name,
                         logical_type.expected_format()
                     ))
@@ -272,7 +272,7 @@ impl AvroEncoder<'_> {
             (AvroLogicalType::Decimal { scale }, Json::Text(text)) => match parse_decimal(text, scale) {
                 Some(bytes) => self.write_bytes(&bytes),
                 None => {
-                    let reason = format!("{text} is no decimal with up to {scale} digits behind the point");
+                    let reason = format!("{text} is not a decimal with up to {scale} digits behind the point");
                     return Err(SchemaMismatchError::new(reason));
                 }
             },
@@ -285,7 +285,7 @@ impl AvroEncoder<'_> {
                 }
             },
             (_, Json::Text(text)) => {
-                let wrong = || SchemaMismatchError::new(format!("{text} is no {}", logical.expected_format()));
+                let wrong = || SchemaMismatchError::new(format!("{text} is not a {}", logical.expected_format()));
                 let value = logical.parse(text).ok_or_else(wrong)?;
                 self.write_long(value);
             }

@@ -197,7 +197,7 @@ impl AvroSchemaParser {
                 Some(nested) => Ok(AvroLogicalType::wrap_if_declared(self.parse_type(nested, namespace)?, json)),
                 None => Err(format!("No type: {json}")),
             },
-            other => Err(format!("{} is no type: {other}", other.type_name())),
+            other => Err(format!("{} is not a type: {other}", other.type_name())),
         }
     }
 

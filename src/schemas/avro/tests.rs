@@ -130,7 +130,7 @@ fn an_invalid_schema_is_rejected_with_a_reason() {
     let error_of = |text: &str| AvroSchema::parse(&Json::parse(text).expect("JSON"), &[]).expect_err(text);
     for (text, expected) in [
         ("\"text\"", "Undefined name"),
-        ("7", "is no type"),
+        ("7", "is not a type"),
         (r#"{"type":"record","name":"a"}"#, "has no fields"),
         (r#"{"type":"record","name":"a-b","fields":[]}"#, "Illegal character"),
         (r#"{"type":"record","fields":[]}"#, "No name"),

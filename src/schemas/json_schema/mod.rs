@@ -54,12 +54,12 @@ impl JsonSchema {
         match json {
             Json::Bool(_) => return Ok(()),
             Json::Object(_) => {}
-            other => return Err(format!("{} is no schema: {other}", other.type_name())),
+            other => return Err(format!("{} is not a schema: {other}", other.type_name())),
         }
         if let Some(unknown) =
             declared_types(json).iter().find(|name| name.as_str().is_none_or(|name| !TYPES.contains(&name)))
         {
-            return Err(format!("{unknown} is no type"));
+            return Err(format!("{unknown} is not a type"));
         }
         if let Some(reference) = json.get_str("$ref")
             && self.resolve_reference(reference, 0).is_none()
@@ -136,8 +136,8 @@ impl JsonSchema {
     /// What is invalid, and why.
     pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
         let text =
-            std::str::from_utf8(bytes).map_err(|_| SchemaMismatchError::new("it is no UTF-8 text".to_owned()))?;
-        let json = Json::parse(text).map_err(|reason| SchemaMismatchError::new(format!("it is no JSON: {reason}")))?;
+            std::str::from_utf8(bytes).map_err(|_| SchemaMismatchError::new("it is not UTF-8 text".to_owned()))?;
+        let json = Json::parse(text).map_err(|reason| SchemaMismatchError::new(format!("it is not JSON: {reason}")))?;
         self.validate(&json)?;
         Ok(text.to_owned())
     }

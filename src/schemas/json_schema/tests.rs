@@ -86,7 +86,7 @@ fn self_referencing_schemas_terminate() {
         .incompatibilities(&endless, SchemaCompatibilityOptions { reader: "one", writer: "other", is_lenient: false });
     let error_of = |text: &str| JsonSchema::parse(&Json::parse(text).expect("JSON"), Vec::new()).expect_err(text);
     assert!(error_of(r##"{"$ref":"#/definitions/none"}"##).contains("cannot be resolved"));
-    assert!(error_of(r#"{"type":"text"}"#).contains("is no type") && error_of("7").contains("is no schema"));
+    assert!(error_of(r#"{"type":"text"}"#).contains("is not a type") && error_of("7").contains("is not a schema"));
 }
 
 #[test]

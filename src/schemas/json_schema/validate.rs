@@ -272,7 +272,7 @@ fn validate_number(schema: &Json, value: &Decimal) -> ValidationResult {
         (true, ..) => validation_error(format!("{value} is too small")),
         (_, true, _) => validation_error(format!("{value} is too large")),
         (.., Some(step)) if value.is_multiple_of(step) == Some(false) => {
-            validation_error(format!("{value} is no multiple of {step}"))
+            validation_error(format!("{value} is not a multiple of {step}"))
         }
         _ => Ok(()),
     }

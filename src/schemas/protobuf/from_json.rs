@@ -32,13 +32,13 @@ pub(super) fn parse_message(descriptor: &MessageDescriptor, json: &Json) -> Pars
         ("Timestamp", Json::Text(text)) => {
             let time = text.parse::<Timestamp>().ok().filter(is_valid_timestamp);
             let time =
-                time.ok_or_else(|| SchemaMismatchError::new(format!("{text} is no time, as 2026-01-31T12:00:00Z")))?;
+                time.ok_or_else(|| SchemaMismatchError::new(format!("{text} is not a time, as 2026-01-31T12:00:00Z")))?;
             message.transcode_from(&time).expect("both are times");
         }
         ("Duration", Json::Text(text)) => {
             let duration = text.parse::<Duration>().ok().filter(is_valid_duration);
             let duration =
-                duration.ok_or_else(|| SchemaMismatchError::new(format!("{text} is no duration, as 1.5s")))?;
+                duration.ok_or_else(|| SchemaMismatchError::new(format!("{text} is not a duration, as 1.5s")))?;
             message.transcode_from(&duration).expect("both are durations");
         }
         ("FieldMask", Json::Text(text)) => {

@@ -190,7 +190,7 @@ impl ProtobufSchema {
         let name = message.full_name().to_owned();
         let message = DynamicMessage::decode(message, bytes);
         let message = message
-            .map_err(|error| SchemaMismatchError::new(format!("it is no {name}: {}", format_error_chain(&error))))?;
+            .map_err(|error| SchemaMismatchError::new(format!("it is not a valid {name}: {}", format_error_chain(&error))))?;
         Ok(to_json::to_json(&message, bytes.len()))
     }
 

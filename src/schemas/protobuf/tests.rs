@@ -149,7 +149,7 @@ fn every_record_decodes_to_json() {
         (r#"{"id":1.5}"#, "id: found a number, expected uint64"),
         (r#"{"id":1,"id":2}"#, "the field id is there twice"),
         (r#"{"price":{"units":"x"}}"#, "price.units: found a string, expected int64"),
-        (r#"{"at":"soon"}"#, "at: soon is no time, as 2026-01-31T12:00:00Z"),
+        (r#"{"at":"soon"}"#, "at: soon is not a time, as 2026-01-31T12:00:00Z"),
     ] {
         let json = Json::parse_with_duplicates(wrong).expect("JSON");
         assert_eq!(event.encode(&json).expect_err(wrong).to_string(), reason);

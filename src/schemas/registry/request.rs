@@ -49,7 +49,7 @@ impl RegisterSchemaRequest {
                 .ok()
                 .filter(|given| *given > 0)
                 .map(Some)
-                .ok_or_else(|| registry_error(42201, format!("`{name}` is no positive number"))),
+                .ok_or_else(|| registry_error(42201, format!("`{name}` is not a positive number"))),
         };
         Ok(RegisterSchemaRequest {
             source: RawSchema::from_partial_json(body)?,

@@ -240,7 +240,7 @@ impl RegistryState {
     ) -> Result<ParsedSchema, RegistryError> {
         let others = self.resolve_references(schema)?;
         ParsedSchema::parse(schema, &others, normalize)
-            .map_err(|reason| registry_error(42201, format!("this is no {} schema: {reason}", schema.kind.name())))
+            .map_err(|reason| registry_error(42201, format!("this is not a valid {} schema: {reason}", schema.kind.name())))
     }
 
     fn resolve_references(&self, schema: &RawSchema) -> Result<ResolvedReferences, RegistryError> {
@@ -363,7 +363,7 @@ impl RegistryState {
             return Ok(PlannedRegistryWrite { records: Vec::new(), response: (version, known.clone()) });
         }
         if let Some(error) = schema.registration_error().filter(|_| id.is_none()) {
-            return Err(registry_error(42201, format!("this is no {} schema: {error}", source.kind.name())));
+            return Err(registry_error(42201, format!("this is not a valid {} schema: {error}", source.kind.name())));
         }
         if mode != RegistryMode::Import {
             let conflicts = self.find_incompatibilities(subject, &schema, None)?;
@@ -530,7 +530,7 @@ impl RegistryState {
     ) -> Result<PlannedRegistryWrite<RegistryMode>, RegistryError> {
         let names = RegistryMode::ALL.map(|(_, name)| name).join(", ");
         let mode = RegistryMode::from_name(name)
-            .ok_or_else(|| registry_error(42204, format!("{name} is no mode: {names}")))?;
+            .ok_or_else(|| registry_error(42204, format!("{name} is not a mode: {names}")))?;
         let has_subjects = match subject {
             "" => self.subjects_with_prefix("", SoftDeleteFilter::Exclude).next().is_some(),
             subject => self.versions(subject, SoftDeleteFilter::Exclude).is_ok(),

@@ -147,7 +147,7 @@ fn a_session_is_saved_as_a_lesson_that_passes_its_check() {
     assert_eq!((status.code(), &err[..]), (Some(0), ""), "{out}");
     for part in [
         "Failed: nothing was broken yet",
-        "Failed: a demo's name is one word",
+        "Failed: a lesson's name is one word",
         "Wrote done.md; kafkarium play done.md --check passes.",
         "Failed: done.md exists: save done --force overwrites it",
     ] {

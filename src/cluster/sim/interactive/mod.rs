@@ -582,7 +582,7 @@ impl ConsoleBackend for InteractiveSim {
     fn submit_read_only(&mut self, line: &str) {
         let reply = match parse_line(line) {
             Ok(command) if command.is_query() => self.execute_query(command),
-            Ok(command) => Reply::failed(format!("`{command}` is no question")),
+            Ok(command) => Reply::failed(format!("`{command}` is not a query")),
             Err(error) => Reply::failed(error.to_string()),
         };
         self.query_reply = Some((line.to_owned(), reply));

@@ -158,10 +158,10 @@ impl FaultPlanFile {
 fn parse_and_set_option(options: &mut SimOptions, name: &str, value: &str) -> Result<(), String> {
     let number = |range: RangeInclusive<u64>| {
         let number = value.parse().ok().filter(|number| range.contains(number));
-        number.ok_or_else(|| format!("`{value}` is no number of {name} from {} to {}", range.start(), range.end()))
+        number.ok_or_else(|| format!("`{value}` is not a number of {name} from {} to {}", range.start(), range.end()))
     };
     match (name, value) {
-        ("seed", _) => options.seed = value.parse().map_err(|_| format!("`{value}` is no seed"))?,
+        ("seed", _) => options.seed = value.parse().map_err(|_| format!("`{value}` is not a seed"))?,
         ("brokers", _) => options.brokers = i32::try_from(number(BROKER_COUNTS)?).ok(),
         ("seconds", _) => options.seconds = Some(number(FAULT_SECONDS)?),
         ("transfers", "") => options.has_transfers = true,
@@ -178,7 +178,7 @@ fn parse_and_set_option(options: &mut SimOptions, name: &str, value: &str) -> Re
 
 /// A fault, its time, and its text.
 fn parse_fault_line(moment: &str, line: &str) -> Result<(Instant, String, SimFault), String> {
-    let at = parse_time(moment).ok_or_else(|| format!("`{moment}` is no moment: 1.250000"))?;
+    let at = parse_time(moment).ok_or_else(|| format!("`{moment}` is not a time: write 1.250000"))?;
     if let Some(fault) = corruption::parse_line(line) {
         return Ok((at, line.to_owned(), fault));
     }
@@ -378,7 +378,7 @@ mod tests {
         assert_eq!(wrong("1.000000 kill 4"), "there is no broker 4");
         assert_eq!(wrong("1.000000 kill 1,2"), "line 3: `kill 1,2` cannot be planned; `kill 1,2,3` can");
         assert!(wrong("1.000000 link heal 1 2").starts_with("line 3: `link heal 1 2` cannot be planned; "));
-        assert_eq!(wrong("brokers 2"), "line 3: `2` is no number of brokers from 3 to 9");
+        assert_eq!(wrong("brokers 2"), "line 3: `2` is not a number of brokers from 3 to 9");
         assert_eq!(wrong("mutant none"), "line 3: there is no mutant `none`");
     }
 }

@@ -214,7 +214,7 @@ impl PartitionLog {
         for batch in batches.iter().filter(|batch| batch.header.has_producer_id()) {
             if EndTxnMarker::is_marker_batch(&batch.header) {
                 let marker = EndTxnMarker::from_batch(batch)
-                    .ok_or_else(|| AppendError::new(ErrorCode::InvalidRecord, "the control record is no marker"))?;
+                    .ok_or_else(|| AppendError::new(ErrorCode::InvalidRecord, "the control record is not a marker"))?;
                 self.producers.check_marker(&batch.header, marker)?;
             }
             self.producers.check_batch(&batch.header, from_client)?;

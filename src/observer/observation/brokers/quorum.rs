@@ -186,7 +186,7 @@ fn election_epoch(epoch: i32, is_pre_vote: bool) -> i32 {
 fn describe_vote_rejection(rejection: VoteRejection, candidate: BrokerId, voter: BrokerId) -> String {
     match rejection {
         VoteRejection::OtherDirectory => "its disk is another one now".to_owned(),
-        VoteRejection::NotAVoter => format!("{candidate} is no voter"),
+        VoteRejection::NotAVoter => format!("{candidate} is not a voter"),
         VoteRejection::Recovering => "its disk has lost something".to_owned(),
         VoteRejection::StaleEpoch { epoch } => format!("it is in epoch {epoch} already"),
         VoteRejection::LogBehind { theirs, ours } if theirs.0 == ours.0 => {

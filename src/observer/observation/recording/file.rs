@@ -54,7 +54,7 @@ struct RecordingHeader {
 #[derive(Debug, thiserror::Error)]
 pub enum RecordingFileError {
     /// It is another kind of file.
-    #[error("it is no recording of kafkarium: `ctl keep FILE` and `GET /recording` make one")]
+    #[error("it is not a recording of kafkarium: `ctl keep FILE` and `GET /recording` make one")]
     NotARecording,
     /// Its format is newer than this program.
     #[error("it was written by a newer kafkarium: it has format {0}, and this one reads up to {newest}", newest = VERSION)]

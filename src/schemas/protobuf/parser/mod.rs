@@ -179,7 +179,7 @@ impl<'a> ProtoParser<'a> {
         let at = self.next;
         String::from_utf8(self.parse_bytes()?).or_else(|_| {
             self.next = at;
-            self.error("this string is no UTF-8 text")
+            self.error("this string is not UTF-8 text")
         })
     }
 

@@ -160,7 +160,7 @@ fn a_syntax_error_has_line_and_column() {
             "syntax = \"proto3\"; message A { map<double, int32> a = 1; }",
             "line 1, column 36: a map's keys are whole numbers, truth values or strings",
         ),
-        ("option a = 1z;", "line 1, column 12: this is no number"),
+        ("option a = 1z;", "line 1, column 12: this is not a number"),
     ] {
         assert_eq!(parse("a.proto", source).expect_err(source), expected, "{source}");
     }

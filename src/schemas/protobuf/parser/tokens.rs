@@ -60,7 +60,7 @@ pub(super) fn tokenize(source: &str) -> Result<Vec<(ProtoToken<'_>, usize)>, Str
             let length = rest.find(|ch: char| !ch.is_ascii_alphanumeric() && ch != '_').unwrap_or(rest.len());
             (ProtoToken::Ident(&rest[..length]), length)
         } else if is_number {
-            lex_number(rest).ok_or_else(|| syntax_error(source, at, "this is no number"))?
+            lex_number(rest).ok_or_else(|| syntax_error(source, at, "this is not a number"))?
         } else if matches!(first, '"' | '\'') {
             let (text, length) =
                 lex_string(rest, first).map_err(|(offset, reason)| syntax_error(source, at + offset, reason))?;

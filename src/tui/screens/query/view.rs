@@ -163,7 +163,7 @@ fn query_status_text(pen: &Pen<'_>, query: &SqlScreen) -> Vec<StyledText<'static
             theme.fg(ColorRole::Dim),
         ));
         if result.not_json > 0 {
-            let text = format!("{} values are no JSON   ", format_count(result.not_json));
+            let text = format!("{} values are not JSON   ", format_count(result.not_json));
             pieces.push(styled(text, theme.fg(ColorRole::Lag)));
         }
     }

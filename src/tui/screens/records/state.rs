@@ -359,7 +359,7 @@ fn apply_time_input(text: &str, request: &mut TopicTailRequest, view: &ClusterVi
     if let (Some(virtual_time), true) = (text.strip_prefix('T'), view.host.world.is_some()) {
         let joined: String = virtual_time.split_whitespace().collect();
         let since = parse_duration(&joined).ok().and_then(|since| i64::try_from(since.as_millis()).ok());
-        let since = since.ok_or_else(|| format!("`{text}` is no time: write T 4.2s"))?;
+        let since = since.ok_or_else(|| format!("`{text}` is not a time: write T 4.2s"))?;
         let began = view.wall_ms.saturating_sub_unsigned(view.at_ms);
         request.from = TailStart::Time(began.saturating_add(since));
         return Ok(text.to_owned());
