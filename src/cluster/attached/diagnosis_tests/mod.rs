@@ -16,7 +16,8 @@ struct DiagnosisCase {
     fault: String,
     /// Everything that is at fault.
     culprits: Vec<FaultSuspect>,
-    /// The cause, and a text that headline and `w` need; `None` for a fault that may have no symptom.
+    /// The cause, and a text that headline and `w` need. `None` for a fault that may have no symptom: if it has one, any
+    /// certain diagnosis has to name it.
     expected: Option<(DiagnosisCause, String)>,
 }
 
@@ -52,6 +53,7 @@ impl DiagnosisCase {
     fn run(&self, simulation: &mut ObservedSimulation, seconds: u64, each_second: &[&str]) -> Option<String> {
         simulation.execute(&self.fault);
         let (mut named, mut attached_last) = (None, String::from("-"));
+        let mut has_symptom = false;
         for sample in 0..seconds * 1_000 / SAMPLE_MS {
             if sample % 4 == 0 && !each_second.is_empty() {
                 simulation.execute(each_second[usize::try_from(sample / 4).expect("small") % each_second.len()]);
@@ -75,7 +77,9 @@ impl DiagnosisCase {
                 let is_certain = own.diagnoses.iter().any(|one| one.cause == *cause && one.is_certain);
                 is_certain && has_text(&own.headline) && has_text(&own.explanation)
             };
-            if self.expected.as_ref().is_some_and(names) {
+            has_symptom |= !own.diagnoses.is_empty() || !["HEALTHY", "RECOVERED"].contains(&&*own.chip);
+            let is_named = || own.diagnoses.iter().any(|one| one.is_certain && own.headline.contains(&one.summary));
+            if self.expected.as_ref().map_or_else(is_named, names) {
                 named = Some(own.headline);
             }
             if let Some(one) = attached.diagnoses.last() {
@@ -83,7 +87,7 @@ impl DiagnosisCase {
             }
         }
         println!("{}\n  hosted: {}\n  attached: {attached_last}", self.fault, named.as_deref().unwrap_or("-"));
-        let is_missed = self.expected.is_some() && named.is_none();
+        let is_missed = named.is_none() && (self.expected.is_some() || has_symptom && !self.culprits.is_empty());
         is_missed.then(|| format!("{}: the cause is never named: {:#?}", self.fault, simulation.answers()[0]))
     }
 }
@@ -121,7 +125,7 @@ fn broker_faults(broker: BrokerId, peer: BrokerId, third: BrokerId) -> Vec<Diagn
         case(format!("powerloss {broker}"), &process, BrokerDown, &name),
         case(format!("suspend {broker}"), &process, BrokerDown, &name),
         possible(format!("restart {broker}"), &process),
-        possible(format!("wipe {broker}"), &disk),
+        case(format!("wipe {broker}"), &disk, BrokerDown, &name),
         case(format!("disk slow {broker} 500ms"), &disk, SlowDisk, format!("{name}'s disk takes")),
         case(format!("disk slow {broker} 2s"), &disk, SlowDisk, format!("{name}'s disk takes")),
         case(format!("disk full {broker}"), &disk, DiskFailed, format!("{name} has ended: its disk failed")),
