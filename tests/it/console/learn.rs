@@ -288,8 +288,7 @@ fn no_line_of_a_lesson_goes_by_unseen_on_a_small_terminal() {
             let scene = &mut scenes[lesson.scene];
             scene.written = text_rows(&lesson);
             scene.visible.extend(screenshot::to_text(&reader.buffer()).lines().map(|line| line.trim().to_owned()));
-            let is_read =
-                scene.written.last().is_none_or(|last| scene.visible.iter().any(|line| line.contains(last.as_str())));
+            let is_read = scene.written.iter().all(|row| scene.visible.iter().any(|line| line.contains(row.as_str())));
             if lesson.state == LessonState::Finished && is_read {
                 break;
             }

@@ -128,6 +128,22 @@ fn what_a_page_names_is_in_its_picture_on_a_small_terminal() {
 }
 
 #[test]
+fn the_picture_of_a_group_has_every_member_on_a_small_terminal() {
+    let mut reader = LessonConsole::new("one-to-four-consumers", ThemeName::Dark, 80, 24);
+    let mut most_members = 0;
+    while reader.state() != LessonState::Finished {
+        reader.press(KeyCode::Enter);
+        reader.wait_for_step();
+        let (picture, view) = (picture(&mut reader), reader.model.view.clone());
+        let members = view.groups.iter().flat_map(|groups| &groups.detail).flat_map(|group| &group.members);
+        let clients: Vec<&str> = members.map(|member| &*member.client).collect();
+        assert!(clients.iter().all(|client| picture.contains(client)), "{clients:?}\n{picture}");
+        most_members = most_members.max(clients.len());
+    }
+    assert_eq!(most_members, 4);
+}
+
+#[test]
 fn the_first_lesson_shows_the_record_the_death_and_the_new_leader() {
     for is_presenting in [false, true] {
         let mut reader = LessonConsole::new("what-kafka-is-for", ThemeName::Dark, 80, 24);

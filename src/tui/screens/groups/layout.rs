@@ -95,6 +95,10 @@ impl GroupsLayout {
     ) -> GroupsLayout {
         let rows =
             (narrow_list_height(frame) + 1).min(u16::try_from(groups.total).unwrap_or(u16::MAX).saturating_add(1));
+        let all_lags = u16::try_from(group.partitions.len()).unwrap_or(u16::MAX).saturating_add(1);
+        // In a lesson, a list of one group gives its rows to the group. The rule and the state take two.
+        let is_crowded = shows_members_first(group) || all_lags.saturating_add(rows + 2) > frame.body.height;
+        let rows = if frame.is_lesson_view && groups.total == 1 && is_crowded { 0 } else { rows };
         let list = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), height: rows, ..frame.body };
         let state_rows = if frame.height == HeightBreakpoint::Short { 1 } else { 2 };
         // The rule with the group's name is between them.
@@ -106,7 +110,14 @@ impl GroupsLayout {
             return GroupsLayout { list, state, members: nothing, lags: nothing, rebalances: nothing, member: below };
         }
         let head = AssignmentGridLayout::new(group, below).header_height();
-        let members = u16::try_from(group.members.len()).unwrap_or(u16::MAX).saturating_add(head).min(below.height / 2);
+        let all_members = u16::try_from(group.members.len()).unwrap_or(u16::MAX).saturating_add(head);
+        // Two halves of a lesson's few rows show nothing. The lags name every member that has a partition.
+        let members = match frame.is_lesson_view && all_members.saturating_add(all_lags) > below.height {
+            true if shows_members_first(group) => all_members.min(below.height),
+            true => 0,
+            false if frame.is_lesson_view => all_members,
+            false => all_members.min(below.height / 2),
+        };
         let members_area = Rect { height: members, ..below };
         GroupsLayout {
             list,
@@ -126,6 +137,11 @@ impl GroupsLayout {
         let (x, y) = (area.x + 2, area.y + 1);
         Rect { x, y, width: area.width.saturating_sub(4), height: area.height - 2 }
     }
+}
+
+/// Whether a member has no partition, and so is missing in the table of lags.
+fn shows_members_first(group: &GroupDetail) -> bool {
+    group.members.iter().any(|member| member.owns.is_empty())
 }
 
 /// The columns of the members' matrix.

@@ -112,7 +112,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         }
         draw_panels(pen, model, view, detail, areas);
     } else {
-        draw_list(pen, model, groups, areas.list);
+        if areas.list.height > 0 {
+            draw_list(pen, model, groups, areas.list);
+        }
         draw_narrow_detail(pen, model, view, detail, areas);
     }
 }
@@ -160,7 +162,9 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsScreen
 
 fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsScreenData, area: Rect) {
     let theme = pen.theme;
-    let state_at = area.x + area.width.saturating_sub(17).max(10);
+    // An old lag has its age.
+    let has_ages = area.width > LIST_CELLS && groups.rows.iter().any(|row| row.stale_lag.is_some());
+    let state_at = area.x + area.width.saturating_sub(if has_ages { 29 } else { 17 }).max(10);
     let available = usize::from(area.height.saturating_sub(1));
     let heading = match groups.total {
         total @ 2.. if available < 2 => format!("GROUP {} of {total}", groups.selected_index + 1),
@@ -226,7 +230,11 @@ fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rec
     let style =
         theme.bold(if row.lag.is_some_and(|lag| lag >= LAG_WARNING) { ColorRole::Lag } else { ColorRole::Text });
     let from = pen.draw_text_right(state_at, end, y, &lag_text, style);
-    pen.draw_text(state_at, y, from.saturating_sub(state_at + 1), word, theme.fg(role));
+    let cells = from.saturating_sub(state_at + 1);
+    // The glyph shows the state too.
+    if row.stale_lag.is_none() || width(word) <= cells {
+        pen.draw_text(state_at, y, cells, word, theme.fg(role));
+    }
 }
 
 /// The detail with borders: state, members, lag, rebalances, or the selected member.

@@ -103,7 +103,10 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     draw_votes(pen, view, quorum, &layout, is_bordered(frame));
     let shape =
         metadata_logs::MetadataLogChartLayout { rows: layout.lane_rows, gap: layout.lane_gap, lanes: layout.lanes };
-    metadata_logs::draw_metadata_logs(pen, quorum, layout.log, shape, frame);
+    // A heading needs a row below it.
+    if layout.log.height > 1 {
+        metadata_logs::draw_metadata_logs(pen, quorum, layout.log, shape, frame);
+    }
     lists::draw_quorum_lists(pen, model, view, quorum, layout.bottom, is_bordered(frame));
 }
 
