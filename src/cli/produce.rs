@@ -15,7 +15,7 @@ use super::schemas::RegistryUrlArgs;
 use super::send_window::ProduceInFlightLimit;
 use super::{csv_input, input, new_runtime};
 use bytes::Bytes;
-use clap::{Args, ValueEnum};
+use clap::{Arg, Args, ValueEnum};
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::topic_copy;
 use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
@@ -74,13 +74,20 @@ becomes text. Spaces around a cell are ignored unless they are in quotes. Errors
 /// The options that generate records instead of reading them.
 const GENERATOR_OPTIONS: [&str; 4] = ["value", "tombstone", "size", "count"];
 
+/// Unlike a load, this command has no ledger, reads keys from its input, and may write no record.
+fn adapt_shared_option(option: Arg) -> Arg {
+    match option.get_id().as_str() {
+        "rate" => option.help("The highest rate"),
+        "key" => option.help("The key of records without one; %n is the record's number"),
+        "count" => option.value_parser(clap::value_parser!(u64)),
+        _ => option,
+    }
+}
+
 /// Arguments of `produce`.
 #[derive(Debug, Args)]
 #[command(after_long_help = LONG_HELP)]
-// Unlike a load, this command has no ledger, reads keys from its input, and may write no record.
-#[command(mut_arg("rate", |rate| rate.help("The highest rate")))]
-#[command(mut_arg("key", |key| key.help("The key of records without one; %n is the record's number")))]
-#[command(mut_arg("count", |count| count.value_parser(clap::value_parser!(u64))))]
+#[command(mut_args = adapt_shared_option)]
 pub struct ProduceArgs {
     /// The topic
     topic: String,
@@ -275,7 +282,11 @@ impl ProduceArgs {
     }
 
     fn open_input_source(&self, file: Option<File>, parser: InputRecordParser) -> Result<ProduceInputSource, CliError> {
-        if self.records.value.is_some() || self.records.tombstone || self.records.size.is_some() || self.records.count.is_some() {
+        if self.records.value.is_some()
+            || self.records.tombstone
+            || self.records.size.is_some()
+            || self.records.count.is_some()
+        {
             let left = self.records.count.or(if self.records.rate.is_some() { None } else { Some(1) });
             return Ok(ProduceInputSource::Generated { left, parser });
         }
@@ -414,7 +425,10 @@ impl ProduceArgs {
         source: &mut ProduceInputSource,
         stats: &mut ProduceCommandProgress,
     ) {
-        while self.records.rate.is_none() && driver.client.pending_count() < IN_FLIGHT_MAX && stats.window.has_capacity() {
+        while self.records.rate.is_none()
+            && driver.client.pending_count() < IN_FLIGHT_MAX
+            && stats.window.has_capacity()
+        {
             let record = match source {
                 ProduceInputSource::Lines(lines) => match lines.try_recv() {
                     Ok(Ok(record)) => record,
@@ -522,7 +536,7 @@ async fn next_record(
     number: u64,
     due: tokio::time::Instant,
 ) -> Option<Result<ProducerRecord, CliError>> {
-    if produce.rate.is_some() {
+    if produce.records.rate.is_some() {
         tokio::time::sleep_until(due).await;
     }
     match source {
