@@ -9,7 +9,7 @@ use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::{HttpArgs, RegistryServerArgs};
-use super::input::InputTextFile;
+use super::input::read_text_file;
 use super::{attach, incident, output};
 use clap::Args;
 use kafkarium_cluster::attached::{AttachedLessonHost, ExternalBrokerControlScript, unplayable_reason};
@@ -17,12 +17,10 @@ use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster, LiveLesson, LiveLessonHost};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
 use kafkarium_cluster::player::{
-    self, IncidentPlayer, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, initial_timeline,
+    self, IncidentPlayer, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, RunLinkReplay, initial_timeline,
 };
 use kafkarium_cluster::sim::backend::SimConsoleBackend;
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
-use kafkarium_command::Command;
+use kafkarium_cluster::sim::interactive::RunLink;
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_lessons::{LESSON_ALIASES, lessons_and_incidents, next_lesson, parse_builtin};
 use kafkarium_observer::lesson_model::{Lesson, ShownLessonPart};
@@ -250,9 +248,7 @@ impl PlayLessonArgs {
             return run::run_console(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from);
         }
         // After the lesson its reader can use the cluster.
-        let mut home = InteractiveSim::new(SimRun::interactive(lesson.seed, 3), lesson.seed);
-        home.execute(Command::Demo);
-        let home = SimConsoleBackend::open(home)?;
+        let home = SimConsoleBackend::open(RunLinkReplay::new(RunLink::demo(lesson.seed)).finish())?;
         let api = home.api();
         let mut lesson_backend = LessonBackend::new(home);
         let _http = listener
@@ -350,7 +346,7 @@ pub fn find_lesson(name: &str) -> Result<Lesson, CliError> {
     if let Some(lesson) = parse_builtin(name).filter(|_| !is_file) {
         return Ok(lesson);
     }
-    let page = InputTextFile::read(Path::new(name)).map_err(|failure| match failure.status {
+    let page = read_text_file(Path::new(name)).map_err(|failure| match failure.status {
         ExitStatus::NoInput if !is_file => {
             let hint =
                 kafkarium_lessons::nearest_lesson_name(name).map(|nearest| format!("did you mean `{nearest}`? "));
@@ -389,8 +385,8 @@ fn update_lesson_outputs(lesson: Lesson) -> CliResult {
         return output::print_text(&format!("{file}: nothing to change"));
     }
     // As it was saved: an editor that wrote Windows line ends finds them again.
-    let saved = InputTextFile::read(Path::new(&file))
-        .map_or_else(|_| after.clone().into_bytes(), |page| page.encode_text(&after));
+    let saved =
+        read_text_file(Path::new(&file)).map_or_else(|_| after.clone().into_bytes(), |page| page.encode_text(&after));
     fs::write(&file, saved).map_err(|error| CliError::new(ExitStatus::Io, format!("{file}: {error}")))?;
     output::print_text(&format!("{file}: answers written"))
 }

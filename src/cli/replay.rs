@@ -13,11 +13,11 @@ use super::serve::bind_control_socket;
 use super::signals::register_shutdown_flag;
 use super::world::{SimWorldArgs, read_fault_plan};
 use clap::{Args, ValueEnum};
-use kafkarium_cluster::player::LessonBackend;
+use kafkarium_cluster::player::{LessonBackend, RunLinkReplay};
 use kafkarium_cluster::sim::backend::SimConsoleBackend;
-use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::interactive::{InteractiveSim, RunLink, SimOrigin};
 use kafkarium_cluster::sim::run::{SimOptions, SimRun};
-use kafkarium_tui::terminal::run;
+use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::{Path, PathBuf};
 
@@ -33,12 +33,28 @@ enum SimReplayStart {
     Violation,
 }
 
+/// The argument that names a run.
+#[derive(Debug, Clone)]
+enum SeedOrLink {
+    Seed(u64),
+    /// Not parsed yet: clap would repeat all of it in an error.
+    Link(String),
+}
+
+fn parse_seed_or_link(text: &str) -> Result<SeedOrLink, &'static str> {
+    match text.parse() {
+        Ok(seed) => Ok(SeedOrLink::Seed(seed)),
+        Err(_) if text.contains('=') => Ok(SeedOrLink::Link(text.to_owned())),
+        Err(_) => Err("write a number, or a whole link with its part after #"),
+    }
+}
+
 /// Open a simulated run in the console, paused.
 #[derive(Debug, Clone, Args)]
 pub struct SimReplayArgs {
-    /// The seed of the run, as `sim` prints it
-    #[arg(value_name = "SEED", required_unless_present = "plan", conflicts_with = "plan")]
-    seed: Option<u64>,
+    /// The seed of the run, as `sim` prints it; or a link from `url` or the browser, in quotes
+    #[arg(value_name = "SEED", required_unless_present = "plan", conflicts_with = "plan", value_parser = parse_seed_or_link)]
+    run: Option<SeedOrLink>,
     /// Run the fault plan in this file instead of random faults
     #[arg(long, value_name = "FILE", conflicts_with = "brokers")]
     plan: Option<PathBuf>,
@@ -57,17 +73,19 @@ pub struct SimReplayArgs {
 impl SimReplayArgs {
     /// Shows the run until the user quits.
     pub fn run(&self) -> CliResult {
-        let (options, plan, which) = match &self.plan {
-            Some(path) => {
+        let (options, plan, which) = match (&self.run, &self.plan) {
+            (Some(SeedOrLink::Link(link)), _) => return self.open_link(link),
+            (Some(SeedOrLink::Seed(seed)), _) => (SimOptions::for_seed(*seed), None, seed.to_string()),
+            (None, path) => {
+                let path = path.as_ref().expect("clap requires a seed or a plan");
                 let file = read_fault_plan(path)?;
                 (file.options, Some(file.plan), format!("--plan {}", path.display()))
             }
-            None => {
-                let seed = self.seed.expect("clap requires a seed or a plan");
-                (SimOptions::for_seed(seed), None, seed.to_string())
-            }
         };
         let mut sim = InteractiveSim::new_paused(SimRun::new(self.world.apply_to(options), plan), options.seed);
+        if self.plan.is_none() && self.world.to_flags().is_empty() {
+            sim = sim.with_origin(SimOrigin::RandomFaults { seed: options.seed });
+        }
         if self.at == SimReplayStart::Violation && !sim.seek_and_report_violation() {
             return Err(CliError::failed(format!("every rule holds in the run of seed {}", options.seed)));
         }
@@ -78,6 +96,33 @@ impl SimReplayArgs {
             None,
             &format!("kafkarium replay {which}{}", self.world.to_flags()),
         )
+    }
+
+    fn open_link(&self, text: &str) -> CliResult {
+        if !self.world.to_flags().is_empty() || self.at != SimReplayStart::Start {
+            return Err(CliError::usage("a link names its cluster and its moment: it takes no options for them"));
+        }
+        let link: RunLink = text.parse().map_err(CliError::usage)?;
+        let (warning, is_lesson) = (link.version_warning(), link.origin.is_lesson());
+        let repro_command = format!("kafkarium replay '{link}'");
+        let mut sim = RunLinkReplay::new(link).finish();
+        if let Some(warning) = warning {
+            output::print_notice(&format!("kafkarium: {warning}"));
+            if !self.console.is_line_mode() {
+                sim.reject_command("replay", &warning);
+            }
+        }
+        if !is_lesson || self.console.is_line_mode() {
+            return run_sim_console(sim, &self.console, self.socket.as_deref(), None, &repro_command);
+        }
+        let home = SimConsoleBackend::open(RunLinkReplay::new(RunLink::demo(random_seed())).finish())?;
+        let api = home.api();
+        let mut backend = LessonBackend::new(home);
+        let api = backend.install_forwarding_api(api);
+        let _control = self.socket.as_deref().map(|path| bind_control_socket(path, api)).transpose()?;
+        backend.open_lesson_sim(sim)?;
+        let console = ConsoleOptions { starts_in_lesson: true, ..self.console.options() };
+        run::run_console(backend, console).map(|_| ()).map_err(CliError::from)
     }
 }
 

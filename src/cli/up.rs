@@ -11,8 +11,8 @@ use clap::Args;
 use kafkarium_cluster::live::LiveBackend;
 use kafkarium_cluster::options::ClusterOptions;
 use kafkarium_cluster::player::LessonBackend;
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
+use kafkarium_cluster::player::RunLinkReplay;
+use kafkarium_cluster::sim::interactive::{RunLink, SimOrigin};
 use kafkarium_command::{Command, Reply};
 use kafkarium_tui::screens::error_pages::{PortInUseChoice, PortInUseErrorPage};
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
@@ -144,9 +144,9 @@ impl UpArgs {
     fn run_simulated(&self) -> CliResult {
         let seed = self.seed.unwrap_or_else(replay::random_seed);
         let racks = self.host.racks.clone().unwrap_or_default();
-        let run =
-            SimRun::interactive_in_racks(seed, i32::from(self.host.brokers), &racks, self.host.log_dirs.unwrap_or(1));
-        let mut sim = InteractiveSim::new(run, seed);
+        let origin =
+            SimOrigin::Cluster { seed, brokers: self.host.brokers, racks, log_dirs: self.host.log_dirs.unwrap_or(1) };
+        let mut sim = RunLinkReplay::new(RunLink::new(origin)).finish();
         let mut first = vec![Command::Speed { speed: self.host.speed }];
         first.extend((!self.empty).then_some(Command::Demo));
         for command in first {

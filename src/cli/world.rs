@@ -4,7 +4,7 @@
 //! Not here: the seed and the fault plan, which each command defines itself.
 
 use super::exit::{CliError, ExitStatus};
-use super::input::InputTextFile;
+use super::input::read_text_file;
 use super::mutant_search;
 use clap::Args;
 use kafkarium_cluster::sim::run::plan_file::FaultPlanFile;
@@ -73,7 +73,7 @@ impl SimWorldArgs {
 /// # Errors
 /// If there is no such file, or it is none.
 pub fn read_fault_plan(path: &Path) -> Result<FaultPlanFile, CliError> {
-    let page = InputTextFile::read(path)?;
+    let page = read_text_file(path)?;
     FaultPlanFile::parse(&page.text).map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
 }
 

@@ -16,8 +16,8 @@ use std::thread::Builder;
 use std::time::Duration;
 
 /// Commands that only a simulated cluster can execute. A console of brokers on sockets does not offer them.
-pub(super) const SIM_ONLY_COMMANDS: [&str; 7] =
-    ["step", "rewind", "branch", "message deliver", "message drop", "message delay", "break"];
+pub(super) const SIM_ONLY_COMMANDS: [&str; 8] =
+    ["step", "rewind", "branch", "url", "message deliver", "message drop", "message delay", "break"];
 
 /// A channel for replies from any thread.
 #[derive(Debug)]

@@ -4,7 +4,6 @@
 //!
 //! Not here: the format of values (`values.rs`, `broker_selector.rs`, `predicate.rs`).
 
-use crate::ProduceRecordOptions;
 use super::subcommands::{
     AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConsumeOptions, DiskFaultCommand,
     DropMessageCommand, ElectCommand, GroupCommand, GroupMembershipArgs, GroupProtocolArg, InFlightMessageCommand,
@@ -14,6 +13,7 @@ use super::subcommands::{
 use super::values::{KeyValueArg, LinkSelector, format_duration_arg};
 use super::{ClientLibrary, Command, ConsoleCommand, PartitionArg, values};
 use crate::Acks;
+use crate::ProduceRecordOptions;
 use clap::ValueEnum;
 use std::fmt;
 use std::time::Duration;
@@ -132,6 +132,7 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Step { count, back, message } => step_command_line(*count, *back, message.as_deref()),
         Command::Rewind { by, to, violation, end } => rewind_command_line(*by, *to, *violation, *end),
         Command::Branch => CommandLine::new("branch"),
+        Command::Url { page } => CommandLine::new("url").arg(page),
         Command::Speed { speed } => CommandLine::new("speed").with_words(speed),
         Command::Link(command) => link_command_line(command),
         Command::Drop(DropMessageCommand::Next { traffic, broker, count }) => {

@@ -286,6 +286,12 @@ const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["rewind", "step"],
     ),
     define_help(
+        "url",
+        "The link has the seed and the commands so far, or a lesson and its page, or an incident and its seed. The console also copies it.",
+        &["url", "url https://example.org/kafkarium.html"],
+        &["rewind", "save"],
+    ),
+    define_help(
         "speed",
         "The brokers' timers slow down. Timeouts that clients request and timestamps of records do not.",
         &["speed 0.1", "speed 1"],

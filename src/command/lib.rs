@@ -57,7 +57,7 @@ pub use subcommands::{
     ApiMessageSelector, AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand,
     ConfigResourceArg, ConsumeOptions, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection, ElectCommand,
     GroupCommand, GroupMembershipArgs, GroupProtocolArg, InFlightMessageCommand, LinkFaultCommand, OnOff,
-    ProduceRecordOptions, ProduceOrStopCommand, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
+    ProduceOrStopCommand, ProduceRecordOptions, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
     ReassignOptions, RunCommandDuration, TopicCommand, TransactionCommand, parse_acks,
 };
 pub use values::PartitionArg;
@@ -69,6 +69,9 @@ use values::{ApiNameArg, MutantArg, SpeedFactor};
 
 /// The topics of the demo workload, with their numbers of partitions.
 pub const DEMO_TOPICS: [(&str, i32); 3] = [("clicks", 4), ("orders", 6), ("payments", 4)];
+
+/// The file with the console for a browser.
+pub const WEB_PAGE: &str = "kafkarium.html";
 
 /// One command. The comment of each variant is its summary in every help text.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
@@ -162,6 +165,12 @@ pub enum Command {
     },
     /// Discard what happened after this point in time in a simulated cluster
     Branch,
+    /// Print a link to this moment of a simulated cluster, for a browser and for `kafkarium replay`
+    Url {
+        /// The address at which you host the page
+        #[arg(value_name = "PAGE", default_value = WEB_PAGE)]
+        page: String,
+    },
     /// Change the speed of the cluster's clock
     Speed {
         /// 1 is real time, 0.1 ten times slower
@@ -378,12 +387,21 @@ impl Command {
         }
     }
 
+    /// Whether the command is for the viewer of a simulated cluster, and not for the cluster: it controls time, or names a moment.
+    pub fn is_for_sim_viewer(&self) -> bool {
+        use Command::{Branch, Break, Pause, Rewind, Run, Speed, Step, Url};
+        matches!(
+            self,
+            Pause | Run { .. } | Speed { .. } | Step { .. } | Rewind { .. } | Branch | Break { .. } | Url { .. }
+        )
+    }
+
     /// Whether the command changes neither the cluster nor a file.
     pub fn is_read_only(&self) -> bool {
         match self {
             Command::Console(console) => console.is_read_only(),
             Command::Consume(ConsumeCommand::Records(consume)) => consume.membership.group.is_none(),
-            Command::Wait { .. } => true,
+            Command::Wait { .. } | Command::Url { .. } => true,
             other => other.is_query(),
         }
     }

@@ -22,7 +22,10 @@ pub const SECTIONS: &[ManualSection] = &[
     ManualSection { title: "Network", commands: &["link", "drop", "message"] },
     ManualSection { title: "Disks and clocks", commands: &["disk", "clock"] },
     ManualSection { title: "All faults", commands: &["chaos", "heal", "undo"] },
-    ManualSection { title: "Time", commands: &["pause", "run", "speed", "step", "rewind", "branch", "break", "plant"] },
+    ManualSection {
+        title: "Time",
+        commands: &["pause", "run", "speed", "step", "rewind", "branch", "url", "break", "plant"],
+    },
     ManualSection { title: "Topics and settings", commands: &["topic", "config"] },
     ManualSection { title: "Leaders and replicas", commands: &["spread", "drain", "reassign", "elect", "quorum"] },
     ManualSection { title: "Groups and transactions", commands: &["group", "transaction"] },

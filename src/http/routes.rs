@@ -205,7 +205,9 @@ async fn get_events(State(service): SharedApiState, query: Query<UrlQueryParams>
     let wrong = |problem: String| HttpError(StatusCode::BAD_REQUEST, problem);
     let from_ms = from_ms.map(|text| text.parse().map_err(|_| wrong(format!("from_ms={text} is not a number"))));
     let from = match (last.or(after), from_ms.transpose()?) {
-        (Some(id), _) => service.events.parse_event_id(id).ok_or_else(|| wrong(format!("{id:?} is not the id of an event")))?,
+        (Some(id), _) => {
+            service.events.parse_event_id(id).ok_or_else(|| wrong(format!("{id:?} is not the id of an event")))?
+        }
         (None, Some(at_ms)) => EventStreamStart::Moment(at_ms),
         (None, None) => EventStreamStart::Now,
     };

@@ -110,7 +110,11 @@ impl SchemaRegistryRequest {
         let text = std::str::from_utf8(body).map_err(|_| registry_error(400, "the request is not UTF-8 text"))?;
         let json = Json::parse(text.trim_start_matches('\u{feff}'))
             .map_err(|parse_error| registry_error(400, format!("the request is not JSON: {parse_error}")))?;
-        if matches!(json, Json::Object(_)) { Ok(json) } else { Err(registry_error(42201, "the request is not an object")) }
+        if matches!(json, Json::Object(_)) {
+            Ok(json)
+        } else {
+            Err(registry_error(42201, "the request is not an object"))
+        }
     }
 
     fn query_param(&self, name: &str) -> Option<&str> {

@@ -84,6 +84,14 @@ pub fn parse_builtin(name: &str) -> Option<Lesson> {
     Some(crate::parse_lesson(&file, source).unwrap_or_else(|error| panic!("{error}")))
 }
 
+/// Whether a lesson or incident is shipped, and not a user's file of the same name.
+pub fn is_builtin(lesson: &Lesson) -> bool {
+    BUILTIN_LESSONS
+        .iter()
+        .chain(BUILTIN_INCIDENTS)
+        .any(|(name, source)| *name == lesson.name && *source == lesson.source)
+}
+
 /// All shipped lessons, in the order in which they teach.
 pub fn lessons() -> &'static [Arc<Lesson>] {
     static LESSONS: LazyLock<Vec<Arc<Lesson>>> =

@@ -19,8 +19,8 @@ mod summary;
 mod variables;
 
 pub use builtin::{
-    BUILTIN_LESSONS, LESSON_ALIASES, incidents, lesson, lessons, lessons_and_incidents, nearest_lesson_name,
-    next_lesson, parse_builtin,
+    BUILTIN_LESSONS, LESSON_ALIASES, incidents, is_builtin, lesson, lessons, lessons_and_incidents,
+    nearest_lesson_name, next_lesson, parse_builtin,
 };
 pub use from_history::{OUTPUT_PLACEHOLDER, lesson_duration, lesson_from_history};
 pub use glossary::{GLOSSARY, GlossaryTerm};

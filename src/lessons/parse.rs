@@ -198,6 +198,9 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.starts_with(COMMAND_BLOCK_TAG) => {
                     self.parse_incident_block(tag[COMMAND_BLOCK_TAG.len()..].trim(), &range)?;
                 }
+                Event::Start(Tag::HtmlBlock) if !self.source[range.clone()].trim_start().starts_with("<!--") => {
+                    self.parse_html_as_text(&range);
+                }
                 Event::Start(Tag::HtmlBlock) => {
                     let block = self.parse_hidden_block(&range)?;
                     self.push_scene_element(LessonSceneElement::HiddenCommands(block));
@@ -352,7 +355,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                     spans.push(claim.unwrap_or_else(|| LessonTextSpan::Code(text.to_string())));
                     continue;
                 }
-                Event::Text(text) => text.to_string(),
+                // HTML is text, as in `<topic>`.
+                Event::Text(text) | Event::InlineHtml(text) => text.to_string(),
                 Event::SoftBreak => " ".to_owned(),
                 // Of a link only the text remains.
                 Event::Start(Tag::Link { .. }) | Event::End(TagEnd::Link) => continue,
@@ -379,6 +383,14 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             }
         }
         self.parse_commands(outer.start..end)
+    }
+
+    /// A paragraph that begins with an HTML tag is plain text.
+    fn parse_html_as_text(&mut self, outer: &Range<usize>) {
+        self.events.find(|(event, _)| matches!(event, Event::End(TagEnd::HtmlBlock)));
+        let text = self.source[outer.clone()].split_whitespace().collect::<Vec<_>>().join(" ");
+        let (line, spans) = (self.line_number_at(outer.start), vec![LessonTextSpan::Plain(text)]);
+        self.push_scene_element(LessonSceneElement::Text(Paragraph { line, is_item: false, spans }));
     }
 
     /// Parses hidden commands.
@@ -534,7 +546,7 @@ fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
         "run" if !rest.is_empty() && !rest.starts_with("until") => {
             parse_duration(rest).map(LessonScriptAction::Advance)
         }
-        "run" | "pause" | "step" | "rewind" | "branch" if !rest.starts_with("until") => {
+        "run" | "pause" | "step" | "rewind" | "branch" | "url" if !rest.starts_with("until") => {
             Err(format!("`{verb}` is for the reader of a lesson: write `run 2s`"))
         }
         "pace" => SpeedFactor::from_str(rest)

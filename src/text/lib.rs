@@ -14,8 +14,10 @@ mod encoding;
 pub mod escape;
 mod json;
 pub mod saved_queries;
+mod text_file;
 
 pub use csv::ByteRecord;
 pub use csv_rows::{CsvRowReader, MixedCsvSeparatorPolicy, column_name};
 pub use encoding::{BomDecodingReader, UnicodeEncoding, decode_utf8};
 pub use json::{OrderedJsonFields, decode_hex};
+pub use text_file::TextFile;

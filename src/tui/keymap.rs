@@ -153,6 +153,27 @@ pub(crate) const DELETE_TOPIC: KeyBinding = key_binding("D", "delete the topic",
     .with_commands(&["topic delete"])
     .live_only();
 
+/// The keys whose names in the tables are not their characters.
+const NAMED_KEYS: [(KeyCode, &str); 11] = [
+    (KeyCode::Tab, "Tab"),
+    (KeyCode::Enter, "↵"),
+    (KeyCode::Esc, "Esc"),
+    (KeyCode::Up, "↑"),
+    (KeyCode::Down, "↓"),
+    (KeyCode::Left, "←"),
+    (KeyCode::Right, "→"),
+    (KeyCode::Home, "Home"),
+    (KeyCode::End, "End"),
+    (KeyCode::PageUp, "PgUp"),
+    (KeyCode::PageDown, "PgDn"),
+];
+
+/// The key without modifiers that has this name in the tables; `None` if the name is not that of one key.
+pub fn key_for_name(name: &str) -> Option<KeyCode> {
+    let named = NAMED_KEYS.into_iter().chain([(KeyCode::Char(' '), "Space")]).find(|(_, known)| *known == name);
+    named.map(|(code, _)| code).or_else(|| name.parse().ok().map(KeyCode::Char))
+}
+
 /// The name of a key press in the tables; `None`: no table has it.
 pub(crate) fn key_name(event: &KeyEvent) -> Option<String> {
     let has = |modifier| event.modifiers.contains(modifier);
@@ -170,22 +191,7 @@ pub(crate) fn key_name(event: &KeyEvent) -> Option<String> {
         KeyCode::F(number) => format!("F{number}"),
         KeyCode::BackTab => "⇧Tab".to_owned(),
         KeyCode::Tab if has(KeyModifiers::SHIFT) => "⇧Tab".to_owned(),
-        code => {
-            let names = [
-                (KeyCode::Tab, "Tab"),
-                (KeyCode::Enter, "↵"),
-                (KeyCode::Esc, "Esc"),
-                (KeyCode::Up, "↑"),
-                (KeyCode::Down, "↓"),
-                (KeyCode::Left, "←"),
-                (KeyCode::Right, "→"),
-                (KeyCode::Home, "Home"),
-                (KeyCode::End, "End"),
-                (KeyCode::PageUp, "PgUp"),
-                (KeyCode::PageDown, "PgDn"),
-            ];
-            names.into_iter().find(|(known, _)| *known == code)?.1.to_owned()
-        }
+        code => NAMED_KEYS.into_iter().find(|(known, _)| *known == code)?.1.to_owned(),
     };
     Some(if is_control { format!("Ctrl-{name}") } else { name })
 }

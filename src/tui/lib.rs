@@ -28,6 +28,7 @@ pub mod numbers;
 pub mod overlays;
 pub mod pen;
 pub mod plain;
+pub mod saved_lesson;
 pub mod screen;
 pub mod screens;
 pub mod screenshot;

@@ -19,6 +19,8 @@ pub enum Msg {
     Key(KeyEvent),
     /// A mouse event.
     Mouse(MouseEvent),
+    /// A line for the `:` prompt was entered outside the console.
+    Line(String),
     /// Text was pasted.
     Paste(String),
     /// The size of the terminal has changed.
@@ -133,6 +135,8 @@ pub enum Cmd {
         /// Whether an existing file is overwritten.
         overwrite: bool,
     },
+    /// The user wants ports or SQL from a simulated cluster. A browser explains how to install the program.
+    ExplainRealBrokers,
     /// Handle the mouse, or leave it to the terminal.
     Mouse(bool),
     /// Draw every cell again.

@@ -35,39 +35,37 @@ pub fn to_text(buffer: &Buffer) -> String {
 
 /// Text with the escape sequences of its colours and attributes.
 pub(crate) fn to_ansi(buffer: &Buffer) -> String {
-    let mut out = String::new();
-    for row in buffer.area.rows() {
-        let mut last = None;
-        for position in row.positions() {
-            let cell = &buffer[position];
-            let style = (cell.fg, cell.bg, cell.modifier);
-            if last != Some(style) {
-                out.push_str("\x1b[0");
-                for (modifier, code) in ATTRIBUTES {
-                    if cell.modifier.contains(modifier) {
-                        let _ = write!(out, ";{code}");
-                    }
-                }
-                for (color, base) in [(cell.fg, 38), (cell.bg, 48)] {
-                    match color {
-                        Color::Reset => {}
-                        Color::Indexed(index) => {
-                            let _ = write!(out, ";{base};5;{index}");
-                        }
-                        other => {
-                            let (red, green, blue) = color_to_rgb(other, base == 48);
-                            let _ = write!(out, ";{base};2;{red};{green};{blue}");
-                        }
-                    }
-                }
-                out.push('m');
-                last = Some(style);
+    let rows = buffer.content.chunks(usize::from(buffer.area.width).max(1));
+    rows.map(|row| row_to_ansi(row) + "\n").collect()
+}
+
+/// The same for one row.
+pub fn row_to_ansi(row: &[Cell]) -> String {
+    let (mut out, mut last, mut column) = (String::new(), None, 0);
+    while let Some(cell) = row.get(column) {
+        let style = (cell.fg, cell.bg, cell.modifier);
+        if last.replace(style) != Some(style) {
+            out.push_str("\x1b[0");
+            for (_, code) in ATTRIBUTES.iter().filter(|(modifier, _)| cell.modifier.contains(*modifier)) {
+                let _ = write!(out, ";{code}");
             }
-            out.push_str(cell.symbol());
+            for (color, base) in [(cell.fg, 38), (cell.bg, 48)] {
+                let _ = match color {
+                    Color::Reset => Ok(()),
+                    Color::Indexed(index) => write!(out, ";{base};5;{index}"),
+                    other => {
+                        let (red, green, blue) = color_to_rgb(other, base == 48);
+                        write!(out, ";{base};2;{red};{green};{blue}")
+                    }
+                };
+            }
+            out.push('m');
         }
-        out.push_str("\x1b[0m\n");
+        out.push_str(cell.symbol());
+        // A wide character covers the next cell.
+        column += usize::from(width(cell.symbol()).max(1));
     }
-    out
+    out + "\x1b[0m"
 }
 
 const ATTRIBUTES: [(Modifier, u8); 4] =

@@ -81,7 +81,10 @@ pub fn format_auto_created(topic: &str) -> String {
 /// Adds to the reply of `produce` that its topic did not exist before.
 pub fn append_new_topic_note(reply: Reply, command: &ProduceOrStopCommand) -> Reply {
     match (reply, command) {
-        (Reply::Done { text, data }, ProduceOrStopCommand::Records(ProduceRecordsCommandArgs { topic, records, .. })) => {
+        (
+            Reply::Done { text, data },
+            ProduceOrStopCommand::Records(ProduceRecordsCommandArgs { topic, records, .. }),
+        ) => {
             let note = match records.rate {
                 None => format_auto_created(topic),
                 Some(_) => format!(

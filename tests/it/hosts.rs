@@ -139,7 +139,7 @@ const SCRIPT: &str = "
     broker list";
 
 /// Verbs that only one of them has, or that are about a console: `tests/it/cli` and the console's own tests have them.
-const HOST_SPECIFIC: [&str; 36] = [
+const HOST_SPECIFIC: [&str; 37] = [
     "broker metrics",
     "plant",
     "pause",
@@ -147,6 +147,7 @@ const HOST_SPECIFIC: [&str; 36] = [
     "step",
     "rewind",
     "branch",
+    "url",
     "speed",
     "message deliver",
     "message drop",

@@ -58,7 +58,9 @@ pub fn unsupported_reason(command: &Command) -> Option<&'static str> {
         | Command::Rewind { .. }
         | Command::Branch
         | Command::Run { .. } => "kafkarium does not control its clock",
-        Command::Plant { .. } | Command::Elect(ElectCommand::Align) => "only a simulated world can do that",
+        Command::Plant { .. } | Command::Url { .. } | Command::Elect(ElectCommand::Align) => {
+            "only a simulated world can do that"
+        }
         Command::Heal | Command::Undo => "kafkarium has injected no fault there",
         Command::Demo => "demo data are for a cluster that kafkarium hosts: `produce` writes records",
         _ => return None,

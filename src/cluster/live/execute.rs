@@ -155,6 +155,9 @@ impl ClusterCommandHost for LiveCluster {
             Command::Run { .. } | Command::Step { .. } | Command::Rewind { .. } | Command::Branch => {
                 Reply::unavailable("only a simulated world can be stepped and rewound: `kafkarium up --sim` has one")
             }
+            Command::Url { .. } => {
+                Reply::unavailable("only the run of a simulated cluster has a link: `kafkarium up --sim` has one")
+            }
             Command::Plant { .. } => Reply::unavailable(
                 "only a simulated world's brokers can be given a bug of Kafka's history: `kafkarium up --sim` has one",
             ),

@@ -193,7 +193,9 @@ impl Supervisor {
                 users::set_credentials(name, own, connection)?;
                 None
             }
-            UserLoginFaultCommand::Scram(_) => return Err(format!("`{}` is not a fault", Command::User(command.clone()))),
+            UserLoginFaultCommand::Scram(_) => {
+                return Err(format!("`{}` is not a fault", Command::User(command.clone())));
+            }
         };
         let text = Command::User(command.clone()).to_string();
         let began = ["lock", "password"].map(|verb| format!("user {verb} {name}"));

@@ -5,7 +5,9 @@
 //! Not here: the text of a lesson (`sim_lesson`), and the display.
 
 use crate::player::build_interactive_sim;
+#[cfg(not(target_family = "wasm"))]
 use crate::sim::backend::SimConsoleBackend;
+use crate::sim::interactive::InteractiveSim;
 use kafkarium_command::{Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_lessons::{lesson, reseed_incident};
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
@@ -26,19 +28,54 @@ pub fn new_incident_seed() -> u64 {
     RandomState::new().hash_one(0) % 10_000
 }
 
-fn builtin_with_new_seed(name: &str) -> Result<Arc<Lesson>, String> {
+fn builtin_with_seed(name: &str, seed: u64) -> Result<Arc<Lesson>, String> {
     let lesson = lesson(name).ok_or_else(|| format!("there is no lesson {name}"))?;
     match lesson.incident {
-        Some(_) => reseed_incident(lesson, new_incident_seed()).map(Arc::new).map_err(|error| error.to_string()),
+        Some(_) => reseed_incident(lesson, seed).map(Arc::new).map_err(|error| error.to_string()),
         None => Ok(Arc::clone(lesson)),
     }
 }
 
+/// A backend for the simulated cluster of a lesson.
+pub trait LessonSimRunner: ConsoleBackend + Sized {
+    /// Takes over a simulation.
+    ///
+    /// # Errors
+    /// If the operating system gives no thread.
+    fn start(sim: InteractiveSim) -> std::io::Result<Self>;
+
+    /// Access for other programs, if it has that.
+    fn shared_api(&self) -> Option<Arc<dyn ClusterApi>> {
+        None
+    }
+}
+
+/// A thread advances the time.
+#[cfg(not(target_family = "wasm"))]
+impl LessonSimRunner for SimConsoleBackend {
+    fn start(sim: InteractiveSim) -> std::io::Result<SimConsoleBackend> {
+        SimConsoleBackend::open(sim)
+    }
+
+    fn shared_api(&self) -> Option<Arc<dyn ClusterApi>> {
+        Some(self.api())
+    }
+}
+
+/// The owner advances the time.
+impl LessonSimRunner for InteractiveSim {
+    fn start(sim: InteractiveSim) -> std::io::Result<InteractiveSim> {
+        Ok(sim)
+    }
+}
+
 /// A console backend that forwards to the open lesson's simulated cluster, or else to the user's cluster.
-pub struct LessonBackend<P> {
+pub struct LessonBackend<P, L> {
     base: P,
     /// The simulated cluster of the open lesson.
-    lesson_sim: Option<SimConsoleBackend>,
+    lesson_sim: Option<L>,
+    /// The seed of the next incident; `None`: a random one.
+    pub incident_seed: Option<u64>,
     /// The console shows another cluster than before.
     has_switched: bool,
     replies: Vec<ConsoleCommandReply>,
@@ -87,10 +124,32 @@ impl ClusterApi for SwitchableClusterApi {
     }
 }
 
-impl<P: ConsoleBackend> LessonBackend<P> {
+#[cfg(not(target_family = "wasm"))]
+impl<P: ConsoleBackend> LessonBackend<P, SimConsoleBackend> {
+    /// Wraps a backend, with no lesson open. Each lesson gets a thread.
+    pub fn new(base: P) -> Self {
+        LessonBackend::with_base(base)
+    }
+}
+
+impl LessonBackend<InteractiveSim, InteractiveSim> {
+    /// The simulation that the console shows, whose time the caller advances.
+    pub fn active_sim(&mut self) -> &mut InteractiveSim {
+        self.lesson_sim.as_mut().unwrap_or(&mut self.base)
+    }
+}
+
+impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
     /// Wraps a backend, with no lesson open.
-    pub fn new(base: P) -> LessonBackend<P> {
-        LessonBackend { base, lesson_sim: None, has_switched: false, replies: Vec::new(), apis: None }
+    pub fn with_base(base: P) -> Self {
+        LessonBackend {
+            base,
+            lesson_sim: None,
+            incident_seed: None,
+            has_switched: false,
+            replies: Vec::new(),
+            apis: None,
+        }
     }
 
     /// Returns an API that forwards to the open lesson's cluster, or else to the user's.
@@ -115,9 +174,17 @@ impl<P: ConsoleBackend> LessonBackend<P> {
         if allows_changes {
             sim.handle_lesson_action(&LessonReaderAction::TryOut);
         }
-        let lesson_sim = SimConsoleBackend::open(sim)?;
+        self.open_lesson_sim(sim)
+    }
+
+    /// Shows a simulation that has a lesson.
+    ///
+    /// # Errors
+    /// If the operating system gives no thread.
+    pub fn open_lesson_sim(&mut self, sim: InteractiveSim) -> std::io::Result<()> {
+        let lesson_sim = L::start(sim)?;
         self.base.set_sql_query(None);
-        self.switch_api(Some(lesson_sim.api()));
+        self.switch_api(lesson_sim.shared_api());
         self.lesson_sim = Some(lesson_sim);
         self.has_switched = true;
         Ok(())
@@ -143,7 +210,7 @@ impl<P: ConsoleBackend> LessonBackend<P> {
     }
 }
 
-impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
+impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, L> {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.has_switched = false;
         self.active_backend_mut().view(request)
@@ -244,7 +311,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
     fn apply_lesson_action(&mut self, action: LessonReaderAction) {
         match action {
             LessonReaderAction::Open(name) => {
-                let opened = builtin_with_new_seed(&name)
+                let opened = builtin_with_seed(&name, self.incident_seed.unwrap_or_else(new_incident_seed))
                     .and_then(|lesson| self.open_lesson(lesson, false).map_err(|error| error.to_string()));
                 if let Err(reason) = opened {
                     self.push_error_reply(format!("learn {name}"), reason);
@@ -263,7 +330,6 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::interactive::InteractiveSim;
     use crate::sim::run::SimRun;
 
     #[test]

@@ -9,11 +9,11 @@ mod host;
 mod incident;
 #[cfg(test)]
 mod interactive_tests;
-#[cfg(not(target_family = "wasm"))]
 mod lesson_backend;
 mod outputs;
 mod play;
 mod progress;
+mod run_link_replay;
 mod sim_incident;
 mod sim_lesson;
 
@@ -23,11 +23,11 @@ use kafkarium_observer::lesson_model::Lesson;
 
 pub use host::{LessonHost, initial_timeline, is_same_output, lesson_racks};
 pub use incident::{IncidentPlayer, UnmetRepairRequirement};
-#[cfg(not(target_family = "wasm"))]
-pub use lesson_backend::{LessonBackend, new_incident_seed};
+pub use lesson_backend::{LessonBackend, LessonSimRunner, new_incident_seed};
 pub use outputs::fill_in_outputs;
 pub use play::{LessonMismatch, LessonPlayer, LessonStepKind};
 pub use progress::LessonSession;
+pub use run_link_replay::RunLinkReplay;
 pub use sim_lesson::{SimLesson, build_interactive_sim};
 
 /// Parses a lesson, also one that is played in the run of a seed.

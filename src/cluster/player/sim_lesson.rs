@@ -151,6 +151,10 @@ impl SimLessonDriver for SimLesson {
         self.pending.is_none()
     }
 
+    fn page(&self) -> usize {
+        self.checkpoints.len() + 1
+    }
+
     fn is_suspended(&self) -> bool {
         self.saved_timeline.is_some()
     }

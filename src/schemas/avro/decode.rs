@@ -73,12 +73,14 @@ impl<'a> AvroDecoder<'a> {
 
     fn read_int(&mut self) -> Result<i64, SchemaMismatchError> {
         let value = self.read_long()?;
-        i32::try_from(value).map_or_else(|_| Err(SchemaMismatchError::new(format!("{value} is not an int"))), |_| Ok(value))
+        i32::try_from(value)
+            .map_or_else(|_| Err(SchemaMismatchError::new(format!("{value} is not an int"))), |_| Ok(value))
     }
 
     fn read_bytes(&mut self) -> Result<&'a [u8], SchemaMismatchError> {
         let length = self.read_long()?;
-        let length = usize::try_from(length).map_err(|_| SchemaMismatchError::new(format!("{length} is not a length")))?;
+        let length =
+            usize::try_from(length).map_err(|_| SchemaMismatchError::new(format!("{length} is not a length")))?;
         self.read_exact(length)
     }
 
@@ -151,7 +153,8 @@ impl<'a> AvroDecoder<'a> {
             }
             if count < 0 {
                 self.read_long()?;
-                count = count.checked_neg().ok_or_else(|| SchemaMismatchError::new(format!("{count} is not a count")))?;
+                count =
+                    count.checked_neg().ok_or_else(|| SchemaMismatchError::new(format!("{count} is not a count")))?;
             }
             for _ in 0..count {
                 if index > 0 {

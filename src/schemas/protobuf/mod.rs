@@ -189,8 +189,9 @@ impl ProtobufSchema {
         let (message, bytes) = self.read_message_type(bytes)?;
         let name = message.full_name().to_owned();
         let message = DynamicMessage::decode(message, bytes);
-        let message = message
-            .map_err(|error| SchemaMismatchError::new(format!("it is not a valid {name}: {}", format_error_chain(&error))))?;
+        let message = message.map_err(|error| {
+            SchemaMismatchError::new(format!("it is not a valid {name}: {}", format_error_chain(&error)))
+        })?;
         Ok(to_json::to_json(&message, bytes.len()))
     }
 

@@ -239,8 +239,9 @@ impl RegistryState {
         normalize: bool,
     ) -> Result<ParsedSchema, RegistryError> {
         let others = self.resolve_references(schema)?;
-        ParsedSchema::parse(schema, &others, normalize)
-            .map_err(|reason| registry_error(42201, format!("this is not a valid {} schema: {reason}", schema.kind.name())))
+        ParsedSchema::parse(schema, &others, normalize).map_err(|reason| {
+            registry_error(42201, format!("this is not a valid {} schema: {reason}", schema.kind.name()))
+        })
     }
 
     fn resolve_references(&self, schema: &RawSchema) -> Result<ResolvedReferences, RegistryError> {

@@ -6,13 +6,14 @@
 //! Not here: the handling of a message (`update`), when a frame is due (`driver`), and drawing (`draw`).
 
 use super::recording::{ScreenRecording, TeeStdout, TerminalOutputCapture};
-use super::saving::{self, LessonReplayFn};
+use super::saving;
 use super::{events, scores};
 use crate::draw::{downgrade_for_terminal, draw_console};
 use crate::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, Msg};
 use crate::pen::Pen;
+use crate::saved_lesson::LessonReplayFn;
 use crate::screens::error_pages::{self, PortInUseChoice, PortInUseErrorPage};
 use crate::screens::learn::LessonScores;
 use crate::terminal::{self, ClipboardCopyDestination, TerminalFeatures, UnixSignal};

@@ -1,23 +1,14 @@
 //! `save NAME` writes the latest commands as the lesson `NAME.md`.
 //!
-//! Invariants: an existing file is overwritten only on request. The output of commands in a simulated cluster comes
-//! from a second run with the same seed.
+//! Invariant: an existing file is overwritten only on request.
 //!
-//! Not here: the content of the lesson (`kafkarium_lessons`), and playing it ([`LessonReplayFn`]).
+//! Not here: the text of the lesson (`saved_lesson`).
 
+use crate::saved_lesson::{LessonReplayFn, lesson_text_and_message};
 use kafkarium_observer::view::ConsoleBackend;
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write};
 use std::path::Path;
-use std::time::Duration;
-
-/// Plays a lesson in the simulator. Gets the name of its file and its text, and returns the text with the cluster's
-/// output, or the reason of a failure.
-pub type LessonReplayFn = fn(&str, &str) -> Result<String, String>;
-
-/// A lesson that takes longer, in cluster time, is not played before it is saved, because that would block the
-/// console.
-const REPLAY_MAX: Duration = Duration::from_secs(300);
 
 /// Writes the latest commands to `NAME.md` in a directory, and returns a message.
 ///
@@ -36,22 +27,7 @@ pub fn save_lesson(
     if !overwrite && file.exists() {
         return Err(exists_error());
     }
-    let history = backend.command_history()?;
-    let draft = kafkarium_lessons::lesson_from_history(&history, name)?;
-    let (text, message) = match history.seed {
-        None => (draft, format!("Wrote {shown}; kafkarium play {shown} --live plays it.")),
-        Some(_) if kafkarium_lessons::lesson_duration(&history) > REPLAY_MAX => {
-            (draft, format!("Wrote {shown}; kafkarium play {shown} --update puts the answers in."))
-        }
-        Some(_) => match replay(&shown.to_string(), &draft) {
-            Ok(text) => (text, format!("Wrote {shown}; kafkarium play {shown} --check passes.")),
-            // It is saved anyway, and the user can correct it.
-            Err(reason) => {
-                let reason = reason.lines().collect::<Vec<_>>().join(" ");
-                (draft, format!("Wrote {shown}, but it plays differently: {reason}"))
-            }
-        },
-    };
+    let (text, message) = lesson_text_and_message(backend, replay, name, &shown.to_string())?;
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true).create_new(!overwrite);
     let written = options.open(&file).and_then(|mut file| file.write_all(text.as_bytes()));

@@ -7,12 +7,13 @@
 //! Not here: the texts.
 
 use super::asciicast::{self, AsciicastWriter};
-use super::saving::{self, LessonReplayFn};
+use super::saving;
 use crate::commands::{self, ConsoleOnlyCommand};
 use crate::driver::{ConsoleModelDriver, render_screenshot, whole_millis};
 use crate::headline;
 use crate::msg::Msg;
 use crate::plain::{PlainModeReporter, sentences, symbols_to_words};
+use crate::saved_lesson::LessonReplayFn;
 use crate::theme::{Theme, ThemeName};
 use crate::update::update;
 use kafkarium_command::placement::format_kafka_reassign_flags;

@@ -146,7 +146,8 @@ fn open_form(model: &mut Model, kind: TopicFormKind) -> Vec<Cmd> {
 pub(crate) fn copy_bootstrap_servers(model: &mut Model) -> Vec<Cmd> {
     let servers = model.view.host.bootstrap_servers.clone();
     if servers.is_empty() {
-        return show_refusal(model, "A simulated cluster has no address: there is nothing to copy.");
+        show_refusal(model, "A simulated cluster has no address: there is nothing to copy.");
+        return vec![Cmd::ExplainRealBrokers];
     }
     vec![Cmd::Copy(servers)]
 }

@@ -12,6 +12,9 @@ use kafkarium_command::{Command, ConsoleCommandOutcome, ConsumeCommand, RunComma
 use kafkarium_observer::view::{BrokerState, ClusterView, ConsoleCommandReply, TimelineEvent, TimelineEventKind};
 use std::sync::Arc;
 
+/// The width of a link in its dialog, which fits the smallest terminal.
+const LINK_COLUMNS: usize = 52;
+
 /// A new view: new events are announced, and selections follow.
 pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
     model.view = Arc::clone(&view);
@@ -100,12 +103,18 @@ fn is_clock_command(line: &str) -> bool {
 }
 
 /// The reply to a command.
-pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) {
+pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) -> Vec<Cmd> {
     match reply.outcome {
+        ConsoleCommandOutcome::Done { summary, .. } if reply.line.split(' ').next() == Some("url") => {
+            // A link is longer than a row.
+            let lines = textwrap::wrap(&summary, LINK_COLUMNS).into_iter().map(String::from).collect();
+            model.overlays.push(Dialog::Output(CommandOutputDialog { line: reply.line, lines, scroll: 0 }));
+            return vec![Cmd::Copy(summary)];
+        }
         ConsoleCommandOutcome::Done { summary, output } => {
             model.toasts.retain(|old| old.title != reply.line);
             if model.view.host.world.is_some() && is_clock_command(&reply.line) {
-                return;
+                return Vec::new();
             }
             if output.is_empty() {
                 let title = if summary.is_empty() { reply.line } else { summary };
@@ -123,4 +132,5 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) {
             show_toast(model, HeadlineSeverity::Bad, reason, hint);
         }
     }
+    Vec::new()
 }

@@ -37,6 +37,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         Msg::Tick(now_ms) => on_tick(model, now_ms),
         Msg::Key(key) => on_key(model, &key),
         Msg::Mouse(mouse) => mouse::on_mouse(model, mouse),
+        Msg::Line(line) => vec![Cmd::Run(line)],
         Msg::Paste(text) => on_paste(model, &text),
         Msg::Resize(width, height) => {
             model.area.width = width;
@@ -47,8 +48,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         Msg::View(view) => cluster_updates::on_view(model, view),
         Msg::Reply(reply) => {
             access::on_command_reply(model, &reply.line);
-            cluster_updates::on_command_reply(model, reply);
-            Vec::new()
+            cluster_updates::on_command_reply(model, reply)
         }
         Msg::Forecast(forecast) => changes::on_forecast(model, forecast),
         Msg::Completion { line, completion } => {
@@ -232,7 +232,8 @@ fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
         {
             show_toast(model, HeadlineSeverity::Notice, title, reason.to_owned());
         }
-        return Vec::new();
+        let wants_sql = row.requirement == KeyBindingRequirement::Sql && model.view.host.world.is_some();
+        return Vec::from_iter(wants_sql.then_some(Cmd::ExplainRealBrokers));
     }
     let Some(action) = row.action else { return Vec::new() };
     if row.is_present_only && model.past.is_some() {

@@ -5,7 +5,7 @@
 //!
 //! Not here: the text of a lesson (`lessons`).
 
-use super::{InteractiveSim, NORMAL_SPEED};
+use super::{InteractiveSim, NORMAL_SPEED, SimOrigin};
 use crate::execute::without_fault_count;
 use crate::sim::run::SimRun;
 use crate::sim::run::timeline::SimTimeline;
@@ -26,6 +26,10 @@ pub trait SimLessonDriver: Send {
     /// Whether views and replies have to hide faults and diagnoses.
     fn conceals_cause(&self) -> bool {
         false
+    }
+    /// The number of the present stop, from 1.
+    fn page(&self) -> usize {
+        1
     }
     /// Why its reader must not run a command now, even if changes are allowed.
     fn refusal(&self, _command: &Command) -> Option<&'static str> {
@@ -111,8 +115,18 @@ impl InteractiveSim {
     }
 
     /// The lesson as it is shown.
-    pub(super) fn lesson_view(&self) -> Option<LessonView> {
+    pub fn lesson_view(&self) -> Option<LessonView> {
         self.lesson.as_ref().map(|lesson| lesson.view(self.timeline.now()))
+    }
+
+    /// The lesson and its page, if it is built in.
+    pub(super) fn lesson_origin(&self) -> Option<SimOrigin> {
+        let (page, lesson) = (self.lesson.as_ref()?.page(), self.lesson_view()?.lesson);
+        let name = kafkarium_lessons::is_builtin(&lesson).then(|| lesson.name.clone())?;
+        Some(match lesson.incident {
+            Some(_) => SimOrigin::Incident { name, seed: lesson.seed },
+            None => SimOrigin::Lesson { name, page },
+        })
     }
 
     /// How fast time passes, in thousandths of real time.
@@ -147,7 +161,8 @@ impl InteractiveSim {
         if lesson.conceals_cause() {
             return lesson.refusal(command).map_or(Ok(()), |reason| Err(Reply::failed(reason)));
         }
-        let is_clock = matches!(command, Command::Pause | Command::Speed { .. } | Command::Break { .. });
+        let is_clock =
+            matches!(command, Command::Pause | Command::Speed { .. } | Command::Break { .. } | Command::Url { .. });
         let resumes = matches!(command, Command::Run { far: RunCommandDuration::Unlimited });
         if is_clock || command.is_query() || (resumes && !lesson.should_pause()) {
             return Ok(());

@@ -7,8 +7,12 @@
 //! Not here: threads and real clocks (`backend`), and the effects of commands (`execute`).
 
 mod lesson;
+mod run_link;
+#[cfg(test)]
+mod tests;
 
 pub use lesson::SimLessonDriver;
+pub use run_link::{RunLink, RunLinkError, SimOrigin};
 
 use crate::execute::with_http_url;
 use crate::sim::run::timeline::SimTimeline;
@@ -76,6 +80,10 @@ pub struct InteractiveSim {
     lesson: Option<Box<dyn SimLessonDriver>>,
     /// The address of the HTTP API.
     http_url: Option<String>,
+    /// What the run started from; `None` if a link cannot name it.
+    origin: Option<SimOrigin>,
+    /// Called before each command. A host in which a panic aborts keeps the command for its report.
+    pub before_command: fn(&InteractiveSim, &Command),
 }
 
 /// Finds messages at which time is paused.
@@ -128,12 +136,33 @@ impl InteractiveSim {
             breakpoints: BTreeSet::new(),
             lesson: None,
             http_url: None,
+            origin: None,
+            before_command: |_, _| {},
         }
     }
 
     /// A run to watch that is paused at its beginning.
     pub fn new_paused(run: SimRun, seed: u64) -> InteractiveSim {
         InteractiveSim { is_paused: true, ..InteractiveSim::new(run, seed) }
+    }
+
+    /// Names the start of the run, so that it has a link.
+    #[must_use]
+    pub fn with_origin(self, origin: SimOrigin) -> InteractiveSim {
+        InteractiveSim { origin: Some(origin), ..self }
+    }
+
+    /// The link to the present moment.
+    ///
+    /// # Errors
+    /// [`RunLinkError::NoOrigin`].
+    pub fn run_link(&self) -> Result<RunLink, RunLinkError> {
+        let origin = if self.lesson.is_some() { self.lesson_origin() } else { self.origin.clone() };
+        Ok(RunLink::of(origin.ok_or(RunLinkError::NoOrigin)?, &self.timeline))
+    }
+
+    pub(crate) fn timeline_mut(&mut self) -> &mut SimTimeline {
+        &mut self.timeline
     }
 
     /// Goes to the first broken rule of this branch, running it to its end to find it. False if every rule holds.
@@ -226,7 +255,12 @@ impl InteractiveSim {
         if let Err(error) = self.admit_command_during_lesson(&command) {
             return error;
         }
+        (self.before_command)(self, &command);
         match command {
+            Command::Url { page } => match self.run_link().and_then(|link| link.to_checked_string()) {
+                Ok(link) => Reply::success(format!("{page}#{link}")),
+                Err(error) => Reply::failed(error.to_string()),
+            },
             Command::Pause => self.set_paused(true),
             Command::Run { far: RunCommandDuration::Unlimited } => self.set_paused(false),
             Command::Run { far: RunCommandDuration::For(time) } => self.run_for(time),
@@ -265,7 +299,7 @@ impl InteractiveSim {
     }
 
     /// Pauses time at the requested moment. Returns the moment as text.
-    fn pause_at_current_time(&mut self) -> String {
+    pub(crate) fn pause_at_current_time(&mut self) -> String {
         self.is_paused = true;
         self.target_time = self.timeline.now();
         let now = self.timeline.now().as_millis();
@@ -619,156 +653,5 @@ impl ConsoleBackend for InteractiveSim {
 
     fn close_tail(&mut self, tail: TailId) {
         self.tails.remove(&tail);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use kafkarium_observer::view::TailStart;
-
-    fn loaded_sim(seed: u64) -> InteractiveSim {
-        let mut sim = InteractiveSim::new(SimRun::interactive(seed, 3), seed);
-        execute_line(&mut sim, "demo");
-        sim
-    }
-
-    fn execute_line(sim: &mut InteractiveSim, line: &str) -> Reply {
-        sim.execute(parse_line(line).expect("a command"))
-    }
-
-    /// Advances real time in small parts, as a thread does.
-    fn advance(sim: &mut InteractiveSim, seconds: u64) {
-        for _ in 0..seconds * 100 {
-            while sim.advance(Duration::ZERO) {}
-            sim.advance(Duration::from_millis(10));
-        }
-    }
-
-    #[test]
-    fn virtual_time_passes_with_real_time_times_the_speed_and_not_while_paused() {
-        let mut sim = loaded_sim(1);
-        advance(&mut sim, 1);
-        assert_eq!(sim.timeline().now().as_millis(), 1_001);
-        assert!(execute_line(&mut sim, "speed 0.01").is_success());
-        advance(&mut sim, 1);
-        assert_eq!(sim.timeline().now().as_millis(), 1_011);
-        assert!(execute_line(&mut sim, "speed 10").is_success());
-        advance(&mut sim, 1);
-        assert_eq!(sim.timeline().now().as_millis(), 11_011);
-        assert!(execute_line(&mut sim, "pause").is_success());
-        advance(&mut sim, 1);
-        assert_eq!((sim.timeline().now().as_millis(), sim.time_to_next_event()), (11_011, None));
-        assert!(!execute_line(&mut sim, "speed 0.001").is_success());
-        assert!(!execute_line(&mut sim, "speed 1001").is_success());
-    }
-
-    #[test]
-    fn the_same_history_gives_the_same_view_however_often_it_is_viewed() {
-        let request = ViewRequest::default();
-        let final_view = |is_viewed: bool| {
-            let mut sim = loaded_sim(7);
-            advance(&mut sim, 2);
-            assert!(execute_line(&mut sim, "kill leader of orders-0").is_success());
-            for _ in 0..10 {
-                advance(&mut sim, 1);
-                let _ = is_viewed.then(|| sim.view(&request));
-            }
-            let mut view = (*sim.view(&request)).clone();
-            // These charts depend on when a view was requested.
-            view.timeline.bytes_in.clear();
-            view.timeline.stalls.clear();
-            (view.rows, view.ledger, view.timeline.events, view.faults, view.host)
-        };
-        assert_eq!(final_view(false), final_view(true));
-    }
-
-    #[test]
-    fn a_killed_broker_is_shown_dead_and_the_ledger_loses_nothing() {
-        let mut sim = loaded_sim(3);
-        advance(&mut sim, 2);
-        let id = resolve_brokers(sim.timeline().world(), &"leader of orders-0".parse().expect("a broker"))
-            .expect("a leader")[0];
-        assert!(execute_line(&mut sim, "kill leader of orders-0").is_success());
-        advance(&mut sim, 3);
-        let view = sim.view(&ViewRequest::default());
-        let card = view.brokers.iter().find(|card| card.id == id).expect("a card");
-        assert!(card.state.is_dead(), "{:?}", card.state);
-        let row = view.rows.rows.iter().find(|row| row.name.to_string() == "orders-0").expect("a row");
-        assert!(row.leader.is_some_and(|leader| leader != id));
-        let ledger = view.ledger.expect("producers");
-        assert!(ledger.acked > 100 && ledger.lost == 0 && ledger.readable > 100, "{ledger:?}");
-        assert!(execute_line(&mut sim, "undo").is_success());
-        advance(&mut sim, 3);
-        let view = sim.view(&ViewRequest::default());
-        assert!(view.faults.is_empty() && view.brokers.iter().all(|card| !card.state.is_dead()));
-        assert!(execute_line(&mut sim, "undo").is_success(), "the load can be taken back too");
-        assert!(!execute_line(&mut sim, "undo").is_success(), "nothing is left to undo");
-    }
-
-    fn position(sim: &InteractiveSim) -> (u64, u64, u64) {
-        (sim.timeline().now().as_millis(), sim.timeline().step_count(), sim.timeline().world().trace.hash())
-    }
-
-    #[test]
-    fn stepping_and_rewinding_return_to_the_same_state() {
-        let mut sim = loaded_sim(5);
-        advance(&mut sim, 3);
-        assert!(execute_line(&mut sim, "step 10").is_success());
-        let there = position(&sim);
-        assert!(execute_line(&mut sim, "step --back").is_success());
-        assert_eq!(position(&sim).1, there.1 - 1);
-        assert!(execute_line(&mut sim, "step").is_success());
-        assert_eq!(position(&sim), there);
-        assert!(execute_line(&mut sim, "rewind 2s").is_success());
-        assert!(position(&sim).0 < there.0 - 1_900);
-        assert!(matches!(sim.view(&ViewRequest::default()).clock, ViewTimeMode::Rewound { behind_ms: 1_900.. }));
-        assert!(execute_line(&mut sim, "rewind --end").is_success());
-        assert_eq!(position(&sim), there);
-        assert!(!execute_line(&mut sim, "rewind --end").is_success(), "this is the latest moment already");
-        assert!(!execute_line(&mut sim, "branch").is_success(), "nothing comes after it");
-        assert!(!execute_line(&mut sim, "rewind --violation").is_success(), "every rule holds");
-    }
-
-    #[test]
-    fn a_command_in_the_past_and_branch_forget_what_came_after() {
-        let mut sim = loaded_sim(5);
-        advance(&mut sim, 2);
-        assert!(execute_line(&mut sim, "kill leader of orders-0").is_success());
-        advance(&mut sim, 2);
-        assert!(execute_line(&mut sim, "rewind --to 1500ms").is_success());
-        assert_eq!(sim.timeline().commands().len(), 2, "the demo load and the kill");
-        assert!(execute_line(&mut sim, "branch").is_success());
-        assert_eq!((sim.timeline().branch_count(), sim.timeline().commands().len()), (1, 1));
-        assert!(execute_line(&mut sim, "run 2s").is_success());
-        assert_eq!(position(&sim).0, 3_500);
-        assert!(sim.timeline().world().nodes.values().all(|node| node.power == crate::sim::world::SimProcessState::On));
-        assert!(execute_line(&mut sim, "run until log-end orders-0 > 100").is_success());
-        let mut quiet = InteractiveSim::new(SimRun::interactive(5, 3), 5);
-        assert!(!execute_line(&mut quiet, "run until alive = 1").is_success(), "nobody dies");
-    }
-
-    #[test]
-    fn a_form_writes_and_a_tail_reads_without_changing_the_world() {
-        let mut sim = loaded_sim(6);
-        advance(&mut sim, 2);
-        let tail = sim.open_tail("orders", TailStart::Last(3));
-        let before = position(&sim);
-        let read = sim.poll_tail(tail, 100).records;
-        assert!((3..=18).contains(&read.len()), "three of each of six partitions at most: {}", read.len());
-        assert_eq!((position(&sim), sim.poll_tail(tail, 100).records.len()), (before, 0));
-        let draft =
-            ProduceFormInput { topic: "orders".into(), partition: Some(1), count: 2, ..ProduceFormInput::default() };
-        sim.produce(&draft);
-        let done = |reply: &ConsoleCommandReply| matches!(reply.outcome, ConsoleCommandOutcome::Done { .. });
-        assert!(sim.take_replies().iter().all(done));
-        advance(&mut sim, 1);
-        let read = sim.poll_tail(tail, 10_000).records;
-        assert_eq!(read.iter().filter(|record| record.value.is_none() && record.partition == 1).count(), 2);
-        assert!(execute_line(&mut sim, "rewind 2500ms").is_success());
-        assert!(sim.poll_tail(tail, 10_000).records.is_empty(), "nothing is newer than what was read");
-        sim.close_tail(tail);
-        let nothing = sim.open_tail("nothing", TailStart::Start);
-        assert_eq!(sim.poll_tail(nothing, 1).problem, "there is no topic nothing");
     }
 }

@@ -12,7 +12,7 @@ mod view;
 pub mod votes;
 
 pub use state::{LearnScreen, LessonScores};
-pub use view::{cluster_pane_layout, lesson_picture, screen_for_focus};
+pub use view::{cluster_pane_layout, lesson_picture, screen_for_focus, visible_picture_area};
 
 pub(crate) use update::open_lesson;
 pub(crate) use view::draw_headline;

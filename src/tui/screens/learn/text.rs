@@ -33,7 +33,7 @@ pub struct RenderedLesson {
 }
 
 /// The letter of a choice: `a`.
-pub(crate) fn choice_letter(index: usize) -> char {
+pub fn choice_letter(index: usize) -> char {
     char::from(b'a' + u8::try_from(index.min(25)).unwrap_or(25))
 }
 
@@ -42,6 +42,15 @@ impl RenderedLesson {
     pub fn new(lesson: &LessonView, theme: &Theme, cells: u16) -> RenderedLesson {
         // The symptom and the possible causes of an incident have to fit a small terminal.
         let cells = cells.clamp(8, if lesson.incident.is_some() { INCIDENT_MAX_WIDTH } else { MAX_WIDTH });
+        RenderedLesson::with_width(lesson, theme, cells)
+    }
+
+    /// The same with a row for each paragraph, for a front end that wraps text itself.
+    pub fn unwrapped(lesson: &LessonView, theme: &Theme) -> RenderedLesson {
+        RenderedLesson::with_width(lesson, theme, u16::MAX / 2)
+    }
+
+    fn with_width(lesson: &LessonView, theme: &Theme, cells: u16) -> RenderedLesson {
         let mut text = RenderedLesson::default();
         for page in lesson.pages.iter() {
             text.pages.push(text.rows.len());

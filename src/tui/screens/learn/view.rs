@@ -105,6 +105,12 @@ pub fn cluster_pane_layout(frame: ScreenLayout, steps: usize) -> ScreenLayout {
     ScreenLayout::for_lesson_pane(Rect { y: stage.y + 1, height: stage.height.saturating_sub(1), ..stage })
 }
 
+/// The rows with the picture of the open lesson and its title, while the console shows one and no dialog covers it.
+pub fn visible_picture_area(model: &Model) -> Option<Rect> {
+    let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn && model.overlays.is_empty())?;
+    Some(layout_for_lesson(model.layout()?, lesson).cluster_pane).filter(|_| !model.is_presenting)
+}
+
 /// The screen that a lesson shows.
 pub fn screen_for_focus(focus: &LessonFocus) -> Screen {
     match focus {

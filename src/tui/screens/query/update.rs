@@ -50,7 +50,8 @@ fn open_editor(model: &mut Model, topic: &str, sql: String) -> Vec<Cmd> {
         return Vec::new();
     }
     if !model.view.host.can.sql {
-        return show_refusal(model, "SQL does not work on this cluster: no client can connect to it.");
+        show_refusal(model, "SQL does not work on this cluster: no client can connect to it.");
+        return vec![Cmd::ExplainRealBrokers];
     }
     model.screen = Screen::Topics;
     model.query = Some(SqlScreen::new(topic, sql));

@@ -32,8 +32,8 @@ use std::time::Duration;
 
 /// How far apart checkpoints are, in virtual milliseconds.
 const CHECKPOINT_EVERY_MS: u64 = 1_000;
-/// The most checkpoints that are kept.
-const CHECKPOINTS_MAX: usize = 64;
+/// The most checkpoints that are kept. Each takes megabytes, and a browser tab has less memory.
+const CHECKPOINTS_MAX: usize = if cfg!(target_family = "wasm") { 16 } else { 64 };
 
 /// A state to return to.
 #[derive(Debug, Clone)]
@@ -60,6 +60,14 @@ impl fmt::Display for TimedViolation {
         let ms = self.at.as_millis();
         write!(f, "{} (T {}.{:03} s, step {})", self.violation, ms / 1_000, ms % 1_000, self.step)
     }
+}
+
+/// A point of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SimMoment {
+    pub at: Instant,
+    /// The number of steps by then; `None`: all events of that instant have happened.
+    pub step: Option<u64>,
 }
 
 /// A command that was given.
@@ -267,6 +275,17 @@ impl SimTimeline {
         &self.commands
     }
 
+    /// The present point of the run.
+    pub fn moment(&self) -> SimMoment {
+        SimMoment { at: self.now(), step: Some(self.steps) }
+    }
+
+    /// The commands up to now, also those that have failed, each with the moment at which it was given.
+    pub fn executed_commands(&self) -> impl Iterator<Item = (SimMoment, &Command)> {
+        let executed = self.commands.iter().take(self.next_command);
+        executed.map(|entry| (SimMoment { at: entry.at, step: Some(entry.step) }, &entry.command))
+    }
+
     /// The commands up to now, for a lesson.
     pub fn command_history(&self, seed: u64) -> ClusterCommandHistory {
         let so_far = |moment: Instant| Duration::from_millis(moment.as_millis());
@@ -335,6 +354,24 @@ impl SimTimeline {
             self.run.world.advance_to(end.max(self.now()));
             self.update_latest_position();
         }
+    }
+
+    /// Processes up to `steps_max` events on the way to a moment. Returns whether it is reached, or the run has ended before it.
+    pub fn run_towards(&mut self, moment: SimMoment, steps_max: u32) -> bool {
+        for _ in 0..steps_max {
+            let is_before = |at| at < moment.at || at == moment.at && moment.step.is_none_or(|step| self.steps < step);
+            if !self.next_event_at().is_some_and(is_before) {
+                if self.phase() == SimPhase::Interactive {
+                    self.run.world.advance_to(moment.at);
+                    self.update_latest_position();
+                }
+                return true;
+            }
+            if self.step().is_none() {
+                return true;
+            }
+        }
+        false
     }
 
     /// When the next event happens.

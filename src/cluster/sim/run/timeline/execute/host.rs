@@ -64,14 +64,8 @@ impl ClusterCommandHost for SimTimeline {
                 })
             }
             Command::Elect(ElectCommand::Align) => align_election_timers(self),
-            Command::Pause
-            | Command::Run { .. }
-            | Command::Speed { .. }
-            | Command::Step { .. }
-            | Command::Rewind { .. }
-            | Command::Branch
-            | Command::Break { .. } => {
-                Reply::unavailable(format!("`{command}` is the host's that shows the world, not the world's"))
+            command if command.is_for_sim_viewer() => {
+                Reply::unavailable(format!("`{command}` works only in the console of a simulated cluster"))
             }
             _ => return None,
         })

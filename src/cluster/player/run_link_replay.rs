@@ -1,0 +1,170 @@
+//! [`RunLinkReplay`]: runs a simulation up to the moment of a link.
+//!
+//! Invariant: with the same version, the result has the state of the run that wrote the link.
+//!
+//! Not here: the format of a link (`sim::interactive`).
+
+use super::sim_lesson::build_interactive_sim;
+use crate::sim::interactive::{InteractiveSim, RunLink, SimOrigin};
+use crate::sim::run::{SimOptions, SimRun};
+use kafkarium_command::{Command, RunCommandDuration};
+use kafkarium_lessons::{parse_builtin, reseed_incident};
+use kafkarium_observer::view::{LessonReaderAction, LessonState};
+use std::sync::Arc;
+
+/// The most events in one call of [`RunLinkReplay::advance`], so that a front end can show the progress.
+const ROUND_EVENTS_MAX: u32 = 20_000;
+
+/// A simulation on its way to the moment of a link.
+pub struct RunLinkReplay {
+    sim: InteractiveSim,
+    link: RunLink,
+    /// How many of the link's commands or pages are done.
+    done: usize,
+}
+
+impl RunLinkReplay {
+    /// The start of the link's run.
+    ///
+    /// # Panics
+    /// If the link names a lesson that is not built in. A parsed link does not.
+    pub fn new(link: RunLink) -> RunLinkReplay {
+        let builtin = |name| parse_builtin(name).expect("the link names a built-in lesson");
+        let sim = match &link.origin {
+            SimOrigin::Cluster { seed, brokers, racks, log_dirs } => {
+                InteractiveSim::new(SimRun::interactive_in_racks(*seed, i32::from(*brokers), racks, *log_dirs), *seed)
+            }
+            SimOrigin::RandomFaults { seed } => {
+                InteractiveSim::new(SimRun::new(SimOptions::for_seed(*seed), None), *seed)
+            }
+            SimOrigin::Lesson { name, .. } => build_interactive_sim(Arc::new(builtin(name))),
+            SimOrigin::Incident { name, seed } => {
+                let incident = reseed_incident(&builtin(name), *seed).expect("a built-in incident takes every seed");
+                build_interactive_sim(Arc::new(incident))
+            }
+        };
+        RunLinkReplay { sim: sim.with_origin(link.origin.clone()), link, done: 0 }
+    }
+
+    /// Runs a part of the way. Returns whether the moment is reached.
+    pub fn advance(&mut self) -> bool {
+        if let SimOrigin::Lesson { page, .. } = self.link.origin {
+            return self.turn_page(page);
+        }
+        let Some((moment, command)) = self.link.commands.get(self.done) else {
+            return self.link.until.is_none_or(|until| self.sim.timeline_mut().run_towards(until, ROUND_EVENTS_MAX));
+        };
+        if self.sim.timeline_mut().run_towards(*moment, ROUND_EVENTS_MAX) {
+            // A command that fails has also failed in the original run.
+            self.sim.timeline_mut().execute(command.clone());
+            self.done += 1;
+        }
+        false
+    }
+
+    fn turn_page(&mut self, page: usize) -> bool {
+        match self.sim.lesson_view().map(|lesson| lesson.state) {
+            Some(LessonState::Running(_)) => {}
+            Some(LessonState::Waiting | LessonState::Asking) if self.done + 1 < page => self.done += 1,
+            _ => return true,
+        }
+        self.sim.handle_lesson_action(&LessonReaderAction::Next);
+        false
+    }
+
+    /// How much of the way is done, from 0 to 100.
+    pub fn percent_done(&self) -> u64 {
+        let last = self.link.until.or(self.link.commands.last().map(|(moment, _)| *moment));
+        let (done, total) = match self.link.origin {
+            SimOrigin::Lesson { page, .. } => (self.done as u64, page as u64),
+            _ => (self.sim.timeline().now().as_millis(), last.map_or(0, |moment| moment.at.as_millis())),
+        };
+        (100 * done / total.max(1)).min(100)
+    }
+
+    /// Runs the rest of the way. The simulation is paused if the link names a moment.
+    pub fn finish(mut self) -> InteractiveSim {
+        while !self.advance() {}
+        if !self.link.origin.is_lesson() {
+            // Real time counts from here.
+            self.sim.pause_at_current_time();
+            if self.link.until.is_none() {
+                self.sim.execute(Command::Run { far: RunCommandDuration::Unlimited });
+            }
+        }
+        self.sim
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_command::{Reply, parse_line};
+    use kafkarium_engine::time::Instant;
+    use std::time::Duration;
+
+    fn open(text: &str) -> InteractiveSim {
+        RunLinkReplay::new(text.parse().expect(text)).finish()
+    }
+
+    fn execute(sim: &mut InteractiveSim, line: &str) -> Reply {
+        sim.execute(parse_line(line).expect(line))
+    }
+
+    fn state(sim: &InteractiveSim) -> (Instant, u64, u64) {
+        (sim.timeline().now(), sim.timeline().step_count(), sim.timeline().world().trace.hash())
+    }
+
+    /// Opens what `url` prints.
+    fn reopen(sim: &mut InteractiveSim) -> InteractiveSim {
+        let Reply::Done { text, .. } = execute(sim, "url") else { panic!("the run has no link") };
+        assert!(text.starts_with("kafkarium.html#v="), "{text}");
+        open(&text)
+    }
+
+    #[test]
+    fn a_link_restores_the_moment_after_commands_single_steps_and_a_rewind() {
+        for start in [RunLink::demo(3).to_string(), "seed=4&brokers=5&racks=a,b".into(), "faults=2".into()] {
+            let mut sim = open(&start);
+            let lines =
+                ["kill 2", "kill 9", "step 7", "link cut 1 3", "run 700ms", "rewind 900ms", "suspend 1", "step 3"];
+            for line in lines {
+                sim.advance(Duration::from_nanos(333_333_333));
+                execute(&mut sim, line);
+                let opened = reopen(&mut sim);
+                assert_eq!((state(&opened), opened.is_paused()), (state(&sim), true), "{start}: {line}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_link_without_a_moment_runs_after_its_last_command() {
+        let mut sim = open("seed=1&do=2+kill+2");
+        assert_eq!((sim.timeline().now().as_millis(), sim.is_paused()), (2_000, false));
+        assert!(execute(&mut sim, "expect alive = 2").is_success());
+        sim.advance(Duration::from_millis(100));
+        assert_eq!(sim.timeline().now().as_millis(), 2_100);
+    }
+
+    #[test]
+    fn a_link_restores_the_page_of_a_lesson_and_the_seed_of_an_incident() {
+        let mut sim = open("lesson=what-kafka-is-for&page=4");
+        let origin = sim.run_link().map(|link| link.origin);
+        assert_eq!(origin, Ok(SimOrigin::Lesson { name: "what-kafka-is-for".into(), page: 4 }));
+        let opened = reopen(&mut sim);
+        assert_eq!((state(&opened), opened.lesson_view()), (state(&sim), sim.lesson_view()));
+        let last = open("lesson=what-kafka-is-for&page=1000").lesson_view();
+        assert_eq!(last.map(|lesson| lesson.state), Some(LessonState::Finished));
+
+        let mut sim = open(&format!("incident={}&seed=5", kafkarium_lessons::incidents()[0].name));
+        let opened = reopen(&mut sim);
+        assert_eq!((state(&opened), opened.lesson_view().map(|view| view.lesson.seed)), (state(&sim), Some(5)));
+    }
+
+    #[test]
+    fn a_lesson_from_a_file_has_no_link() {
+        let lesson =
+            crate::player::parse_lesson("leader-failover.md", "```kafkarium\nkill 1\n```\n").expect("a lesson");
+        assert!(!execute(&mut build_interactive_sim(Arc::new(lesson)), "url").is_success());
+    }
+}

@@ -1,0 +1,20 @@
+//! The console in a browser, without the browser: a function from a request of the page to a response.
+//!
+//! `web/` has the page. It sends input and the time as JSON (`messages`), and gets terminal output and the state of its
+//! buttons. Console, simulator and lessons are those of the terminal program.
+//!
+//! Invariants: no clock, thread, file or random number is used here, and the module imports no function. So tests run natively.
+//!
+//! Not here: screens and their texts (`kafkarium_tui`), and the format of links (`kafkarium_cluster`).
+#![deny(unsafe_code)]
+
+mod checks;
+#[cfg(target_family = "wasm")]
+mod exports;
+pub mod messages;
+mod page_state;
+pub mod panic_link;
+mod screen;
+pub mod session;
+#[cfg(test)]
+mod tests;

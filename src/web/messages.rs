@@ -1,0 +1,192 @@
+//! The requests of the page, and the responses. `web/src/messages.ts` has the same types.
+
+use kafkarium_tui::screens::learn::LessonScores;
+use serde::{Deserialize, Serialize};
+
+/// One input, with the time.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PageRequest {
+    /// Real time in milliseconds, since any start.
+    pub now_ms: u64,
+    pub input: PageInput,
+}
+
+/// What has happened on the page.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(tag = "type", rename_all = "camelCase", rename_all_fields = "camelCase")]
+pub enum PageInput {
+    /// The page starts. `fragment` is the address after `#`, `seed` is random, and `scores` is the stored JSON of [`LessonScores`].
+    Open {
+        fragment: String,
+        seed: u32,
+        scores: String,
+    },
+    Viewport(Viewport),
+    /// Only time has passed.
+    Tick,
+    /// A key, by its name in the console's key tables, or `Backspace`, `Delete` or `F1` to `F12`.
+    Key {
+        name: String,
+        control: bool,
+        alt: bool,
+        shift: bool,
+    },
+    /// A key of the Learn screen, on any screen.
+    LessonKey {
+        name: String,
+    },
+    /// Typed characters.
+    Text {
+        text: String,
+    },
+    Paste {
+        text: String,
+    },
+    /// A press or a drag, as xterm reports it (mode 1006), with a cell that counts from 0.
+    Mouse {
+        button: u16,
+        column: u16,
+        row: u16,
+    },
+    /// A line for the `:` prompt.
+    Line {
+        line: String,
+    },
+    Start {
+        choice: StartChoice,
+    },
+    /// A lesson of the user.
+    File {
+        name: String,
+        bytes: Vec<u8>,
+    },
+    /// Plays every lesson and incident as `play --check` does.
+    CheckLessons,
+    /// Runs a seed as `sim` does.
+    RunSeed {
+        seed: u64,
+    },
+}
+
+/// The three ways on from the running cluster.
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum StartChoice {
+    KillBroker,
+    FirstLesson,
+    FirstIncident,
+}
+
+/// The room for the terminal, and the preferences of the system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Viewport {
+    pub columns: u16,
+    pub rows: u16,
+    /// A phone: the page shows the text of a lesson, and the terminal only its picture.
+    pub is_compact: bool,
+    pub is_light: bool,
+    pub reduces_motion: bool,
+}
+
+/// What the page has to change.
+#[derive(Debug, Clone, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PageResponse {
+    pub frame: Option<TerminalFrame>,
+    /// `None` if it has not changed.
+    pub state: Option<PageState>,
+    pub effects: Vec<PageEffect>,
+    /// When the next [`PageInput::Tick`] is due.
+    pub wait_ms: u64,
+}
+
+/// The rows of the terminal that have changed.
+#[derive(Debug, Clone, Serialize)]
+pub struct TerminalFrame {
+    pub columns: u16,
+    pub rows: u16,
+    pub ansi: String,
+}
+
+/// Everything on the page outside the terminal.
+#[derive(Debug, Clone, PartialEq, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PageState {
+    pub lesson: Option<LessonText>,
+    /// The keys of the visible screen or dialog.
+    pub keys: Vec<KeyButton>,
+    /// The tabs; the visible one is pressed.
+    pub screens: Vec<KeyButton>,
+    /// The headline, or the newest message of the console.
+    pub status: String,
+    pub scores: LessonScores,
+}
+
+/// The present step of a lesson.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct LessonText {
+    pub title: String,
+    pub paragraphs: Vec<Vec<TextSpan>>,
+    /// The answers to the open question; the chosen one is pressed.
+    pub answers: Vec<KeyButton>,
+    /// The commands that the hints of an incident name. Each has its line as its key.
+    pub commands: Vec<KeyButton>,
+    pub keys: Vec<KeyButton>,
+}
+
+/// A piece of a paragraph.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TextSpan {
+    pub text: String,
+    pub is_bold: bool,
+    /// As in CSS.
+    pub color: Option<String>,
+    pub background: Option<String>,
+}
+
+/// A button that presses a key.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct KeyButton {
+    /// The name of the key, as in [`PageInput::Key`].
+    pub key: String,
+    pub label: String,
+    pub is_pressed: bool,
+}
+
+/// Something that only the page can do.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "type", rename_all = "camelCase")]
+pub enum PageEffect {
+    /// Replace the address after `#`.
+    Address {
+        fragment: String,
+    },
+    /// Offer the link to this moment.
+    ShareLink {
+        fragment: String,
+    },
+    Copy {
+        text: String,
+    },
+    Download {
+        name: String,
+        text: String,
+    },
+    /// Show a message until the user closes it.
+    Warning {
+        text: String,
+    },
+    /// A link is being opened.
+    Progress {
+        percent: u64,
+    },
+    ExplainInstall,
+    /// The result of [`PageInput::CheckLessons`] or [`PageInput::RunSeed`], a line each.
+    Report {
+        lines: Vec<String>,
+    },
+}

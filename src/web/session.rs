@@ -1,0 +1,345 @@
+//! [`BrowserSession`]: the console, its simulated cluster and its lessons on one thread.
+//!
+//! Invariant: virtual time passes only in requests, and at most [`CATCH_UP_MAX`] of real time counts in one. So a page that
+//! sends none is paused.
+//!
+//! Not here: the cells of the terminal (`screen`) and the buttons (`page_state`).
+
+use crate::messages::{PageEffect, PageInput, PageRequest, PageResponse, PageState, StartChoice, Viewport};
+use crate::page_state::{has_form, page_state};
+use crate::screen::{TerminalScreen, console_size};
+use crate::{checks, panic_link};
+use kafkarium_cluster::player::{LessonBackend, RunLinkReplay, fill_in_outputs, parse_lesson};
+use kafkarium_cluster::sim::interactive::{InteractiveSim, RunLink};
+use kafkarium_command::WEB_PAGE;
+use kafkarium_observer::lesson_model::Lesson;
+use kafkarium_observer::view::{ConsoleBackend, LessonView};
+use kafkarium_text::{BomDecodingReader, TextFile};
+use kafkarium_tui::commands::palette_commands;
+use kafkarium_tui::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
+use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use kafkarium_tui::keymap::key_for_name;
+use kafkarium_tui::msg::{Cmd, Msg};
+use kafkarium_tui::saved_lesson::lesson_text_and_message;
+use kafkarium_tui::screen::Screen;
+use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
+use std::io::Read;
+use std::sync::Arc;
+use std::time::Duration;
+
+const CATCH_UP_MAX: Duration = Duration::from_millis(200);
+/// The largest lesson of a user, in bytes. The page sends one byte more of a larger file.
+const FILE_BYTES_MAX: usize = 256 << 10;
+/// Commands of the program that start or reach real brokers.
+const REAL_BROKER_COMMANDS: [&str; 4] = ["kafkarium", "attach", "serve", "up"];
+
+/// The state of one page.
+pub struct BrowserSession {
+    driver: ConsoleModelDriver,
+    backend: LessonBackend<InteractiveSim, InteractiveSim>,
+    /// The link that is being opened. Meanwhile the console takes no input.
+    opening: Option<RunLinkReplay>,
+    viewport: Viewport,
+    screen: TerminalScreen,
+    /// The time of the last request.
+    now: Duration,
+    seed: u64,
+    last_key: String,
+    /// What the page has.
+    sent_state: PageState,
+    /// The address may be out of date.
+    has_input: bool,
+    effects: Vec<PageEffect>,
+}
+
+impl Default for BrowserSession {
+    /// A cluster without topics, until [`PageInput::Open`] replaces it.
+    fn default() -> BrowserSession {
+        let empty = RunLink { commands: Vec::new(), ..RunLink::demo(1) };
+        let backend = LessonBackend::with_base(RunLinkReplay::new(empty).finish());
+        let theme = Theme::new(ThemeName::Dark).with_color_depth(ColorDepth::TrueColor);
+        BrowserSession {
+            driver: ConsoleModelDriver::new(&backend, theme, 80, 24),
+            backend,
+            opening: None,
+            viewport: Viewport { columns: 80, rows: 24, ..Viewport::default() },
+            screen: TerminalScreen::default(),
+            now: Duration::ZERO,
+            seed: 1,
+            last_key: String::new(),
+            sent_state: PageState::default(),
+            has_input: false,
+            effects: Vec::new(),
+        }
+    }
+}
+
+impl BrowserSession {
+    /// Advances time, applies the input, and draws a frame if one is due.
+    pub fn handle(&mut self, request: PageRequest) -> PageResponse {
+        let now = Duration::from_millis(request.now_ms);
+        let real = now.saturating_sub(std::mem::replace(&mut self.now, now)).min(CATCH_UP_MAX);
+        let is_behind = self.opening.is_none() && self.backend.active_sim().advance(real);
+        let is_tick = matches!(request.input, PageInput::Tick);
+        self.apply_input(request.input);
+        self.continue_opening();
+        let mut response = PageResponse::default();
+        if self.opening.is_none() {
+            self.driver.poll_cluster(&mut self.backend, now);
+            self.run_page_commands();
+            if !is_tick || self.driver.is_frame_due(now) {
+                self.draw(&mut response);
+            }
+            self.update_links();
+            response.wait_ms = if is_behind { 0 } else { whole_millis(self.driver.input_timeout(now)) };
+        }
+        PageResponse { effects: std::mem::take(&mut self.effects), ..response }
+    }
+
+    fn apply_input(&mut self, input: PageInput) {
+        match input {
+            PageInput::Tick => {}
+            PageInput::Open { fragment, seed, scores } => {
+                self.seed = u64::from(seed % 10_000);
+                self.driver.model.learn.scores = serde_json::from_str(&scores).unwrap_or_default();
+                self.open_link(&fragment);
+            }
+            PageInput::Viewport(viewport) => self.set_viewport(viewport),
+            PageInput::CheckLessons => self.effects.push(PageEffect::Report { lines: checks::check_lessons() }),
+            PageInput::RunSeed { seed } => {
+                self.effects.push(PageEffect::Report { lines: vec![checks::seed_hash(seed)] })
+            }
+            _ if self.opening.is_some() => {}
+            PageInput::Key { name, control, alt, shift } => self.press(&name, modifiers(control, alt, shift)),
+            PageInput::LessonKey { name } => self.press_lesson_key(&name),
+            PageInput::Text { text } => text.chars().for_each(|one| self.press(&one.to_string(), KeyModifiers::NONE)),
+            PageInput::Paste { text } => self.send(Msg::Paste(text)),
+            PageInput::Mouse { button, column, row } => {
+                let event = mouse_event(button, column, row.saturating_add(self.screen.first_row()));
+                event.into_iter().for_each(|event| self.send(Msg::Mouse(event)));
+            }
+            // A phone has no other keyboard for the fields of a dialog.
+            PageInput::Line { line } if has_form(&self.driver.model) => self.send(Msg::Paste(line)),
+            PageInput::Line { line } => self.send(Msg::Line(line)),
+            PageInput::Start { choice } => self.send(Msg::Line(match choice {
+                StartChoice::KillBroker => "kill leader of orders-0".to_owned(),
+                StartChoice::FirstLesson => format!("learn {}", kafkarium_lessons::lessons()[0].name),
+                StartChoice::FirstIncident => format!("learn {}", kafkarium_lessons::incidents()[0].name),
+            })),
+            PageInput::File { name, bytes } => match read_lesson(&name, &bytes) {
+                Ok(lesson) => {
+                    panic_link::set(None);
+                    self.backend.open_lesson(Arc::new(lesson), false).expect("it needs no thread");
+                    self.on_cluster_switched(Screen::Learn);
+                    self.has_input = true;
+                }
+                Err(text) => self.effects.push(PageEffect::Warning { text }),
+            },
+        }
+    }
+
+    /// Without a link, or with an invalid one, the page shows the demo workload.
+    fn open_link(&mut self, fragment: &str) {
+        let link = match fragment.parse::<RunLink>() {
+            _ if fragment.is_empty() => RunLink::demo(self.seed),
+            Ok(link) => link,
+            Err(error) => {
+                self.effects.push(PageEffect::Warning { text: format!("The link cannot be opened: {error}.") });
+                RunLink::demo(self.seed)
+            }
+        };
+        self.effects.extend(link.version_warning().map(|text| PageEffect::Warning { text }));
+        panic_link::set(Some(link.clone()));
+        self.opening = Some(RunLinkReplay::new(link));
+    }
+
+    fn continue_opening(&mut self) {
+        let Some(mut replay) = self.opening.take() else { return };
+        if !replay.advance() {
+            self.effects.push(PageEffect::Progress { percent: replay.percent_done() });
+            self.opening = Some(replay);
+            return;
+        }
+        let (sim, mut lesson) = (replay.finish(), None);
+        let mut base = match sim.lesson_view() {
+            Some(_) => {
+                lesson = Some(sim);
+                RunLinkReplay::new(RunLink::demo(self.seed)).finish()
+            }
+            None => sim,
+        };
+        base.before_command = panic_link::add_command;
+        self.backend = LessonBackend::with_base(base);
+        let screen = if lesson.is_some() { Screen::Learn } else { Screen::Cluster };
+        lesson.into_iter().for_each(|sim| self.backend.open_lesson_sim(sim).expect("it needs no thread"));
+        self.on_cluster_switched(screen);
+        panic_link::follow(self.backend.active_sim());
+    }
+
+    fn on_cluster_switched(&mut self, screen: Screen) {
+        self.driver.model.screen = screen;
+        self.driver.model.overlays.clear();
+        let commands = palette_commands(self.backend.command_docs()).into();
+        self.driver.dispatch_message(&mut self.backend, Msg::ClusterSwitched(commands));
+        self.driver.request_frame();
+    }
+
+    fn set_viewport(&mut self, viewport: Viewport) {
+        let (before, theme) = (std::mem::replace(&mut self.viewport, viewport), &mut self.driver.model.theme);
+        // Otherwise the user's `theme` and `motion` stay.
+        if before.is_light != viewport.is_light {
+            theme.name = if viewport.is_light { ThemeName::Light } else { ThemeName::Dark };
+        }
+        if before.reduces_motion != viewport.reduces_motion {
+            theme.reduced_motion = viewport.reduces_motion;
+        }
+    }
+
+    fn press(&mut self, name: &str, modifiers: KeyModifiers) {
+        let code = match name {
+            "Backspace" => Some(KeyCode::Backspace),
+            "Delete" => Some(KeyCode::Delete),
+            "Tab" if modifiers.contains(KeyModifiers::SHIFT) => Some(KeyCode::BackTab),
+            name => key_for_name(name).or_else(|| name.strip_prefix('F')?.parse().ok().map(KeyCode::F)),
+        };
+        if let Some(code) = code {
+            name.clone_into(&mut self.last_key);
+            self.send(Msg::Key(KeyEvent::new(code, modifiers)));
+        }
+    }
+
+    fn press_lesson_key(&mut self, name: &str) {
+        let model = &mut self.driver.model;
+        let screen = std::mem::replace(&mut model.screen, Screen::Learn);
+        // Otherwise they would take the key.
+        model.toasts.clear();
+        model.overlays.clear();
+        if self.viewport.is_compact {
+            // The page shows the whole text, so ↵ has nothing to scroll to.
+            model.learn.scroll = usize::from(u16::MAX);
+        }
+        self.press(name, KeyModifiers::NONE);
+        if self.is_incident_on_phone() {
+            self.driver.model.screen = screen;
+        }
+    }
+
+    /// The page shows the incident's text, so the terminal is free for the other screens.
+    fn is_incident_on_phone(&self) -> bool {
+        self.viewport.is_compact && self.driver.model.view.lesson.as_ref().is_some_and(LessonView::conceals_cause)
+    }
+
+    fn send(&mut self, msg: Msg) {
+        self.backend.incident_seed = Some((self.seed + whole_millis(self.now)) % 10_000);
+        self.driver.on_input(&mut self.backend, msg, self.now);
+        self.has_input = true;
+    }
+
+    /// Runs the commands that the driver leaves to its front end.
+    fn run_page_commands(&mut self) {
+        while !self.driver.outbox.is_empty() {
+            let cmd = self.driver.outbox.remove(0);
+            if let Some(result) = self.run_page_command(cmd) {
+                self.driver.dispatch_message(&mut self.backend, notice_from_result(result));
+            }
+        }
+    }
+
+    /// Returns the message for the user, if there is one.
+    fn run_page_command(&mut self, cmd: Cmd) -> Option<Result<String, String>> {
+        let (effect, message) = match cmd {
+            Cmd::Copy(text) => match text.strip_prefix(WEB_PAGE).and_then(|rest| rest.strip_prefix('#')) {
+                Some(fragment) => {
+                    self.driver.model.overlays.clear();
+                    (PageEffect::ShareLink { fragment: fragment.to_owned() }, None)
+                }
+                None => (PageEffect::Copy { text }, Some("Copied.".to_owned())),
+            },
+            Cmd::Screenshot(path) => {
+                let name = path.to_string_lossy().into_owned();
+                let (text, message) = (render_screenshot(&self.driver.model, &name), format!("Wrote {name}"));
+                (PageEffect::Download { name, text }, Some(message))
+            }
+            Cmd::SaveLesson { name, .. } => {
+                let file = format!("{name}.md");
+                match lesson_text_and_message(&self.backend, fill_in_outputs, &name, &file) {
+                    Ok((text, message)) => (PageEffect::Download { name: file, text }, Some(message)),
+                    Err(reason) => return Some(Err(reason)),
+                }
+            }
+            Cmd::Submit(line) if line.split(' ').next().is_some_and(|verb| REAL_BROKER_COMMANDS.contains(&verb)) => {
+                (PageEffect::ExplainInstall, None)
+            }
+            Cmd::ExplainRealBrokers | Cmd::Record(_) | Cmd::SaveRecording(_) => (PageEffect::ExplainInstall, None),
+            Cmd::Quit => return Some(Ok("Close the tab to leave.".to_owned())),
+            Cmd::Redraw => {
+                self.screen.invalidate();
+                return None;
+            }
+            _ => return None,
+        };
+        self.effects.push(effect);
+        message.map(Ok)
+    }
+
+    fn draw(&mut self, response: &mut PageResponse) {
+        // The size depends on the view, and the view on the size.
+        self.driver.refresh_view(&mut self.backend);
+        if self.is_incident_on_phone() && self.driver.model.screen == Screen::Learn {
+            self.driver.model.screen = Screen::Cluster;
+        }
+        let (area, size) = (self.driver.model.area, console_size(&self.driver.model, self.viewport));
+        if size != (area.width, area.height) {
+            self.driver.dispatch_message(&mut self.backend, Msg::Resize(size.0, size.1));
+            self.driver.refresh_view(&mut self.backend);
+        }
+        self.run_page_commands();
+        response.frame = self.screen.draw(&self.driver.model, self.viewport);
+        let state = page_state(&self.driver.model, &self.last_key);
+        if state != self.sent_state {
+            self.sent_state = state.clone();
+            response.state = Some(state);
+        }
+        self.driver.on_frame_drawn(self.now);
+    }
+
+    /// After an input, the address names the run. It has the moment only while time is paused.
+    fn update_links(&mut self) {
+        let sim = self.backend.active_sim();
+        if !std::mem::take(&mut self.has_input) {
+            return panic_link::set_time(sim.timeline().now());
+        }
+        panic_link::follow(sim);
+        let link = sim.run_link().map(|link| RunLink { until: link.until.filter(|_| sim.is_paused()), ..link });
+        self.effects.push(PageEffect::Address { fragment: link.map(|link| link.to_string()).unwrap_or_default() });
+    }
+}
+
+/// Parses a user's file. The error names the file, and the line if there is one.
+fn read_lesson(name: &str, bytes: &[u8]) -> Result<Lesson, String> {
+    if bytes.len() > FILE_BYTES_MAX {
+        return Err(format!("{name}: a lesson has at most {} KiB", FILE_BYTES_MAX >> 10));
+    }
+    let (mut input, mut decoded) = (BomDecodingReader::new(bytes), Vec::new());
+    input.read_to_end(&mut decoded).map_err(|error| format!("{name}: {error}"))?;
+    let file = TextFile::from_bytes(decoded, input.encoding()).map_err(|reason| format!("{name}: {reason}"))?;
+    parse_lesson(name, &file.text).map_err(|error| error.to_string())
+}
+
+fn modifiers(control: bool, alt: bool, shift: bool) -> KeyModifiers {
+    let held = [(control, KeyModifiers::CONTROL), (alt, KeyModifiers::ALT), (shift, KeyModifiers::SHIFT)];
+    held.into_iter().filter_map(|(is_held, modifier)| is_held.then_some(modifier)).collect()
+}
+
+/// Decodes the button of an xterm mouse report: 4, 8 and 16 are Shift, Alt and Control, 32 is motion, and 64 is the wheel.
+fn mouse_event(button: u16, column: u16, row: u16) -> Option<MouseEvent> {
+    let kind = match button & !(4 | 8 | 16) {
+        0 => MouseEventKind::Down(MouseButton::Left),
+        2 => MouseEventKind::Down(MouseButton::Right),
+        32 => MouseEventKind::Drag(MouseButton::Left),
+        64 => MouseEventKind::ScrollUp,
+        65 => MouseEventKind::ScrollDown,
+        _ => return None,
+    };
+    Some(MouseEvent { kind, column, row, modifiers: modifiers(button & 16 != 0, button & 8 != 0, button & 4 != 0) })
+}
