@@ -1,8 +1,12 @@
-"""Writes the licences of everything that is linked into the program: their texts have to go wherever it goes."""
+"""Writes the licences of everything that is linked into the program: their texts have to go wherever it goes.
+
+usage: licences.py [PACKAGE TARGET]     by default the program, for Linux on $MACHINE
+"""
 
 import json
 import os
 import subprocess
+import sys
 from collections import defaultdict
 from pathlib import Path
 from typing import Any
@@ -12,10 +16,10 @@ NAMES = ("license", "licence", "copying", "notice", "copyright", "unlicense")
 DEPTH = 3
 
 
-def linked(metadata: dict[str, Any]) -> list[dict[str, Any]]:
+def linked(metadata: dict[str, Any], name: str) -> list[dict[str, Any]]:
     """The packages that the program is made of: neither tools of its build nor what only tests use."""
     nodes = {node["id"]: node for node in metadata["resolve"]["nodes"]}
-    root = metadata["resolve"]["root"]
+    root = next(package["id"] for package in metadata["packages"] if package["name"] == name)
     seen, waiting = {root}, [root]
     while waiting:
         for dependency in nodes[waiting.pop()]["deps"]:
@@ -35,9 +39,9 @@ def texts(folder: Path) -> list[str]:
 
 
 def main() -> None:
-    target = f"{os.environ['MACHINE']}-unknown-linux-gnu"
+    root, target = sys.argv[1:] or ("kafkarium", f"{os.environ['MACHINE']}-unknown-linux-gnu")
     command = [os.environ.get("CARGO", "cargo"), "metadata", "--locked", "--format-version=1", f"--filter-platform={target}"]
-    packages = linked(json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout))
+    packages = linked(json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout), root)
     print("kafkarium is made with these packages, under the licences they name:\n")
     # Many have the same text, but for its line breaks.
     users: dict[str, list[str]] = defaultdict(list)

@@ -1,0 +1,97 @@
+/** What the module asks of the browser: the address, downloads, the clipboard, dialogs and storage. */
+
+import { byId } from "./controls";
+import type { PageEffect, PageState, PanicReport } from "./messages";
+
+const SCORES_KEY = "kafkarium.lessons";
+
+export function applyEffect(effect: PageEffect): void {
+  switch (effect.type) {
+    case "address":
+      ignoreRefusal(() => history.replaceState(null, "", addressOf(effect.fragment)));
+      break;
+    case "shareLink":
+      showLink(addressOf(effect.fragment));
+      break;
+    case "copy":
+      navigator.clipboard?.writeText(effect.text).catch(() => showWarning("The browser does not allow copying here."));
+      break;
+    case "download":
+      download(effect.name, effect.text);
+      break;
+    case "warning":
+      showWarning(effect.text);
+      break;
+    case "progress":
+      showBusy(`Opening the link: ${effect.percent} %`);
+      break;
+    case "explainInstall":
+      byId<HTMLDialogElement>("install").showModal();
+      break;
+    case "report":
+      break;
+  }
+}
+
+function addressOf(fragment: string): string {
+  return Object.assign(new URL(location.href), { hash: fragment }).href;
+}
+
+/** A sandboxed frame refuses storage and history, and the page works without them. */
+function ignoreRefusal<T>(action: () => T): T | undefined {
+  try {
+    return action();
+  } catch {
+    return undefined;
+  }
+}
+
+export function showBusy(text: string): void {
+  Object.assign(byId("busy"), { textContent: text, hidden: text === "" });
+}
+
+export function showWarning(text: string): void {
+  byId("warning-text").textContent = text;
+  byId("warning").hidden = text === "";
+}
+
+function showLink(address: string): void {
+  const field = byId<HTMLInputElement>("link-address");
+  field.value = address;
+  byId("link-copied").hidden = true;
+  byId<HTMLDialogElement>("link").showModal();
+  field.select();
+  const setCopied = (isCopied: boolean) => () => byId("link-copied").toggleAttribute("hidden", !isCopied);
+  navigator.clipboard?.writeText(address).then(setCopied(true), setCopied(false));
+}
+
+function download(name: string, text: string): void {
+  const href = URL.createObjectURL(new Blob([text], { type: "application/octet-stream" }));
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  URL.revokeObjectURL(href);
+}
+
+export function showPanic({ panic, link }: PanicReport): void {
+  showBusy("");
+  byId("panic-text").textContent = panic;
+  const repeat = byId<HTMLAnchorElement>("panic-link");
+  repeat.href = link === null ? location.href : addressOf(link);
+  // The address may be the same, and then a click alone loads nothing.
+  repeat.onclick = () => {
+    if (repeat.href === location.href) location.reload();
+  };
+  byId<HTMLAnchorElement>("panic-restart").href = addressOf("");
+  byId<HTMLDialogElement>("panic").showModal();
+}
+
+/** The finished lessons as JSON. */
+export function loadScores(): string {
+  return ignoreRefusal(() => localStorage.getItem(SCORES_KEY)) ?? "{}";
+}
+
+/** Adds the finished lessons to those of other tabs. */
+export function saveScores(scores: PageState["scores"]): void {
+  const stored = loadScores();
+  const merged = JSON.stringify({ ...ignoreRefusal(() => JSON.parse(stored)), ...scores });
+  if (merged !== stored) ignoreRefusal(() => localStorage.setItem(SCORES_KEY, merged));
+}

@@ -1,0 +1,131 @@
+/** The terminal: shows frames with xterm.js, and converts its keys and mouse reports to input. */
+
+import { FitAddon } from "@xterm/addon-fit";
+import { Terminal } from "@xterm/xterm";
+import type { PageInput, TerminalFrame } from "./messages";
+
+const FONT_FAMILY = '"kafkarium mono", monospace';
+const FONT_SIZE_PX = 15;
+/** The width of a character, as a share of the font size. */
+const CHARACTER_WIDTH = 0.603;
+/** The smallest console, which a phone gets. */
+const COMPACT_SIZE = { columns: 60, rows: 24 };
+/** Larger screens get a smaller font until this size fits. */
+const USUAL_SIZE = { columns: 80, rows: 24 };
+/** For this long after an input every frame is drawn, and then one in `IDLE_FRAME_MS`. */
+const ACTIVE_MS = 8_000;
+const IDLE_FRAME_MS = 250;
+/** No cursor, no wrapping, mouse reports with drags, and bracketed paste. */
+const MODES = "\x1b[?25l\x1b[?7l\x1b[?1002h\x1b[?1006h\x1b[?2004h";
+const [CSI, PASTE_START, PASTE_END] = ["\x1b[", "\x1b[200~", "\x1b[201~"];
+
+/** The console's names of keys, by the browser's. */
+const KEY_NAMES: Record<string, string> = {
+  Enter: "↵",
+  Escape: "Esc",
+  ArrowUp: "↑",
+  ArrowDown: "↓",
+  ArrowLeft: "←",
+  ArrowRight: "→",
+  PageUp: "PgUp",
+  PageDown: "PgDn",
+  ...Object.fromEntries(["Tab", "Home", "End", "Backspace", "Delete", "F1", "F2"].map((name) => [name, name])),
+};
+/** With Ctrl, these keys stay the browser's: reload, address, tabs, paste and zoom. */
+const BROWSER_SHORTCUTS = "rltwv+-=0";
+
+export class ConsoleTerminal {
+  private readonly terminal = new Terminal({ fontFamily: FONT_FAMILY, fontSize: FONT_SIZE_PX, scrollback: 0 });
+  private readonly fit = new FitAddon();
+  private pending: TerminalFrame | undefined;
+  private flushTimer: ReturnType<typeof setTimeout> | undefined;
+  private inputAtMs = 0;
+
+  constructor(
+    private readonly element: HTMLElement,
+    private readonly send: (input: PageInput) => void,
+  ) {
+    this.terminal.loadAddon(this.fit);
+    this.terminal.open(element);
+    this.terminal.write(MODES);
+    this.terminal.attachCustomKeyEventHandler((event) => this.onKey(event));
+    this.terminal.onData((data) => this.onData(data));
+    // A tap must not open the keyboard of a phone: the page has a field for commands.
+    this.terminal.textarea?.setAttribute("inputmode", "none");
+    this.terminal.textarea?.setAttribute("aria-label", "Console. F6 goes to the buttons.");
+  }
+
+  /** Chooses the font size for the element's size, and returns the columns and rows that fit. */
+  measure(isCompact: boolean): { columns: number; rows: number } {
+    const least = isCompact ? COMPACT_SIZE : USUAL_SIZE;
+    const byWidth = this.element.clientWidth / least.columns / CHARACTER_WIDTH;
+    const byHeight = isCompact ? Infinity : this.element.clientHeight / least.rows / 1.25;
+    this.terminal.options.fontSize = Math.max(6, Math.floor(10 * Math.min(FONT_SIZE_PX, byWidth, byHeight)) / 10);
+    // Below the text of a lesson, the terminal's size decides that of its element.
+    const isBelowText = isCompact && document.body.classList.contains("in-lesson");
+    const fitting = isBelowText ? undefined : this.fit.proposeDimensions();
+    return { columns: Math.max(least.columns, fitting?.cols ?? 0), rows: Math.max(least.rows, fitting?.rows ?? 0) };
+  }
+
+  /** While the user only watches, frames are combined: drawing one costs more than the cluster's work. */
+  show(frame: TerminalFrame): void {
+    const hasSameSize = this.pending?.columns === frame.columns && this.pending.rows === frame.rows;
+    this.pending = hasSameSize ? { ...frame, ansi: this.pending?.ansi + frame.ansi } : frame;
+    if (performance.now() < this.inputAtMs + ACTIVE_MS) this.flush();
+    else this.flushTimer ??= setTimeout(() => this.flush(), IDLE_FRAME_MS);
+  }
+
+  /** The user has done something, and gets every frame for a while. */
+  markInput(): void {
+    this.inputAtMs = performance.now();
+  }
+
+  private flush(): void {
+    const frame = this.pending;
+    clearTimeout(this.flushTimer);
+    this.pending = this.flushTimer = undefined;
+    if (frame === undefined) return;
+    // Earlier frames are parsed first, with their own size.
+    this.terminal.write("", () => this.terminal.resize(frame.columns, frame.rows));
+    this.terminal.write(frame.ansi);
+  }
+
+  /** Takes the background of the page, which is the console's. */
+  followTheme(): void {
+    this.terminal.options.theme = { background: getComputedStyle(document.body).backgroundColor };
+  }
+
+  /** Exposes the rows to a screen reader. It costs time in each frame, so the user asks for it. */
+  setReadable(isReadable: boolean): void {
+    this.terminal.options.screenReaderMode = isReadable;
+  }
+
+  focus(): void {
+    this.terminal.focus();
+  }
+
+  /** Returns whether xterm.js has to handle the key: it composes text, also from dead keys. */
+  private onKey(event: KeyboardEvent): boolean {
+    const isCharacter = [...event.key].length === 1;
+    const isShortcut = isCharacter && event.ctrlKey && !event.altKey;
+    if (event.isComposing || (isCharacter && !isShortcut && !event.metaKey) || event.key === "Dead") return true;
+    const isForConsole = isShortcut && !event.shiftKey && !BROWSER_SHORTCUTS.includes(event.key);
+    const name = isForConsole ? event.key : KEY_NAMES[event.key];
+    if (name !== undefined && !event.metaKey && event.type === "keydown") {
+      event.preventDefault();
+      this.send({ type: "key", name, control: event.ctrlKey, alt: event.altKey, shift: event.shiftKey });
+    }
+    return false;
+  }
+
+  private onData(data: string): void {
+    if (data.startsWith(PASTE_START)) {
+      this.send({ type: "paste", text: data.slice(PASTE_START.length, -PASTE_END.length) });
+    } else if (data.startsWith(`${CSI}<`) && data.endsWith("M")) {
+      const [button = 0, column = 1, row = 1] = data.slice(3, -1).split(";").map(Number);
+      this.send({ type: "mouse", button, column: column - 1, row: row - 1 });
+    } else if (!data.startsWith("\x1b")) {
+      this.send({ type: "text", text: data });
+    }
+  }
+}
