@@ -10,6 +10,8 @@ const FONT_SIZE_PX = 15;
 const CHARACTER_WIDTH = 0.603;
 /** The smallest console, which a phone gets. */
 const COMPACT_SIZE = { columns: 60, rows: 24 };
+/** With more rows the console draws cards for brokers, which are too wide for a phone. */
+const COMPACT_ROWS_MAX = 29;
 /** Larger screens get a smaller font until this size fits. */
 const USUAL_SIZE = { columns: 80, rows: 24 };
 /** For this long after an input every frame is drawn, and then one in `IDLE_FRAME_MS`. */
@@ -64,7 +66,8 @@ export class ConsoleTerminal {
     // Below the text of a lesson, the terminal's size decides that of its element.
     const isBelowText = isCompact && document.body.classList.contains("in-lesson");
     const fitting = isBelowText ? undefined : this.fit.proposeDimensions();
-    return { columns: Math.max(least.columns, fitting?.cols ?? 0), rows: Math.max(least.rows, fitting?.rows ?? 0) };
+    const rows = Math.min(fitting?.rows ?? 0, isCompact ? COMPACT_ROWS_MAX : Infinity);
+    return { columns: Math.max(least.columns, fitting?.cols ?? 0), rows: Math.max(least.rows, rows) };
   }
 
   /** While the user only watches, frames are combined: drawing one costs more than the cluster's work. */
