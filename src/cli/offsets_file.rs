@@ -104,7 +104,7 @@ fn parse_row<'a>(
     let topic = cell(Topic).map(|topic| topic.trim_start_matches('\''));
     let topic = topic.filter(|topic| !topic.is_empty()).ok_or("the topic is missing")?;
     let partition = number(Partition, "partition")?;
-    let partition = i32::try_from(partition).map_err(|_| format!("{partition} is not a partition"))?;
+    let partition = i32::try_from(partition).map_err(|_| format!("{partition} is not a valid partition"))?;
     Ok((cell(Group), TopicPartition::new(topic, partition), number(Offset, "offset")?))
 }
 
@@ -198,8 +198,8 @@ mod tests {
         for (text, message) in [
             ("", "there are no offsets in it"),
             ("orders,0\n", "line 1: it is not topic,partition,offset"),
-            ("orders,0,5\norders,one,5\n", "line 2: one is not a partition"),
-            ("orders,0,-1\n", "line 1: -1 is not an offset"),
+            ("orders,0,5\norders,one,5\n", "line 2: one is not a valid partition"),
+            ("orders,0,-1\n", "line 1: -1 is not a valid offset"),
             ("orders,0,1.2E+06\n", "line 1: 1.2E+06 is a rounded offset: save the column as whole numbers"),
             ("topic,partition\norders,0\n", "line 1: no column is called offset"),
             ("topic,partition,offset,current offset\n", "line 1: several columns are called offset"),
