@@ -97,7 +97,7 @@ fn a_recording_is_saved_and_opened_again() {
 fn a_file_that_cannot_be_shown_is_refused_with_the_reason() {
     let home = tempfile::tempdir().expect("a temporary folder");
     for (name, bytes, reason, exit) in [
-        ("letter.txt", &b"Dear all,"[..], "no recording of kafkarium", 1),
+        ("letter.txt", &b"Dear all,"[..], "not a recording of kafkarium", 1),
         ("cut.krec", b"\x89KREC\r\n\x01", "cut short", 1),
         ("new.krec", b"\x89KREC\r\n\x63rest", "newer kafkarium", 1),
     ] {
