@@ -25,6 +25,8 @@ pub enum ExitStatus {
     Unavailable,
     /// 4: timeout.
     TimedOut,
+    /// 5: `check` has no verdict.
+    NotChecked,
     /// 66: a file to read is not there.
     NoInput,
     /// 68: unreachable: no kafkarium runs, or no broker answers.
@@ -43,12 +45,13 @@ pub enum ExitStatus {
 
 impl ExitStatus {
     /// Every exit status, with its code and its meaning.
-    pub const ALL: [(ExitStatus, u8, &'static str); 12] = [
+    pub const ALL: [(ExitStatus, u8, &'static str); 13] = [
         (ExitStatus::Done, 0, "done"),
         (ExitStatus::Failed, Reply::FAILED, "the command failed, or a condition is false"),
         (ExitStatus::Usage, Reply::USAGE, "the command line is wrong"),
         (ExitStatus::Unavailable, Reply::UNAVAILABLE, "this cluster does not support the command"),
         (ExitStatus::TimedOut, Reply::TIMED_OUT, "timeout"),
+        (ExitStatus::NotChecked, 5, "`check` could not check the service"),
         (ExitStatus::NoInput, 66, "an input file is missing"),
         (ExitStatus::Unreachable, 68, "unreachable: no kafkarium cluster runs, or no broker answers"),
         (ExitStatus::PortInUse, 69, "a port is in use"),
@@ -144,7 +147,7 @@ mod tests {
     #[test]
     fn numbers_are_unique_and_stable() {
         let codes: Vec<u8> = ExitStatus::ALL.iter().map(|(exit, ..)| exit.code()).collect();
-        assert_eq!(codes, [0, 1, 2, 3, 4, 66, 68, 69, 70, 74, 75, 78]);
+        assert_eq!(codes, [0, 1, 2, 3, 4, 5, 66, 68, 69, 70, 74, 75, 78]);
         for (exit, code, _) in ExitStatus::ALL {
             assert_eq!(ExitStatus::from_code(code), exit);
         }

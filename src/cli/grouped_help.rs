@@ -13,7 +13,7 @@ const WIDTH: usize = 90;
 
 /// The groups of the program's own commands.
 pub const SECTIONS: &[ManualSection] = &[
-    ManualSection { title: "Run a cluster", commands: &["up", "serve", "ctl", "data"] },
+    ManualSection { title: "Run a cluster", commands: &["up", "serve", "check", "ctl", "data"] },
     ManualSection { title: "Look at a cluster", commands: &["attach", "status", "open", "clusters"] },
     ManualSection { title: "Records", commands: &["produce", "consume", "sql", "copy", "resend"] },
     ManualSection {

@@ -7,6 +7,7 @@
 mod acls;
 mod attach;
 mod buffered_output;
+mod check;
 mod cluster_prompt;
 mod clusters;
 mod connection;
@@ -84,6 +85,8 @@ enum CliCommand {
     Up(Box<up::UpArgs>),
     /// Start a cluster without the console
     Serve(Box<serve::ServeArgs>),
+    /// Run your service under faults, and find the bug that loses records
+    Check(Box<check::CheckArgs>),
     /// Open the console on any Kafka cluster
     Attach(Box<attach::AttachArgs>),
     /// Open a recording in the console
@@ -156,6 +159,7 @@ impl CliCommand {
         match self {
             CliCommand::Up(up) => up.run(),
             CliCommand::Serve(serve) => serve.run(),
+            CliCommand::Check(check) => check.run(),
             CliCommand::Attach(attach) => attach.run(),
             CliCommand::Status(status) => status.run(),
             CliCommand::Ctl(ctl) => ctl.run(),

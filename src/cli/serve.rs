@@ -126,7 +126,8 @@ pub fn bind_control_socket(socket: &Path, executor: Arc<dyn ClusterApi>) -> Resu
     ControlSocketServer::bind(socket, executor).map_err(failed)
 }
 
-fn to_cli_error(error: ClusterStartError) -> CliError {
+/// The error of a start, with what the user can do.
+pub fn to_cli_error(error: ClusterStartError) -> CliError {
     match &error {
         ClusterStartError::PortInUse { address, free, port_count: needed, .. } => {
             let port = address.port();

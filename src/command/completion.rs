@@ -9,7 +9,10 @@ use super::access::resource_type_name;
 use super::help::COMMAND_TREE;
 use super::predicate::{GroupMetric, SUBJECTS};
 use super::values::{CLIENTS_KEYWORD, MutantArg};
+use kafka_protocol::messages::ApiKey;
 use kafkarium_engine::access::acl::{Operation, ResourceType};
+use kafkarium_engine::injection::injectable_apis;
+use kafkarium_protocol::error::ErrorCode;
 
 /// The candidates that complete the last word of an unfinished line.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -34,7 +37,6 @@ pub struct CompletionCandidate {
     /// It would be refused now.
     pub is_rejected: bool,
 }
-use kafka_protocol::messages::ApiKey;
 
 /// Provides the names that exist in a cluster, for completion.
 pub trait CommandCompletionSource {
@@ -199,6 +201,8 @@ fn argument_candidates(
         ("MESSAGE", []) => words(&["request", "response"]),
         ("MESSAGE", [_]) => words(&["of"]),
         ("MESSAGE", [_, "of"]) => ApiKey::iter().map(|key| plain_candidate(&format!("{key:?}"))).collect(),
+        ("API", _) if argument.is_required_set() => injectable_apis().map(|api| plain_candidate(api.name())).collect(),
+        ("ERROR", _) => ErrorCode::ALL.iter().map(|error| plain_candidate(error.name())).collect(),
         ("ENTITY", []) => words(&["topic", "group", "broker", "brokers", "client-metrics"]),
         ("ENTITY", ["topic"]) => names.topic_candidates(typed),
         ("ENTITY", ["group"]) => names.group_candidates(typed),
@@ -240,6 +244,9 @@ fn condition_candidates(
         ["reads" | "writes"] => names.topic_candidates(typed),
         ["reads" | "writes", _] => words(&["=", "!="]),
         ["reads" | "writes", _, _] => names.group_candidates(typed),
+        ["requests"] => Vec::new(),
+        ["requests", _] => injectable_apis().map(|api| plain_candidate(api.name())).collect(),
+        ["requests", _, _] => words(&COMPARISONS),
         ["committed", _] => names.partition_candidates(typed),
         ["state", _] => words(&["=", "!="]),
         ["state", _, _] => words(&["stable", "rebalancing", "empty"]),

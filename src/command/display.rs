@@ -139,6 +139,7 @@ fn build_command_line(command: &Command) -> CommandLine {
             let line = CommandLine::new("drop next").with_words(traffic).optional_flag("--broker", *broker);
             if *count == 1 { line } else { line.flag("--count", count) }
         }
+        Command::ClientFault(command) => command.command_line(),
         Command::Message(command) => message_command_line(command),
         Command::Break { api: Some(api), off } => CommandLine::new("break").with_words(api).flag_if("--off", *off),
         Command::Break { api: None, off } => CommandLine::new("break").flag_if("--off", *off),

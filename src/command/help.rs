@@ -6,7 +6,7 @@
 //! Not here: the effect of a command on the cluster in its present state (the host's `consequence`).
 
 use super::manual::conditions_help;
-use super::{Command, access};
+use super::{Command, access, client_faults};
 use crate::documentation::{ArgumentDoc, CommandDoc, ExtendedCommandHelp, define_help};
 use clap::{FromArgMatches, Subcommand};
 use std::sync::LazyLock;
@@ -601,11 +601,11 @@ const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     ),
 ];
 
-/// The help of all commands, including those for ACLs, users and quotas, in the order of the manual.
+/// The help of all commands, including those for ACLs, users, quotas and clients, in the order of the manual.
 fn help_entries() -> impl Iterator<Item = &'static ExtendedCommandHelp> {
     let at = COMMAND_HELP.iter().position(|text| text.name == "quorum describe").unwrap_or(COMMAND_HELP.len());
     let (before, after) = COMMAND_HELP.split_at(at);
-    before.iter().chain(access::COMMAND_HELP).chain(after)
+    before.iter().chain(access::COMMAND_HELP).chain(client_faults::COMMAND_HELP).chain(after)
 }
 
 fn find_help(name: &str) -> Option<&'static ExtendedCommandHelp> {

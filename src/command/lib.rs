@@ -13,6 +13,7 @@
 
 pub mod access;
 pub mod broker_selector;
+pub mod client_faults;
 mod completion;
 mod console;
 mod consume;
@@ -63,6 +64,7 @@ pub use subcommands::{
 pub use values::PartitionArg;
 
 use clap::Subcommand;
+use client_faults::ClientFaultCommand;
 use kafkarium_engine::controller::secrets;
 use std::time::Duration;
 use values::{ApiNameArg, MutantArg, SpeedFactor};
@@ -194,6 +196,9 @@ pub enum Command {
         #[arg(long)]
         off: bool,
     },
+    /// What is aimed at clients.
+    #[command(flatten)]
+    ClientFault(ClientFaultCommand),
     /// Make disks slow, full or corrupt
     #[command(subcommand, visible_alias = "disks")]
     Disk(DiskFaultCommand),
@@ -358,6 +363,7 @@ impl Command {
             | Command::Drain { .. }
             | Command::Spread { .. }
             | Command::Elect(_)
+            | Command::ClientFault(ClientFaultCommand::Rebalance { .. } | ClientFaultCommand::Evict { .. })
             | Command::Wait { .. } => true,
             Command::Produce(produce) => !matches!(produce, ProduceOrStopCommand::Stop { .. }),
             Command::Topic(topic) => !matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),
@@ -374,6 +380,7 @@ impl Command {
         match self {
             Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. } | Command::Quorum(_) => true,
             planned if planned.is_dry_run() => true,
+            Command::ClientFault(command) => matches!(command, ClientFaultCommand::Requests { .. }),
             Command::Broker(broker) => matches!(broker, BrokerCommand::List | BrokerCommand::Metrics),
             Command::Topic(topic) => matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),
             Command::Config(config) => !matches!(config, ConfigCommand::Alter { .. }),
@@ -519,6 +526,7 @@ impl Command {
             }
             Command::Consume(consume) => consume.undo_command().map(Command::Consume),
             Command::Demo => Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some("demo".to_owned()) })),
+            Command::ClientFault(fault) => fault.undo_command().map(Command::ClientFault),
             Command::Cert(cert) => cert.undo_command().map(Command::Cert),
             Command::User(user) => user.undo_command().map(Command::User),
             Command::Plant { bug: MutantArg(Some(_)) } => Some(Command::Plant { bug: MutantArg(None) }),

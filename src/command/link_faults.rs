@@ -9,6 +9,7 @@
 //!
 //! Not here: threads, clocks, and the reaction of the receiver.
 
+use crate::client_faults::RequestErrorRules;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -117,12 +118,15 @@ struct NetworkLinkQueue {
 pub struct LinkFaultTable {
     states: BTreeMap<Link, NetworkLinkQueue>,
     drop_rules: Vec<MessageDropRule>,
+    /// The errors that clients' requests get.
+    pub error_rules: RequestErrorRules,
 }
 
 impl LinkFaultTable {
     /// Whether every message is delivered at once: then the host need not call this module.
     pub fn are_all_links_healthy(&self, now: Instant) -> bool {
         self.drop_rules.is_empty()
+            && self.error_rules.active(now).next().is_none()
             && self.states.values().all(|state| state.faults == LinkFaults::default() && state.not_before <= now)
     }
 
@@ -167,9 +171,10 @@ impl LinkFaultTable {
         &self.drop_rules
     }
 
-    /// Ends the losses of [`LinkFaultTable::add_drop_rule`].
-    pub fn clear_drop_rules(&mut self) {
+    /// Ends the losses of [`LinkFaultTable::add_drop_rule`], and the errors of requests.
+    pub fn clear_message_rules(&mut self) {
         self.drop_rules.clear();
+        self.error_rules = RequestErrorRules::default();
     }
 
     /// Whether this message is to be lost; if so, counts it. `sender` is the sender.

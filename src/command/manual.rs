@@ -20,6 +20,7 @@ pub const SECTIONS: &[ManualSection] = &[
         commands: &["stop", "kill", "powerloss", "wipe", "suspend", "resume", "start", "restart", "broker"],
     },
     ManualSection { title: "Network", commands: &["link", "drop", "message"] },
+    ManualSection { title: "Clients", commands: &["fail", "disconnect", "rebalance", "evict", "requests"] },
     ManualSection { title: "Disks and clocks", commands: &["disk", "clock"] },
     ManualSection { title: "All faults", commands: &["chaos", "heal", "undo"] },
     ManualSection {
@@ -77,6 +78,7 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ("archived queue = 1", "the records that a share group has archived, since then"),
     ("reads orders = billing,shipping", "the applications that read a topic: exactly these, or none"),
     ("writes orders = shop", "the applications that write to a topic"),
+    ("requests billing Produce > 5", "the requests of an API from a client id; * at its end stands for any text"),
     ("controller != none", "the active controller: a broker or none"),
     ("alive >= 2", "brokers that run and are not fenced"),
     ("under-replicated = 0", "partitions with replicas that are not in sync"),
@@ -85,9 +87,9 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ("quorum-epoch > 1", "the epoch of the metadata quorum, which rises with each election"),
     ("acked > 100", "acknowledged records of this program's own producers"),
     ("readable > 100", "those of them that consumers can read"),
-    ("lost = 0", "those of them that are lost"),
     ("duplicated = 0", "those of them that can be read more than once"),
     ("reordered = 0", "those of them that were read out of order"),
+    ("lost = 0", "acknowledged records of all producers that are lost"),
 ];
 
 /// The conditions as a list for `--help`.

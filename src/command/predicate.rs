@@ -5,7 +5,9 @@
 //!
 //! Not here: waiting, and the source of the values.
 
+use super::client_faults::parse_client_api;
 use super::values::{PartitionArg, join_ids, parse_broker_id, parse_broker_ids};
+use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::BrokerId;
 use std::fmt;
 use std::str::FromStr;
@@ -73,7 +75,7 @@ pub enum ClusterMetric {
     Acked,
     /// Acknowledged records that can be read.
     Readable,
-    /// Acknowledged records that can no longer be read.
+    /// Acknowledged records of any producer that can no longer be read.
     Lost,
     /// Records that can be read more than once.
     Duplicated,
@@ -276,6 +278,24 @@ impl PipelinePredicateDirection {
     }
 }
 
+/// A comparison of the number of requests that clients have sent.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RequestCountCondition {
+    /// A client id, or a prefix and `*`.
+    pub client: String,
+    pub api: ApiKey,
+    comparison: ComparisonOp,
+    value: u64,
+}
+
+impl RequestCountCondition {
+    /// Compares a count; `None` if it is unknown.
+    pub fn evaluate(&self, count: Option<u64>) -> PredicateResult {
+        let subject_text = format!("requests {} {}", self.client, self.api.name());
+        build_result(subject_text, count, |count| self.comparison.holds(count, &self.value), ToString::to_string)
+    }
+}
+
 /// A statement about the cluster that holds or does not.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClusterPredicate {
@@ -332,6 +352,8 @@ pub enum ClusterPredicate {
         /// Their names, in any order; empty is `none`.
         names: Vec<String>,
     },
+    /// `requests billing Produce > 5`.
+    Requests(RequestCountCondition),
     /// `lost = 0`, `alive >= 2`.
     ClusterMetric { count: ClusterMetric, comparison: ComparisonOp, value: u64 },
 }
@@ -350,6 +372,10 @@ pub trait ClusterPredicateValueSource {
     fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64>;
     /// A consumer group; `None` if there is none of that name, or no coordinator responds.
     fn group_metrics(&self, _group: &str) -> Option<GroupPredicateValues> {
+        None
+    }
+    /// The number of requests of an API from the clients that match a pattern.
+    fn request_count(&self, _client: &str, _api: ApiKey) -> Option<u64> {
         None
     }
     /// The applications that write or read a topic, by name; `None` if there is no such topic.
@@ -378,6 +404,7 @@ impl ClusterPredicate {
             | ClusterPredicate::GroupMetric { .. }
             | ClusterPredicate::GroupState { .. }
             | ClusterPredicate::Applications { .. }
+            | ClusterPredicate::Requests(_)
             | ClusterPredicate::ClusterMetric { .. } => None,
         }
     }
@@ -393,6 +420,7 @@ impl ClusterPredicate {
             | ClusterPredicate::PartitionMetric { .. }
             | ClusterPredicate::Controller { .. }
             | ClusterPredicate::Applications { .. }
+            | ClusterPredicate::Requests(_)
             | ClusterPredicate::ClusterMetric { .. } => None,
         }
     }
@@ -456,6 +484,7 @@ impl ClusterPredicate {
                 let subject_text = format!("{} {topic}", access.name());
                 build_result(subject_text, observed, |observed| same(observed) != *negated, |names| format_names(names))
             }
+            ClusterPredicate::Requests(of) => of.evaluate(source.request_count(&of.client, of.api)),
             ClusterPredicate::ClusterMetric { count, comparison, value } => {
                 let observed = source.cluster_metric(*count);
                 let holds = |observed: &u64| comparison.holds(observed, value);
@@ -522,7 +551,7 @@ impl ReplicaListKind {
 }
 
 /// What a predicate may be about, for errors and completion.
-pub(crate) const SUBJECTS: [&str; 29] = [
+pub(crate) const SUBJECTS: [&str; 30] = [
     "leader",
     "isr",
     "replicas",
@@ -542,6 +571,7 @@ pub(crate) const SUBJECTS: [&str; 29] = [
     "committed",
     "reads",
     "writes",
+    "requests",
     "controller",
     "alive",
     "acked",
@@ -594,35 +624,45 @@ impl FromStr for ClusterPredicate {
                 let (group, partition) = ((*group).to_owned(), partition.parse()?);
                 Ok(ClusterPredicate::Committed { group, partition, comparison, value: parse_number(value)? })
             }
-            [word, rest @ ..] => {
-                if let (Some((_, metric)), [group]) = (GroupMetric::NAMES.iter().find(|(name, _)| name == word), rest) {
-                    let group = (*group).to_owned();
-                    return Ok(ClusterPredicate::GroupMetric {
-                        metric: *metric,
-                        group,
-                        comparison,
-                        value: parse_number(value)?,
-                    });
-                }
-                let metric = PartitionMetric::NAMES.iter().find(|(name, _)| name == word);
-                if let (Some((_, metric)), [partition, on @ ..]) = (metric, rest) {
-                    let on = match on {
-                        [] => None,
-                        ["on", broker] => Some(parse_broker_id(broker)?),
-                        _ => return Err(format!("`{text}`: write {word} {partition} on 2 for what broker 2 has")),
-                    };
-                    let (metric, partition, value) = (*metric, partition.parse()?, parse_number(value)?);
-                    return Ok(ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value });
-                }
-                match (ClusterMetric::NAMES.iter().find(|(name, _)| name == word), rest) {
-                    (Some((_, count)), []) => {
-                        Ok(ClusterPredicate::ClusterMetric { count: *count, comparison, value: parse_number(value)? })
-                    }
-                    _ => Err(unknown_subject_error(&subject)),
-                }
+            ["requests", client, api] => {
+                let (client, api, value) = ((*client).to_owned(), parse_client_api(api)?, parse_number(value)?);
+                Ok(ClusterPredicate::Requests(RequestCountCondition { client, api, comparison, value }))
             }
+            ["requests", ..] => {
+                Err(format!("`{text}`: name a client id and an API, as in requests billing Produce > 5"))
+            }
+            [word, rest @ ..] => parse_metric(text, (word, rest), comparison, value),
             [] => Err(unknown_subject_error(&subject)),
         }
+    }
+}
+
+/// Parses a condition on a metric of a group, a partition or the cluster.
+fn parse_metric(
+    text: &str,
+    (word, rest): (&str, &[&str]),
+    comparison: ComparisonOp,
+    value: &str,
+) -> Result<ClusterPredicate, String> {
+    if let (Some((_, metric)), [group]) = (GroupMetric::NAMES.iter().find(|(name, _)| *name == word), rest) {
+        let group = (*group).to_owned();
+        return Ok(ClusterPredicate::GroupMetric { metric: *metric, group, comparison, value: parse_number(value)? });
+    }
+    let metric = PartitionMetric::NAMES.iter().find(|(name, _)| *name == word);
+    if let (Some((_, metric)), [partition, on @ ..]) = (metric, rest) {
+        let on = match on {
+            [] => None,
+            ["on", broker] => Some(parse_broker_id(broker)?),
+            _ => return Err(format!("`{text}`: write {word} {partition} on 2 for what broker 2 has")),
+        };
+        let (metric, partition, value) = (*metric, partition.parse()?, parse_number(value)?);
+        return Ok(ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value });
+    }
+    match (ClusterMetric::NAMES.iter().find(|(name, _)| *name == word), rest) {
+        (Some((_, count)), []) => {
+            Ok(ClusterPredicate::ClusterMetric { count: *count, comparison, value: parse_number(value)? })
+        }
+        _ => Err(unknown_subject_error(&[&[word], rest].concat().join(" "))),
     }
 }
 
@@ -692,6 +732,9 @@ impl fmt::Display for ClusterPredicate {
             }
             ClusterPredicate::Applications { access, topic, negated, names } => {
                 write!(f, "{} {topic} {} {}", access.name(), sign(negated), format_names(names))
+            }
+            ClusterPredicate::Requests(RequestCountCondition { client, api, comparison, value }) => {
+                write!(f, "requests {client} {} {comparison} {value}", api.name())
             }
             ClusterPredicate::ClusterMetric { count, comparison, value } => {
                 write!(f, "{} {comparison} {value}", count.name())

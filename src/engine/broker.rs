@@ -15,6 +15,7 @@ use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::data_loss::StoreDataLoss;
 use crate::group::snapshot::GroupSnapshot;
 use crate::group::{GroupCoordinators, OFFSETS_TOPIC};
+use crate::injection::{InjectedError, PendingTopicErrors};
 use crate::io::{Ctx, Effect, Input, LogReadError, LogReader, Wake};
 use crate::io_metrics::BrokerIoMeter;
 use crate::lifecycle::BrokerLifecycle;
@@ -75,6 +76,8 @@ pub struct Broker {
     pub(crate) telemetry: ClientMetricsManager,
     /// The usage of clients; `None` without quotas.
     quotas: Option<Box<QuotaManager>>,
+    /// Injected errors that wait for their responses.
+    pub(crate) topic_errors: PendingTopicErrors,
     /// Topics whose automatic creation was requested, with the time of the next attempt.
     pub(crate) auto_creating: BTreeMap<String, Instant>,
     /// The controller that gets this broker's own requests.
@@ -86,7 +89,7 @@ pub struct Broker {
     /// cluster without brokers or topics, and clients would drop theirs (`BrokerServer.startup` opens its ports when it has caught up).
     is_serving: bool,
     /// Clients' requests that arrived before that.
-    early_requests: Vec<(RequestContext, Request)>,
+    early_requests: Vec<(RequestContext, Request, Option<Box<InjectedError>>)>,
 }
 
 impl Broker {
@@ -121,6 +124,7 @@ impl Broker {
             access: config.cluster.has_authorizer.then(Box::default),
             telemetry: ClientMetricsManager::default(),
             quotas: None,
+            topic_errors: PendingTopicErrors::default(),
             auto_creating: BTreeMap::new(),
             last_controller: None,
             apply_more_at: None,
@@ -148,32 +152,17 @@ impl Broker {
             Input::Wake => self.on_wake(&mut cx),
             Input::Request { token, connection, header, request } => {
                 let caller = RequestContext { token, connection, header, client: None, login: None };
-                if self.is_serving {
-                    self.authorize_and_handle(&mut cx, caller, request);
-                } else {
-                    self.early_requests.push((caller, request));
-                }
+                self.authorize_and_handle(&mut cx, caller, request, None);
             }
+            Input::FailedRequest { token, connection, header, request, error } => {
+                let caller = RequestContext { token, connection, header, client: None, login: None };
+                self.authorize_and_handle(&mut cx, caller, request, Some(error));
+            }
+            Input::Rebalance { group, evicted } => self.force_rebalance(&mut cx, &group, &evicted),
             Input::ConnectionOpened { connection, info } => {
                 self.access.get_or_insert_default().on_connection_opened(connection, info, &self.config.cluster);
             }
-            Input::ConnectionClosed(connection) => {
-                if let Some(access) = &mut self.access {
-                    access.on_connection_closed(connection);
-                }
-                if let Some(quotas) = &mut self.quotas {
-                    quotas.on_connection_closed(connection);
-                }
-                self.telemetry.on_connection_closed(connection);
-                self.early_requests.retain(|(caller, _)| caller.connection != connection);
-                self.verifications.on_connection_closed(connection);
-                self.replicas.on_connection_closed(connection);
-                if !self.shares.is_idle() {
-                    self.with_share_partition_manager(&mut cx, |shares, cx, context| {
-                        shares.on_connection_closed(cx, context, connection)
-                    });
-                }
-            }
+            Input::ConnectionClosed(connection) => self.on_connection_closed(&mut cx, connection),
             Input::ProviderKeys(keys) => self.config.cluster.clients.jwt_validator = Some(keys),
             Input::Peer { from, message } => self.on_peer_message(&mut cx, from, message),
             Input::LinkDown { peer } => {
@@ -192,6 +181,7 @@ impl Broker {
         }
         self.finish_step(&mut cx);
         self.start_serving_if_ready(&mut cx);
+        self.topic_errors.apply(&mut cx);
         if let Some(access) = &mut self.access {
             access.filter_responses(&mut cx, &self.image, &self.config.cluster);
         }
@@ -200,6 +190,25 @@ impl Broker {
         }
         self.io_meter.on_step_end(&mut cx);
         cx.finish_step();
+    }
+
+    fn on_connection_closed(&mut self, cx: &mut Ctx, connection: ConnectionId) {
+        self.topic_errors.on_connection_closed(connection);
+        if let Some(access) = &mut self.access {
+            access.on_connection_closed(connection);
+        }
+        if let Some(quotas) = &mut self.quotas {
+            quotas.on_connection_closed(connection);
+        }
+        self.telemetry.on_connection_closed(connection);
+        self.early_requests.retain(|(caller, ..)| caller.connection != connection);
+        self.verifications.on_connection_closed(connection);
+        self.replicas.on_connection_closed(connection);
+        if !self.shares.is_idle() {
+            self.with_share_partition_manager(cx, |shares, cx, context| {
+                shares.on_connection_closed(cx, context, connection)
+            });
+        }
     }
 
     fn start_serving_if_ready(&mut self, cx: &mut Ctx) {
@@ -211,14 +220,23 @@ impl Broker {
             return;
         }
         self.is_serving = true;
-        for (caller, request) in std::mem::take(&mut self.early_requests) {
-            self.authorize_and_handle(cx, caller, request);
+        for (caller, request, error) in std::mem::take(&mut self.early_requests) {
+            self.authorize_and_handle(cx, caller, request, error);
         }
         self.finish_step(cx);
     }
 
     /// Handles a client's request if the client may send it. Without restrictions this costs the check of an option.
-    fn authorize_and_handle(&mut self, cx: &mut Ctx, caller: RequestContext, request: Request) {
+    fn authorize_and_handle(
+        &mut self,
+        cx: &mut Ctx,
+        caller: RequestContext,
+        request: Request,
+        error: Option<Box<InjectedError>>,
+    ) {
+        if !self.is_serving {
+            return self.early_requests.push((caller, request, error));
+        }
         let admitted = match &mut self.access {
             None => Some((caller, request)),
             Some(access) => access.authorize_request(cx, &self.image, &self.config.cluster, caller, request),
@@ -227,6 +245,10 @@ impl Broker {
             if let Some(quotas) = &mut self.quotas {
                 let user = user_name_of(self.access.as_deref(), caller.connection);
                 quotas.on_request(cx.now, (caller.token, caller.connection), user, &caller.header, &mut request);
+            }
+            if let Some(error) = error {
+                let Some(rest) = self.inject_error(cx, &caller, request, &error) else { return };
+                request = rest;
             }
             self.on_request(cx, caller, request);
         }

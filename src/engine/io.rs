@@ -15,6 +15,7 @@
 //!    directory that it wrote to.
 
 use crate::access::jwt::JwtValidator;
+use crate::injection::InjectedError;
 use crate::mutant::Mutant;
 use crate::observe::{BrokerEvent, CausalEventId, EventKind};
 use crate::prng::Prng;
@@ -42,6 +43,16 @@ pub enum Input {
     /// A client's decoded request. It needs exactly one `Respond` or `NoResponse` with its token, unless its connection
     /// closes first.
     Request { token: RequestToken, connection: ConnectionId, header: RequestHeader, request: Request },
+    /// The same for a request that gets an injected error.
+    FailedRequest {
+        token: RequestToken,
+        connection: ConnectionId,
+        header: RequestHeader,
+        request: Request,
+        error: Box<InjectedError>,
+    },
+    /// Starts a rebalance of a group that this broker coordinates, without the evicted members.
+    Rebalance { group: String, evicted: Vec<Arc<str>> },
     /// A client has connected to a secured listener. This precedes the connection's first request. Other connections
     /// are `User:ANONYMOUS`, and need no login.
     ConnectionOpened { connection: ConnectionId, info: Arc<SecuredConnectionInfo> },
@@ -62,6 +73,21 @@ pub enum Input {
     StoreHasCapacity,
     /// Starts a controlled shutdown: the broker hands over its leaderships, then emits [`Effect::ShutdownComplete`].
     ControlledShutdown,
+}
+
+impl Input {
+    /// A client's request, which may get an injected error.
+    pub fn from_request(
+        (token, connection): (RequestToken, ConnectionId),
+        header: RequestHeader,
+        request: Request,
+        error: Option<InjectedError>,
+    ) -> Input {
+        match error {
+            None => Input::Request { token, connection, header, request },
+            Some(error) => Input::FailedRequest { token, connection, header, request, error: Box::new(error) },
+        }
+    }
 }
 
 /// All effects of a broker.

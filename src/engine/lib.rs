@@ -19,6 +19,7 @@ mod controller_routing;
 pub mod coordinator;
 pub mod data_loss;
 pub mod group;
+pub mod injection;
 pub mod io;
 pub mod io_metrics;
 pub mod lifecycle;

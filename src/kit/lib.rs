@@ -55,7 +55,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the ledger waits for partitions without a leader.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How many events the report of a failed test shows.
+/// How many faults, and how many other events, the report of a failed test shows.
 const EVENTS_SHOWN: usize = 40;
 /// Random seeds have at most six digits, so that they are easy to type.
 const RANDOM_SEED_MAX: u64 = 1_000_000;
@@ -385,11 +385,15 @@ impl Cluster {
         self.flag_if_error(reply_to_result(line, reply))
     }
 
-    /// The seeds of [`Cluster::chaos`], then the last 40 events since the cluster was ready, as lines of text with their time in seconds.
+    /// The seeds of [`Cluster::chaos`], the last 40 faults since the cluster was ready, and the last 40 events about the test's topics and
+    /// clients, as lines of text with their time in seconds.
     pub fn facts(&self) -> Vec<String> {
         let facts = on_own_thread(|| self.running_cluster().api.events_after(self.start_event, Duration::ZERO)).events;
         let seeds = self.seeds.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let last = facts[facts.len().saturating_sub(EVENTS_SHOWN)..].iter().map(|event| format_event(&event.json));
+        let events = facts.iter().map(|event| &event.json).filter(|event| !is_about_internal_topic(event));
+        let parts: (Vec<_>, Vec<_>) = events.partition(|event| event["event"] == "host");
+        let last = [&parts.0, &parts.1].into_iter().flat_map(|part| &part[part.len().saturating_sub(EVENTS_SHOWN)..]);
+        let last = last.map(|event| format_event(event));
         seeds.iter().map(|seed| format!("chaos with seed {seed}")).chain(last).collect()
     }
 
@@ -560,6 +564,10 @@ fn unique_recording_name(test_name: &str) -> String {
 /// Does something on a thread of its own. A test's thread may belong to a tokio runtime, where another one can neither be waited for nor dropped.
 fn on_own_thread<T: Send>(action: impl FnOnce() -> T + Send) -> T {
     thread::scope(|scope| scope.spawn(action).join()).unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+fn is_about_internal_topic(event: &Value) -> bool {
+    ["partition", "topic"].iter().any(|field| event[field].as_str().is_some_and(|name| name.starts_with("__")))
 }
 
 /// Formats an event: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`.

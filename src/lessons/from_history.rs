@@ -50,6 +50,7 @@ fn command_role(command: &Command) -> HistoryCommandKind {
         | Command::Restart { .. }
         | Command::Link(_)
         | Command::Drop(_)
+        | Command::ClientFault(_)
         | Command::Disk(_)
         | Command::Clock(ClockSkewCommand::Skew(_))
         | Command::Cert(_)

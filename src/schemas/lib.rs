@@ -19,6 +19,7 @@ mod json;
 mod json_schema;
 mod protobuf;
 pub mod registry;
+mod sample;
 pub mod wire;
 
 pub use json::Json;

@@ -79,6 +79,20 @@ const SCRIPT: &str = "
     link release 1>2
     link cut 1>9
     drop next request of Fetch
+    topic create failing --partitions 1
+    wait isr failing-0 = 1,2,3 --within 20s
+    fail Produce POLICY_VIOLATION --topic failing --for 1m
+    produce failing --value lost
+    expect log-end failing-0 = 0
+    fail Produce NONE
+    fail EndTxn NOT_COORDINATOR --topic failing
+    fail Fetch NOT_LEADER_OR_FOLLOWER --broker 9
+    requests nobody
+    expect requests nobody Produce = 0
+    disconnect nobody
+    rebalance nobody
+    evict nobody
+    topic delete failing
     clock skew 2 +1s
     clock skew 2 +0s
     disk slow 2 1ms

@@ -124,6 +124,52 @@ fn a_cluster_reports_its_events_and_leaves_nothing_behind() -> Result<(), Error>
 }
 
 #[test]
+fn the_report_begins_with_the_faults_and_omits_internal_topics() -> Result<(), Error> {
+    let kafka = Cluster::start()?;
+    kafka.topic("orders", 1)?;
+    kafka.run("consume orders --group billing --name worker")?;
+    kafka.wait("members billing = 1", TIMEOUT)?;
+    kafka.killed("leader of orders-0")?.end()?;
+    let events = kafka.facts();
+    let position = |text: &str| events.iter().position(|line| line.contains(text));
+    assert!(position("broker_ended").is_some() && position("broker_ended") < position("orders-0"), "{events:#?}");
+    assert_eq!(position("__consumer_offsets"), None, "{events:#?}");
+    Ok(())
+}
+
+#[test]
+fn a_short_chaos_injects_a_fault() -> Result<(), Error> {
+    let kafka = Cluster::start()?;
+    for seed in 1..=4 {
+        let reply = kafka.run(&format!("chaos --seed {seed} --for 100ms"))?;
+        assert!(reply.text.starts_with("1 fault,"), "{}", reply.text);
+    }
+    Ok(())
+}
+
+#[test]
+fn lost_counts_the_records_of_other_programs_beside_a_load() -> Result<(), Error> {
+    let kafka = Cluster::builder().setting("replica.lag.time.max.ms", 60_000).start()?;
+    kafka.run("topic create invoices --assignment 1:2:3")?;
+    kafka.topic("orders", 1)?;
+    kafka.wait("isr invoices-0 = 1,2,3", TIMEOUT)?;
+    kafka.run("link cut 1 2,3")?;
+    let leader = kafka.bootstrap().split(',').next().expect("a broker");
+    let home = tempfile::tempdir().expect("a folder");
+    let mut produce = crate::support::kafkarium_command(home.path());
+    let written = produce.args(["produce", "invoices", "-b", leader, "--acks=1", "--count=10"]).output();
+    assert!(written.is_ok_and(|output| output.status.success()));
+    kafka.run("kill 1")?;
+    kafka.wait("leader invoices-0 = 2", TIMEOUT)?;
+    kafka.heal()?;
+    kafka.run("produce orders --rate 50/s")?;
+    kafka.wait("acked > 10", TIMEOUT)?;
+    kafka.wait("lost = 10", TIMEOUT)?;
+    assert_eq!(kafka.run("status")?.data["records"]["lost"], 10);
+    Ok(())
+}
+
+#[test]
 fn random_faults_are_healed_and_report_their_seed() -> Result<(), Error> {
     let kafka = Cluster::start()?;
     kafka.topic("orders", 1)?;

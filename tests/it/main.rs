@@ -2,7 +2,9 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod attached;
+mod check;
 mod cli;
+mod client_faults;
 mod console;
 mod crash_points;
 mod damage;

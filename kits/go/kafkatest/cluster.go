@@ -309,7 +309,7 @@ func (c *Cluster) keep(name string) (string, error) {
 	return file.Name(), errors.Join(err, file.Close())
 }
 
-// Facts tells what the cluster saw last since it was ready, a line a fact, after the seeds of Chaos.
+// Facts returns the seeds of Chaos, the last faults, and the last events about the test's topics and clients.
 func (c *Cluster) Facts() []string {
 	return c.server.lines()
 }

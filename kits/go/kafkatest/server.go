@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// So many facts are kept for the report of a failed test.
+	// So many faults, and so many other events, are kept for the report of a failed test.
 	factsKept = 40
 	// Long after an orderly end, which takes less than a second.
 	endPatience = 10 * time.Second
@@ -42,8 +42,9 @@ type server struct {
 	ended   chan struct{}
 	process *os.Process
 
-	mutex sync.Mutex
-	facts []map[string]any
+	mutex  sync.Mutex
+	faults []map[string]any
+	facts  []map[string]any
 	// Those of faults at random, in the order in which they began.
 	seeds []int64
 	said  bytes.Buffer
@@ -106,10 +107,13 @@ func (s *server) hear(events *json.Decoder, ready chan<- struct{}) {
 			return
 		}
 		s.mutex.Lock()
-		s.facts = append(s.facts, fact)
-		s.facts = s.facts[max(0, len(s.facts)-factsKept):]
+		if fact["event"] == "host" {
+			s.faults = append(s.faults[max(0, len(s.faults)+1-factsKept):], fact)
+		} else if !isAboutInternalTopic(fact) {
+			s.facts = append(s.facts[max(0, len(s.facts)+1-factsKept):], fact)
+		}
 		if fact["event"] == "ready" && json.Unmarshal(raw, &s.at) == nil {
-			s.facts = nil
+			s.faults, s.facts = nil, nil
 			close(ready)
 		}
 		s.mutex.Unlock()
@@ -162,6 +166,12 @@ func (s *server) stop() {
 	}
 }
 
+func isAboutInternalTopic(event map[string]any) bool {
+	partition, _ := event["partition"].(string)
+	topic, _ := event["topic"].(string)
+	return strings.HasPrefix(partition, "__") || strings.HasPrefix(topic, "__")
+}
+
 // lines tells the facts as people read them: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`.
 func (s *server) lines() []string {
 	s.mutex.Lock()
@@ -171,7 +181,7 @@ func (s *server) lines() []string {
 	for _, seed := range s.seeds {
 		lines = append(lines, fmt.Sprintf("chaos with seed %d", seed))
 	}
-	for _, fact := range s.facts {
+	for _, fact := range slices.Concat(s.faults, s.facts) {
 		name := fact["event"]
 		if of, isHost := fact["fact"]; isHost {
 			name = of

@@ -17,7 +17,7 @@ import { createInterface } from "node:readline";
 import { buffer, json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** So many facts are kept for the report of a failed test. */
+/** So many faults, and so many other events, are kept for the report of a failed test. */
 const FACTS_KEPT = 40;
 /** Whoever wants faults at random for longer than this says so by `run`. */
 const CHAOS_MAX = "1h";
@@ -208,9 +208,10 @@ export class Cluster {
     return { text, data };
   }
 
-  /** What the cluster saw last since it was ready, a line a fact, after the seeds of `chaos`. */
+  /** The seeds of `chaos`, the last faults, and the last events about the test's topics and clients. */
   facts(): string[] {
-    return [...this.#seeds.map((seed) => `chaos with seed ${seed}`), ...this.#process.facts.map(told)];
+    const events = [...this.#process.faults, ...this.#process.facts];
+    return [...this.#seeds.map((seed) => `chaos with seed ${seed}`), ...events.map(told)];
   }
 
   /**
@@ -286,6 +287,7 @@ export async function start(test?: TestContext | string, ...options: string[]): 
 
 /** The process of a cluster, and what it tells. */
 class ServerProcess {
+  readonly faults: Fact[] = [];
   readonly facts: Fact[] = [];
   said = "";
   readonly #child: ChildProcess;
@@ -309,11 +311,13 @@ class ServerProcess {
       lines.on("line", (line) => {
         const fact: Fact = JSON.parse(line);
         if (fact.event === "ready") {
+          this.faults.length = 0;
           this.facts.length = 0;
           resolve(fact);
-        } else {
-          this.facts.push(fact);
-          this.facts.splice(0, this.facts.length - FACTS_KEPT);
+        } else if (!String(fact.partition ?? fact.topic).startsWith("__")) {
+          const kept = fact.event === "host" ? this.faults : this.facts;
+          kept.push(fact);
+          kept.splice(0, kept.length - FACTS_KEPT);
         }
       });
     });

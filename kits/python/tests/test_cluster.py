@@ -77,6 +77,17 @@ def test_what_is_acknowledged_survives_faults_at_random(kafka: Cluster) -> None:
     assert kafka.facts()[0] == "chaos with seed 4711"
 
 
+def test_the_report_begins_with_the_faults_and_omits_internal_topics(kafka: Cluster) -> None:
+    kafka.topic("orders")
+    kafka.run("consume orders --group billing --name worker")
+    kafka.wait("members billing = 1", within=30)
+    with kafka.killed("leader of orders-0"):
+        kafka.wait("under-replicated > 0", within=30)
+    report = "\n".join(kafka.facts())
+    assert report.index("broker_ended") < report.index("orders-0")
+    assert "__consumer_offsets" not in report
+
+
 def test_errors_say_what_the_cluster_said(kafka: Cluster) -> None:
     with pytest.raises(KafkariumError, match="`kill 9`: there is no broker 9"):
         kafka.run("kill 9")

@@ -46,6 +46,7 @@ pub fn unsupported_reason(command: &Command) -> Option<&'static str> {
         | Command::Disk(_)
         | Command::Clock(_) => "that takes the machines that its brokers run on",
         Command::Broker(BrokerCommand::Metrics) => "its brokers do not report their disks and links to clients",
+        Command::ClientFault(_) => "only its brokers see and answer the requests of its clients",
         Command::Link(_) | Command::Drop(_) | Command::Message(_) | Command::Break { .. } => {
             "clients do not see the messages between its brokers"
         }

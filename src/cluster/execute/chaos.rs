@@ -3,7 +3,7 @@
 //! Invariants: the seed and the brokers determine the faults, their order and their durations. How many fit into the
 //! time depends on how fast the cluster recovers. There is one fault at a time, and the next one waits until every
 //! partition has a leader and all replicas in sync, so records that all replicas had are never lost. At the end every
-//! fault is removed; `heal` ends it early.
+//! fault is removed; `heal` ends it early. The first fault is shortened if it does not fit, so there is at least one.
 //!
 //! As in the simulator, each seed leaves out some kinds of faults, so that rare combinations of the others occur. Only
 //! the simulator can inject a fault within microseconds of a vote or a write (`sim/faults`).
@@ -35,6 +35,8 @@ const FAULT_KINDS: [(&str, &str); 11] = [
 /// The pause before each fault, and its duration, in milliseconds.
 const PAUSE_MS: (u64, u64) = (100, 1_500);
 const DURATION_MS: (u64, u64) = (200, 4_000);
+/// How many faults of a seed are tried until the host accepts one.
+const FIRST_FAULT_ATTEMPTS: usize = 100;
 /// A cluster that has not recovered after this long never does: that is reported.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -85,16 +87,28 @@ pub(super) fn run_chaos(host: &mut impl ClusterCommandHost, seed: Option<u64>, t
     let brokers: Vec<BrokerId> = host.list_brokers().iter().map(|broker| broker.id).collect();
     let (heals, mut done, mut planned) = (host.heal_count(), Vec::new(), Duration::ZERO);
     wait_for_recovery(host, heals, seed, "the beginning")?;
-    for ChaosFault { pause, inject_command, duration, heal_command } in fault_schedule(seed, &brokers) {
-        let passed = host.cluster_time().duration_since(started_at);
+    let mut refusal = None;
+    for (index, fault) in fault_schedule(seed, &brokers).enumerate() {
+        let ChaosFault { mut pause, inject_command, mut duration, heal_command } = fault;
+        let used = host.cluster_time().duration_since(started_at).max(planned);
+        let left = total.saturating_sub(used);
         // It also ends where time is paused.
-        if passed.max(planned) + pause + duration > total || !host.sleep_unless_healed(pause, heals) {
-            break;
+        if pause + duration > left {
+            if !done.is_empty() || index >= FIRST_FAULT_ATTEMPTS {
+                break;
+            }
+            pause = pause.min(left / 4);
+            duration = duration.min(left - pause);
+        }
+        if !host.sleep_unless_healed(pause, heals) {
+            return Ok(build_report(seed, total, &done));
         }
         planned += pause + duration;
         let at = host.cluster_time().duration_since(started_at);
-        if execute_line(host, &inject_command).is_err() {
+        if let Err(reason) = execute_line(host, &inject_command) {
             // The host has no disks, or another command has ended that broker.
+            refusal = Some(reason);
+            planned -= if done.is_empty() { duration } else { Duration::ZERO };
             continue;
         }
         let continues = host.sleep_unless_healed(duration, heals);
@@ -109,7 +123,10 @@ pub(super) fn run_chaos(host: &mut impl ClusterCommandHost, seed: Option<u64>, t
         })?;
         wait_for_recovery(host, heals, seed, &format!("`{last}`"))?;
     }
-    Ok(build_report(seed, total, &done))
+    match refusal.filter(|_| done.is_empty()) {
+        Some(reason) => Err(Reply::failed(format!("seed {seed}: no fault could be injected: {reason}"))),
+        None => Ok(build_report(seed, total, &done)),
+    }
 }
 
 fn execute_line(host: &mut impl ClusterCommandHost, line: &str) -> Result<(), String> {

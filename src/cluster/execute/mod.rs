@@ -7,6 +7,7 @@
 //! how time passes, and which changes can be undone.
 
 mod chaos;
+mod client_faults;
 mod faults;
 mod lifecycle;
 pub mod pipelines;
@@ -17,6 +18,7 @@ pub(crate) use status::without_fault_count;
 pub use status::{ClusterStatus, StatusPartitionCounts, with_http_url};
 
 use kafkarium_admin::Transport;
+use kafkarium_command::client_faults::{ClientRequestCounts, FailRequestsArgs};
 use kafkarium_command::predicate::{ClusterPredicateValueSource, GroupMetric, PredicateResult};
 use kafkarium_command::{
     BrokerSelector, ClockSkewCommand, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkFaultCommand,
@@ -88,6 +90,12 @@ pub trait ClusterCommandHost {
         scope: &ClusterReportScope,
         query: impl FnOnce(&dyn ClusterPredicateValueSource) -> T,
     ) -> T;
+    /// Evaluates a predicate on the present state of the cluster.
+    fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
+        self.query_state(&required_report_scope(predicate), |cluster| predicate.evaluate_on(cluster))
+    }
+    /// Looks for lost records of other programs' producers, so that the next query counts them.
+    fn audit_records(&mut self) {}
     /// The causes of the present problems; `None` if nothing observes this cluster. With `needs_trends`, a host may first
     /// observe it for a while.
     fn diagnose(&mut self, needs_trends: bool) -> Option<ClusterDiagnosisReport>;
@@ -151,6 +159,18 @@ pub trait ClusterCommandHost {
     fn apply_link_command(&mut self, command: &LinkFaultCommand);
     /// Drops the next messages of a kind.
     fn drop_next_messages(&mut self, command: &DropMessageCommand);
+    /// Begins or ends errors of clients' requests.
+    fn fail_requests(&mut self, args: &FailRequestsArgs);
+    /// Closes the connections of the clients that match a pattern, at one broker or at all. Returns their number.
+    fn close_client_connections(&mut self, client: &str, broker: Option<BrokerId>) -> usize;
+    /// The members of a group; `None` if the broker has not loaded it.
+    fn group_member_ids(&mut self, coordinator: BrokerId, group: &str) -> Option<Vec<Arc<str>>>;
+    /// Starts a rebalance without the evicted members.
+    ///
+    /// # Errors
+    /// If the coordinator does not respond.
+    fn force_rebalance(&mut self, coordinator: BrokerId, group: &str, evicted: Vec<Arc<str>>) -> Result<(), String>;
+    fn request_counts(&mut self) -> ClientRequestCounts;
     /// Whether the brokers use disks.
     ///
     /// # Errors
@@ -261,6 +281,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
             host.drop_next_messages(drop);
             Ok(Reply::success(format!("`{command}` is set.")))
         }
+        Command::ClientFault(command) => client_faults::execute_client_fault(host, command),
         Command::Disk(command) => faults::execute_disk_fault(host, command),
         Command::Clock(ClockSkewCommand::Skew(skew)) => for_each_broker(host, &skew.brokers, |host, id| {
             host.skew_clock(id, skew.skew.millis);
@@ -289,28 +310,30 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
             let read = &mut |request: &TopicTailRequest, max| host.read_records(request, max);
             pipelines::execute_pipelines(&observed, name.as_deref(), tapping, read)
         }
-        other => {
-            if let Command::Topic(TopicCommand::Delete { name }) = other
-                && host.metadata_image().is_some_and(|image| image.topic_by_name(name).is_some())
-            {
-                // Before the deletion, so that none of our loads creates it again.
-                host.workload_clients().on_topic_deleted(name);
-            }
-            if other.cancels_all_reassignments() {
-                host.workload_clients().stop_reassigners();
-            }
-            let mut transport = host.new_transport()?;
-            if let Some((reply, rest)) = kafkarium_admin::reassignment::start_command(other, &mut *transport) {
-                drop(transport);
-                rest.into_iter().for_each(|reassigner| host.workload_clients().start_reassigner(reassigner));
-                return Ok(reply);
-            }
-            let reply = kafkarium_admin::run(other, &mut *transport);
-            Ok(reply.unwrap_or_else(|| {
-                Reply::failed(format!("`{other}` works only in the console: type it at its `:` prompt"))
-            }))
-        }
+        other => execute_admin_command(host, other),
     }
+}
+
+/// Executes a command that consists of requests to the brokers.
+fn execute_admin_command(host: &mut impl ClusterCommandHost, command: &Command) -> CommandResult {
+    if let Command::Topic(TopicCommand::Delete { name }) = command
+        && host.metadata_image().is_some_and(|image| image.topic_by_name(name).is_some())
+    {
+        // Before the deletion, so that none of our loads creates it again.
+        host.workload_clients().on_topic_deleted(name);
+    }
+    if command.cancels_all_reassignments() {
+        host.workload_clients().stop_reassigners();
+    }
+    let mut transport = host.new_transport()?;
+    if let Some((reply, rest)) = kafkarium_admin::reassignment::start_command(command, &mut *transport) {
+        drop(transport);
+        rest.into_iter().for_each(|reassigner| host.workload_clients().start_reassigner(reassigner));
+        return Ok(reply);
+    }
+    let reply = kafkarium_admin::run(command, &mut *transport);
+    Ok(reply
+        .unwrap_or_else(|| Reply::failed(format!("`{command}` works only in the console: type it at its `:` prompt"))))
 }
 
 /// The reply of `undo`: the command, and its result.
@@ -368,8 +391,7 @@ pub(super) fn required_report_scope(predicate: &ClusterPredicate) -> ClusterRepo
 }
 
 fn execute_expect(host: &mut impl ClusterCommandHost, predicate: &ClusterPredicate) -> Reply {
-    let PredicateResult { holds, observed } =
-        host.query_state(&required_report_scope(predicate), |cluster| predicate.evaluate_on(cluster));
+    let PredicateResult { holds, observed } = host.evaluate(predicate);
     if holds {
         return Reply::success_with_data(format!("{observed}."), json!({ "seen": observed }));
     }

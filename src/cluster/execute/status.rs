@@ -97,12 +97,14 @@ pub(super) fn observe(host: &mut impl ClusterCommandHost, needs_trends: bool) ->
 
 /// Brokers, partitions, faults, and the state of our own records.
 pub(super) fn execute_status(host: &mut impl ClusterCommandHost) -> Reply {
+    host.audit_records();
     let brokers = host.list_brokers();
     let partitions = host.metadata_image().map_or(0, |image| image.partitions().count());
     let (controller, [leaderless, out_of_sync, faults], ledger) =
         host.query_state(&ClusterReportScope::BROKERS, |cluster| {
             let counts = |wanted: [ClusterMetric; 3]| wanted.map(|what| cluster.cluster_metric(what).unwrap_or(0));
-            let ledger = cluster.cluster_metric(ClusterMetric::Acked).map(|acked| {
+            let has_loss = cluster.cluster_metric(ClusterMetric::Lost).is_some_and(|lost| lost > 0);
+            let ledger = cluster.cluster_metric(ClusterMetric::Acked).or(has_loss.then_some(0)).map(|acked| {
                 (acked, counts([ClusterMetric::Lost, ClusterMetric::Duplicated, ClusterMetric::Reordered]))
             });
             (
@@ -130,6 +132,9 @@ pub(super) fn execute_status(host: &mut impl ClusterCommandHost) -> Reply {
     let (mut lines, mut data) = status.describe(headline, BrokerState::description);
     lines.push(format_fault_count(faults));
     lines.extend(ledger.map(|(acked, [lost, duplicated, reordered])| {
+        if lost > acked {
+            return format!("{lost} acknowledged records lost, counting those of all producers");
+        }
         format!("{acked} records acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order")
     }));
     data["faults"] = json!(faults);

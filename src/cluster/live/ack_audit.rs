@@ -1,6 +1,6 @@
 //! The ledger for all producers: checks whether acknowledged records can still be read.
 //!
-//! From the first query on, the host stores the offset and the checksum of each acknowledged batch, 16 bytes. A check
+//! The host stores the offset and the checksum of each acknowledged batch, 16 bytes. A check
 //! compares them with the batch headers in the leader's log: all of them after a change of leaders, otherwise only the
 //! new ones.
 //!
@@ -13,11 +13,15 @@
 use crate::live::mailbox::PriorityMailboxMessage;
 use crate::live::supervisor::Supervisor;
 use kafka_protocol::messages::ProduceResponse;
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_command::Acks;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_observer::cluster_api::{LostOffsetRange, TopicLedger};
+use kafkarium_observer::ledger::{AckedRecordLoss, LedgerReport};
+use kafkarium_observer::view::LedgerView;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -29,6 +33,10 @@ use std::sync::mpsc::channel;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+/// How long one query may check acknowledged records; the next query checks the rest.
+pub(super) const AUDIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long the observer checks between two of its snapshots.
+const BACKGROUND_TIMEOUT: Duration = Duration::from_millis(20);
 /// This many fingerprints are kept, over all partitions, and as many again until the next clean-up: 32 MiB.
 const TRACKED_MAX: usize = 1 << 20;
 /// The most batch headers that a broker checks at a time.
@@ -95,6 +103,7 @@ impl AckAuditPendingBatches {
         audit: &AckAudit,
         (broker, store): (&Broker, &BrokerStore),
         response: &ProduceResponse,
+        acks: Acks,
     ) {
         for topic in &response.responses {
             let by_name = || broker.metadata_image().topic_by_name(topic.name.as_str()).map(|topic| topic.id);
@@ -108,7 +117,7 @@ impl AckAuditPendingBatches {
                 let repeated =
                     || batch_at(broker, store, id, partition.base_offset).filter(|it| !audit.was_batch_acked(id, *it));
                 if let Some(fingerprint) = own.or_else(repeated) {
-                    audit.track_batch(id, fingerprint);
+                    audit.track_batch(id, fingerprint, acks);
                 }
             }
         }
@@ -128,6 +137,8 @@ struct PartitionAckAudit {
     missing: Vec<BatchOffsetsAndChecksum>,
     /// The leader epoch of these results.
     epoch: i32,
+    /// A producer has written to it with acks=1.
+    has_leader_acks: bool,
     /// The metadata has named the partition: if it no longer does, it was deleted.
     is_known: bool,
 }
@@ -159,7 +170,8 @@ impl PartitionAckAudit {
 /// Tracks the batches that were acknowledged to producers, to check that their leaders still have them.
 #[derive(Debug, Default)]
 pub struct AckAudit {
-    is_enabled: AtomicBool,
+    /// A partition has another leader since the last complete check: only that loses records.
+    has_leader_changed: AtomicBool,
     partitions: Mutex<BTreeMap<PartitionId, PartitionAckAudit>>,
     /// Batches added since the last clean-up, in case no check follows.
     added_since_prune: AtomicUsize,
@@ -187,14 +199,11 @@ struct LeaderAckAuditReply {
 type AuditRequest = Vec<(PartitionId, Vec<BatchOffsetsAndChecksum>)>;
 
 impl AckAudit {
-    /// Tracks all acknowledged records from now on.
-    pub fn enable(&self) {
-        self.is_enabled.store(true, Ordering::Relaxed);
-    }
-
-    /// Whether acknowledged records are tracked.
-    pub fn is_enabled(&self) -> bool {
-        self.is_enabled.load(Ordering::Relaxed)
+    /// Handles an event of any broker.
+    pub fn on_event(&self, event: &EventKind) {
+        if matches!(event, EventKind::BecameLeader { .. } | EventKind::BecameFollower { .. }) {
+            self.has_leader_changed.store(true, Ordering::Relaxed);
+        }
     }
 
     fn lock_partitions(&self) -> MutexGuard<'_, BTreeMap<PartitionId, PartitionAckAudit>> {
@@ -211,9 +220,10 @@ impl AckAudit {
         })
     }
 
-    fn track_batch(&self, id: PartitionId, fingerprint: BatchOffsetsAndChecksum) {
+    fn track_batch(&self, id: PartitionId, fingerprint: BatchOffsetsAndChecksum, acks: Acks) {
         let mut partitions = self.lock_partitions();
         let audit = partitions.entry(id).or_default();
+        audit.has_leader_acks |= acks == Acks::Leader;
         audit.acked += fingerprint.record_count();
         audit.unchecked.push_back(fingerprint);
         if self.added_since_prune.fetch_add(1, Ordering::Relaxed) >= TRACKED_MAX {
@@ -309,6 +319,20 @@ impl AckAudit {
         }
         topics.into_values().collect()
     }
+
+    /// The losses in a report, for the observer. `None` if nothing was acknowledged.
+    fn summarize_losses(&self, image: &MetadataImage, topics: &[TopicLedger]) -> Option<LedgerReport> {
+        let count = topics.iter().map(|topic| topic.lost).sum();
+        let lost = topics.iter().find_map(|topic| {
+            let LostOffsetRange { partition, first_offset, last_offset } = *topic.losses.first()?;
+            let id = PartitionId::new(*image.topic_ids.get(&topic.topic)?, partition);
+            let acks = if self.lock_partitions().get(&id)?.has_leader_acks { Acks::Leader } else { Acks::All };
+            let partition = TopicPartition::new(&topic.topic, partition);
+            Some(AckedRecordLoss { count, partition, first_offset, last_offset, acks })
+        });
+        let report = LedgerReport { counts: LedgerView { lost: count, ..LedgerView::default() }, lost };
+        (!topics.is_empty()).then_some(report)
+    }
 }
 
 /// The batch that a leader has at an offset.
@@ -372,16 +396,26 @@ fn find_batches(
 }
 
 impl Supervisor {
+    /// Looks for lost records for a moment, if there can be new ones.
+    pub(super) fn audit_after_leader_change(&self) {
+        let audit = &self.host.ack_audit;
+        if audit.has_leader_changed.swap(false, Ordering::Relaxed) && !audit.lock_partitions().is_empty() {
+            self.audit_acked_records(BACKGROUND_TIMEOUT);
+        }
+    }
+
     /// What was acknowledged and what of it is lost, after checking for up to `limit`.
     pub(super) fn audit_acked_records(&self, limit: Duration) -> Vec<TopicLedger> {
         let ack_audit = &self.host.ack_audit;
         let _one = ack_audit.checking.lock().unwrap_or_else(PoisonError::into_inner);
-        let until = Instant::now() + limit;
+        let mut until = None;
         let (mut is_first, mut silent, mut responded) = (true, BTreeSet::new(), BTreeSet::new());
         loop {
             self.refresh_group_snapshots(Some(Vec::new()));
             let image = std::sync::Arc::clone(self.host.lock_observer().observer.metadata_image());
             ack_audit.prune(&image);
+            // The first snapshots of a large cluster can take longer than the limit.
+            let until = *until.get_or_insert_with(|| Instant::now() + limit);
             let requests = ack_audit.build_audit_requests(&image, is_first, &silent);
             silent.extend(requests.values().flatten().map(|(id, _)| *id));
             let receivers: Vec<_> =
@@ -392,10 +426,19 @@ impl Supervisor {
                 silent.remove(id);
                 responded.insert(*id);
             }
-            let is_over = results.is_empty() || Instant::now() >= until;
+            let is_timed_out = !results.is_empty() && Instant::now() >= until;
+            let is_over = results.is_empty() || is_timed_out;
             ack_audit.apply_results(results);
             if is_over {
-                return ack_audit.report(&image, &responded);
+                let topics = ack_audit.report(&image, &responded);
+                // Without an answer for every partition, "none lost" is not known.
+                let is_complete = ack_audit.lock_partitions().keys().all(|id| responded.contains(id));
+                let losses = ack_audit.summarize_losses(&image, &topics).filter(|it| is_complete || it.counts.lost > 0);
+                self.host.lock_observer().observer.set_audit_report(losses);
+                if is_timed_out {
+                    ack_audit.has_leader_changed.store(true, Ordering::Relaxed);
+                }
+                return topics;
             }
             is_first = false;
         }
@@ -491,7 +534,7 @@ mod tests {
         let audit = AckAudit::default();
         let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
         for first in 0..2 * TRACKED_MAX as i64 + 10 {
-            audit.track_batch(partition, fingerprint(first * 10, 1));
+            audit.track_batch(partition, fingerprint(first * 10, 1), Acks::All);
         }
         let partitions = audit.lock_partitions();
         assert!(partitions[&partition].len() <= 2 * TRACKED_MAX);

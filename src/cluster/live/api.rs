@@ -4,6 +4,7 @@
 //!
 //! Not here: the data (`cluster_api`), and the format of events (`events.rs`).
 
+use crate::live::ack_audit::AUDIT_TIMEOUT;
 use crate::live::backend::ObserverThread;
 use crate::live::events::JsonEventEncoder;
 use crate::live::handle::LiveCluster;
@@ -16,8 +17,6 @@ use serde_json::Value;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How long one request may check acknowledged records; the next request checks the rest.
-const AUDIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most connections that other programs may have open.
 const CONNECTIONS_MAX: usize = 4_096;
 
@@ -32,7 +31,7 @@ struct LiveClusterApi {
 }
 
 impl LiveCluster {
-    /// Access for the control socket. Unlike [`LiveCluster::api_with_recording`], it starts no recording and no audit of acknowledgements.
+    /// Access for the control socket. Unlike [`LiveCluster::api_with_recording`], it starts no recording.
     pub fn control_socket_api(&self) -> Arc<dyn ClusterApi> {
         Arc::new(LiveClusterApi {
             cluster: self.clone(),
@@ -45,7 +44,6 @@ impl LiveCluster {
     /// Access for other programs.
     pub fn api_with_recording(&self) -> Arc<dyn ClusterApi> {
         let max_connections = self.inner.host.connection_limit.reserve_for_api(CONNECTIONS_MAX);
-        self.inner.host.ack_audit.enable();
         let _observer = self.ensure_observer_thread().ok();
         Arc::new(LiveClusterApi { cluster: self.clone(), max_connections, encoder: Mutex::default(), _observer })
     }

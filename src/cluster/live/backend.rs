@@ -114,6 +114,7 @@ impl LiveCluster {
             while !stopped.load(Ordering::Relaxed) {
                 let Some(supervisor) = weak.upgrade() else { return };
                 supervisor.refresh_snapshots();
+                supervisor.audit_after_leader_change();
                 std::thread::sleep(SNAPSHOT_MIN_INTERVAL);
                 version = supervisor.host.history.wait_for_change(version, SNAPSHOT_INTERVAL);
             }

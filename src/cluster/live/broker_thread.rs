@@ -12,12 +12,15 @@ use crate::live::connection::ClientConnection;
 use crate::live::faults::LiveDiskFaultState;
 use crate::live::history::{BrokerExitReason, HostHistoryEvent};
 use crate::live::host::LiveHostState;
+use crate::live::interceptor::{InterceptedRequest, RequestAction};
 use crate::live::mailbox::{BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage};
 use crate::live::socket_server::SocketServer;
 use crate::live::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
 use crate::live::wire_capture::{CapturedRequest, CapturedResponse};
+use kafkarium_command::Acks;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::BrokerConfig;
+use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, StoreLogSummary, WriteAndEventSequences};
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::prng::Prng;
@@ -127,6 +130,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         status,
         skew_ms,
         in_flight: HashMap::new(),
+        held: Vec::new(),
         blocked_produces: VecDeque::new(),
         effects: Vec::new(),
         unacked: AckAuditPendingBatches::default(),
@@ -179,9 +183,10 @@ enum BrokerLoopExit {
 /// A client's request that the broker has not handled yet.
 struct BrokerQueuedRequest {
     token: RequestToken,
-    connection: ConnectionId,
+    connection: Arc<ClientConnection>,
     header: RequestHeader,
     request: Request,
+    error: Option<InjectedError>,
 }
 
 struct BrokerThread {
@@ -197,11 +202,14 @@ struct BrokerThread {
     service: Arc<SocketServer>,
     status: Arc<SharedBrokerStatus>,
     skew_ms: Arc<AtomicI64>,
-    in_flight: HashMap<RequestToken, Arc<ClientConnection>>,
+    /// The requests without a response, each with its `acks` if it is a Produce request.
+    in_flight: HashMap<RequestToken, (Arc<ClientConnection>, Acks)>,
+    /// Requests that the interceptor holds, and later ones of their connections, in order.
+    held: Vec<BrokerQueuedRequest>,
     /// Produce requests that wait until the store has capacity, in order.
     blocked_produces: VecDeque<BrokerQueuedRequest>,
     effects: Vec<Effect>,
-    /// What it has written and not acknowledged yet, while the audit is enabled.
+    /// What it has written and not acknowledged yet.
     unacked: AckAuditPendingBatches,
     /// What its clients write and read.
     client_counters: ClientTrafficCounters,
@@ -307,35 +315,18 @@ impl BrokerThread {
 
     fn handle_mailbox_item(&mut self, item: BrokerMailboxItem) {
         match item {
-            BrokerMailboxItem::Request { connection, token, header, mut request } => {
-                let is_lost = self.host.consume_client_drop_rule(self.id, false, request.api().name());
-                if self.host.wire.is_enabled() {
-                    let captured = CapturedRequest { header: &header, request: &request };
-                    self.host.wire.record_request(self.host.clock.now(), self.id, connection.id, captured, is_lost);
+            BrokerMailboxItem::Request { connection, token, header, request } => {
+                self.on_request_arrived(BrokerQueuedRequest { token, connection, header, request, error: None });
+            }
+            BrokerMailboxItem::RetryHeldRequests => {
+                for pending in std::mem::take(&mut self.held) {
+                    self.offer_to_interceptor(pending);
                 }
-                if is_lost {
-                    return connection.close(true);
-                }
-                if matches!(request, Request::SaslAuthenticate(_))
-                    && let Some(keys) = self.host.jwks.latest_validator()
-                {
-                    self.step(None, Input::ProviderKeys(keys));
-                }
-                scale_client_waits(&mut request, self.host.clock.speed_permille());
-                let id = connection.id;
-                if let Some(broker) = &self.broker {
-                    let now = self.host.clock.now();
-                    self.client_counters.on_request((id, token), &header, &request, broker.metadata_image(), now);
-                }
-                self.in_flight.insert(token, connection);
-                let pending = BrokerQueuedRequest { token, connection: id, header, request };
-                if matches!(pending.request, Request::Produce(_))
-                    && !(self.blocked_produces.is_empty() && self.has_store_capacity())
-                {
-                    self.blocked_produces.push_back(pending);
-                } else {
-                    self.handle_request(pending);
-                }
+            }
+            BrokerMailboxItem::Rebalance { group, evicted, done } => {
+                self.step(None, Input::Rebalance { group, evicted });
+                // The caller may have given up.
+                let _ = done.send(());
             }
             BrokerMailboxItem::ConnectionOpened { connection, arrival: info } => {
                 self.step(None, Input::ConnectionOpened { connection, info });
@@ -345,7 +336,8 @@ impl BrokerThread {
                 for token in connection.in_flight_tokens() {
                     self.in_flight.remove(&token);
                 }
-                self.blocked_produces.retain(|pending| pending.connection != id);
+                self.blocked_produces.retain(|pending| pending.connection.id != id);
+                self.held.retain(|pending| pending.connection.id != id);
                 self.client_counters.on_connection_closed(id);
                 self.step(None, Input::ConnectionClosed(id));
             }
@@ -372,14 +364,82 @@ impl BrokerThread {
         }
     }
 
+    fn on_request_arrived(&mut self, pending: BrokerQueuedRequest) {
+        let BrokerQueuedRequest { connection, header, request, .. } = &pending;
+        let is_lost = self.host.consume_client_drop_rule(self.id, false, request.api().name());
+        if self.host.wire.is_enabled() {
+            let captured = CapturedRequest { header, request };
+            self.host.wire.record_request(self.host.clock.now(), self.id, connection.id, captured, is_lost);
+        }
+        if is_lost {
+            return connection.close(true);
+        }
+        self.host.lock_request_counts().record(header);
+        self.offer_to_interceptor(pending);
+    }
+
+    fn offer_to_interceptor(&mut self, mut pending: BrokerQueuedRequest) {
+        let action = match self.host.interceptor.get() {
+            None => RequestAction::Execute,
+            Some(_) if self.held.iter().any(|held| held.connection.id == pending.connection.id) => RequestAction::Hold,
+            Some(interceptor) => interceptor.on_request(&InterceptedRequest {
+                at_ms: self.host.clock.now().as_millis(),
+                broker: self.id,
+                connection: pending.connection.id,
+                token: pending.token,
+                header: &pending.header,
+                request: &pending.request,
+                image: self.broker().metadata_image(),
+            }),
+        };
+        pending.error = match action {
+            RequestAction::Hold => return self.held.push(pending),
+            RequestAction::Discard => return pending.connection.close(true),
+            RequestAction::Fail(error) => Some(error),
+            RequestAction::Execute => (self.host)
+                .take_injected_error((self.id, self.broker().metadata_image()), (&pending.header, &pending.request)),
+        };
+        self.accept_request(pending);
+    }
+
+    fn accept_request(&mut self, mut pending: BrokerQueuedRequest) {
+        let BrokerQueuedRequest { token, connection, header, request, .. } = &mut pending;
+        if matches!(request, Request::SaslAuthenticate(_))
+            && let Some(keys) = self.host.jwks.latest_validator()
+        {
+            self.step(None, Input::ProviderKeys(keys));
+        }
+        scale_client_waits(request, self.host.clock.speed_permille());
+        if let Some(broker) = &self.broker {
+            let now = self.host.clock.now();
+            self.client_counters.on_request((connection.id, *token), header, request, broker.metadata_image(), now);
+        }
+        let acks =
+            if matches!(request, Request::Produce(produce) if produce.acks == 1) { Acks::Leader } else { Acks::All };
+        self.in_flight.insert(*token, (Arc::clone(connection), acks));
+        if matches!(request, Request::Produce(_)) && !(self.blocked_produces.is_empty() && self.has_store_capacity()) {
+            self.blocked_produces.push_back(pending);
+        } else {
+            self.handle_request(pending);
+        }
+    }
+
+    /// Whether the interceptor lets a response pass.
+    fn intercept_response(&self, token: RequestToken, response: Option<&Response>) -> bool {
+        let interceptor = self.host.interceptor.get();
+        interceptor
+            .is_none_or(|interceptor| interceptor.on_response(self.host.clock.now().as_millis(), token, response))
+    }
+
     fn has_store_capacity(&self) -> bool {
         self.store.as_ref().is_some_and(BrokerStore::has_client_write_capacity)
     }
 
     fn handle_request(&mut self, pending: BrokerQueuedRequest) {
-        let BrokerQueuedRequest { token, connection, header, request } = pending;
+        let BrokerQueuedRequest { token, connection, header, request, error } = pending;
+        let connection = connection.id;
         let started_at = self.broker().needs_request_times().then(Instant::now);
-        self.step(None, Input::Request { token, connection, header, request });
+        self.step(None, Input::from_request((token, connection), header, request, error));
         if let (Some(started_at), Some(broker)) = (started_at, &mut self.broker) {
             let elapsed = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
             broker.record_request_time(self.host.clock.now(), connection, elapsed);
@@ -444,7 +504,8 @@ impl BrokerThread {
                 }
                 Effect::Respond { token, response } => self.respond(token, &response),
                 Effect::NoResponse { token } => {
-                    if let Some(connection) = self.in_flight.remove(&token) {
+                    if let Some((connection, _)) = self.in_flight.remove(&token) {
+                        self.intercept_response(token, None);
                         self.record_response(connection.id, token, None);
                         connection.respond(token, None);
                     }
@@ -463,9 +524,8 @@ impl BrokerThread {
                     if let EventKind::AuthenticationFailed { error, .. } = &event.kind {
                         self.host.jwks.on_login_error(*error);
                     }
-                    if self.host.ack_audit.is_enabled() {
-                        self.unacked.on_event(&event.kind);
-                    }
+                    self.unacked.on_event(&event.kind);
+                    self.host.ack_audit.on_event(&event.kind);
                     has_events |= self.host.history.add_broker_event(event);
                 }
                 Effect::ShutdownComplete => self.is_done = true,
@@ -478,8 +538,9 @@ impl BrokerThread {
     }
 
     fn respond(&mut self, token: RequestToken, response: &Response) {
-        let Some(connection) = self.in_flight.remove(&token) else { return };
-        let is_lost = self.host.consume_client_drop_rule(self.id, true, response.api().name());
+        let Some((connection, acks)) = self.in_flight.remove(&token) else { return };
+        let is_lost = self.host.consume_client_drop_rule(self.id, true, response.api().name())
+            || !self.intercept_response(token, Some(response));
         if self.host.wire.is_enabled()
             && let Some(header) = connection.in_flight_header(token)
         {
@@ -490,10 +551,10 @@ impl BrokerThread {
             // A response that is lost takes its connection with it: nothing after it could arrive.
             return connection.close(true);
         }
-        if let (Response::Produce(reported), true) = (response, self.host.ack_audit.is_enabled())
+        if let Response::Produce(reported) = response
             && let (Some(broker), Some(store)) = (&self.broker, &self.store)
         {
-            self.unacked.acknowledge(&self.host.ack_audit, (broker, store), reported);
+            self.unacked.acknowledge(&self.host.ack_audit, (broker, store), reported, acks);
         }
         if matches!(response, Response::SaslAuthenticate(_)) && self.broker().is_logged_in(connection.id) {
             connection.login.complete();

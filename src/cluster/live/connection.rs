@@ -25,7 +25,7 @@ use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
@@ -91,6 +91,8 @@ impl ResponseQueue {
 pub struct ClientConnection {
     pub id: ConnectionId,
     pub(super) peer: SocketAddr,
+    /// The client id of its first request.
+    pub(super) client_id: OnceLock<String>,
     pub(super) stream: TcpStream,
     pub(super) link: Arc<BrokerClientNetworkLink>,
     /// The listener that the client uses, if that is not the plain one.
@@ -127,6 +129,7 @@ impl ClientConnection {
         ClientConnection {
             id,
             peer,
+            client_id: OnceLock::new(),
             stream,
             link,
             tls: endpoint.as_ref().and_then(ExtraListenerEndpoint::new_tls_session).map(Box::new),

@@ -70,6 +70,9 @@ pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<Client
         service.host.emit(HostHistoryEvent::ClientRefused { peer: connection.peer, reason });
     }
     connection.close(false);
+    if let Some(interceptor) = service.host.interceptor.get() {
+        interceptor.on_connection_closed(service.host.clock.now().as_millis(), connection.id);
+    }
     let delayed_until = connection.lock_response_queue().delayed_until;
     let is_late = delayed_until > connection.link.now();
     let closed = BrokerMailboxItem::ConnectionClosed(connection);
@@ -262,6 +265,7 @@ fn handle_frame(
         Ok((header, request)) => {
             let header = RequestHeader { client_host: Some(connection.peer.ip()), ..header };
             service.request_metrics.record_request(header.api);
+            connection.client_id.get_or_init(|| header.client_id.clone().unwrap_or_default());
             let is_fetch = header.api == ApiKey::Fetch;
             let (stored_header, reply) = (Some(header.clone()), ResponseReadiness::Pending);
             let slot =

@@ -140,6 +140,7 @@ fn host_event_name_and_fields(event: &HostHistoryEvent) -> (&'static str, Value)
             ("client_refused", json!({"peer": peer.to_string(), "reason": reason}))
         }
         HostHistoryEvent::Warning { text } => ("warning", json!({"text": text})),
+        HostHistoryEvent::Note { text } => ("note", json!({"text": text})),
     }
 }
 
@@ -179,6 +180,7 @@ fn legacy_what_field(event: &HostHistoryEvent) -> String {
             ("ClientRefused", format!("peer: {peer}, reason: {reason:?}"))
         }
         HostHistoryEvent::Warning { text } => ("Warning", format!("text: {text:?}")),
+        HostHistoryEvent::Note { text } => ("Note", format!("text: {text:?}")),
     };
     format!("{name} {{ {fields} }}")
 }

@@ -10,13 +10,15 @@ use crate::execute::{
     required_report_scope, with_http_url,
 };
 use crate::execute::{LAG_TREND, STALL_TREND_MS};
+use crate::live::ack_audit::AUDIT_TIMEOUT;
 use crate::live::handle::LiveCluster;
 use crate::live::history::BrokerExitReason;
 use crate::live::status::BrokerThreadLifecycleState;
 use crate::live::supervisor::is_broker_alive;
 use crate::options::Durability;
 use kafkarium_admin::Transport;
-use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
+use kafkarium_command::client_faults::{ClientRequestCounts, FailRequestsArgs};
+use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::{
     BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkFaultCommand, Reply,
     RunCommandDuration, UserLoginFaultCommand, resolve_selector,
@@ -196,6 +198,21 @@ impl ClusterCommandHost for LiveCluster {
         check(&self.inner.host.lock_observer().observer)
     }
 
+    fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
+        match predicate {
+            ClusterPredicate::Requests(of) => {
+                return of.evaluate(Some(self.inner.host.lock_request_counts().sum(&of.client, of.api)));
+            }
+            ClusterPredicate::ClusterMetric { count: ClusterMetric::Lost, .. } => self.audit_records(),
+            _ => {}
+        }
+        self.query_state(&required_report_scope(predicate), |cluster| predicate.evaluate_on(cluster))
+    }
+
+    fn audit_records(&mut self) {
+        self.inner.audit_acked_records(AUDIT_TIMEOUT);
+    }
+
     fn diagnose(&mut self, needs_trends: bool) -> Option<ClusterDiagnosisReport> {
         let is_watched = self.inner.observer_thread.lock().is_ok_and(|thread| thread.strong_count() > 0);
         // Without a console, nothing has sampled offsets and I/O yet.
@@ -227,8 +244,7 @@ impl ClusterCommandHost for LiveCluster {
 
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
         self.poll_until(within, |cluster| {
-            let result =
-                cluster.clone().query_state(&required_report_scope(predicate), |query| predicate.evaluate_on(query));
+            let result = cluster.clone().evaluate(predicate);
             (result.holds, result)
         })
     }
@@ -325,6 +341,27 @@ impl ClusterCommandHost for LiveCluster {
 
     fn drop_next_messages(&mut self, command: &DropMessageCommand) {
         self.inner.drop_next_messages(command);
+    }
+
+    fn fail_requests(&mut self, args: &FailRequestsArgs) {
+        self.inner.fail_requests(args);
+    }
+
+    fn close_client_connections(&mut self, client: &str, broker: Option<BrokerId>) -> usize {
+        self.inner.disconnect_clients(client, broker)
+    }
+
+    fn group_member_ids(&mut self, coordinator: BrokerId, group: &str) -> Option<Vec<Arc<str>>> {
+        self.inner.group_member_ids(coordinator, group)
+    }
+
+    fn force_rebalance(&mut self, coordinator: BrokerId, group: &str, evicted: Vec<Arc<str>>) -> Result<(), String> {
+        let is_done = self.inner.force_rebalance(coordinator, group, evicted);
+        if is_done { Ok(()) } else { Err(format!("broker {coordinator} does not respond")) }
+    }
+
+    fn request_counts(&mut self) -> ClientRequestCounts {
+        self.inner.host.lock_request_counts().clone()
     }
 
     fn check_has_disks(&self) -> Result<(), String> {

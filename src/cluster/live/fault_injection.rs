@@ -6,20 +6,27 @@
 
 use crate::live::faults::LiveDiskFaultState;
 use crate::live::history::{BrokerExitReason, FaultCategory, HostHistoryEvent};
+use crate::live::mailbox::{BrokerMailboxItem, PriorityMailboxMessage};
 use crate::live::status::BrokerThreadLifecycleState;
 use crate::live::supervisor::{Supervisor, is_broker_alive};
+use kafkarium_command::client_faults::{ClientFaultCommand, FailRequestsArgs, matches_id};
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults, MessageDropRule};
 use kafkarium_command::values::{LinkSelector, SkewMillis, format_duration_arg};
 use kafkarium_command::{Command, DropMessageCommand, DroppedMessageDirection, LinkFaultCommand, parse_line};
+use kafkarium_engine::broker::Broker;
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_observer::observation::DisplayedFault;
 use kafkarium_observer::observation::active_faults::{self, ActiveFaultDescription};
 use kafkarium_observer::view::FaultGlyphKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_storage::{CorruptedBatch, StoreFaultControl};
+use kafkarium_storage::{BrokerStore, CorruptedBatch, StoreFaultControl};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
+
+/// A coordinator that does not respond in this time is suspended.
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Supervisor {
     /// Executes a command about links.
@@ -67,8 +74,58 @@ impl Supervisor {
                 };
                 !links.pending_drop_rules().iter().any(acts)
             }
+            Ok(Command::ClientFault(ClientFaultCommand::Fail(args))) => {
+                !links.error_rules.active(self.host.clock.now()).any(|rule| rule.args == args)
+            }
             _ => false,
         })
+    }
+
+    /// Begins or ends errors of clients' requests.
+    pub(super) fn fail_requests(&self, args: &FailRequestsArgs) {
+        self.host.fail_requests(args);
+        let text = Command::ClientFault(ClientFaultCommand::Fail(args.clone())).to_string();
+        let (category, brokers) = (FaultCategory::LinkLossy, args.broker.into_iter().collect());
+        self.emit(match args.error.is_none() {
+            true => HostHistoryEvent::FaultEnded { text, broker: None },
+            false => HostHistoryEvent::FaultBegan { category, text, brokers },
+        });
+    }
+
+    /// Resets the connections of the clients whose ids match a pattern, at one broker or at all. Returns their number.
+    pub(super) fn disconnect_clients(&self, pattern: &str, broker: Option<BrokerId>) -> usize {
+        let mut connections = Vec::new();
+        for (_, slot) in self.lock_brokers().iter().filter(|(id, _)| broker.is_none_or(|broker| broker == **id)) {
+            if let Some(service) = &slot.service {
+                connections.extend(service.lock_connections().values().cloned());
+            }
+        }
+        connections.retain(|it| !it.is_closed() && it.client_id.get().is_some_and(|id| matches_id(pattern, id)));
+        connections.iter().for_each(|connection| connection.close(true));
+        if !connections.is_empty() {
+            let command = ClientFaultCommand::Disconnect { client: pattern.to_owned(), broker };
+            self.emit(HostHistoryEvent::Note { text: Command::ClientFault(command).to_string() });
+        }
+        connections.len()
+    }
+
+    /// The members of a group; `None` if the broker has not loaded it.
+    pub(super) fn group_member_ids(&self, coordinator: BrokerId, group: &str) -> Option<Vec<Arc<str>>> {
+        let ((reply, receiver), group) = (mpsc::channel(), group.to_owned());
+        // The caller may have given up.
+        let inspect = move |broker: &Broker, _: &BrokerStore| drop(reply.send(broker.group_member_ids(&group)));
+        self.lock_brokers().get(&coordinator)?.mailbox.send_control(PriorityMailboxMessage::Inspect(Box::new(inspect)));
+        receiver.recv_timeout(COORDINATOR_TIMEOUT).ok()?
+    }
+
+    /// Starts a rebalance without the evicted members. Returns whether the coordinator has done so.
+    pub(super) fn force_rebalance(&self, coordinator: BrokerId, group: &str, evicted: Vec<Arc<str>>) -> bool {
+        let (done, receiver) = mpsc::channel();
+        let item = BrokerMailboxItem::Rebalance { group: group.to_owned(), evicted, done };
+        if let Some(slot) = self.lock_brokers().get(&coordinator) {
+            slot.mailbox.push(item);
+        }
+        receiver.recv_timeout(COORDINATOR_TIMEOUT).is_ok()
     }
 
     /// Drops the next messages of a kind.
@@ -253,7 +310,7 @@ impl Supervisor {
         for service in self.lock_brokers().values().filter_map(|slot| slot.service.as_ref()) {
             service.reload_link_faults();
         }
-        self.host.clear_drop_rules();
+        self.host.clear_message_rules();
         let disks: Vec<BrokerId> = self.lock_faults().faulty_disks().map(|(id, _)| id).collect();
         for id in disks {
             self.heal_disk(id);
@@ -274,7 +331,8 @@ impl Supervisor {
     /// Every active fault, the newest first, with its text on the brokers' cards.
     pub(super) fn active_faults(&self) -> Vec<DisplayedFault> {
         let mut found = self.active_process_faults();
-        found.extend(self.host.with_link_faults(active_faults::describe_link_faults));
+        let now = self.host.clock.now();
+        found.extend(self.host.with_link_faults(|links| active_faults::describe_link_faults(links, now)));
         for (id, disk) in self.lock_faults().faulty_disks() {
             let undo = format!("disk heal {id}");
             if disk.is_full {
@@ -298,7 +356,6 @@ impl Supervisor {
             }
         }
         found.extend(self.auth_faults());
-        let now = self.host.clock.now();
         let mut faults = self.lock_faults();
         let names: Vec<String> = found.iter().map(|found| found.text.clone()).collect();
         faults.prune_start_times(&names);

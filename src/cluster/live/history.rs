@@ -78,6 +78,8 @@ pub enum HostHistoryEvent {
     ClientRefused { peer: SocketAddr, reason: String },
     /// Something that the operator should know. `serve` also prints it to standard error.
     Warning { text: String },
+    /// Something that was done to a client.
+    Note { text: String },
 }
 
 #[derive(Debug, Clone, PartialEq)]

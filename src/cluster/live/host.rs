@@ -9,21 +9,26 @@ use crate::live::ack_audit::AckAudit;
 use crate::live::clock::LiveClock;
 use crate::live::fd_limit::{self, ClusterConnectionLimit};
 use crate::live::history::{HostHistoryEvent, LiveClusterEventHistory};
+use crate::live::interceptor::RequestInterceptor;
 use crate::live::jwks::JwksCache;
 use crate::live::mailbox::{BrokerMailbox, BrokerMailboxItem};
 use crate::live::observer_feed::LiveObserver;
 use crate::live::wire_capture::{WireRecorder, peer_message_key};
+use kafkarium_command::client_faults::{ClientRequestCounts, FailRequestsArgs};
 use kafkarium_command::link_faults::{Link, LinkDeliveryDecision, LinkFaultTable, LinkFaults, MessageDropRule};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::InFlightMessageKey;
 use kafkarium_observer::observation::Observer;
+use kafkarium_protocol::codec::{Request, RequestHeader};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{CausalEventId, PeerMessage};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 
 /// The state that all brokers of a live cluster share: the clock, the links, the event history and counters.
 pub struct LiveHostState {
@@ -43,8 +48,10 @@ pub struct LiveHostState {
     pub jwks: Arc<JwksCache>,
     /// Records messages while they are in view.
     pub wire: WireRecorder,
-    /// What was acknowledged to producers, while the audit is enabled.
+    /// What was acknowledged to producers.
     pub ack_audit: AckAudit,
+    pub interceptor: OnceLock<Arc<dyn RequestInterceptor>>,
+    request_counts: Mutex<ClientRequestCounts>,
 }
 
 /// The brokers that can be reached.
@@ -80,6 +87,8 @@ impl LiveHostState {
             jwks: Arc::default(),
             wire: WireRecorder::default(),
             ack_audit: AckAudit::default(),
+            interceptor: OnceLock::new(),
+            request_counts: Mutex::default(),
         }
     }
 
@@ -229,9 +238,33 @@ impl LiveHostState {
         self.has_faults.store(true, Ordering::Release);
     }
 
-    /// Ends the effect of [`LiveHostState::drop_next_messages`].
-    pub fn clear_drop_rules(&self) {
-        self.lock_link_faults().0.clear_drop_rules();
+    /// Begins or ends errors of clients' requests.
+    pub fn fail_requests(&self, args: &FailRequestsArgs) {
+        let mut links = self.lock_link_faults();
+        links.0.error_rules.apply(args, self.clock.now());
+        self.has_faults.store(true, Ordering::Release);
+    }
+
+    /// The error that a request gets at a broker, if there is one.
+    pub fn take_injected_error(
+        &self,
+        broker: (BrokerId, &MetadataImage),
+        request: (&RequestHeader, &Request),
+    ) -> Option<InjectedError> {
+        if !self.has_faults.load(Ordering::Acquire) {
+            return None;
+        }
+        let (links, rng) = &mut *self.lock_link_faults();
+        links.error_rules.take_error(broker, request, self.clock.now(), rng)
+    }
+
+    pub fn lock_request_counts(&self) -> MutexGuard<'_, ClientRequestCounts> {
+        self.request_counts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Ends the effect of [`LiveHostState::drop_next_messages`] and [`LiveHostState::fail_requests`].
+    pub fn clear_message_rules(&self) {
+        self.lock_link_faults().0.clear_message_rules();
     }
 
     /// Whether a client's message has to be dropped. `by` is the broker that receives the request or sends the

@@ -47,6 +47,10 @@ pub enum BrokerMailboxItem {
         /// The event that reported it.
         cause: Option<CausalEventId>,
     },
+    /// Offer the held requests to the interceptor again.
+    RetryHeldRequests,
+    /// Start a rebalance without the evicted members, and report that it is done.
+    Rebalance { group: String, evicted: Vec<Arc<str>>, done: std::sync::mpsc::Sender<()> },
     /// A message of the store.
     Store(StorageThreadEvent),
     /// Stop in an orderly way.

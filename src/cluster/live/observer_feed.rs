@@ -180,6 +180,9 @@ impl LiveObserver {
                 cause,
                 false,
             ),
+            HostHistoryEvent::Note { text } => {
+                self.record_host_note(TimelineEventKind::Mark, text.clone(), None, cause, false)
+            }
             HostHistoryEvent::Warning { text } => {
                 self.record_host_note(TimelineEventKind::Mark, format!("warning: {text}"), None, cause, false)
             }
@@ -291,8 +294,10 @@ impl Supervisor {
         let newest =
             snapshots.iter().map(|snapshot| &snapshot.image).max_by_key(|image| (image.epoch, image.end_offset));
         observed.observe_new_events(&self.host.clock, &self.host.history, newest);
-        // The last message that was to be dropped may have been.
-        observed.end_faults(|fault| fault.starts_with("drop ") && self.has_link_fault_ended(fault));
+        // The last message that was to be dropped or to fail may have come.
+        observed.end_faults(|fault| {
+            (fault.starts_with("drop ") || fault.starts_with("fail ")) && self.has_link_fault_ended(fault)
+        });
         let LiveObserver { observer, reported_dead_logs, .. } = &mut *observed;
         for snapshot in &snapshots {
             observer.apply_snapshot(snapshot);

@@ -1,5 +1,5 @@
 //! What the loops of consumer, share and Streams groups share: the events of a change, the timers of members, and the
-//! removal of members whose timers expire.
+//! removal of members whose timers expire. A forced rebalance of any kind of group is here too.
 
 use crate::coordinator::{CoordinatorContext, DeferredResponse};
 use crate::group::consumer::timers::InMemoryGroupState;
@@ -99,20 +99,8 @@ impl GroupShard {
             if !self.has_member(kind, id, &member) {
                 continue;
             }
-            let remove = match kind {
-                ModernGroupKind::Consumer => GroupShard::remove_members,
-                ModernGroupKind::Share => GroupShard::remove_share_members,
-                ModernGroupKind::Streams => GroupShard::remove_streams_members,
-            };
-            remove(
-                self,
-                cx,
-                context,
-                id,
-                &[Arc::clone(&member)],
-                &format!("{member} {}", timer.expiry_reason()),
-                Vec::new(),
-            );
+            let cause = format!("{member} {}", timer.expiry_reason());
+            self.remove_members_of_kind(cx, context, kind, id, &[Arc::clone(&member)], &cause);
             if self.has_member(kind, id, &member)
                 && let Some(timers) = self.in_memory_state_mut(kind, id)
             {
@@ -120,5 +108,62 @@ impl GroupShard {
             }
         }
         self.reschedule_group_timer(id);
+    }
+
+    /// Removes members, and raises the group epoch.
+    fn remove_members_of_kind(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        kind: ModernGroupKind,
+        id: &Arc<str>,
+        members: &[Arc<str>],
+        cause: &str,
+    ) {
+        let remove = match kind {
+            ModernGroupKind::Consumer => GroupShard::remove_members,
+            ModernGroupKind::Share => GroupShard::remove_share_members,
+            ModernGroupKind::Streams => GroupShard::remove_streams_members,
+        };
+        remove(self, cx, context, id, members, cause, Vec::new());
+    }
+
+    /// The ids of a group's members, with those that have an id and still have to join.
+    pub(crate) fn member_ids(&self, id: &str) -> Vec<Arc<str>> {
+        let classic = self.classic_group(id).into_iter();
+        let classic = classic.flat_map(|group| group.members.keys().chain(group.pending_members.keys()));
+        let consumers = self.consumer_group(id).into_iter().flat_map(|image| image.members().map(|(id, _)| id));
+        let share = self.share_group(id).into_iter().flat_map(|image| image.members().map(|(id, _)| id));
+        let streams = self.streams_group(id).into_iter().flat_map(|image| image.members().map(|(id, _)| id));
+        classic.chain(consumers).chain(share).chain(streams).cloned().collect()
+    }
+
+    /// Starts a rebalance of a group that has members, without the evicted ones.
+    pub(crate) fn force_rebalance(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        evicted: &[Arc<str>],
+    ) {
+        let mut members = self.member_ids(id);
+        let Some(first) = members.first() else { return };
+        let kinds = [ModernGroupKind::Consumer, ModernGroupKind::Share, ModernGroupKind::Streams];
+        let kind = kinds.into_iter().find(|kind| self.has_member(*kind, id, first));
+        members.retain(|member| evicted.contains(member));
+        let cause = match &members[..] {
+            [] if evicted.is_empty() => "a command forced it".to_owned(),
+            [] => return,
+            members => format!("a command evicted {}", members.join(", ")),
+        };
+        if let Some(kind) = kind {
+            return self.remove_members_of_kind(cx, context, kind, id, &members, &cause);
+        }
+        self.with_classic_group(cx, context, id, |group, env, out| {
+            for member in &members {
+                group.leave(member, None, out).expect("a member of the group");
+            }
+            group.on_members_left(env, cause, out);
+        });
     }
 }

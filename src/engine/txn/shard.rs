@@ -276,13 +276,8 @@ impl TxnCoordinatorShard {
             }
         }
         for id in overdue {
-            let state = self.entries[&id].state.as_ref().expect("just seen");
-            // Without an available producer id the next sweep retries.
-            let Ok(fenced) = state.prepare_fencing_abort(now_ms, &mut || context.producer_ids.next_id()) else {
-                context.producer_ids.request_block();
-                continue;
-            };
-            if self.write_state(cx, context, &id, Some(fenced), TxnWriteFollowUp::Nothing) {
+            // After a failure the next sweep retries.
+            if self.abort_if_ongoing(cx, context, &id) {
                 let event = TransactionEvent::TimedOut { transactional_id: id.to_string() };
                 cx.emit(EventKind::Transaction(event));
             }
@@ -290,6 +285,17 @@ impl TxnCoordinatorShard {
         for id in expired {
             self.write_state(cx, context, &id, None, TxnWriteFollowUp::Nothing);
         }
+    }
+
+    /// Aborts the open transaction of a transactional id, and fences its producer. Returns whether that has begun.
+    pub(crate) fn abort_if_ongoing(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) -> bool {
+        let state = self.entries.get(id).filter(|entry| entry.pending.is_none()).and_then(|entry| entry.state.as_ref());
+        let Some(state) = state.filter(|state| state.is_timed_out(i64::MAX)) else { return false };
+        let Ok(fenced) = state.prepare_fencing_abort(cx.wall.0, &mut || context.producer_ids.next_id()) else {
+            context.producer_ids.request_block();
+            return false;
+        };
+        self.write_state(cx, context, id, Some(fenced), TxnWriteFollowUp::Nothing)
     }
 
     /// Appends a state, or a tombstone, of a transactional id, and returns whether that succeeded. `after` waits for

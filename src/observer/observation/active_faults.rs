@@ -8,6 +8,7 @@ use super::{DisplayedFault, NetworkLinkReport};
 use crate::view::{ActiveFault, FaultBadge, FaultGlyphKind};
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaultTable, LinkFaults};
 use kafkarium_command::values::{LinkSelector, format_duration_arg, format_link_end};
+use kafkarium_engine::time::Instant;
 use kafkarium_engine::time::format_signed_duration;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,7 +83,7 @@ pub fn to_displayed_faults(
 }
 
 /// The faults of links, and the messages that will be dropped.
-pub fn describe_link_faults(links: &LinkFaultTable) -> Vec<ActiveFaultDescription> {
+pub fn describe_link_faults(links: &LinkFaultTable, now: Instant) -> Vec<ActiveFaultDescription> {
     let mut found = Vec::new();
     let mut listed = BTreeSet::new();
     for ((from, to), faults) in links.faulty_links() {
@@ -115,6 +116,19 @@ pub fn describe_link_faults(links: &LinkFaultTable) -> Vec<ActiveFaultDescriptio
         let at = drops.sender.map(|id| format!(" at {id}")).unwrap_or_default();
         let text = format!("next {which} of {}{at} dropped", drops.api);
         found.push(ActiveFaultDescription::new(FaultGlyphKind::Loss, text, "heal"));
+    }
+    for rule in links.error_rules.active(now) {
+        let (args, api) = (&rule.args, rule.args.api.name());
+        let parts = [
+            args.client.as_ref().map(|client| format!(" of {client}")),
+            args.topic.as_ref().map(|topic| format!(" for {topic}")),
+            args.broker.map(|id| format!(" at {id}")),
+            Some(format!(" fails with {}", args.error)),
+            args.share.map(|share| format!(", {share}")),
+            rule.remaining.map(|remaining| format!(", {remaining} more")),
+        ];
+        let text = format!("{api}{}", parts.into_iter().flatten().collect::<String>());
+        found.push(ActiveFaultDescription::new(FaultGlyphKind::Loss, text, &format!("fail {api} NONE")));
     }
     found
 }

@@ -51,7 +51,7 @@ impl Observer {
     }
 
     fn lost_records(&self) -> Option<LostRecords> {
-        let report = self.ledger.as_ref().filter(|report| report.counts.lost > 0)?;
+        let report = self.loss_report().filter(|report| report.counts.lost > 0)?;
         let loss = report.lost.as_ref()?;
         Some(LostRecords {
             count: loss.count,

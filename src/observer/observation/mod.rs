@@ -183,6 +183,9 @@ pub struct Observer {
     faults: Vec<DisplayedFault>,
     links: BTreeMap<Link, ObservedLink>,
     ledger: Option<LedgerReport>,
+    /// The losses of all producers, if the host has checked them. Only `lost` of its counts is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    audit: Option<LedgerReport>,
     notice: Option<String>,
     /// The URL of the HTTP interface.
     #[serde(rename = "http")]
@@ -254,6 +257,7 @@ impl Observer {
             faults: Vec::new(),
             links: BTreeMap::new(),
             ledger: None,
+            audit: None,
             notice: None,
             http_url: None,
             settings: None,
@@ -372,14 +376,31 @@ impl Observer {
 
     /// Sets the newest report of the ledger.
     pub fn set_ledger_report(&mut self, report: Option<LedgerReport>) {
-        let lost = |report: &Option<LedgerReport>| report.as_ref().map_or(0, |report| report.counts.lost);
-        if lost(&report) > lost(&self.ledger) {
-            self.on_records_lost(report.as_ref());
-        }
         if report != self.ledger {
-            self.progress += 1;
+            self.update_ledgers(|observer| observer.ledger = report);
         }
-        self.ledger = report;
+    }
+
+    /// Sets the losses of all producers, which include those of the ledger.
+    pub fn set_audit_report(&mut self, report: Option<LedgerReport>) {
+        if report != self.audit {
+            self.update_ledgers(|observer| observer.audit = report);
+        }
+    }
+
+    fn update_ledgers(&mut self, update: impl FnOnce(&mut Observer)) {
+        let lost = |observer: &Observer| observer.loss_report().map_or(0, |report| report.counts.lost);
+        let before = lost(self);
+        update(self);
+        if lost(self) > before {
+            self.on_records_lost(self.loss_report().cloned().as_ref());
+        }
+        self.progress += 1;
+    }
+
+    /// The report with the most lost records. Either one may be the newer.
+    fn loss_report(&self) -> Option<&LedgerReport> {
+        self.audit.iter().chain(&self.ledger).max_by_key(|report| report.counts.lost)
     }
 
     /// The host changed the state of a broker's process, or the process ended by itself. The returned id is the cause in the broker's
@@ -709,6 +730,7 @@ impl Observer {
             explanation: request.explain.as_ref().and_then(|about| self.explain(about)),
             verdict: self.invariant_verdict(),
             ledger: self.ledger.as_ref().map(|report| LedgerView {
+                lost: self.loss_report().unwrap_or(report).counts.lost,
                 unknown_since_ms: self.unknown_since_ms.or(report.counts.unknown_since_ms),
                 ..report.counts
             }),

@@ -173,7 +173,7 @@ impl ClusterPredicateValueSource for Observer {
             }
             ClusterMetric::Acked => counts()?.acked,
             ClusterMetric::Readable => counts()?.readable,
-            ClusterMetric::Lost => counts()?.lost,
+            ClusterMetric::Lost => self.loss_report().filter(|_| self.unknown_since_ms.is_none())?.counts.lost,
             ClusterMetric::Duplicated => counts()?.duplicated,
             ClusterMetric::Reordered => counts()?.reordered,
         })

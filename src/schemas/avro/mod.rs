@@ -15,6 +15,7 @@ mod encode;
 mod fixed;
 mod inline;
 mod logical_type;
+mod sample;
 
 use super::json::Json;
 use fixed::AvroFixedLogicalType;

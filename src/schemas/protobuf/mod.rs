@@ -12,6 +12,7 @@ mod compare;
 mod from_json;
 mod parser;
 mod print;
+mod sample;
 mod to_json;
 
 use super::{Json, SchemaMismatchError};

@@ -58,6 +58,8 @@ pub struct ConsoleOptions {
     pub record: Option<PathBuf>,
     /// Begin with the open lesson, or with the list of lessons.
     pub starts_in_lesson: bool,
+    /// Begin at this time of a recording, in milliseconds.
+    pub starts_at_ms: Option<u64>,
     /// Begin in presenter mode.
     pub is_presenting: bool,
 }
@@ -76,6 +78,7 @@ impl Default for ConsoleOptions {
             replay: |_, _| Err("no simulator is here".to_owned()),
             record: None,
             starts_in_lesson: false,
+            starts_at_ms: None,
             is_presenting: false,
         }
     }
@@ -101,7 +104,7 @@ pub fn run_console(mut backend: impl ConsoleBackend, options: ConsoleOptions) ->
     terminal::enter_raw_mode(options.mouse)?;
     let (theme, probe) = detect_theme(&options);
     let history_file = options.history_file.clone();
-    let result = ConsoleApp::new(theme, probe, options, &backend).and_then(|mut console| {
+    let result = ConsoleApp::new(theme, probe, options, &mut backend).and_then(|mut console| {
         let exit = console.run(&mut backend, &signals);
         console.end_recording();
         if let Some(file) = history_file {
@@ -235,7 +238,7 @@ impl ConsoleApp {
         theme: Theme,
         probe: TerminalFeatures,
         options: ConsoleOptions,
-        backend: &impl ConsoleBackend,
+        backend: &mut impl ConsoleBackend,
     ) -> io::Result<ConsoleApp> {
         let screen = TerminalRenderer::new()?;
         let size = screen.terminal.size()?;
@@ -248,6 +251,10 @@ impl ConsoleApp {
         model.mouse = options.mouse;
         model.legend = options.legend;
         model.is_presenting = options.is_presenting;
+        if let Some(at_ms) = options.starts_at_ms {
+            model.view = backend.view(&model.view_request());
+            crate::update::time::seek_to(model, at_ms);
+        }
         if options.starts_in_lesson {
             model.screen = crate::screen::Screen::Learn;
         }

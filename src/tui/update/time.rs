@@ -220,7 +220,7 @@ fn shown_time_ms(model: &Model) -> u64 {
 }
 
 /// Shows a time of the recording.
-fn seek_to(model: &mut Model, at_ms: u64) {
+pub(crate) fn seek_to(model: &mut Model, at_ms: u64) {
     let Some(recorded) = model.view.recorded else { return };
     let at_ms = at_ms.clamp(recorded.first_ms, recorded.last_ms.max(recorded.first_ms));
     let end_ms = model.past.map_or(model.view.at_ms, |past| past.end_ms).max(at_ms);

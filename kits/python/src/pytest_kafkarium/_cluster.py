@@ -27,7 +27,7 @@ from typing import Any
 # A failed test shows its own lines, and not these.
 __tracebackhide__ = True
 
-# So many facts are kept for the report of a failed test.
+# So many faults, and so many other events, are kept for the report of a failed test.
 FACTS_KEPT = 40
 # What would make two clusters meet, or this one ask for a token.
 OF_OTHER_CLUSTERS = {"KAFKARIUM_DATA", "KAFKARIUM_SOCKET", "KAFKARIUM_HTTP_TOKEN"}
@@ -69,6 +69,7 @@ class Cluster:
         self._said = tempfile.TemporaryFile()  # noqa: SIM115 (`stop` closes it)
         pipe = subprocess.PIPE
         self._process = subprocess.Popen(command, env=environment, stdin=pipe, stdout=pipe, stderr=self._said)
+        self._faults: deque[dict[str, Any]] = deque(maxlen=FACTS_KEPT)
         self._facts: deque[dict[str, Any]] = deque(maxlen=FACTS_KEPT)
         self._seeds: list[int] = []
         ready = next((event for event in self._events() if event["event"] == "ready"), None)
@@ -82,6 +83,7 @@ class Cluster:
         self.http: str = ready["http"]
         """Where everything else can be asked over HTTP."""
         self._secure: dict[str, str] | None = ready.get("secure")
+        self._faults.clear()
         self._facts.clear()
         self._reader = threading.Thread(target=lambda: deque(self._events(), maxlen=0), daemon=True)
         self._reader.start()
@@ -198,8 +200,9 @@ class Cluster:
         return Answer(told["text"], told["data"])
 
     def facts(self) -> list[str]:
-        """Tell what the cluster saw last since it was ready, a line a fact, after the seeds of `chaos`."""
-        return [f"chaos with seed {seed}" for seed in self._seeds] + [_line(fact) for fact in list(self._facts)]
+        """Return the seeds of `chaos`, the last faults, and the last events about the test's topics and clients."""
+        events = list(self._faults) + list(self._facts)
+        return [f"chaos with seed {seed}" for seed in self._seeds] + [_line(event) for event in events]
 
     def keep(self, name: str = "cluster") -> Path:
         """Write what the cluster saw to a file, which `kafkarium open` shows.
@@ -249,7 +252,10 @@ class Cluster:
         assert self._process.stdout
         for line in self._process.stdout:
             event = json.loads(line)
-            self._facts.append(event)
+            if event["event"] == "host":
+                self._faults.append(event)
+            elif not str(event.get("partition", event.get("topic"))).startswith("__"):
+                self._facts.append(event)
             yield event
 
     def _ask(self, method: str, path: str, body: object = None) -> Any:

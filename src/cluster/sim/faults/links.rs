@@ -242,7 +242,7 @@ pub(in crate::sim) fn heal(world: &mut World, clients_too: bool) {
 pub(in crate::sim) fn heal_all(world: &mut World) {
     world.network.heal();
     heal(world, true);
-    world.links.clear_drop_rules();
+    world.links.clear_message_rules();
     world.nodes.values_mut().for_each(|node| node.skew_ms = 0);
 }
 

@@ -341,7 +341,7 @@ fn broker_faults(world: &World) -> Vec<ActiveFaultDescription> {
 
 /// Faults of links, by commands or by the plan.
 fn link_faults(world: &World) -> Vec<ActiveFaultDescription> {
-    let mut found = active_faults::describe_link_faults(&world.links);
+    let mut found = active_faults::describe_link_faults(&world.links, world.now);
     for ((from, to), link) in world.network.faulty_links() {
         let undo = format!("link heal {from} to {to}");
         found.push(if link.is_cut {

@@ -10,6 +10,7 @@ use crate::sim::clients::connections::{API_VERSIONS_CALL_ID, SimConnection, SimC
 use crate::sim::clients::{ClientContext, SimClient, SimClientId};
 use kafka_protocol::messages::ApiVersionsRequest;
 use kafkarium_client::{ClientRequestError, ClientRequestResult, OutgoingClientRequest, max_request_version};
+use kafkarium_command::client_faults::matches_id;
 use kafkarium_command::link_faults::{CLIENTS, Link};
 use kafkarium_engine::io::{Input, RequestToken};
 use kafkarium_engine::time::Instant;
@@ -18,6 +19,7 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// So many clients that fail within so much time are a retry storm.
@@ -200,8 +202,12 @@ impl World {
         }
         self.pending_requests
             .insert(token, SimUnansweredRequest { client, connection, attempt, broker, header: header.clone() });
-        let outcome =
-            self.step_broker(broker, incarnation, Input::Request { token, connection, header, request }, label);
+        let error = self.nodes[&broker].broker.as_ref().and_then(|running| {
+            let target = (broker, &**running.metadata_image());
+            self.links.error_rules.take_error(target, (&header, &request), self.now, &mut self.rng)
+        });
+        let input = Input::from_request((token, connection), header, request, error);
+        let outcome = self.step_broker(broker, incarnation, input, label);
         self.record_request_time(broker, connection);
         outcome
     }
@@ -270,6 +276,25 @@ impl World {
         if let Some((client, broker)) = self.clients.values().find_map(owner_of) {
             self.reset_connection(broker, client, connection);
         }
+    }
+
+    /// Resets the connections of the clients whose ids match a pattern, at one broker or at all. Returns their number.
+    pub fn disconnect_clients(&mut self, pattern: &str, broker: Option<BrokerId>) -> usize {
+        let mut reset = Vec::new();
+        for client in self.clients.values().filter(|client| matches_id(pattern, client.client_id().unwrap_or(""))) {
+            let open = client.connections.connections().filter(|(route, _)| broker.is_none_or(|id| id == route.broker));
+            reset.extend(open.map(|(route, connection)| (route.broker, client.id(), connection.id)));
+        }
+        for (broker, client, connection) in &reset {
+            self.reset_connection(*broker, *client, *connection);
+        }
+        reset.len()
+    }
+
+    /// Starts a rebalance of a group at its coordinator, without the evicted members.
+    pub fn force_rebalance(&mut self, coordinator: BrokerId, group: &str, evicted: Vec<Arc<str>>) -> SimStepOutcome {
+        let input = Input::Rebalance { group: group.to_owned(), evicted };
+        self.step_broker(coordinator, self.nodes[&coordinator].incarnation, input, "forced rebalance")
     }
 
     fn reset_connection(&mut self, broker: BrokerId, client: SimClientId, connection: ConnectionId) {

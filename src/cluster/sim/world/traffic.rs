@@ -5,6 +5,7 @@
 //! Not here: applications (`observer/pipelines`).
 
 use super::{World, wall_time};
+use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::client_counters::ClientTrafficCounters;
@@ -23,6 +24,7 @@ pub(super) struct SimClientTrafficCounter {
     counters: ClientTrafficCounters,
     flows: ObservedClientTraffic,
     next_aggregate_at: Instant,
+    requests: ClientRequestCounts,
 }
 
 impl SimClientTrafficCounter {
@@ -48,6 +50,7 @@ impl World {
         request: &Request,
     ) {
         let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
+        self.traffic.requests.record(header);
         self.traffic.counters.on_request(key, header, request, broker.metadata_image(), self.now);
         if self.now >= self.traffic.next_aggregate_at {
             self.traffic.update_traffic_flows(self.now);
@@ -63,6 +66,10 @@ impl World {
     ) {
         let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
         self.traffic.counters.on_response(key, response, broker.metadata_image(), self.now);
+    }
+
+    pub fn request_counts(&self) -> &ClientRequestCounts {
+        &self.traffic.requests
     }
 
     /// What clients write and read.

@@ -42,6 +42,7 @@ impl Observer {
             faults: self.faults.clone(),
             links: self.links.clone(),
             ledger: self.ledger.clone(),
+            audit: self.audit.clone(),
             notice: self.notice.clone(),
             http_url: self.http_url.clone(),
             settings: self.settings.clone(),

@@ -72,6 +72,8 @@ public final class Billing {
             ConsumerConfig.GROUP_INSTANCE_ID_CONFIG, INSTANCE,
             // Offsets are committed by the transaction, and by nobody else.
             ConsumerConfig.ENABLE_AUTO_COMMIT_CONFIG, false,
+            // An order of an aborted transaction gets no invoice.
+            ConsumerConfig.ISOLATION_LEVEL_CONFIG, "read_committed",
             // A group that is new begins with the first order there is, and not with the next one.
             ConsumerConfig.AUTO_OFFSET_RESET_CONFIG, "earliest");
     }

@@ -12,6 +12,7 @@ use crate::sim::run::timeline::SimTimeline;
 use crate::sim::world::disk::DiskFailureMode;
 use crate::sim::world::{SimBroker, SimProcessState, World};
 use kafkarium_admin::Transport;
+use kafkarium_command::client_faults::{ClientRequestCounts, FailRequestsArgs};
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults, MessageDropRule};
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::{
@@ -224,6 +225,33 @@ impl ClusterCommandHost for SimTimeline {
         self.run_mut().world.links.add_drop_rule(drops);
     }
 
+    fn fail_requests(&mut self, args: &FailRequestsArgs) {
+        let world = &mut self.run_mut().world;
+        world.links.error_rules.apply(args, world.now);
+    }
+
+    fn close_client_connections(&mut self, client: &str, broker: Option<BrokerId>) -> usize {
+        self.run_mut().world.disconnect_clients(client, broker)
+    }
+
+    fn group_member_ids(&mut self, coordinator: BrokerId, group: &str) -> Option<Vec<Arc<str>>> {
+        self.world().nodes.get(&coordinator)?.broker.as_ref()?.group_member_ids(group)
+    }
+
+    fn force_rebalance(&mut self, coordinator: BrokerId, group: &str, evicted: Vec<Arc<str>>) -> Result<(), String> {
+        if self.process_state(coordinator) != Some(BrokerProcessRunState::Running) {
+            return Err(format!("broker {coordinator} does not respond"));
+        }
+        let run = self.run_mut();
+        let outcome = run.world.force_rebalance(coordinator, group, evicted);
+        run.check_invariants(&outcome);
+        Ok(())
+    }
+
+    fn request_counts(&mut self) -> ClientRequestCounts {
+        self.world().request_counts().clone()
+    }
+
     fn set_disk_fault(&mut self, id: BrokerId, fault: DiskFault) {
         let node = node_mut(self, id);
         match fault {
@@ -271,7 +299,7 @@ impl ClusterCommandHost for SimTimeline {
         let world = &mut self.run_mut().world;
         world.expired_certs.iter_mut().for_each(BTreeSet::clear);
         world.network.heal();
-        world.links.clear_drop_rules();
+        world.links.clear_message_rules();
         let faulty: Vec<_> = world.links.faulty_links().map(|(link, _)| link).collect();
         for (from, to) in faulty {
             let released = world.links.update_faults((from, to), |faults| *faults = LinkFaults::default());

@@ -21,6 +21,7 @@ use kafkarium_observer::observation::groups::{group_predicate_stats, group_state
 use kafkarium_observer::observation::{ClusterTime, shares};
 use kafkarium_observer::pipelines::{PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
 use kafkarium_observer::view::{BrokerState, PartitionName, PipelineGraph, SharePartitionView, ViewTimeMode};
+use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
 
@@ -188,6 +189,10 @@ impl ClusterPredicateValueSource for World {
             ClusterMetric::Reordered => return Some(self.ledger_report()?.counts.reordered),
         };
         u64::try_from(number).ok()
+    }
+
+    fn request_count(&self, client: &str, api: ApiKey) -> Option<u64> {
+        Some(self.request_counts().sum(client, api))
     }
 
     fn applications_using_topic(&self, access: PipelinePredicateDirection, topic: &str) -> Option<Vec<String>> {

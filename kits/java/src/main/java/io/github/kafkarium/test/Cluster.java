@@ -244,7 +244,7 @@ public final class Cluster implements AutoCloseable {
         return new Answer(text, told.get("data"));
     }
 
-    /** What the cluster saw last since it was ready, a line a fact, after the seeds of {@code chaos}. */
+    /** The seeds of {@code chaos}, the last faults, and the last events about the test's topics and clients. */
     public List<String> facts() {
         var chaos = seeds.stream().map(seed -> "chaos with seed " + seed);
         return Stream.concat(chaos, server.facts().stream().map(Cluster::line)).toList();

@@ -30,7 +30,7 @@ import java.util.stream.Stream;
  * process that crashes leaves nothing running.
  */
 final class Server {
-    /** So many facts are kept for the report of a failed test. */
+    /** So many faults, and so many other events, are kept for the report of a failed test. */
     private static final int FACTS_KEPT = 40;
     /** Long after an orderly end, which takes less than a second. */
     private static final long END_PATIENCE_S = 10;
@@ -43,6 +43,7 @@ final class Server {
     private final Process process;
     /** JSON, the last one at the end. */
     private final Deque<String> facts = new ArrayDeque<>();
+    private final Deque<String> faults = new ArrayDeque<>();
     private final StringBuffer said = new StringBuffer();
     /** The event that says where the cluster is; an empty one if it ended before. */
     private final CompletableFuture<JsonObject> ready = new CompletableFuture<>();
@@ -99,7 +100,7 @@ final class Server {
 
     List<String> facts() {
         synchronized (facts) {
-            return List.copyOf(facts);
+            return Stream.concat(faults.stream(), facts.stream()).toList();
         }
     }
 
@@ -159,16 +160,20 @@ final class Server {
 
     private void hear(String line) {
         synchronized (facts) {
+            JsonObject event = JsonParser.parseString(line).getAsJsonObject();
             if (!ready.isDone()) {
-                JsonObject event = JsonParser.parseString(line).getAsJsonObject();
                 if (event.get("event").getAsString().equals("ready")) {
                     ready.complete(event);
                 }
                 return;
             }
-            facts.add(line);
-            if (facts.size() > FACTS_KEPT) {
-                facts.remove();
+            if (Stream.of("partition", "topic").anyMatch(field -> String.valueOf(event.get(field)).startsWith("\"__"))) {
+                return;
+            }
+            Deque<String> kept = event.get("event").getAsString().equals("host") ? faults : facts;
+            kept.add(line);
+            if (kept.size() > FACTS_KEPT) {
+                kept.remove();
             }
         }
     }

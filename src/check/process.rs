@@ -1,0 +1,134 @@
+//! The processes of a check: instances of the service, and the command that prints finished keys.
+//!
+//! Invariant: each runs in a process group of its own, which is killed when its value is dropped or this process dies.
+
+use crate::options::CheckError;
+use rustix::process::{Pid, Signal, kill_process_group};
+use std::collections::VecDeque;
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+
+/// How many lines of a service's output are kept, and the length at which a line is split, in bytes.
+const LINES_KEPT: usize = 20;
+const LINE_BYTES_MAX: u64 = 500;
+/// The most bytes that are read from the command for finished keys.
+const KEYS_BYTES_MAX: u64 = 16 << 20;
+
+/// The last lines that processes have printed.
+#[derive(Clone, Default)]
+pub struct OutputTail(Arc<Mutex<VecDeque<String>>>);
+
+impl OutputTail {
+    pub fn lines(&self) -> Vec<String> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+    }
+
+    fn read_to_end(&self, output: impl Read) {
+        let (mut output, mut line) = (BufReader::new(output), Vec::new());
+        while (&mut output).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).is_ok_and(|length| length > 0) {
+            let mut lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            if lines.len() == LINES_KEPT {
+                lines.pop_front();
+            }
+            lines.push_back(String::from_utf8_lossy(&line).trim_end().to_owned());
+            line.clear();
+        }
+    }
+}
+
+/// A program with all processes that it starts.
+pub struct ProcessGroup {
+    child: Child,
+    /// Kills the group when its standard input closes, which also happens if this process is killed.
+    watchdog: Child,
+    /// Ends when no process of the group has its output open.
+    tail_reader: JoinHandle<()>,
+}
+
+impl ProcessGroup {
+    /// Starts a program. Its errors go to the tail, and so does its output unless `is_piped`.
+    pub fn spawn(mut command: Command, tail: &OutputTail, is_piped: bool) -> Result<ProcessGroup, CheckError> {
+        let (output, writer) = io::pipe()?;
+        let stdout = if is_piped { Stdio::piped() } else { writer.try_clone()?.into() };
+        // An open input, because some services end with theirs.
+        command.stdin(Stdio::piped()).stdout(stdout).stderr(writer).process_group(0);
+        let tail = tail.clone();
+        let tail_reader = thread::Builder::new().name("output".to_owned()).spawn(move || tail.read_to_end(output))?;
+        let mut watchdog = Command::new("/bin/sh");
+        watchdog.args(["-c", "read group && { read rest; kill -s KILL -- -$group; }"]).process_group(0);
+        let mut watchdog = watchdog.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+        let child = command.spawn().map_err(|error| {
+            // It ends with its input.
+            let _ = watchdog.wait();
+            CheckError::Spawn { program: command.get_program().to_string_lossy().into_owned(), error }
+        })?;
+        let mut group = ProcessGroup { child, watchdog, tail_reader };
+        writeln!(group.watchdog.stdin.as_mut().expect("a pipe"), "{}", group.child.id())?;
+        Ok(group)
+    }
+
+    pub fn signal(&self, signal: Signal) {
+        // The group may have ended.
+        let _ = kill_process_group(Pid::from_child(&self.child), signal);
+    }
+
+    /// The status of the program, if it has ended.
+    pub fn exit_status(&mut self) -> Option<ExitStatus> {
+        self.child.try_wait().ok().flatten()
+    }
+
+    /// Whether the processes that the program has started have ended too.
+    pub fn has_ended(&mut self) -> bool {
+        self.exit_status().is_some() && self.tail_reader.is_finished()
+    }
+}
+
+impl Drop for ProcessGroup {
+    fn drop(&mut self) {
+        self.signal(Signal::KILL);
+        // Errors mean that they have ended.
+        let _ = (self.watchdog.kill(), self.watchdog.wait(), self.child.wait());
+    }
+}
+
+/// `exit code 1`, `signal 9`.
+pub fn describe_exit(status: ExitStatus) -> String {
+    match (status.code(), status.signal()) {
+        (Some(code), _) => format!("exit code {code}"),
+        (_, signal) => format!("signal {}", signal.unwrap_or_default()),
+    }
+}
+
+/// One run of the command that prints finished keys.
+pub struct FinishedKeysQuery {
+    _process: ProcessGroup,
+    reader: JoinHandle<String>,
+}
+
+impl FinishedKeysQuery {
+    /// Starts the command, with the unfinished keys on its standard input.
+    pub fn spawn(command: Command, tail: &OutputTail, unfinished: String) -> Result<FinishedKeysQuery, CheckError> {
+        let mut process = ProcessGroup::spawn(command, tail, true)?;
+        let (input, output) = (process.child.stdin.take(), process.child.stdout.take());
+        let reader = thread::Builder::new().name("finished keys".to_owned()).spawn(move || {
+            let mut keys = Vec::new();
+            // The keys fit into the pipe. The command need not read them, and what it has printed counts.
+            let _ = input.expect("a pipe").write_all(unfinished.as_bytes());
+            let _ = output.expect("a pipe").take(KEYS_BYTES_MAX).read_to_end(&mut keys);
+            String::from_utf8_lossy(&keys).into_owned()
+        })?;
+        Ok(FinishedKeysQuery { _process: process, reader })
+    }
+
+    pub fn is_done(&self) -> bool {
+        self.reader.is_finished()
+    }
+
+    /// What it has printed.
+    pub fn into_output(self) -> String {
+        self.reader.join().unwrap_or_default()
+    }
+}

@@ -1,0 +1,156 @@
+//! The report of `check` as text, JSON and JUnit XML.
+
+use crate::cli::grouped_help::wrapping_options;
+use kafkarium_check::{Cause, CheckReport, Finding, Guarantee, ScenarioResult, Verdict};
+use kafkarium_command::quote_word;
+use kafkarium_command::values::format_counted_noun;
+use kafkarium_text::escape::escape_controls;
+use quick_xml::Writer;
+use quick_xml::events::{BytesDecl, BytesText, Event};
+use serde::Serialize;
+use std::io::{self, Write};
+use std::path::Path;
+
+/// The width of the text, in columns.
+const WIDTH: usize = 80;
+
+#[derive(Serialize)]
+pub struct JsonReport<'a> {
+    #[serde(flatten)]
+    pub report: &'a CheckReport,
+    pub recording: Option<&'a Path>,
+}
+
+fn indent(text: &str, columns: usize) -> String {
+    let indent = " ".repeat(columns);
+    textwrap::fill(text, wrapping_options(WIDTH).initial_indent(&indent).subsequent_indent(&indent).break_words(false))
+}
+
+fn format_scenario(result: &ScenarioResult, findings: &[Finding]) -> String {
+    let has_warning = findings.iter().any(|finding| finding.scenario == result.name);
+    let verdict = match result.verdict {
+        Verdict::Failed => "FAILED",
+        Verdict::Passed if has_warning => "warning",
+        verdict => verdict.name(),
+    };
+    let counts = [(result.missing, "missing"), (result.duplicates, "repeated")];
+    let counts: String =
+        counts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!(", {count} {what}")).collect();
+    let detail =
+        result.reason.clone().unwrap_or_else(|| format_counted_noun(result.records as usize, "record") + &counts);
+    let start = format!("{verdict:<12}{:<20}", result.name.name());
+    textwrap::fill(&detail, wrapping_options(WIDTH).initial_indent(&start).subsequent_indent(&" ".repeat(start.len())))
+}
+
+fn format_finding(finding: &Finding, recording: Option<&Path>) -> String {
+    let level = if finding.is_failure { "FAILED" } else { "Warning" };
+    let mut lines = vec![
+        format!("{level}: {}", finding.scenario.description()),
+        indent(&finding.evidence, 2),
+        indent(&finding.remedy, 2),
+    ];
+    if !finding.keys.is_empty() {
+        let more = if finding.records > finding.keys.len() as u64 { ", …" } else { "" };
+        lines.push(format!("  keys:    {}{more}", finding.keys.join(", ")));
+    }
+    lines.push(format!("  repeat:  --scenario {}", finding.scenario.name()));
+    lines.extend(recording.map(|path| {
+        format!("  look:    kafkarium open {} --at {}ms", quote_word(&path.to_string_lossy()), finding.at_ms)
+    }));
+    lines.join("\n")
+}
+
+fn format_summary(report: &CheckReport) -> String {
+    let count = |verdict| report.scenarios.iter().filter(|result| result.verdict == verdict).count();
+    let (passed, failed, unchecked) = (count(Verdict::Passed), count(Verdict::Failed), count(Verdict::NotChecked));
+    let guarantee = if report.expect == Guarantee::ExactlyOnce { "exactly-once" } else { "at-least-once" };
+    let client = report.client.map(|client| format!(" ({client})")).unwrap_or_default();
+    let (service, stuck_s) = (&report.service, report.stuck_after_ms / 1_000);
+    let verdict = match report.verdict {
+        Verdict::Passed => format!("Passed: {service}{client} gives {guarantee} delivery."),
+        Verdict::Failed => format!("FAILED: {service}{client} does not give {guarantee} delivery."),
+        Verdict::NotChecked => format!("Not checked: {service}{client}."),
+    };
+    let counts = format!("Scenarios: {passed} passed, {failed} failed, {unchecked} not checked.");
+    format!("{verdict}\n{counts}\nA service counts as stuck after {stuck_s} s without progress (--stuck-after).")
+}
+
+/// The scenarios, the first finding of each cause, and the verdict.
+pub fn format_report(report: &CheckReport, recording: Option<&Path>) -> String {
+    let has_started = report.scenarios[0].verdict != Verdict::NotChecked;
+    let shown = if has_started { &report.scenarios[..] } else { &report.scenarios[..1] };
+    let table: Vec<String> = shown.iter().map(|result| format_scenario(result, &report.findings)).collect();
+    let mut parts = vec![table.join("\n")];
+    let mut findings: Vec<&Finding> = report.findings.iter().collect();
+    findings.sort_by_key(|finding| (!finding.is_failure, finding.cause));
+    for same in findings.chunk_by(|one, other| one.cause == other.cause) {
+        let others: Vec<&str> = same[1..].iter().map(|finding| finding.scenario.name()).collect();
+        let also = if others.is_empty() { String::new() } else { format!("\n  also in: {}", others.join(", ")) };
+        parts.push(format_finding(same[0], recording) + &also);
+    }
+    if !has_started || findings.iter().any(|finding| finding.cause == Cause::Stuck) {
+        parts.push(match &report.last_output[..] {
+            [] => "The service has printed nothing.".to_owned(),
+            lines => format!("The service's last output:\n  {}", lines.join("\n  ")),
+        });
+    }
+    parts.push(format_summary(report));
+    parts.join("\n\n")
+}
+
+/// Text that XML allows.
+fn to_xml_text(text: &str) -> String {
+    let lines: Vec<String> = text.lines().map(|line| escape_controls(line.as_bytes())).collect();
+    lines.join("\n").replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}")
+}
+
+fn write_test_case(
+    writer: &mut Writer<impl Write>,
+    report: &CheckReport,
+    result: &ScenarioResult,
+    recording: Option<&Path>,
+) -> io::Result<()> {
+    let (class, time) = (to_xml_text(&report.service), format!("{:.3}", result.duration_ms as f64 / 1_000.0));
+    let attributes = [("classname", &*class), ("name", result.name.name()), ("time", &time)];
+    let case = writer.create_element("testcase").with_attributes(attributes).write_inner_content(|writer| {
+        if let Some(reason) = result.reason.as_ref().filter(|_| result.verdict == Verdict::NotChecked) {
+            let is_error = result.name == report.scenarios[0].name;
+            let element = writer.create_element(if is_error { "error" } else { "skipped" });
+            element.with_attribute(("message", &*to_xml_text(reason))).write_empty()?;
+        }
+        for finding in report.findings.iter().filter(|finding| finding.scenario == result.name) {
+            let (message, text) = (to_xml_text(&finding.evidence), to_xml_text(&format_finding(finding, recording)));
+            let element = match finding.is_failure {
+                true => writer.create_element("failure").with_attribute(("message", &*message)),
+                false => writer.create_element("system-out"),
+            };
+            element.write_text_content(BytesText::new(&text))?;
+        }
+        Ok(())
+    });
+    case.map(drop)
+}
+
+/// Writes a test suite with a test case for each scenario.
+pub fn write_junit(report: &CheckReport, recording: Option<&Path>, file: impl Write) -> io::Result<()> {
+    let count = |verdict| report.scenarios.iter().filter(|result| result.verdict == verdict).count();
+    let errors = usize::from(report.scenarios[0].verdict == Verdict::NotChecked);
+    let counts = [
+        ("tests", report.scenarios.len()),
+        ("failures", count(Verdict::Failed)),
+        ("errors", errors),
+        ("skipped", count(Verdict::NotChecked) - errors),
+    ];
+    let counts = counts.map(|(name, count)| (name, count.to_string()));
+    let mut writer = Writer::new_with_indent(file, ' ', 2);
+    writer.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
+    let suite = writer.create_element("testsuite").with_attribute(("name", "kafkarium check"));
+    suite.with_attributes(counts.iter().map(|(name, count)| (*name, count.as_str()))).write_inner_content(
+        |writer| {
+            report.scenarios.iter().try_for_each(|result| write_test_case(writer, report, result, recording))?;
+            let output = to_xml_text(&report.last_output.join("\n"));
+            writer.create_element("system-out").write_text_content(BytesText::new(&output)).map(drop)
+        },
+    )?;
+    writer.into_inner().write_all(b"\n")
+}

@@ -1,0 +1,74 @@
+//! Lets a program in this process see each request of a client, and decide what happens to it. `kafkarium check` uses it.
+//!
+//! Invariants: the calls come from a broker's thread, before the broker acts. The requests of a connection keep their
+//! order, also when one is held.
+
+use crate::live::LiveCluster;
+use crate::live::history::HostHistoryEvent;
+use crate::live::mailbox::BrokerMailboxItem;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::injection::InjectedError;
+use kafkarium_engine::io::RequestToken;
+use kafkarium_protocol::codec::{Request, RequestHeader, Response};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use std::sync::Arc;
+
+/// A client's request that has reached a broker.
+pub struct InterceptedRequest<'a> {
+    /// Cluster time, in milliseconds.
+    pub at_ms: u64,
+    pub broker: BrokerId,
+    pub connection: ConnectionId,
+    pub token: RequestToken,
+    pub header: &'a RequestHeader,
+    pub request: &'a Request,
+    /// The broker's metadata.
+    pub image: &'a MetadataImage,
+}
+
+/// What a broker does with a request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RequestAction {
+    Execute,
+    /// It waits, and is offered again after [`LiveCluster::retry_held_requests`].
+    Hold,
+    Fail(InjectedError),
+    /// It has no effect, and its connection is closed.
+    Discard,
+}
+
+/// Sees the traffic of all clients. A call blocks its broker, so it has to be short.
+pub trait RequestInterceptor: Send + Sync {
+    fn on_request(&self, request: &InterceptedRequest) -> RequestAction;
+    /// Returns whether the client gets the response; otherwise its connection is closed. `None`: the request has no response.
+    fn on_response(&self, at_ms: u64, token: RequestToken, response: Option<&Response>) -> bool;
+    /// A connection has closed. Its last requests may still follow.
+    fn on_connection_closed(&self, at_ms: u64, connection: ConnectionId);
+}
+
+impl LiveCluster {
+    /// Sets the interceptor for the rest of the cluster's life.
+    ///
+    /// # Panics
+    /// If there is one already.
+    pub fn set_interceptor(&self, interceptor: Arc<dyn RequestInterceptor>) {
+        assert!(self.inner.host.interceptor.set(interceptor).is_ok(), "a cluster has one interceptor");
+    }
+
+    /// Offers the held requests to the interceptor again.
+    pub fn retry_held_requests(&self) {
+        for slot in self.inner.lock_brokers().values() {
+            slot.mailbox.push(BrokerMailboxItem::RetryHeldRequests);
+        }
+    }
+
+    /// Adds a note to the timeline and the events.
+    pub fn add_note(&self, text: String) {
+        self.inner.host.emit(HostHistoryEvent::Note { text });
+    }
+
+    /// Shows a notice in the console's header.
+    pub fn set_notice(&self, notice: String) {
+        self.inner.host.lock_observer().observer.set_machine_notice(Some(notice));
+    }
+}

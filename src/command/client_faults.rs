@@ -1,0 +1,333 @@
+//! Faults that are aimed at clients: errors in responses, closed connections, rebalances and evictions. The counts of
+//! clients' requests are here too.
+//!
+//! Not here: the state that an error leaves (`engine/injection.rs`).
+
+use crate::display::CommandLine;
+use crate::documentation::{ExtendedCommandHelp, define_help};
+use crate::values::{Percentage, format_duration_arg, parse_broker_id, parse_duration};
+use clap::{Args, Subcommand};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::injection::{InjectedError, TOPIC_APIS, injectable_apis};
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{Request, RequestHeader};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The most client ids whose requests are counted, and the length of the longest one in bytes.
+const COUNTED_CLIENTS_MAX: usize = 10_000;
+const COUNTED_ID_BYTES_MAX: usize = 1_000;
+
+/// The commands about clients.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum ClientFaultCommand {
+    /// Answer requests of an API with an error
+    Fail(FailRequestsArgs),
+    /// Close the connections of a client
+    Disconnect {
+        /// The client id; * at its end stands for any text
+        #[arg(value_name = "CLIENT")]
+        client: String,
+        /// Only at this broker
+        #[arg(long, value_name = "ID", value_parser = parse_broker_id)]
+        broker: Option<BrokerId>,
+    },
+    /// Start a rebalance of a group
+    Rebalance {
+        /// The group
+        #[arg(value_name = "GROUP")]
+        group: String,
+    },
+    /// End the sessions of a group's members now
+    Evict {
+        /// The group
+        #[arg(value_name = "GROUP")]
+        group: String,
+        /// The member id; * at its end stands for any text
+        #[arg(value_name = "MEMBER", default_value = "*")]
+        member: String,
+    },
+    /// Count the requests of clients, by API
+    Requests {
+        /// The client id; * at its end stands for any text
+        #[arg(value_name = "CLIENT", default_value = "*")]
+        client: String,
+    },
+}
+
+/// Which requests fail, and for how long.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct FailRequestsArgs {
+    /// The API: Produce, Fetch, OffsetCommit, JoinGroup, EndTxn, CreateTopics and others
+    #[arg(value_name = "API", value_parser = parse_injectable_api)]
+    pub api: ApiKey,
+    /// Kafka's name or number of the error; NONE ends the errors of this API
+    #[arg(value_name = "ERROR", value_parser = parse_error_code)]
+    pub error: ErrorCode,
+    /// Only for this client id; * at its end stands for any text
+    #[arg(long, value_name = "CLIENT")]
+    pub client: Option<String>,
+    /// Only for this topic; the other topics of a request succeed
+    #[arg(long, value_name = "TOPIC")]
+    pub topic: Option<String>,
+    /// Only at this broker
+    #[arg(long, value_name = "ID", value_parser = parse_broker_id)]
+    pub broker: Option<BrokerId>,
+    /// Number of requests; the default is 1, and no limit with --for or --share
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub count: Option<u32>,
+    /// How long requests fail
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
+    pub lasts: Option<Duration>,
+    /// The share of requests that fail, such as 20%
+    #[arg(long, value_name = "SHARE")]
+    pub share: Option<Percentage>,
+}
+
+pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
+    define_help(
+        "fail",
+        "The error leaves the state that it stands for in Kafka: records are written before REQUEST_TIMED_OUT and \
+         NOT_ENOUGH_REPLICAS_AFTER_APPEND, a member is removed with UNKNOWN_MEMBER_ID, its group rebalances with REBALANCE_IN_PROGRESS, and a \
+         transaction is aborted with PRODUCER_FENCED. Other failed requests have no effect.",
+        &[
+            "fail Produce NOT_ENOUGH_REPLICAS --topic orders --count 3",
+            "fail OffsetCommit COORDINATOR_NOT_AVAILABLE --client billing --for 10s",
+            "fail Fetch NOT_LEADER_OR_FOLLOWER --broker 2 --share 20%",
+            "fail Produce NONE",
+        ],
+        &["drop next", "disconnect", "heal"],
+    ),
+    define_help(
+        "disconnect",
+        "Requests in flight get no response, although a broker may execute them. The client connects again.",
+        &["disconnect billing", "disconnect 'producer-*' --broker 2"],
+        &["requests", "link cut"],
+    ),
+    define_help(
+        "rebalance",
+        "Members of a classic group join again at their next heartbeat. Other groups get a new epoch, and their members keep their partitions.",
+        &["rebalance billing"],
+        &["evict"],
+    ),
+    define_help(
+        "evict",
+        "The group rebalances as after a session timeout. A member that still runs loses its partitions, and joins again.",
+        &["evict billing", "evict billing 'worker-2*'"],
+        &["rebalance", "group describe"],
+    ),
+    define_help(
+        "requests",
+        "Changes nothing. It counts since the cluster's start, for 10,000 client ids. `wait requests billing Produce > 5` waits for a count.",
+        &["requests", "requests billing"],
+        &["fail", "wait"],
+    ),
+];
+
+/// Parses the name of an API of clients, whatever its case.
+pub(crate) fn parse_client_api(text: &str) -> Result<ApiKey, String> {
+    let found = ApiKey::ALL.iter().copied().find(|api| api.name().eq_ignore_ascii_case(text));
+    found.ok_or_else(|| format!("`{text}` is not an API of clients: Produce, Fetch, OffsetCommit, JoinGroup, …"))
+}
+
+fn parse_injectable_api(text: &str) -> Result<ApiKey, String> {
+    let api = parse_client_api(text)?;
+    if injectable_apis().any(|other| other == api) {
+        return Ok(api);
+    }
+    let names: Vec<&str> = injectable_apis().map(ApiKey::name).collect();
+    Err(format!("{} cannot fail here; these APIs can: {}", api.name(), names.join(", ")))
+}
+
+fn parse_error_code(text: &str) -> Result<ErrorCode, String> {
+    let normalize = |name: &str| name.replace(['_', '-'], "").to_ascii_uppercase();
+    let is_named = |error: &&ErrorCode| normalize(error.name()) == normalize(text) || text.parse() == Ok(error.code());
+    let found = ErrorCode::ALL.iter().find(is_named).copied();
+    found.ok_or_else(|| format!("`{text}` is not an error of Kafka: NOT_ENOUGH_REPLICAS, REQUEST_TIMED_OUT, …"))
+}
+
+/// Whether an id equals a pattern, or starts with the part of it before a final `*`.
+pub fn matches_id(pattern: &str, id: &str) -> bool {
+    pattern.strip_suffix('*').map_or(pattern == id, |prefix| id.starts_with(prefix))
+}
+
+impl ClientFaultCommand {
+    pub(crate) fn command_line(&self) -> CommandLine {
+        let unless_all = |line: CommandLine, pattern: &str| if pattern == "*" { line } else { line.arg(pattern) };
+        match self {
+            ClientFaultCommand::Fail(args) => CommandLine::new("fail")
+                .arg(args.api.name())
+                .arg(args.error.name())
+                .optional_flag("--client", args.client.as_ref())
+                .optional_flag("--topic", args.topic.as_ref())
+                .optional_flag("--broker", args.broker)
+                .optional_flag("--count", args.count)
+                .optional_flag("--for", args.lasts.map(format_duration_arg))
+                .optional_flag("--share", args.share),
+            ClientFaultCommand::Disconnect { client, broker } => {
+                CommandLine::new("disconnect").arg(client).optional_flag("--broker", *broker)
+            }
+            ClientFaultCommand::Rebalance { group } => CommandLine::new("rebalance").arg(group),
+            ClientFaultCommand::Evict { group, member } => unless_all(CommandLine::new("evict").arg(group), member),
+            ClientFaultCommand::Requests { client } => unless_all(CommandLine::new("requests"), client),
+        }
+    }
+
+    /// The command that ends the errors which this one begins.
+    pub(crate) fn undo_command(&self) -> Option<ClientFaultCommand> {
+        let ClientFaultCommand::Fail(args) = self else { return None };
+        let (api, error) = (args.api, ErrorCode::None);
+        let end = FailRequestsArgs {
+            api,
+            error,
+            client: None,
+            topic: None,
+            broker: None,
+            count: None,
+            lasts: None,
+            share: None,
+        };
+        (!args.error.is_none()).then_some(ClientFaultCommand::Fail(end))
+    }
+}
+
+impl FailRequestsArgs {
+    /// Checks that the options fit the API.
+    ///
+    /// # Errors
+    /// If a topic is named, and the API's errors do not belong to topics.
+    pub fn validate(&self) -> Result<(), String> {
+        if self.topic.is_none() || TOPIC_APIS.contains(&self.api) {
+            return Ok(());
+        }
+        Err(format!("--topic is for {}", TOPIC_APIS.map(ApiKey::name).join(", ")))
+    }
+}
+
+/// An active `fail` command.
+#[derive(Debug, Clone)]
+pub struct RequestErrorRule {
+    pub args: FailRequestsArgs,
+    /// How many more requests fail; `None`: no limit.
+    pub remaining: Option<u32>,
+    until: Option<Instant>,
+}
+
+impl RequestErrorRule {
+    fn is_active(&self, now: Instant) -> bool {
+        self.remaining != Some(0) && self.until.is_none_or(|until| now < until)
+    }
+}
+
+/// The active `fail` commands of a cluster, the oldest first.
+#[derive(Debug, Clone, Default)]
+pub struct RequestErrorRules(Vec<RequestErrorRule>);
+
+impl RequestErrorRules {
+    /// Adds a rule, or removes those of an API.
+    pub fn apply(&mut self, args: &FailRequestsArgs, now: Instant) {
+        self.0.retain(|rule| rule.is_active(now) && !(args.error.is_none() && rule.args.api == args.api));
+        if !args.error.is_none() {
+            let remaining = args.count.or((args.lasts.is_none() && args.share.is_none()).then_some(1));
+            self.0.push(RequestErrorRule { args: args.clone(), remaining, until: args.lasts.map(|lasts| now + lasts) });
+        }
+    }
+
+    pub fn active(&self, now: Instant) -> impl Iterator<Item = &RequestErrorRule> {
+        self.0.iter().filter(move |rule| rule.is_active(now))
+    }
+
+    /// The error for a request that has reached a broker, if there is one. This counts the request.
+    pub fn take_error(
+        &mut self,
+        (broker, image): (BrokerId, &MetadataImage),
+        (header, request): (&RequestHeader, &Request),
+        now: Instant,
+        rng: &mut Prng,
+    ) -> Option<InjectedError> {
+        self.0.iter_mut().filter(|rule| rule.args.api == header.api && rule.is_active(now)).find_map(|rule| {
+            let FailRequestsArgs { error, client, topic, share, .. } = &rule.args;
+            let injected = InjectedError { error: *error, topic: topic.clone() };
+            let fails = rule.args.broker.is_none_or(|id| id == broker)
+                && client.as_ref().is_none_or(|client| matches_id(client, header.client_id.as_deref().unwrap_or("")))
+                && injected.applies_to(request, image)
+                && share.is_none_or(|share| rng.next_below(1_000_000) < u64::from(share.per_million));
+            rule.remaining = rule.remaining.map(|remaining| remaining - u32::from(fails));
+            fails.then_some(injected)
+        })
+    }
+}
+
+/// The number of requests that have reached a broker, by client id and API.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClientRequestCounts(BTreeMap<String, BTreeMap<ApiKey, u64>>);
+
+impl ClientRequestCounts {
+    pub fn record(&mut self, header: &RequestHeader) {
+        let id = header.client_id.as_deref().unwrap_or_default();
+        if let Some(counts) = self.0.get_mut(id) {
+            *counts.entry(header.api).or_default() += 1;
+        } else if self.0.len() < COUNTED_CLIENTS_MAX && id.len() <= COUNTED_ID_BYTES_MAX {
+            self.0.insert(id.to_owned(), BTreeMap::from([(header.api, 1)]));
+        }
+    }
+
+    /// The counts of the clients that match a pattern.
+    pub fn matching(&self, pattern: &str) -> impl Iterator<Item = (&str, ApiKey, u64)> {
+        let clients = self.0.iter().filter(move |(id, _)| matches_id(pattern, id));
+        clients.flat_map(|(id, counts)| counts.iter().map(move |(api, count)| (id.as_str(), *api, *count)))
+    }
+
+    /// The number of requests of an API from the clients that match a pattern.
+    pub fn sum(&self, pattern: &str, api: ApiKey) -> u64 {
+        self.matching(pattern).filter(|(_, other, _)| *other == api).map(|(_, _, count)| count).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Command, parse_line};
+    use kafka_protocol::messages::HeartbeatRequest;
+
+    /// How many of 1,000 heartbeats fail, one each millisecond, from the client `billing-1` at broker 2.
+    fn failed_heartbeats(lines: &[&str]) -> usize {
+        let (mut rules, mut rng) = (RequestErrorRules::default(), Prng::new(1));
+        for line in lines {
+            let command = parse_line(line).expect("a command");
+            assert_eq!(parse_line(&command.to_string()).as_ref(), Ok(&command));
+            let Command::ClientFault(ClientFaultCommand::Fail(args)) = command else { panic!("{line}") };
+            rules.apply(&args, Instant::ZERO);
+        }
+        let client_id = Some("billing-1".to_owned());
+        let header =
+            RequestHeader { api: ApiKey::Heartbeat, version: 0, correlation_id: 0, client_id, client_host: None };
+        let (request, image) = (Request::from(HeartbeatRequest::default()), MetadataImage::default());
+        let mut take =
+            |ms| rules.take_error((BrokerId(2), &image), (&header, &request), Instant::from_millis(ms), &mut rng);
+        (0..1_000).filter_map(&mut take).count()
+    }
+
+    #[test]
+    fn a_rule_has_a_count_a_time_or_a_share_and_a_target() {
+        for (options, expected) in [
+            ("", 1..2),
+            ("--count 3", 3..4),
+            ("--for 200ms", 200..201),
+            ("--for 200ms --count 5", 5..6),
+            ("--share 20%", 150..250),
+            ("--client billing", 0..1),
+            ("--client billing* --broker 2", 1..2),
+            ("--broker 1", 0..1),
+        ] {
+            let failed = failed_heartbeats(&[&format!("fail heartbeat NotCoordinator {options}")]);
+            assert!(expected.contains(&failed), "{options}: {failed}");
+        }
+        assert_eq!(failed_heartbeats(&["fail Produce 19"]), 0);
+        assert_eq!(failed_heartbeats(&["fail Heartbeat 16 --for 1s", "fail Heartbeat none"]), 0);
+    }
+}
