@@ -94,7 +94,7 @@ impl<'a> Diagnosis<'a> {
         let detail = match write.acks {
             0 => format!("{service} writes with acks=0, so it does not learn that broker {broker} lost them."),
             _ => format!(
-                "{service} writes with acks=1. Broker {broker} acknowledged them, and died before a follower had them."
+                "{service} writes with acks=1. Broker {broker} acknowledged them, and went down before a follower had them."
             ),
         };
         Explanation { cause: Cause::WeakAcks, at_ms: write.at_ms, detail }
@@ -218,6 +218,7 @@ impl<'a> Diagnosis<'a> {
         };
         let interruption =
             self.run.interruptions.iter().find(|(at, _)| (since_ms..=at_ms).contains(at) && (has_ended || is_zombie));
+        let has_rejoined = self.traffic.joins.iter().any(|join_ms| (first_ms..=at_ms).contains(join_ms));
         let (cause, detail) = match (interruption, first) {
             (Some(_), Some(write)) if write.is_transactional && self.traffic.has_plain_commits => (
                 Cause::OffsetsOutsideTransaction,
@@ -238,12 +239,21 @@ impl<'a> Diagnosis<'a> {
             (None, Some(write)) if write.outcome != WriteOutcome::Acknowledged && !write.is_idempotent => {
                 return self.no_idempotence(write);
             }
-            _ if self.traffic.joins.iter().any(|join_ms| (first_ms..=at_ms).contains(join_ms)) => (
+            _ if has_rejoined && self.scenario_at(at_ms) == Scenario::SecondInstance => (
                 Cause::NoCommitOnRevocation,
                 format!(
                     "{service} had not committed them when a rebalance revoked their partitions, so they were read again."
                 ),
             ),
+            // A commit fails without a coordinator, and a client that restarts its consumer makes none.
+            _ if has_rejoined => (
+                Cause::NoTransaction,
+                format!(
+                    "{service} lost its partitions between their outputs and its commit, so it processed them again."
+                ),
+            ),
+            // The response was lost with its connection.
+            (None, Some(write)) if has_ended && !write.is_idempotent => return self.no_idempotence(write),
             _ => (Cause::WrittenTwice, format!("{service} sent them again, without a restart or a rebalance.")),
         };
         Explanation { cause, at_ms: interruption.map_or(at_ms, |(at_ms, _)| *at_ms), detail }
@@ -366,7 +376,10 @@ impl<'a> Diagnosis<'a> {
     fn find_missing_commits(&mut self) {
         let has_none =
             !self.traffic.has_plain_commits && self.traffic.commits.is_empty() && self.run.options.writes().is_some();
-        if has_none && self.run.now_ms() > LONGEST_COMMIT_INTERVAL_MS {
+        if has_none
+            && !self.scenarios.iter().any(|scenario| scenario.is_stuck)
+            && self.run.now_ms() > LONGEST_COMMIT_INTERVAL_MS
+        {
             let detail = format!("{} reads but commits nothing, so each start repeats or skips records.", self.service);
             self.add(Scenario::NoFaults, Explanation { cause: Cause::NoCommits, at_ms: 0, detail }, None, 0);
         }
@@ -446,7 +459,7 @@ impl<'a> Diagnosis<'a> {
 pub fn build_report(run: &CheckRun, scenarios: &[ScenarioRecord]) -> CheckReport {
     // Decoding can ask the schema registry, which needs the brokers: they must not wait for this lock meanwhile.
     let traffic = run.take_traffic();
-    let service = traffic.group.clone().unwrap_or_else(|| "the service".to_owned());
+    let service = traffic.group.as_ref().or(traffic.client_id.as_ref()).unwrap_or(&run.options.command[0]).clone();
     let (attempts, findings, duplicates) = Default::default();
     let mut diagnosis = Diagnosis { run, traffic: &traffic, scenarios, service, attempts, findings, duplicates };
     if scenarios[0].skipped.is_none() {

@@ -94,7 +94,10 @@ fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> 
         (Cause::IgnoredError, Streams) => "return FAIL from the production.exception.handler",
         (Cause::IgnoredError, FranzGo) => "check ProduceSync(…).FirstErr(), or the error in the promise of Produce",
         (Cause::IgnoredError, Sarama) => "check the error of SendMessage, or read Errors()",
-        (Cause::IgnoredError, KafkaJs) => "await send(), and let its error leave the handler",
+        (Cause::IgnoredError, KafkaJs) => {
+            "await send(), and let its error leave the handler. Give each send() the records of one partition: \
+             its retry omits those whose new leader has answered for others"
+        }
         (Cause::CommitBeforeOutput, Librdkafka) => "set enable.auto.commit=false, and call flush() before commit()",
         (Cause::CommitBeforeOutput, Java) => "set enable.auto.commit=false, and call flush() before commitSync()",
         (Cause::CommitBeforeOutput, FranzGo) => "use kgo.DisableAutoCommit(), and call CommitRecords after ProduceSync",

@@ -15,7 +15,7 @@ use kafkarium_command::{Reply, parse_line, quote_word};
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::records;
 use rustix::process::Signal;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, MutexGuard};
@@ -55,6 +55,8 @@ pub struct Instance {
     /// `None` between an exit and the restart.
     pub process: Option<ProcessGroup>,
     pub restarts: bool,
+    /// The ids that other instances had before it started.
+    earlier_ids: BTreeSet<(&'static str, String)>,
     /// It has got SIGTERM.
     is_stopping: bool,
 }
@@ -132,7 +134,7 @@ impl<'a> CheckRun<'a> {
             startup_ms: 0,
         };
         let topics = options.reads.iter().chain(&options.other_topics).map(String::as_str).chain(options.writes());
-        for topic in topics.collect::<std::collections::BTreeSet<_>>() {
+        for topic in topics.collect::<BTreeSet<_>>() {
             execute_line(cluster, &format!("topic create {} --partitions {PARTITIONS}", quote_word(topic)))?;
         }
         Ok(run)
@@ -351,10 +353,18 @@ impl<'a> CheckRun<'a> {
     /// Starts another instance, which is started again after an exit if `restarts`.
     pub fn start_instance(&mut self, restarts: bool) -> Result<(), CheckError> {
         let command = self.build_command(&self.options.command, self.instances.len());
+        let earlier_ids = self.traffic().fencing_ids.clone();
         let process = Some(ProcessGroup::spawn(command, &self.tail, false)?);
-        self.instances.push(Instance { process, restarts, is_stopping: false });
+        self.instances.push(Instance { process, restarts, earlier_ids, is_stopping: false });
         self.cluster.add_note(format!("instance {} starts", self.instances.len()));
         Ok(())
+    }
+
+    /// Forgets the last instance, so that another one can have its ids.
+    pub fn remove_instance(&mut self) {
+        if let Some(instance) = self.instances.pop() {
+            self.traffic().fencing_ids = instance.earlier_ids;
+        }
     }
 
     fn record_interruption(&mut self, instance: usize, interruption: Interruption) {
@@ -426,6 +436,10 @@ impl<'a> CheckRun<'a> {
             return Ok(());
         }
         self.evict_members(|traffic, last| traffic.is_closed(last.connection));
+        let mut traffic = self.traffic();
+        let ids = traffic.transactional_ids.iter().filter(|(_, last)| traffic.is_closed(last.connection));
+        traffic.orphaned_ids = ids.map(|(id, _)| id.clone()).collect();
+        drop(traffic);
         self.abort_orphaned_transactions();
         for index in 0..self.instances.len() {
             if self.instances[index].restarts && self.instances[index].process.is_none() {
@@ -456,12 +470,8 @@ impl<'a> CheckRun<'a> {
 
     /// Aborts the transactions of processes that have ended, as their timeouts would.
     fn abort_orphaned_transactions(&self) {
-        let mut traffic = self.traffic();
-        let open = std::mem::take(&mut traffic.open_transactions).into_iter();
-        let (orphaned, running): (BTreeMap<_, _>, _) = open.partition(|(_, last)| traffic.is_closed(last.connection));
-        traffic.open_transactions = running;
-        drop(traffic);
-        for id in orphaned.keys() {
+        let orphaned = self.traffic().orphaned_ids.clone();
+        for id in &orphaned {
             // It fails if the transaction has ended.
             let _ = execute_line(self.cluster, &format!("transaction abort -- {}", quote_word(id)));
         }
@@ -499,6 +509,8 @@ impl<'a> CheckRun<'a> {
             }
             if !is_working && now_ms >= progress_ms.max(probe_ms) + PROBE_INTERVAL_MS {
                 probe_ms = now_ms;
+                // The last request of a killed process may have opened a transaction after the first attempt.
+                self.abort_orphaned_transactions();
                 self.feed()?;
             }
         }

@@ -69,21 +69,28 @@ pub fn run_check(
         record.end_ms = run.now_ms();
         records.push(record);
     }
-    let has_missing = |run: &CheckRun, record: &ScenarioRecord| {
-        record.scenario != Scenario::NoFaults
-            && !record.is_stuck
-            && run.ledger.missing(record.scenario).next().is_some()
-    };
-    let last = records.iter().rev().find(|record| has_missing(&run, record));
-    let left_ms = last.map_or(0, |record| (record.end_ms + run.stuck_ms()).saturating_sub(run.now_ms()));
-    if left_ms > 0 {
-        on_progress(None);
-        run.wait(left_ms, |run| !records.iter().any(|record| has_missing(run, record)))?;
-    }
+    wait_for_late_outputs(&mut run, &records, on_progress)?;
     let report = diagnosis::build_report(&run, &records);
     let verdict = if report.verdict == Verdict::NotChecked { "has ended" } else { report.verdict.name() };
     cluster.set_notice(format!("check {verdict}: quit for the report"));
     Ok(report)
+}
+
+/// Waits until no output is missing, or one is missing for the whole timeout and so fails the check.
+fn wait_for_late_outputs(
+    run: &mut CheckRun,
+    records: &[ScenarioRecord],
+    on_progress: &dyn Fn(Option<Scenario>),
+) -> Result<(), CheckError> {
+    let is_decided = |run: &mut CheckRun| {
+        let first = records[1..].iter().find(|record| run.ledger.missing(record.scenario).next().is_some());
+        first.is_none_or(|record| record.is_stuck || run.now_ms() >= record.end_ms + run.stuck_ms())
+    };
+    if !is_decided(run) {
+        on_progress(None);
+        run.wait(run.stuck_ms(), is_decided)?;
+    }
+    Ok(())
 }
 
 fn select_scenarios(options: &CheckOptions) -> impl Iterator<Item = Scenario> {
@@ -334,26 +341,21 @@ fn start_second_instance(run: &mut CheckRun, keeps: impl Fn(&ServiceRequest) -> 
         request = requests.try_recv().ok();
         request.is_some() || run.instances[1].process.is_none()
     })?;
-    let reason = match (request, run.interruptions.last()) {
-        (Some(RequestKind::ReusesId(setting, id)), _) => {
-            format!("two instances have the {setting} {id}: use {{instance}}")
-        }
-        (Some(_), _) => return Ok(Ok(())),
-        (None, Some((_, Interruption::Exited(status)))) if run.instances[1].process.is_none() => {
-            format!("a second instance ends with {status}: use {{instance}} for its port and files")
-        }
-        (None, _) => "a second instance does not join the group".to_owned(),
+    let reason = match request {
+        Some(RequestKind::ReusesId(setting, id)) => format!("two instances have the {setting} {id}: use {{instance}}"),
+        Some(_) => return Ok(Ok(())),
+        None => describe_second_exit(run).unwrap_or_else(|| "a second instance does not join the group".to_owned()),
     };
     run.kill(1);
     run.run_for(DELAY_MS)?;
-    run.instances.pop();
+    run.remove_instance();
     Ok(Err(reason))
 }
 
-/// Lets the second instance join. The requests that `keeps` selects stay held.
-fn admit_second_instance(run: &mut CheckRun, keeps: impl Fn(&ServiceRequest) -> bool + Send + 'static) {
-    run.instances[1].restarts = true;
-    run.set_rule(move |request| hold_if(keeps(request)));
+fn describe_second_exit(run: &CheckRun) -> Option<String> {
+    let (_, Interruption::Exited(status)) = run.interruptions.last()? else { return None };
+    let reason = format!("a second instance ends with {status}: use {{instance}} for its port and files");
+    run.instances[1].process.is_none().then_some(reason)
 }
 
 /// Waits until the service is idle, and stops the second instance.
@@ -365,7 +367,7 @@ fn stop_second_instance(run: &mut CheckRun) -> Result<(), CheckError> {
         run.signal(1, Signal::TERM);
         run.wait_for_shutdown(1)?;
     }
-    run.instances.pop();
+    run.remove_instance();
     // The first instance works on while it learns of the rebalance.
     run.start_load();
     run.run_for(DELAY_MS)
@@ -378,9 +380,12 @@ fn add_second_instance(run: &mut CheckRun) -> StepResult {
     }
     // The rebalance meets records that are processed and not committed.
     wait_for_output(run, COMMIT_INTERVAL_MS)?;
-    admit_second_instance(run, |_| false);
-    run.wait(TAKEOVER_MS, |run| !run.traffic().input_readers.is_subset(&first))?;
-    stop_second_instance(run).map(Ok)
+    run.clear_rule();
+    run.wait(TAKEOVER_MS, |run| !run.traffic().input_readers.is_subset(&first) || run.instances[1].process.is_none())?;
+    let applied = describe_second_exit(run).map_or(Ok(()), Err);
+    run.instances[1].restarts = applied.is_ok();
+    stop_second_instance(run)?;
+    Ok(applied)
 }
 
 fn suspend_instance(run: &mut CheckRun) -> StepResult {
@@ -400,7 +405,8 @@ fn suspend_instance(run: &mut CheckRun) -> StepResult {
     let applied = start_second_instance(run, of_zombie.clone())?;
     if applied.is_ok() {
         run.evict_members(|_, _| true);
-        admit_second_instance(run, of_zombie);
+        run.instances[1].restarts = true;
+        run.set_rule(move |request| hold_if(of_zombie(request)));
         let unfinished = run.ledger.records.len();
         run.wait(TAKEOVER_MS, |run| {
             run.ledger.records[..unfinished].iter().all(|it| it.scenario != run.scenario || !it.lacks_output())

@@ -22,6 +22,9 @@ pub const OWN_CLIENT_PREFIX: &str = "kafkarium";
 /// The most bytes of the service's batches that are kept; further writes are recorded without their records.
 const BATCH_BYTES_MAX: usize = 256 << 20;
 
+const INSTANCE_ID: &str = "group.instance.id";
+const TRANSACTIONAL_ID: &str = "transactional.id";
+
 /// The role of a request in a scenario.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RequestKind {
@@ -137,6 +140,8 @@ pub struct Traffic {
     batch_bytes: usize,
     /// The first group that it has joined.
     pub group: Option<String>,
+    /// The client id of its first request.
+    pub client_id: Option<String>,
     pub library: Option<ClientLibrary>,
     pub connections: BTreeSet<ConnectionId>,
     /// When connections were closed, in milliseconds.
@@ -155,9 +160,12 @@ pub struct Traffic {
     pub members: BTreeMap<(String, String), LastRequest>,
     /// When members asked to join, in milliseconds.
     pub joins: Vec<u64>,
-    instance_ids: BTreeSet<String>,
-    transactional_ids: BTreeSet<String>,
-    pub open_transactions: BTreeMap<String, LastRequest>,
+    /// The ids that fence an earlier user of them, each with its setting.
+    pub fencing_ids: BTreeSet<(&'static str, String)>,
+    /// The last request of each transactional id.
+    pub transactional_ids: BTreeMap<String, LastRequest>,
+    /// The transactional ids of processes that have ended.
+    pub orphaned_ids: BTreeSet<String>,
     transaction_offsets: BTreeMap<String, Vec<(i32, i64)>>,
 }
 
@@ -189,10 +197,11 @@ impl Traffic {
 
     fn classify(&self, intercepted: &InterceptedRequest) -> RequestKind {
         let image = intercepted.image;
-        let join = |instance: Option<&str>| match instance.filter(|id| self.instance_ids.contains(*id)) {
-            Some(id) => RequestKind::ReusesId("group.instance.id", id.to_owned()),
-            None => RequestKind::Join,
+        let reused = |setting, id: Option<&str>| {
+            let known = self.fencing_ids.get(&(setting, id?.to_owned()))?;
+            Some(RequestKind::ReusesId(setting, known.1.clone()))
         };
+        let join = |instance| reused(INSTANCE_ID, instance).unwrap_or(RequestKind::Join);
         match intercepted.request {
             Request::Produce(produce) => {
                 let is_output = |name, id| self.output_topic.as_deref() == Some(resolve_topic_name(image, name, id));
@@ -221,8 +230,8 @@ impl Traffic {
             | Request::ShareGroupHeartbeat(_)
             | Request::StreamsGroupHeartbeat(_) => RequestKind::Heartbeat,
             Request::InitProducerId(request) if request.producer_id.0 < 0 => {
-                let known = request.transactional_id.as_ref().filter(|id| self.transactional_ids.contains(id.as_str()));
-                known.map_or(RequestKind::Other, |id| RequestKind::ReusesId("transactional.id", id.to_string()))
+                reused(TRANSACTIONAL_ID, request.transactional_id.as_ref().map(|id| id.as_str()))
+                    .unwrap_or(RequestKind::Other)
             }
             _ if fetched_partitions(intercepted).iter().any(|(topic, _)| Some(*topic) == self.reads.as_deref()) => {
                 RequestKind::FetchInput
@@ -278,19 +287,18 @@ impl Traffic {
             *loses_response = action == Action::LoseResponse;
             attempts.iter().for_each(|index| self.writes[*index].outcome = WriteOutcome::Unanswered);
         }
-        if let Some(id) = coordinated_transaction(request) {
-            self.open_transactions.insert(id.to_owned(), last);
+        if let Some(id) = transactional_id(request) {
+            self.transactional_ids.insert(id.to_owned(), last);
+            self.orphaned_ids.remove(id);
+            self.fencing_ids.insert((TRANSACTIONAL_ID, id.to_owned()));
         }
-        self.record_ids_and_offsets(intercepted, last);
+        self.record_ids_and_offsets(intercepted);
     }
 
-    fn record_ids_and_offsets(&mut self, intercepted: &InterceptedRequest, last: LastRequest) {
+    fn record_ids_and_offsets(&mut self, intercepted: &InterceptedRequest) {
         let is_input =
             |name: &str| self.reads.as_deref() == Some(resolve_topic_name(intercepted.image, name, Uuid::nil()));
         match intercepted.request {
-            Request::Produce(request) => {
-                self.open_transactions.extend(request.transactional_id.as_ref().map(|id| (id.to_string(), last)));
-            }
             Request::OffsetCommit(request) => {
                 let partitions = request.topics.iter().filter(|it| is_input(&it.name)).flat_map(|it| &it.partitions);
                 let offsets = partitions.map(|it| (it.partition_index, it.committed_offset)).collect();
@@ -310,14 +318,13 @@ impl Traffic {
             Request::InitProducerId(request) => {
                 if let Some(id) = &request.transactional_id {
                     self.transaction_offsets.remove(id.as_str());
-                    self.transactional_ids.insert(id.to_string());
                 }
             }
             Request::JoinGroup(request) => {
-                self.instance_ids.extend(request.group_instance_id.as_ref().map(ToString::to_string))
+                self.fencing_ids.extend(request.group_instance_id.as_ref().map(|id| (INSTANCE_ID, id.to_string())));
             }
             Request::ConsumerGroupHeartbeat(request) => {
-                self.instance_ids.extend(request.instance_id.as_ref().map(ToString::to_string));
+                self.fencing_ids.extend(request.instance_id.as_ref().map(|id| (INSTANCE_ID, id.to_string())));
             }
             _ => {}
         }
@@ -355,6 +362,15 @@ impl Traffic {
 
     fn record_commits(&mut self, at_ms: u64, offsets: Vec<(i32, i64)>) {
         self.commits.extend(offsets.into_iter().map(|(partition, offset)| Commit { at_ms, partition, offset }));
+    }
+}
+
+fn transactional_id(request: &Request) -> Option<&str> {
+    match request {
+        Request::Produce(request) => Some(request.transactional_id.as_ref()?),
+        Request::InitProducerId(request) => Some(request.transactional_id.as_ref()?),
+        Request::TxnOffsetCommit(request) => Some(&request.transactional_id),
+        other => coordinated_transaction(other),
     }
 }
 
@@ -403,6 +419,7 @@ impl RequestInterceptor for SharedTraffic {
         let was_held = traffic.held.remove(&token);
         if !was_held {
             traffic.connections.insert(connection);
+            traffic.client_id = traffic.client_id.take().or_else(|| header.client_id.clone());
             traffic.detect_library(intercepted);
             traffic.record_writes(intercepted);
         }
@@ -442,7 +459,6 @@ impl RequestInterceptor for SharedTraffic {
             (Some(PendingRequest::EndTransaction { id, offsets }), Some(Response::EndTxn(response)))
                 if response.error_code == 0 =>
             {
-                traffic.open_transactions.remove(&id);
                 traffic.transaction_offsets.remove(&id);
                 traffic.record_commits(at_ms, offsets);
             }

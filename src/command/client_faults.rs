@@ -156,7 +156,7 @@ pub fn matches_id(pattern: &str, id: &str) -> bool {
 }
 
 impl ClientFaultCommand {
-    pub(crate) fn command_line(&self) -> CommandLine {
+    pub(crate) fn to_line(&self) -> CommandLine {
         let unless_all = |line: CommandLine, pattern: &str| if pattern == "*" { line } else { line.arg(pattern) };
         match self {
             ClientFaultCommand::Fail(args) => CommandLine::new("fail")
@@ -306,7 +306,7 @@ mod tests {
         let client_id = Some("billing-1".to_owned());
         let header =
             RequestHeader { api: ApiKey::Heartbeat, version: 0, correlation_id: 0, client_id, client_host: None };
-        let (request, image) = (Request::from(HeartbeatRequest::default()), MetadataImage::default());
+        let (request, image) = (Request::Heartbeat(HeartbeatRequest::default()), MetadataImage::default());
         let mut take =
             |ms| rules.take_error((BrokerId(2), &image), (&header, &request), Instant::from_millis(ms), &mut rng);
         (0..1_000).filter_map(&mut take).count()

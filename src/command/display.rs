@@ -135,14 +135,12 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Url { page } => CommandLine::new("url").arg(page),
         Command::Speed { speed } => CommandLine::new("speed").with_words(speed),
         Command::Link(command) => link_command_line(command),
-        Command::Drop(DropMessageCommand::Next { traffic, broker, count }) => {
-            let line = CommandLine::new("drop next").with_words(traffic).optional_flag("--broker", *broker);
-            if *count == 1 { line } else { line.flag("--count", count) }
-        }
-        Command::ClientFault(command) => command.command_line(),
+        Command::Drop(command) => drop_command_line(command),
+        Command::ClientFault(command) => command.to_line(),
         Command::Message(command) => message_command_line(command),
-        Command::Break { api: Some(api), off } => CommandLine::new("break").with_words(api).flag_if("--off", *off),
-        Command::Break { api: None, off } => CommandLine::new("break").flag_if("--off", *off),
+        Command::Break { api, off } => {
+            with_optional_arg(CommandLine::new("break"), api.map(|api| api.0)).flag_if("--off", *off)
+        }
         Command::Disk(command) => disk_command_line(command),
         Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers, skew })) => {
             CommandLine::new("clock skew").with_words(brokers).with_words(skew)
@@ -227,6 +225,11 @@ fn step_command_line(count: u64, back: bool, message: Option<&str>) -> CommandLi
         Some("") => line.flag_if("--message", true),
         words => line.optional_flag("--message", words),
     }
+}
+
+fn drop_command_line(DropMessageCommand::Next { traffic, broker, count }: &DropMessageCommand) -> CommandLine {
+    let line = CommandLine::new("drop next").with_words(traffic).optional_flag("--broker", *broker);
+    if *count == 1 { line } else { line.flag("--count", count) }
 }
 
 fn message_command_line(command: &InFlightMessageCommand) -> CommandLine {

@@ -363,7 +363,6 @@ impl Command {
             | Command::Drain { .. }
             | Command::Spread { .. }
             | Command::Elect(_)
-            | Command::ClientFault(ClientFaultCommand::Rebalance { .. } | ClientFaultCommand::Evict { .. })
             | Command::Wait { .. } => true,
             Command::Produce(produce) => !matches!(produce, ProduceOrStopCommand::Stop { .. }),
             Command::Topic(topic) => !matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),

@@ -432,7 +432,7 @@ mod tests {
     macro_rules! define_default_requests {
         ($($name:ident = $key:literal, $min:literal, $max:literal, $by:ident, $request:ident, $response:ident;)*) => {
             fn default_request(api: ApiKey) -> Request {
-                match api { $(ApiKey::$name => wire::$request::default().into(),)* }
+                match api { $(ApiKey::$name => Request::$name(wire::$request::default()),)* }
             }
         };
     }

@@ -15,9 +15,8 @@ use std::process::{Command, Stdio};
 /// Names the variant of the service.
 const VARIANT: &str = "CHECKED_SERVICE";
 
-#[test]
-#[ignore = "a service that the other tests start"]
-fn service() {
+/// Runs the service until it is killed, if a check has started this process.
+fn run_service_if_started() {
     let (Ok(variant), Ok(bootstrap)) = (std::env::var(VARIANT), std::env::var("KAFKA_BOOTSTRAP_SERVERS")) else {
         return;
     };
@@ -51,12 +50,16 @@ fn check(home: &Path, options: &str) -> Command {
 fn check_service(home: &Path, variant: &str, options: &str) -> (Option<i32>, String) {
     let mut command = check(home, options);
     command.env(VARIANT, variant).arg(std::env::current_exe().expect("this program"));
-    let output = command.args(["--ignored", "--exact", "check::service"]).output().expect("it runs");
+    let output = command
+        .args(["--exact", "check::a_correct_service_passes_with_input_from_a_schema"])
+        .output()
+        .expect("it runs");
     (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
 }
 
 #[test]
 fn a_correct_service_passes_with_input_from_a_schema() {
+    run_service_if_started();
     let home = tempfile::tempdir().expect("a folder");
     let schema =
         r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"int"},{"name":"item","type":"string"}]}"#;

@@ -43,20 +43,20 @@ const GROUPS: &str = "
     consume orders --group billing --name worker --protocol PROTOCOL
     wait members billing = 1 --within 60s
     wait state billing = stable --within 60s
+    wait requests worker HEARTBEAT > 2 --within 60s
+    fail HEARTBEAT UNKNOWN_MEMBER_ID --client worker
+    wait faults = 0 --within 60s
+    wait generation billing > 2 --within 60s
+    wait state billing = stable --within 60s
     rebalance billing
-    wait generation billing > 1 --within 60s
+    wait generation billing > 3 --within 60s
     wait state billing = stable --within 60s
     evict billing nobody ! billing has no member nobody
     evict billing
-    wait generation billing > 3 --within 60s
-    wait members billing = 1 --within 60s
+    wait generation billing > 5 --within 60s
     wait state billing = stable --within 60s
     disconnect worker
-    wait requests worker ApiVersions > 2 --within 60s
-    fail HEARTBEAT UNKNOWN_MEMBER_ID --client worker
-    wait generation billing > 5 --within 60s
-    wait members billing = 1 --within 60s
-    wait state billing = stable --within 60s";
+    wait requests worker FindCoordinator > 1 --within 60s";
 
 fn play(script: &str, mut execute: impl FnMut(&str) -> Result<(), String>) {
     for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {

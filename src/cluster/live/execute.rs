@@ -356,6 +356,9 @@ impl ClusterCommandHost for LiveCluster {
     }
 
     fn force_rebalance(&mut self, coordinator: BrokerId, group: &str, evicted: Vec<Arc<str>>) -> Result<(), String> {
+        if self.inner.host.clock.is_paused() {
+            return Err(PAUSED_ERROR.to_owned());
+        }
         let is_done = self.inner.force_rebalance(coordinator, group, evicted);
         if is_done { Ok(()) } else { Err(format!("broker {coordinator} does not respond")) }
     }

@@ -290,7 +290,7 @@ impl TxnCoordinatorShard {
     /// Aborts the open transaction of a transactional id, and fences its producer. Returns whether that has begun.
     pub(crate) fn abort_if_ongoing(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) -> bool {
         let state = self.entries.get(id).filter(|entry| entry.pending.is_none()).and_then(|entry| entry.state.as_ref());
-        let Some(state) = state.filter(|state| state.is_timed_out(i64::MAX)) else { return false };
+        let Some(state) = state.filter(|state| state.status == TransactionStatus::Ongoing) else { return false };
         let Ok(fenced) = state.prepare_fencing_abort(cx.wall.0, &mut || context.producer_ids.next_id()) else {
             context.producer_ids.request_block();
             return false;

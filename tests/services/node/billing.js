@@ -14,9 +14,8 @@ await producer.connect();
 await consumer.connect();
 await consumer.subscribe({ topic: "orders", fromBeginning: true });
 await consumer.run({
-  eachBatch: async ({ batch }) => {
-    const messages = batch.messages.map(({ key, value }) => ({ key, value }));
-    const sent = producer.send({ topic: "invoices", messages });
+  eachMessage: async ({ message: { key, value } }) => {
+    const sent = producer.send({ topic: "invoices", messages: [{ key, value }] });
     await (variant === "ignores-errors" ? sent.catch(console.error) : sent);
   },
 });
