@@ -374,8 +374,10 @@ impl<'a> Diagnosis<'a> {
     }
 
     fn find_missing_commits(&mut self) {
-        let has_none =
-            !self.traffic.has_plain_commits && self.traffic.commits.is_empty() && self.run.options.writes().is_some();
+        let has_none = !self.traffic.has_plain_commits
+            && !self.traffic.is_share_consumer
+            && self.traffic.commits.is_empty()
+            && self.run.options.writes().is_some();
         if has_none
             && !self.scenarios.iter().any(|scenario| scenario.is_stuck)
             && self.run.now_ms() > LONGEST_COMMIT_INTERVAL_MS
@@ -524,10 +526,12 @@ fn describe_progress(run: &CheckRun, traffic: &Traffic) -> String {
         return format!("it connects, and writes {written} instead of {output}");
     };
     let Some(partitions) = traffic.fetched.get(input) else {
-        return format!(
-            "it connects, and reads {} instead of {input}",
-            list(traffic.fetched.keys().map(String::as_str).collect())
-        );
+        return match traffic.fetched.is_empty() {
+            true => format!("it connects, and does not read {input}"),
+            false => {
+                format!("it reads {} instead of {input}", list(traffic.fetched.keys().map(String::as_str).collect()))
+            }
+        };
     };
     let reads = if traffic.commits.is_empty() { "it reads but commits nothing" } else { "it reads and commits" };
     let (finished, all) = (run.ledger.finished_count(), run.ledger.records.len());

@@ -24,8 +24,10 @@ use tokio::runtime::Runtime;
 
 /// The longest wait of one turn of the loop.
 const TICK: Duration = Duration::from_millis(10);
-/// Under load each partition gets a record this often, while fewer than [`UNFINISHED_MAX`] lack their output.
+/// Under load each partition gets a record this often, unless too many lack their output.
 const FEED_INTERVAL_MS: u64 = 50;
+/// That limit is what the service finishes in a second, within these bounds.
+const UNFINISHED_MIN: usize = 9;
 const UNFINISHED_MAX: usize = 30;
 /// The pause between two runs of the command for finished keys.
 const QUERY_INTERVAL_MS: u64 = 150;
@@ -76,6 +78,7 @@ pub struct CheckRun<'a> {
     pub scenario: Scenario,
     /// When the next records are written; `None` without load.
     next_feed_ms: Option<u64>,
+    unfinished_max: usize,
     query: Option<FinishedKeysQuery>,
     next_query_ms: u64,
     /// How many of the service's writes were searched for dead letters.
@@ -123,6 +126,7 @@ impl<'a> CheckRun<'a> {
             ledger: RecordLedger::new(wall_ms()),
             scenario: Scenario::NoFaults,
             next_feed_ms: None,
+            unfinished_max: UNFINISHED_MAX,
             query: None,
             next_query_ms: 0,
             searched_writes: 0,
@@ -231,7 +235,7 @@ impl<'a> CheckRun<'a> {
             self.ledger.add_output(key, Output { at_ms: now_ms, position });
         }
         if self.next_feed_ms.is_some_and(|at_ms| at_ms <= now_ms)
-            && self.ledger.missing(self.scenario).count() < UNFINISHED_MAX
+            && self.ledger.missing(self.scenario).count() < self.unfinished_max
         {
             self.next_feed_ms = Some(now_ms + FEED_INTERVAL_MS);
             self.feed()?;
@@ -315,10 +319,13 @@ impl<'a> CheckRun<'a> {
 
     /// Starts a scenario.
     pub fn begin(&mut self, scenario: Scenario) {
+        let times = || self.ledger.of_scenario(Scenario::NoFaults).filter_map(|it| Some(it.outputs.first()?.at_ms));
+        let duration_ms = times().max().zip(times().min()).map_or(0, |(last, first)| last - first);
+        let per_second = times().count() * 1_000 / usize::try_from(duration_ms).unwrap_or(usize::MAX).max(1);
+        self.unfinished_max = per_second.clamp(UNFINISHED_MIN, UNFINISHED_MAX);
         let searched_writes = self.traffic().writes.len();
         (self.scenario, self.searched_writes) = (scenario, searched_writes);
         self.cluster.add_note(format!("check: {}", scenario.description()));
-        self.cluster.set_notice(format!("check: {}", scenario.name()));
     }
 
     fn query_finished_keys(&mut self, now_ms: u64) -> Result<(), CheckError> {

@@ -6,7 +6,7 @@
 use crate::diagnosis::{self, ScenarioRecord};
 use crate::ledger::PARTITIONS;
 use crate::options::{CheckError, CheckOptions, Guarantee, Scenario};
-use crate::report::{CheckReport, Verdict};
+use crate::report::CheckReport;
 use crate::run::{CheckRun, Interruption};
 use crate::traffic::{Action, RequestKind, ServiceRequest, WriteOutcome};
 use kafkarium_cluster::live::LiveCluster;
@@ -70,10 +70,7 @@ pub fn run_check(
         records.push(record);
     }
     wait_for_late_outputs(&mut run, &records, on_progress)?;
-    let report = diagnosis::build_report(&run, &records);
-    let verdict = if report.verdict == Verdict::NotChecked { "has ended" } else { report.verdict.name() };
-    cluster.set_notice(format!("check {verdict}: quit for the report"));
-    Ok(report)
+    Ok(diagnosis::build_report(&run, &records))
 }
 
 /// Waits until no output is missing, or one is missing for the whole timeout and so fails the check.
@@ -325,10 +322,16 @@ fn kill_before_commit(run: &mut CheckRun) -> StepResult {
 /// Starts a second instance, and holds its request to join. The requests that `keeps` selects stay held.
 fn start_second_instance(run: &mut CheckRun, keeps: impl Fn(&ServiceRequest) -> bool + Send + 'static) -> StepResult {
     let first = run.traffic().connections.clone();
+    let ids_of_first = run.traffic().fencing_ids.clone();
     let (sender, requests) = std::sync::mpsc::channel();
     run.set_rule(move |request| {
         let is_new = !first.contains(&request.connection);
-        if is_new && matches!(request.kind, RequestKind::Join | RequestKind::ReusesId(..)) {
+        let is_join_or_conflict = match &request.kind {
+            // A retry repeats the instance's own id.
+            RequestKind::ReusesId(setting, id) => ids_of_first.contains(&(*setting, id.clone())),
+            kind => *kind == RequestKind::Join,
+        };
+        if is_new && is_join_or_conflict {
             // Only the first one is read.
             let _ = sender.send(request.kind.clone());
             return Action::Hold;

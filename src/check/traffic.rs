@@ -156,6 +156,8 @@ pub struct Traffic {
     pub commits: Vec<Commit>,
     /// It has committed offsets outside a transaction, or has tried to.
     pub has_plain_commits: bool,
+    /// It acknowledges records in a share group, and so has no offsets.
+    pub is_share_consumer: bool,
     /// The members, by group and member id.
     pub members: BTreeMap<(String, String), LastRequest>,
     /// When members asked to join, in milliseconds.
@@ -420,6 +422,7 @@ impl RequestInterceptor for SharedTraffic {
         if !was_held {
             traffic.connections.insert(connection);
             traffic.client_id = traffic.client_id.take().or_else(|| header.client_id.clone());
+            traffic.is_share_consumer |= matches!(intercepted.request, Request::ShareFetch(_));
             traffic.detect_library(intercepted);
             traffic.record_writes(intercepted);
         }

@@ -118,7 +118,7 @@ pub struct CheckArgs {
     /// Also write the report to this file as JUnit XML
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     junit: Option<PathBuf>,
-    /// Show the cluster in the console meanwhile; the report follows when you quit
+    /// Show the cluster in the console until the check ends
     #[arg(long, help_heading = "Output")]
     watch: bool,
     /// The service's program and its arguments
@@ -271,8 +271,14 @@ impl CheckArgs {
         }
         let backend = LessonBackend::new(LiveBackend::open(cluster)?);
         std::thread::scope(|scope| {
-            let check = scope.spawn(|| run_check(cluster, api, &options, cancel, &|_| {}));
-            let shown = run::run_console(backend, ConsoleArgs::default().options());
+            let console = ConsoleArgs::default().options();
+            let has_ended = Arc::clone(&console.quit_flag);
+            let check = scope.spawn(move || {
+                let report = run_check(cluster, api, &options, cancel, &|_| {});
+                has_ended.store(true, Ordering::Release);
+                report
+            });
+            let shown = run::run_console(backend, console);
             cancel.store(true, Ordering::Release);
             let report = check.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
             shown?;

@@ -66,9 +66,4 @@ impl LiveCluster {
     pub fn add_note(&self, text: String) {
         self.inner.host.emit(HostHistoryEvent::Note { text });
     }
-
-    /// Shows a notice in the console's header.
-    pub fn set_notice(&self, notice: String) {
-        self.inner.host.lock_observer().observer.set_machine_notice(Some(notice));
-    }
 }

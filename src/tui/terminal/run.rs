@@ -30,6 +30,7 @@ use ratatui::{Terminal, TerminalOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
@@ -60,6 +61,8 @@ pub struct ConsoleOptions {
     pub starts_in_lesson: bool,
     /// Begin at this time of a recording, in milliseconds.
     pub starts_at_ms: Option<u64>,
+    /// The console quits when this becomes true.
+    pub quit_flag: Arc<AtomicBool>,
     /// Begin in presenter mode.
     pub is_presenting: bool,
 }
@@ -79,6 +82,7 @@ impl Default for ConsoleOptions {
             record: None,
             starts_in_lesson: false,
             starts_at_ms: None,
+            quit_flag: Arc::default(),
             is_presenting: false,
         }
     }
@@ -229,6 +233,7 @@ struct ConsoleApp {
     late_filter: LateOscReplyFilter,
     recording: Option<ScreenRecording>,
     replay: LessonReplayFn,
+    quit_flag: Arc<AtomicBool>,
     /// The file for finished lessons, and what it contains.
     lessons: (Option<PathBuf>, LessonScores),
 }
@@ -272,6 +277,7 @@ impl ConsoleApp {
             late_filter: LateOscReplyFilter::default(),
             recording,
             replay: options.replay,
+            quit_flag: options.quit_flag,
             lessons,
         })
     }
@@ -288,7 +294,7 @@ impl ConsoleApp {
                 // All waiting events are handled before the next frame.
                 loop {
                     self.on_event(backend, event::read()?);
-                    if self.run_terminal_commands(backend)? {
+                    if self.run_terminal_commands(backend)? || self.quit_flag.load(Ordering::Acquire) {
                         return Ok(ConsoleExitReason::Quit);
                     }
                     if !terminal::wait_for_input(Duration::ZERO)? {
@@ -304,7 +310,7 @@ impl ConsoleApp {
                 }
             }
             self.driver.poll_cluster(backend, self.started_at.elapsed());
-            if self.run_terminal_commands(backend)? {
+            if self.run_terminal_commands(backend)? || self.quit_flag.load(Ordering::Acquire) {
                 return Ok(ConsoleExitReason::Quit);
             }
             if self.driver.is_frame_due(self.started_at.elapsed()) {

@@ -7,6 +7,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.stream.StreamSupport;
+import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -30,6 +31,9 @@ public final class Billing {
         if (isTransactional()) {
             producing.put("transactional.id", "billing-" + ProcessHandle.current().pid());
         }
+        if (variant.equals("reorders")) {
+            producing.put("enable.idempotence", false);
+        }
         producer = new KafkaProducer<>(producing, new StringSerializer(), new StringSerializer());
         Map<String, Object> consuming = Map.of(
             "bootstrap.servers", bootstrap,
@@ -50,7 +54,7 @@ public final class Billing {
     }
 
     private boolean isTransactional() {
-        return List.of("transactions", "offsets-outside", "read-uncommitted").contains(variant);
+        return List.of("transactions", "offsets-outside", "unfenced", "read-uncommitted").contains(variant);
     }
 
     private Future<RecordMetadata> send(ConsumerRecord<String, String> order) {
@@ -67,6 +71,8 @@ public final class Billing {
             ConsumerRecords<String, String> orders = consumer.poll(Duration.ofMillis(200));
             if (variant.equals("queue")) {
                 orders.forEach(queue::add);
+            } else if (variant.equals("reorders")) {
+                orders.forEach(this::send);
             } else if (!isTransactional()) {
                 // The next poll commits them.
                 for (var sent : StreamSupport.stream(orders.spliterator(), false).map(this::send).toList()) {
@@ -78,6 +84,7 @@ public final class Billing {
         }
     }
 
+    @SuppressWarnings("removal") // Metadata without a member is the bug of one variant.
     private void writeTransaction(ConsumerRecords<String, String> orders) {
         producer.beginTransaction();
         orders.forEach(this::send);
@@ -85,7 +92,8 @@ public final class Billing {
             producer.commitTransaction();
             consumer.commitSync();
         } else {
-            producer.sendOffsetsToTransaction(orders.nextOffsets(), consumer.groupMetadata());
+            var group = variant.equals("unfenced") ? new ConsumerGroupMetadata("billing") : consumer.groupMetadata();
+            producer.sendOffsetsToTransaction(orders.nextOffsets(), group);
             producer.commitTransaction();
         }
     }
