@@ -9,6 +9,7 @@ use crate::remedy::{ClientLibrary, remedy};
 use crate::report::{Cause, CheckReport, Finding, ScenarioResult, Verdict};
 use crate::run::{CheckRun, Interruption};
 use crate::traffic::{Traffic, WriteAttempt, WriteOutcome};
+use kafkarium_client::producer::is_retriable;
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::{self, Record};
@@ -113,8 +114,14 @@ impl<'a> Diagnosis<'a> {
         let last = self.attempts.get(&index).and_then(|attempts| attempts.last());
         let partition = format!("{}-{}", self.run.options.reads.as_deref().unwrap_or_default(), record.partition);
         let commit = self.traffic.commit_past(record.partition, record.offset);
+        // An idempotent producer still retries such a write when a later scenario ends its process.
+        let is_transient = |error| is_retriable(error) || error == ErrorCode::OutOfOrderSequenceNumber;
+        let is_retried = last.is_some_and(|write| {
+            write.is_idempotent && matches!(write.outcome, WriteOutcome::Failed(error) if is_transient(error))
+        });
+        let end_ms = if is_retried { u64::MAX } else { scenario.end_ms };
         let interruptions =
-            || self.run.interruptions.iter().filter(|(at_ms, _)| (scenario.start_ms..=scenario.end_ms).contains(at_ms));
+            || self.run.interruptions.iter().filter(|(at_ms, _)| (scenario.start_ms..=end_ms).contains(at_ms));
         let end = commit.and_then(|commit| {
             interruptions().find(|(at_ms, how)| *at_ms >= commit.at_ms && *how != Interruption::Suspended)
         });
@@ -133,7 +140,7 @@ impl<'a> Diagnosis<'a> {
             Explanation { cause: Cause::IgnoredError, at_ms, detail }
         };
         match (commit.zip(end), failure) {
-            (Some((commit, _)), Some(failure)) if commit.at_ms > failure.0 => ignored(failure),
+            (Some((commit, _)), Some(failure)) if commit.at_ms > failure.0 && !is_retried => ignored(failure),
             (Some((commit, (_, how))), _) => {
                 let committed = format!("committed offset {} of {partition}", commit.offset);
                 if interruptions().any(|(at_ms, how)| *how == Interruption::Terminated && *at_ms <= commit.at_ms) {

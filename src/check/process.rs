@@ -5,10 +5,11 @@
 use crate::options::CheckError;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::collections::VecDeque;
+use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 
 /// How many lines of a service's output are kept, and the length at which a line is split, in bytes.
@@ -16,6 +17,20 @@ const LINES_KEPT: usize = 20;
 const LINE_BYTES_MAX: u64 = 500;
 /// The most bytes that are read from the command for finished keys.
 const KEYS_BYTES_MAX: u64 = 16 << 20;
+
+/// The most by which an overloaded machine stretches a timeout.
+const OVERLOAD_FACTOR_MAX: f64 = 5.0;
+
+/// How many processes run or wait for each processor, at least 1. It is 1 without Linux's `/proc`.
+pub fn overload_factor() -> f64 {
+    // The load average is that of the whole machine, also in a container with fewer processors.
+    static PROCESSORS: LazyLock<usize> = LazyLock::new(|| {
+        let statistics = fs::read_to_string("/proc/stat").unwrap_or_default();
+        statistics.lines().filter(|line| line.starts_with("cpu") && !line.starts_with("cpu ")).count().max(1)
+    });
+    let load = fs::read_to_string("/proc/loadavg").ok().and_then(|text| text.split(' ').next()?.parse::<f64>().ok());
+    (load.unwrap_or(0.0) / *PROCESSORS as f64).clamp(1.0, OVERLOAD_FACTOR_MAX)
+}
 
 /// The last lines that processes have printed.
 #[derive(Clone, Default)]

@@ -5,7 +5,7 @@
 
 use crate::ledger::{Output, PARTITIONS, RecordLedger};
 use crate::options::{CheckError, CheckOptions, OutputSource, Scenario};
-use crate::process::{FinishedKeysQuery, OutputTail, ProcessGroup, describe_exit};
+use crate::process::{FinishedKeysQuery, OutputTail, ProcessGroup, describe_exit, overload_factor};
 use crate::traffic::{Action, LastRequest, OWN_CLIENT_PREFIX, ServiceRequest, SharedTraffic, Traffic, WriteOutcome};
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::producer::{Producer, ProducerOptions, ProducerRecord};
@@ -157,9 +157,10 @@ impl<'a> CheckRun<'a> {
         std::mem::take(&mut self.traffic())
     }
 
-    /// The time without progress after which the service is stuck. It may have to start first.
+    /// The time without progress after which the service is stuck. It may have to start first, and to wait for a processor.
     pub fn stuck_ms(&self) -> u64 {
-        u64::try_from(self.options.stuck_after.as_millis()).unwrap_or(u64::MAX / 4) + self.startup_ms
+        let timeout = self.options.stuck_after.mul_f64(overload_factor());
+        u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX / 4) + self.startup_ms
     }
 
     /// Applies a rule to the held requests and to all later ones.

@@ -33,6 +33,7 @@ const BASELINE_ROUNDS: usize = 5;
 
 /// `Err` with the reason if a scenario does not apply to the service.
 type Applied = Result<(), String>;
+type RequestFilter = fn(&ServiceRequest) -> bool;
 type StepResult = Result<Applied, CheckError>;
 
 /// Checks a service on a new cluster of three brokers. `on_progress` gets each scenario when it begins, and `None` when
@@ -62,7 +63,10 @@ pub fn run_check(
             if options.reads.is_none() && has_started {
                 record.lost_so_far = count_lost_writes(&mut run, api)?;
             }
-            if scenario == Scenario::NoFaults && (record.is_stuck || run.ledger.missing(scenario).next().is_some()) {
+            if scenario == Scenario::NoFaults
+                && has_started
+                && (record.is_stuck || !run.wait(run.stuck_ms(), has_all_outputs)?)
+            {
                 (record.is_stuck, record.skipped) = (false, Some(diagnosis::describe_failed_start(&run)));
             }
         }
@@ -71,6 +75,10 @@ pub fn run_check(
     }
     wait_for_late_outputs(&mut run, &records, on_progress)?;
     Ok(diagnosis::build_report(&run, &records))
+}
+
+fn has_all_outputs(run: &mut CheckRun) -> bool {
+    run.ledger.missing(run.scenario).next().is_none()
 }
 
 /// Waits until no output is missing, or one is missing for the whole timeout and so fails the check.
@@ -197,7 +205,7 @@ fn publishes_output(request: &ServiceRequest) -> bool {
 /// Starts the load, and holds the requests of a kind from the first one on.
 fn hold_under_load(
     run: &mut CheckRun,
-    is_held: fn(&ServiceRequest) -> bool,
+    is_held: RequestFilter,
     limit_ms: u64,
 ) -> Result<Option<ServiceRequest>, CheckError> {
     run.set_rule(move |request| hold_if(is_held(request)));
@@ -433,7 +441,7 @@ fn kill_coordinators(run: &mut CheckRun) -> StepResult {
     let of_group = |request: &ServiceRequest| matches!(request.kind, RequestKind::Commit | RequestKind::Heartbeat);
     let of_transaction = |request: &ServiceRequest| request.kind == RequestKind::EndTransaction;
     let traffic = run.traffic();
-    let coordinators: [(bool, fn(&ServiceRequest) -> bool); 2] = [
+    let coordinators: [(bool, RequestFilter); 2] = [
         (!traffic.members.is_empty() || traffic.has_plain_commits, of_group),
         (traffic.uses_transactions(), of_transaction),
     ];
