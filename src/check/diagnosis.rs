@@ -17,8 +17,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How many keys a finding names.
 const KEYS_SHOWN: usize = 5;
-/// Kafka Streams commits every 30 s by default: a shorter check without a commit shows nothing.
-const LONGEST_COMMIT_INTERVAL_MS: u64 = 35_000;
+/// Clients commit every 5 s by default, and Kafka Streams every 30 s: a shorter run without a commit shows nothing.
+const COMMIT_INTERVAL_MS: u64 = 6_000;
+const STREAMS_COMMIT_INTERVAL_MS: u64 = 35_000;
 
 /// What happened in a scenario.
 pub struct ScenarioRecord {
@@ -380,14 +381,24 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
+    /// The longest time between two interruptions of the service.
+    fn longest_uptime_ms(&self) -> u64 {
+        let interruptions = self.run.interruptions.iter().map(|(at_ms, _)| *at_ms);
+        let times: Vec<u64> =
+            [self.scenarios[0].start_ms].into_iter().chain(interruptions).chain([self.run.now_ms()]).collect();
+        times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0)
+    }
+
     fn find_missing_commits(&mut self) {
         let has_none = !self.traffic.has_plain_commits
             && !self.traffic.is_share_consumer
             && self.traffic.commits.is_empty()
             && self.run.options.writes().is_some();
+        let is_streams = self.traffic.library == Some(ClientLibrary::Streams);
+        let interval_ms = if is_streams { STREAMS_COMMIT_INTERVAL_MS } else { COMMIT_INTERVAL_MS };
         if has_none
             && !self.scenarios.iter().any(|scenario| scenario.is_stuck)
-            && self.run.now_ms() > LONGEST_COMMIT_INTERVAL_MS
+            && self.longest_uptime_ms() > self.run.startup_ms + interval_ms
         {
             let detail = format!("{} reads but commits nothing, so each start repeats or skips records.", self.service);
             self.add(Scenario::NoFaults, Explanation { cause: Cause::NoCommits, at_ms: 0, detail }, None, 0);

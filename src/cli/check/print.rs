@@ -67,7 +67,7 @@ fn format_summary(report: &CheckReport) -> String {
     let client = report.client.map(|client| format!(" ({client})")).unwrap_or_default();
     let (service, stuck_s) = (&report.service, report.stuck_after_ms / 1_000);
     let verdict = match report.verdict {
-        Verdict::Passed => format!("Passed: {service}{client} gives {guarantee} delivery."),
+        Verdict::Passed => format!("Passed: {service}{client} gives {guarantee} delivery in these scenarios."),
         Verdict::Failed => format!("FAILED: {service}{client} does not give {guarantee} delivery."),
         Verdict::NotChecked => format!("Not checked: {service}{client}."),
     };

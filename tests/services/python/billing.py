@@ -24,6 +24,8 @@ def on_delivery(error: KafkaError | None, message: Message) -> None:
 
 def commit() -> None:
     """Commit the consumer's position. After a failure the next commit has it."""
+    if VARIANT == "never-commits":
+        return
     try:
         consumer.commit(asynchronous=False)
     except KafkaException as error:
