@@ -15,7 +15,7 @@ const WIDTH: usize = 90;
 pub const SECTIONS: &[ManualSection] = &[
     ManualSection { title: "Run a cluster", commands: &["up", "serve", "check", "ctl", "data"] },
     ManualSection { title: "Look at a cluster", commands: &["attach", "status", "open", "clusters"] },
-    ManualSection { title: "Records", commands: &["produce", "consume", "sql", "copy", "resend"] },
+    ManualSection { title: "Records", commands: &["produce", "consume", "sql", "copy", "resend", "schemas"] },
     ManualSection {
         title: "Operate a cluster",
         commands: &[

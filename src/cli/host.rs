@@ -7,14 +7,17 @@
 
 use super::exit::CliError;
 use super::http::{HttpArgs, RegistryServerArgs};
+use super::input;
+use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
-use kafkarium_cluster::listeners;
 use kafkarium_cluster::options::{
     ClusterOptions, DataDirLocation, Durability, ExtraAdvertisedListener, ExtraListenerOptions,
 };
 use kafkarium_cluster::racks::Racks;
+use kafkarium_cluster::server_config::{self, BrokerSettings, ImageFolders};
 use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
 use kafkarium_engine::config::Timing;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
@@ -41,10 +44,10 @@ pub enum DurabilityArg {
 /// What a cluster is hosted with.
 #[derive(Debug, Clone, Args)]
 pub struct LiveClusterArgs {
-    /// Number of brokers, 1 to 9
-    #[arg(long, value_name = "N", default_value_t = 3, help_heading = "Cluster")]
+    /// Number of brokers, 1 to 9 [default: 3, or the number of nodes in Kafka's settings]
+    #[arg(long, value_name = "N", help_heading = "Cluster")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=9))]
-    pub brokers: u8,
+    pub brokers: Option<u8>,
     /// Number of brokers that vote in the metadata quorum [default: 3, or 1 with fewer than 3 brokers]
     #[arg(long, value_name = "N", help_heading = "Cluster")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=9))]
@@ -66,6 +69,16 @@ pub struct LiveClusterArgs {
     /// A broker setting, with Kafka's name; repeat the option for more
     #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Cluster")]
     pub settings: Vec<KeyValueArg>,
+    /// Read the broker settings of a server.properties; variables and --set override them
+    #[arg(long, value_name = "FILE", help_heading = "Cluster")]
+    pub config: Option<PathBuf>,
+    /// Read broker settings from the KAFKA_* variables of the Apache, Confluent and Bitnami images
+    #[arg(long, env = "KAFKARIUM_FROM_ENV", value_parser = BoolishValueParser::new(), help_heading = "Cluster")]
+    pub from_env: bool,
+    /// Run the commands of this file before the cluster is ready: topics, records, users, schemas. Each runs once for a
+    /// data folder
+    #[arg(long, value_name = "FILE", env = "KAFKARIUM_INIT", help_heading = "Cluster")]
+    pub init: Option<PathBuf>,
     /// The port of the first broker; the others get the next ports. 0 takes free ports
     #[arg(long, value_name = "PORT", default_value_t = 9092, help_heading = "Network")]
     pub port: u16,
@@ -79,7 +92,7 @@ pub struct LiveClusterArgs {
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_second_listener, help_heading = "Network")]
     pub also_advertise: Option<ExtraAdvertisedListener>,
     /// A second listener for each broker, from PORT on, with TLS, logins and ACLs [default: 1000 above --port]
-    #[arg(long, value_name = "PORT", num_args = 0..=1, require_equals = true, help_heading = "Network")]
+    #[arg(long, value_name = "PORT", num_args = 0..=1, help_heading = "Network")]
     pub secure: Option<Option<u16>>,
     /// Keep the plain listener, which has no login, on 127.0.0.1: --listen and --advertise apply to the secured ones only
     #[arg(long, help_heading = "Network")]
@@ -141,9 +154,33 @@ fn parse_second_listener(text: &str) -> Result<ExtraAdvertisedListener, String> 
     Ok(ExtraAdvertisedListener { host: parse_advertised_host(host).map_err(|_| wrong())?, first_port })
 }
 
+/// The variables of this process that are text.
+fn process_variables() -> BTreeMap<String, String> {
+    std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok())).collect()
+}
+
 impl LiveClusterArgs {
+    /// The number of brokers without an option or a setting.
+    pub const DEFAULT_BROKERS: u8 = 3;
+
+    /// The settings of `--config` and `--from-env`.
+    fn import_settings(&self, variables: &BTreeMap<String, String>) -> Result<BrokerSettings, CliError> {
+        let (mut settings, folders) = (BrokerSettings::default(), ImageFolders::default());
+        if let Some(path) = self.config.clone().or_else(|| folders.mounted_properties().filter(|_| self.from_env)) {
+            // A missing file has an exit code of its own.
+            input::open(&path)?;
+            settings.add_file(&path).map_err(CliError::usage)?;
+        }
+        if self.from_env {
+            settings.add_variables(variables, &folders);
+        }
+        Ok(settings)
+    }
+
     /// Builds the cluster options; fails if they contradict each other.
     pub fn build_options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
+        let variables = process_variables();
+        let imported = self.import_settings(&variables)?;
         // `--ephemeral` wins over a folder, which may come from the environment: it keeps nothing wherever it is.
         let data_location = match &self.data {
             _ if self.ephemeral => DataDirLocation::Ephemeral,
@@ -162,13 +199,12 @@ impl LiveClusterArgs {
             TimingArg::Kafka => Timing::Kafka,
         };
         let options = ClusterOptions {
-            brokers: self.brokers,
+            brokers: self.brokers.or(server_config::implied_broker_count(&imported)).unwrap_or(Self::DEFAULT_BROKERS),
             controllers: self.controllers,
             racks: self.racks.clone(),
             log_dirs: self.log_dirs,
             first_port: self.port,
             listen: self.listen,
-            secured_listen: None,
             advertise: self.advertise.clone(),
             advertised_listener: self.also_advertise.clone(),
             listeners: self.secure.map(|port| ExtraListenerOptions::sasl_ssl(port, self.port)).into_iter().collect(),
@@ -180,8 +216,13 @@ impl LiveClusterArgs {
             memory_limit: self.memory_limit,
             speed: self.speed,
             demo_load,
+            warnings: server_config::unused_variables_warning(&variables)
+                .filter(|_| !self.from_env)
+                .into_iter()
+                .collect(),
+            ..ClusterOptions::default()
         };
-        let mut options = listeners::apply_listener_configs(options).map_err(CliError::usage)?;
+        let mut options = server_config::apply_settings(options, imported).map_err(CliError::usage)?;
         if self.plaintext_loopback {
             options.keep_plaintext_on_loopback().map_err(CliError::usage)?;
         }
@@ -256,6 +297,13 @@ mod tests {
             options.advertised_listener,
             Some(ExtraAdvertisedListener { host: "fd00::2".to_owned(), first_port: 19_092 })
         );
+    }
+
+    #[test]
+    fn the_port_of_secure_follows_a_blank_or_an_equals_sign() {
+        for line in [&["--secure", "9192"][..], &["--secure=9192"], &["--port=8192", "--secure", "--ephemeral"]] {
+            assert_eq!(options(line).expect("fine").listeners[0].first_port, 9_192, "{line:?}");
+        }
     }
 
     #[test]

@@ -134,10 +134,15 @@ impl HttpArgs {
         self.http.map(|address| self.bind_listener(address, "--http")).transpose()
     }
 
+    /// The token of all servers, if they have one.
+    pub fn token(&self) -> Option<Secret> {
+        self.http_token.clone().filter(|token| !token.reveal().is_empty())
+    }
+
     /// Binds the address of an option; all servers share the token.
     fn bind_listener(&self, address: ListenAddress, option: &str) -> Result<HttpListener, CliError> {
         let ListenAddress { address, is_https } = address;
-        let token = self.http_token.clone().filter(|token| !token.reveal().is_empty());
+        let token = self.token();
         require_token_unless_loopback(address, token.as_ref())?;
         if !address.ip().is_loopback()
             && let Some(warning) = token.as_ref().and_then(short_token_warning)

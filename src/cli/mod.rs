@@ -26,6 +26,7 @@ mod handout;
 mod host;
 mod http;
 mod incident;
+mod init_file;
 mod input;
 pub mod manual;
 mod mutant_search;
@@ -49,6 +50,7 @@ mod signals;
 mod sim;
 mod sql;
 mod status;
+mod subjects;
 mod up;
 mod users;
 mod version;
@@ -133,6 +135,9 @@ enum CliCommand {
     Resend(resend::DeadLetterResendArgs),
     /// Copy topics and consumer groups from one cluster to another
     Copy(Box<copy::CopyArgs>),
+    /// List, show and register the schemas of a schema registry
+    #[command(visible_alias = "schema")]
+    Schemas(subjects::SchemasArgs),
     /// Name your clusters, and test the connection to them
     Clusters(clusters::ClustersArgs),
     /// Run simulated clusters with random faults, and check every rule
@@ -180,6 +185,7 @@ impl CliCommand {
             CliCommand::Sql(sql) => sql.run(),
             CliCommand::Resend(resend) => resend.run(),
             CliCommand::Copy(copy) => copy.run(),
+            CliCommand::Schemas(schemas) => schemas.run(),
             CliCommand::Clusters(clusters) => clusters.run(),
             CliCommand::Sim(sim) => sim.run(),
             CliCommand::Play(play) => play.run(),

@@ -9,14 +9,17 @@ use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_schemas::cache::SchemaCache;
 use std::sync::Arc;
 
+/// The default address of Confluent's registry and of ours.
+const DEFAULT_URL: &str = "http://localhost:8081";
+
 /// The option that names a schema registry.
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
 pub struct RegistryUrlArgs {
     /// Decode and encode records with the schemas of this registry [default: schema.registry.url of the cluster's
     /// configuration; without URL: http://localhost:8081]
-    #[arg(long, value_name = "URL", num_args = 0..=1, default_missing_value = "http://localhost:8081")]
-    #[arg(env = "KAFKARIUM_SCHEMA_REGISTRY", help_heading = "Connection")]
+    #[arg(long, value_name = "URL", num_args = 0..=1, default_missing_value = DEFAULT_URL)]
+    #[arg(env = "KAFKARIUM_SCHEMA_REGISTRY", hide_env_values = true, global = true, help_heading = "Connection")]
     schema_registry: Option<String>,
 }
 
@@ -48,5 +51,14 @@ impl RegistryUrlArgs {
     /// If the cluster cannot be reached so, or the registry.
     pub fn build_schema_cache(&self, cluster: &ConnectionArgs) -> Result<Option<Arc<SchemaCache>>, CliError> {
         SchemaCache::for_cluster(&self.config_with_registry(cluster)?).map_err(CliError::config)
+    }
+
+    /// The same for the default address if no registry is configured.
+    ///
+    /// # Errors
+    /// If the cluster cannot be reached so, or the registry.
+    pub fn build_schema_cache_or_default(&self, cluster: &ConnectionArgs) -> Result<Arc<SchemaCache>, CliError> {
+        let default = || SchemaRegistryClientConfig::from_url(DEFAULT_URL).map(Arc::new).and_then(SchemaCache::new);
+        self.build_schema_cache(cluster)?.map_or_else(|| default().map_err(CliError::config), Ok)
     }
 }

@@ -7,6 +7,7 @@
 use super::buffered_output::BackgroundOutputWriter;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::host::{DurabilityArg, LiveClusterArgs};
+use super::init_file::{InitFile, InitTarget};
 use super::ready_file::ReadyFile;
 use super::signals::register_shutdown_flag;
 use super::{incident, output, play, ports};
@@ -15,7 +16,7 @@ use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::events::{self, JsonEventEncoder};
 use kafkarium_cluster::live::{BrokerOrHostEvent, ClusterStartError, HostHistoryEvent, LiveCluster};
-use kafkarium_cluster::options::ClusterOptions;
+use kafkarium_cluster::options::{ClusterOptions, Durability};
 use kafkarium_cluster::player::lesson_racks;
 use kafkarium_http::HttpServer;
 use kafkarium_observer::cluster_api::ClusterApi;
@@ -29,7 +30,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// How long the cluster may make no progress towards being ready.
-const READY_TIMEOUT: Duration = Duration::from_secs(60);
+pub const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often an idle process checks for a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -60,10 +61,28 @@ pub struct LiveClusterWithServers {
     pub cluster: LiveCluster,
     http_server: Option<HttpServer>,
     registry: Option<HttpServer>,
+    /// The commands of `--init`, and how they reach the cluster.
+    init: Option<(InitFile, InitTarget)>,
+    /// Whether [`LiveClusterWithServers::initialize`] has users or commands.
+    pub needs_initialization: bool,
     _control: ControlSocketServer,
 }
 
 impl LiveClusterWithServers {
+    /// Creates the users, and runs the commands of `--init` unless `shutdown` is set meanwhile. The brokers have to be ready.
+    ///
+    /// # Errors
+    /// Why a user cannot be created, or which command has failed.
+    pub fn initialize(&self, shutdown: &AtomicBool) -> CliResult {
+        self.cluster.wait_for_leaders();
+        self.cluster.create_users().map_err(CliError::failed)?;
+        if let Some((file, target)) = &self.init {
+            file.run(target, shutdown)?;
+        }
+        self.cluster.set_initializing(false);
+        Ok(())
+    }
+
     /// Where HTTP is answered, if it is.
     pub fn http_url(&self) -> Option<String> {
         self.http_server.as_ref().map(HttpServer::url)
@@ -100,6 +119,9 @@ impl LiveClusterWithServers {
 /// # Errors
 /// If a port or the data are taken, or a setting is wrong: each with what the user can do.
 pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<LiveClusterWithServers, CliError> {
+    let init_file = args.init.as_deref().map(InitFile::read).transpose()?;
+    let needs_initialization = init_file.is_some() || options.is_secure || !options.users.is_empty();
+    let (listener_lines, keeps_data) = (options.listener_lines(), options.durability != Durability::Memory);
     let (listener, registry_listener) = (args.http.bind()?, args.registry.bind(&args.http)?);
     let mut data = DataDir::open(&options.data_location).map_err(CliError::from)?;
     let socket = args.socket.clone().unwrap_or_else(|| data.default_socket_path());
@@ -107,6 +129,7 @@ pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<
     data.record_lock_owner(Some(std::path::absolute(&socket)?)).map_err(CliError::from)?;
     data.register_running();
     let cluster = LiveCluster::start(options, data).map_err(to_cli_error)?;
+    cluster.set_initializing(needs_initialization);
     let control = bind_control_socket(&socket, cluster.control_socket_api()).inspect_err(|_| cluster.shut_down())?;
     let http_server = listener
         .map(|listener| listener.serve_live_cluster(&cluster))
@@ -114,7 +137,17 @@ pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<
         .inspect_err(|_| cluster.shut_down())?;
     let registry = registry_listener.map(|listener| listener.serve_registry(&cluster)).transpose();
     let registry = registry.inspect_err(|_| cluster.shut_down())?;
-    Ok(LiveClusterWithServers { cluster, http_server, registry, _control: control })
+    listener_lines.iter().for_each(|line| output::print_notice(&format!("kafkarium: {line}")));
+    let target = InitTarget {
+        bootstrap_servers: cluster.internal_bootstrap_servers(),
+        socket: std::path::absolute(&socket)?,
+        registry_url: registry.as_ref().map(HttpServer::url),
+        registry_token: args.http.token(),
+        data_folder: std::path::absolute(cluster.data_dir().folder())?,
+        keeps_data,
+    };
+    let init = init_file.map(|file| (file, target));
+    Ok(LiveClusterWithServers { cluster, http_server, registry, init, needs_initialization, _control: control })
 }
 
 /// Listens for the commands of other processes.
@@ -160,7 +193,7 @@ impl ServeArgs {
     fn cluster_options(&self, incident: Option<&Lesson>) -> Result<ClusterOptions, CliError> {
         let Some(incident) = incident else { return self.host.build_options(false) };
         let host = LiveClusterArgs {
-            brokers: incident.brokers,
+            brokers: Some(incident.brokers),
             racks: Some(lesson_racks(incident)),
             settings: [&incident.settings[..], &self.host.settings].concat(),
             secure: self.host.secure.or(incident.is_secure.then_some(None)),
@@ -191,8 +224,7 @@ impl ServeArgs {
             cluster.shut_down();
             return ready_event;
         }
-        cluster.wait_for_leaders();
-        cluster.create_users().map_err(CliError::failed)?;
+        hosted.initialize(&shutdown).inspect_err(|_| cluster.shut_down())?;
         match &incident {
             Some(incident) => {
                 incident::start_on_live_cluster(incident, cluster, &shutdown).inspect_err(|_| cluster.shut_down())?

@@ -17,6 +17,7 @@ use kafkarium_command::{Command, Reply};
 use kafkarium_tui::screens::error_pages::{PortInUseChoice, PortInUseErrorPage};
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
@@ -28,8 +29,9 @@ const READY_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Options without a use in a simulated cluster, which are refused.
-const SIM_CONFLICTS: [&str; 14] = [
+const SIM_CONFLICTS: [&str; 15] = [
     "data",
+    "config",
     "ready_file",
     "controllers",
     "timing",
@@ -63,15 +65,14 @@ pub struct UpArgs {
     console: ConsoleArgs,
 }
 
-/// Creates the users of a secured cluster, and writes the ready file, beside the console when the brokers serve: they may take long to recover their
+/// Initializes the cluster and writes the ready file, beside the console when the brokers serve: they may take long to recover their
 /// logs, or have a slow clock.
 fn announce_when_ready(hosted: &LiveClusterWithServers, ready: Option<&ReadyFile>, stopped: &Receiver<()>) {
     let cluster = &hosted.cluster;
     while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         if cluster.wait_ready(Duration::ZERO).err().is_none_or(|error| error.has_serving_brokers()) {
-            cluster.wait_for_leaders();
-            // The console shows why, if they cannot be let in.
-            let _ = cluster.create_users();
+            // The console shows why users cannot log in. Commands of `--init` have run before it opened.
+            let _ = hosted.initialize(&AtomicBool::new(false));
             // That it can be written was tried before.
             let _ = ready.map(|ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()));
             return;
@@ -102,18 +103,23 @@ impl UpArgs {
             }
         };
         let cluster = &hosted.cluster;
-        if let Some(warning) = options.exposed_plaintext_warning() {
+        for warning in options.start_warnings() {
             output::print_notice(&format!("kafkarium: warning: {warning}"));
         }
         if let Some(also) = hosted.format_extra_addresses().strip_prefix(", ").filter(|_| self.console.is_line_mode()) {
             output::print_notice(&format!("kafkarium: {also}"));
         }
         // What keeps a broker from it, the console shows.
-        let is_ready = cluster.wait_ready(READY_TIMEOUT).err().is_none_or(|error| error.has_serving_brokers());
-        let must_announce = ready.is_some() || hosted.secure_endpoint().is_some();
+        let has_commands = self.host.init.is_some();
+        let timeout = if has_commands { serve::READY_TIMEOUT } else { READY_TIMEOUT };
+        let unready = cluster.wait_ready(timeout).err().filter(|error| !error.has_serving_brokers());
+        if let Some(error) = unready.as_ref().filter(|_| has_commands) {
+            return Err(CliError::failed(format!("the brokers did not become ready for --init: {error}")));
+        }
+        let is_ready = unready.is_none();
+        let must_announce = ready.is_some() || hosted.needs_initialization;
         if must_announce && is_ready {
-            cluster.wait_for_leaders();
-            cluster.create_users().map_err(CliError::failed)?;
+            hosted.initialize(&shutdown)?;
             ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()))?;
         }
         cluster.spawn_preferred_leader_restore();
@@ -144,8 +150,11 @@ impl UpArgs {
     fn run_simulated(&self) -> CliResult {
         let seed = self.seed.unwrap_or_else(replay::random_seed);
         let racks = self.host.racks.clone().unwrap_or_default();
-        let origin =
-            SimOrigin::Cluster { seed, brokers: self.host.brokers, racks, log_dirs: self.host.log_dirs.unwrap_or(1) };
+        if self.host.init.is_some() {
+            return Err(CliError::usage("--init needs brokers with ports: a simulated cluster has none"));
+        }
+        let brokers = self.host.brokers.unwrap_or(LiveClusterArgs::DEFAULT_BROKERS);
+        let origin = SimOrigin::Cluster { seed, brokers, racks, log_dirs: self.host.log_dirs.unwrap_or(1) };
         let mut sim = RunLinkReplay::new(RunLink::new(origin)).finish();
         let mut first = vec![Command::Speed { speed: self.host.speed }];
         first.extend((!self.empty).then_some(Command::Demo));
@@ -156,8 +165,7 @@ impl UpArgs {
         }
         let racks = self.host.racks.as_ref().map(|racks| format!(" --racks {racks}")).unwrap_or_default();
         let log_dirs = self.host.log_dirs.map(|count| format!(" --log-dirs {count}")).unwrap_or_default();
-        let repro_command =
-            format!("kafkarium up --sim --seed {seed} --brokers {}{racks}{log_dirs}", self.host.brokers);
+        let repro_command = format!("kafkarium up --sim --seed {seed} --brokers {brokers}{racks}{log_dirs}");
         let http = self.host.http.bind()?;
         replay::run_sim_console(sim, &self.console, self.host.socket.as_deref(), http, &repro_command)
     }
@@ -172,7 +180,10 @@ impl UpArgs {
         let taken = (0..u16::from(options.brokers))
             .map(|offset| options.first_port + offset)
             .find(|port| std::net::TcpListener::bind((options.listen, *port)).is_err());
-        let Some(port) = taken else { return Err(failure) };
+        // Another first port does not help if the settings name the listeners.
+        let Some(port) = taken.filter(|_| options.first_port == self.host.port || !options.describes_listeners) else {
+            return Err(failure);
+        };
         let free = ports::find_free_range(options.listen, options.first_port, options.brokers);
         let page = PortInUseErrorPage { port, holder: ports::describe_listening_process(port), free };
         match run::prompt_for_port(&page, console)? {

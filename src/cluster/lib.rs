@@ -16,8 +16,6 @@ pub mod data_dir;
 mod event_json;
 pub mod execute;
 #[cfg(not(target_family = "wasm"))]
-pub mod listeners;
-#[cfg(not(target_family = "wasm"))]
 pub mod live;
 #[cfg(not(target_family = "wasm"))]
 pub mod options;
@@ -30,4 +28,6 @@ pub mod recorded;
 mod requests;
 #[cfg(not(target_family = "wasm"))]
 pub mod security;
+#[cfg(not(target_family = "wasm"))]
+pub mod server_config;
 pub mod sim;

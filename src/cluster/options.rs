@@ -5,13 +5,16 @@
 //! Not here: the console's options, and the syntax of options (`cli`).
 
 use crate::racks::Racks;
-use crate::security::cert_resolver::SslClientAuth;
+use crate::security::cert_resolver::{ListenerStores, SslClientAuth};
+use kafkarium_client::secret::Secret;
 use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
 use kafkarium_engine::access::SaslMechanism;
 use kafkarium_engine::config::Timing;
+use kafkarium_net::address::format_host_port;
 use kafkarium_net::client_config::SecurityProtocol;
 use kafkarium_protocol::ids::{BrokerId, LogDirNumber};
 pub use kafkarium_storage::Durability;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
@@ -54,6 +57,12 @@ pub struct ExtraListenerOptions {
     pub host: Option<String>,
     /// Broker 1's port, the others follow; 0: each takes a free one.
     pub first_port: u16,
+    /// The port of broker 1 that its clients receive, the others follow; `None`: its own. A container may map it.
+    pub advertised_port: Option<u16>,
+    /// The address to listen on; `None`: that of the plain listener.
+    pub listen: Option<IpAddr>,
+    /// Its own certificates, in place of those of the cluster's CA.
+    pub stores: ListenerStores,
     /// Whether clients show a certificate.
     pub client_auth: SslClientAuth,
     /// How clients log in, where they do.
@@ -72,6 +81,9 @@ impl ExtraListenerOptions {
             protocol: SecurityProtocol::SaslSsl,
             host: None,
             first_port: first_port.unwrap_or(default_port),
+            advertised_port: None,
+            listen: None,
+            stores: ListenerStores::default(),
             client_auth: SslClientAuth::None,
             mechanisms: vec![SaslMechanism::ScramSha512, SaslMechanism::ScramSha256, SaslMechanism::Plain],
         }
@@ -80,6 +92,12 @@ impl ExtraListenerOptions {
     /// Whether it has TLS or a login.
     pub fn is_secured(&self) -> bool {
         self.protocol != SecurityProtocol::Plaintext
+    }
+
+    /// Whether its advertised host is this machine for every client.
+    pub fn advertises_loopback(&self) -> bool {
+        let is_loopback = |host: &str| host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+        self.host.as_deref().is_some_and(is_loopback)
     }
 }
 
@@ -98,8 +116,10 @@ pub struct ClusterOptions {
     pub first_port: u16,
     /// The address to listen on.
     pub listen: IpAddr,
-    /// The address of the listeners with TLS or a login; `None`: the same.
-    pub secured_listen: Option<IpAddr>,
+    /// Whether the plain listener is only for the cluster's own clients, because the settings have none that they can use.
+    pub is_plain_listener_internal: bool,
+    /// Whether the start prints the listeners, because they follow from Kafka's settings.
+    pub describes_listeners: bool,
     /// The host name or address that clients receive, without brackets; `None` is the address listened on.
     pub advertise: Option<String>,
     /// Second ports, for clients that know the cluster by another name.
@@ -108,6 +128,12 @@ pub struct ClusterOptions {
     pub listeners: Vec<ExtraListenerOptions>,
     /// Whether users with passwords and rights are made, and files for their clients.
     pub is_secure: bool,
+    /// The passwords of the users that the settings name.
+    pub users: BTreeMap<String, Secret>,
+    /// The id of a new cluster; `None`: a random one.
+    pub cluster_id: Option<String>,
+    /// What the start reports about the options.
+    pub warnings: Vec<String>,
     /// When a record counts as written.
     pub durability: Durability,
     /// The preset of timing.
@@ -133,11 +159,15 @@ impl Default for ClusterOptions {
             log_dirs: None,
             first_port: 9092,
             listen: IpAddr::V4(Ipv4Addr::LOCALHOST),
-            secured_listen: None,
+            is_plain_listener_internal: false,
+            describes_listeners: false,
             advertise: None,
             advertised_listener: None,
             listeners: Vec::new(),
             is_secure: false,
+            users: BTreeMap::new(),
+            cluster_id: None,
+            warnings: Vec::new(),
             durability: Durability::Process,
             timing: Timing::Lab,
             settings: Vec::new(),
@@ -176,26 +206,63 @@ impl ClusterOptions {
         if !self.listeners.iter().any(ExtraListenerOptions::is_secured) {
             return Err("--plaintext-loopback needs --secure, or another listener with TLS or a login".to_owned());
         }
-        if self.listen.is_loopback() {
-            return Ok(());
+        let (advertised, listen) = (self.advertised_host(), self.listen);
+        let loopback = if listen.is_loopback() { listen } else { Ipv4Addr::LOCALHOST.into() };
+        for listener in &mut self.listeners {
+            if listener.is_secured() {
+                listener.listen.get_or_insert(listen);
+                listener.host.get_or_insert_with(|| advertised.clone());
+            } else if !listener.listen.unwrap_or(listen).is_loopback() {
+                listener.listen = Some(loopback);
+                // The default host is that of the plain listener.
+                listener.host.take_if(|host| *host == advertised);
+            }
         }
-        let advertised = self.advertised_host();
-        for listener in self.listeners.iter_mut().filter(|listener| listener.is_secured()) {
-            listener.host.get_or_insert_with(|| advertised.clone());
+        if !listen.is_loopback() {
+            (self.listen, self.advertise) = (loopback, None);
         }
-        (self.secured_listen, self.listen, self.advertise) = (Some(self.listen), Ipv4Addr::LOCALHOST.into(), None);
         Ok(())
     }
 
-    /// The warning for a secured cluster that other machines can use without a login; `None` if they cannot.
-    pub fn exposed_plaintext_warning(&self) -> Option<String> {
-        (!self.listen.is_loopback() && self.listeners.iter().any(ExtraListenerOptions::is_secured)).then(|| {
+    /// What the start reports: the warnings about settings, and that other machines can use a secured cluster without a login.
+    pub fn start_warnings(&self) -> Vec<String> {
+        self.warnings.iter().cloned().chain(self.exposed_plaintext_warning()).collect()
+    }
+
+    fn exposed_plaintext_warning(&self) -> Option<String> {
+        let plain =
+            self.listeners.iter().filter(|listener| !listener.is_secured()).filter_map(|listener| listener.listen);
+        let open = std::iter::once(self.listen).chain(plain).find(|address| !address.is_loopback())?;
+        self.listeners.iter().any(ExtraListenerOptions::is_secured).then(|| {
             format!(
-                "the plain listener on {} is open to the network, and its clients are super users without a login; \
-                 --plaintext-loopback keeps it on loopback",
-                self.listen
+                "the plain listener on {open} is open to the network, and its clients are super users without a login; \
+                 --plaintext-loopback keeps it on loopback"
             )
         })
+    }
+
+    /// A line for each listener, with its ports and its advertised addresses, if the start prints them.
+    pub fn listener_lines(&self) -> Vec<String> {
+        if !self.describes_listeners {
+            return Vec::new();
+        }
+        let range = |host: &str, first: u16| match self.brokers {
+            1 => format_host_port(host, first),
+            count => format!("{}-{}", format_host_port(host, first), first.saturating_add(u16::from(count) - 1)),
+        };
+        let plain = if self.is_plain_listener_internal {
+            "an internal PLAINTEXT listener on 127.0.0.1 serves the console, without a login".to_owned()
+        } else {
+            let own = range(&self.listen.to_string(), self.first_port);
+            format!("PLAINTEXT on {own}, advertised as {}", range(&self.advertised_host(), self.first_port))
+        };
+        let describe = |listener: &ExtraListenerOptions| {
+            let own = range(&listener.listen.unwrap_or(self.listen).to_string(), listener.first_port);
+            let host = listener.host.clone().unwrap_or_else(|| self.advertised_host());
+            let public = range(&host, listener.advertised_port.unwrap_or(listener.first_port));
+            format!("{} on {own}, advertised as {public}", listener.name)
+        };
+        self.listeners.iter().map(describe).chain([plain]).collect()
     }
 
     /// Whether a cluster can be started with these; the reason if not.
@@ -213,6 +280,11 @@ impl ClusterOptions {
             return Err(format!("{} brokers from port {} on: ports end at 65535", self.brokers, self.first_port));
         }
         self.validate_ports()?;
+        let last_offset = u16::from(self.brokers) - 1;
+        let mut advertised = self.listeners.iter().filter_map(|listener| listener.advertised_port);
+        if let Some(port) = advertised.find(|port| port.checked_add(last_offset).is_none()) {
+            return Err(format!("{} advertised ports from {port} on: ports end at 65535", self.brokers));
+        }
         if !(100..=1_000).contains(&self.speed.permille) {
             return Err(format!("speed {}: a live cluster runs at 1 to 0.1", self.speed));
         }
@@ -287,7 +359,10 @@ mod tests {
         assert!(options.exposed_plaintext_warning().is_some_and(|warning| warning.contains("--plaintext-loopback")));
         assert_eq!((options.keep_plaintext_on_loopback(), options.exposed_plaintext_warning()), (Ok(()), None));
         assert_eq!((options.listen.is_loopback(), options.advertised_host().as_str()), (true, "127.0.0.1"));
-        assert_eq!((options.secured_listen, options.listeners[0].host.as_deref()), (Some(everywhere), Some("lab")));
+        assert_eq!(
+            (options.listeners[0].listen, options.listeners[0].host.as_deref()),
+            (Some(everywhere), Some("lab"))
+        );
     }
 
     #[test]

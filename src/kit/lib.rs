@@ -26,9 +26,9 @@
 
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::listeners;
 use kafkarium_cluster::live::LiveCluster;
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
+use kafkarium_cluster::server_config;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{Reply, parse_line};
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReportScope, ReportItemSelection};
@@ -229,7 +229,7 @@ impl Builder {
     }
 
     fn start_blocking(self) -> Result<Cluster, Box<dyn std::error::Error + Send + Sync>> {
-        let options = listeners::apply_listener_configs(self.options)?;
+        let options = server_config::apply_own_settings(self.options)?;
         options.validate()?;
         let mut data = DataDir::open(&options.data_location)?;
         let socket = data.default_socket_path();

@@ -36,7 +36,7 @@ pub enum CertVerification {
     Disabled,
 }
 
-/// Our client certificate, for brokers that require one.
+/// A certificate with its key: of a client, or of a broker with a key store.
 pub struct TlsIdentity {
     /// Our certificate, and its chain up to an authority.
     pub chain: Vec<CertificateDer<'static>>,
@@ -46,17 +46,20 @@ pub struct TlsIdentity {
 
 impl TlsIdentity {
     /// Loads the key, and checks that it is the certificate's. `rustls` does this only for version 3.
-    fn into_certified_key(self, provider: &CryptoProvider) -> Result<CertifiedKey, String> {
+    ///
+    /// # Errors
+    /// If they do not belong together, or one is damaged or not supported.
+    pub fn into_certified_key(self, provider: &CryptoProvider) -> Result<CertifiedKey, String> {
         let certificate = self.chain.first().and_then(|first| x509::parse(first));
-        let certificate = certificate.ok_or("the client certificate is damaged")?;
+        let certificate = certificate.ok_or("the key store's certificate is damaged")?;
         let key = provider.key_provider.load_private_key(self.key).map_err(|_| {
             format!(
-                "the client's key is not that of its certificate, or of a type that is not supported, such as P-521 or DSA: \
+                "the key store's key is not that of its certificate, or of a type that is not supported, such as P-521 or DSA: \
                  use a key of {SUPPORTED_KEYS}"
             )
         })?;
         if key.public_key().is_some_and(|public| public.as_ref() != certificate.public_key().raw) {
-            return Err("the client's key is not that of its certificate".to_owned());
+            return Err("the key store's key is not that of its certificate".to_owned());
         }
         Ok(CertifiedKey::new(self.chain, key))
     }

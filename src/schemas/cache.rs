@@ -56,13 +56,26 @@ impl SchemaCache {
     }
 
     fn fetch_json(&self, path: &str) -> Result<Json, String> {
+        self.send_request(path, None)
+    }
+
+    /// Sends a GET, or a POST if there is a body.
+    fn send_request(&self, path: &str, body: Option<&Json>) -> Result<Json, String> {
         let url = &self.config.url;
-        let mut request = self.agent.get(format!("{url}{path}")).header("Accept", "application/json");
+        let mut request =
+            ureq::http::Request::builder().uri(format!("{url}{path}")).header("Accept", "application/json");
         if let Some(login) = &self.config.authorization {
             request = request.header("Authorization", login.reveal());
         }
         let failed = |error: ureq::Error| format!("the schema registry at {url} does not answer: {error}");
-        let mut response = request.call().map_err(failed)?;
+        let response = match body {
+            Some(body) => {
+                let request = request.method("POST").header("Content-Type", "application/json");
+                request.body(body.to_string()).map(|request| self.agent.run(request))
+            }
+            None => request.body(()).map(|request| self.agent.run(request)),
+        };
+        let mut response = response.map_err(|error| failed(error.into()))?.map_err(failed)?;
         let text = response.body_mut().read_to_string().map_err(failed)?;
         let json = Json::parse(&text);
         if response.status().is_success() {
@@ -122,12 +135,40 @@ impl SchemaCache {
         is_any
     }
 
+    /// The names of all subjects.
+    ///
+    /// # Errors
+    /// If the registry does not respond.
+    pub fn list_subjects(&self) -> Result<Vec<String>, String> {
+        Ok(self.fetch_json("/subjects")?.items().iter().filter_map(Json::as_str).map(str::to_owned).collect())
+    }
+
+    /// A version of a subject as the registry describes it: with `version`, `id` and `schema`. `None` is the latest version.
+    ///
+    /// # Errors
+    /// If there is none, or the registry does not respond.
+    pub fn fetch_version(&self, subject: &str, version: Option<u32>) -> Result<Json, String> {
+        let version = version.map_or_else(|| "latest".to_owned(), |number| number.to_string());
+        self.fetch_json(&format!("/subjects/{}/versions/{version}", percent_encode(subject)))
+    }
+
+    /// Registers a schema unless the subject has it, and returns its version as [`SchemaCache::fetch_version`] does.
+    ///
+    /// # Errors
+    /// Why the registry refuses it, or that it does not respond.
+    pub fn register(&self, subject: &str, schema: &RawSchema) -> Result<Json, String> {
+        let (path, body) = (format!("/subjects/{}", percent_encode(subject)), Json::Object(schema.json_fields()));
+        self.send_request(&format!("{path}/versions"), Some(&body))?;
+        // Older registries return only the id.
+        self.send_request(&path, Some(&body))
+    }
+
     /// The latest schema of a subject, for a producer.
     ///
     /// # Errors
     /// If there is none, or the registry does not respond.
     pub fn fetch_serializer(&self, subject: &str) -> Result<SchemaSerializer, String> {
-        let json = self.fetch_json(&format!("/subjects/{}/versions/latest", percent_encode(subject)))?;
+        let json = self.fetch_version(subject, None)?;
         let id = json.get("id").and_then(Json::as_i64).and_then(|id| i32::try_from(id).ok());
         let id = id.ok_or_else(|| format!("the schema registry reports no id for {subject}"))?;
         Ok(SchemaSerializer { id, schema: Arc::new(self.parse_schema(&json)?) })

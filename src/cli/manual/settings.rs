@@ -8,6 +8,7 @@ use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
 use kafkarium_engine::controller::config_ignored::IGNORED_CONFIGS;
 use kafkarium_engine::controller::config_table::{BROKER_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS, find_config_def};
+use kafkarium_engine::controller::static_config::has_no_effect;
 use kafkarium_engine::controller::static_config::{self, StaticConfigError};
 use kafkarium_protocol::api::ApiKey;
 use std::fmt::Write as _;
@@ -16,8 +17,6 @@ use std::fmt::Write as _;
 const BROKERS: usize = 3;
 /// The number of APIs in a row of their table.
 const PER_ROW: usize = 3;
-/// Phrases in the table of configurations for settings without an effect.
-const NO_EFFECT: [&str; 2] = ["without effect here", "not applied"];
 /// When a broker's setting can change.
 const AT_START: &str = "at start";
 const ANY_TIME: &str = "any time";
@@ -39,7 +38,7 @@ pub(super) fn group_settings_table() -> String {
 pub(super) fn broker_settings_table() -> String {
     let list = format!(
         "Kafka's {} other settings are shown with their defaults (`kafka-configs --describe --all`). Except those for \
-         [listeners of your own](security.md#listeners-of-your-own), they have no effect here, and are refused at start.",
+         [listeners of your own](security.md#listeners-of-your-own), they have no effect here: a start [lists or refuses them](moving-in.md#what-a-start-reports).",
         IGNORED_CONFIGS.len()
     );
     format!("{}\n{}\n", settings_table(BROKER_CONFIGS, true), textwrap::fill(&list, wrapping_options(120)))
@@ -105,16 +104,6 @@ fn quote_setting_names(doc: &str) -> String {
         if is_name(bare) { format!("`{bare}`{}", &word[bare.len()..]) } else { word.to_owned() }
     };
     escape_cell(&doc.split(' ').map(mark).collect::<Vec<_>>().join(" "))
-}
-
-/// Whether a setting has no effect, by its own text or by that of the topic setting whose default it is.
-fn has_no_effect(def: &ConfigDef) -> bool {
-    let mentions_no_effect = |def: &ConfigDef| NO_EFFECT.iter().any(|phrase| def.doc.contains(phrase));
-    let of_topics = TOPIC_CONFIGS.iter().filter(|topic| topic.synonyms.iter().any(|synonym| synonym.name == def.name));
-    mentions_no_effect(def)
-        || def.scope == ConfigScope::Broker
-            && of_topics.clone().count() > 0
-            && of_topics.clone().all(mentions_no_effect)
 }
 
 /// Whether a broker's setting is only the default of a topic's or a group's, whose row names it.

@@ -25,7 +25,7 @@ pub fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Option<Res
     }
     let mut rewritten = response.clone();
     let host = || StrBytes::from_string(via.host.clone());
-    let port = |broker: i32| i32::from(via.port_of(BrokerId(broker)));
+    let port = |broker: i32| i32::from(via.advertised_port_of(BrokerId(broker)));
     match &mut rewritten {
         Response::Metadata(metadata) => {
             for broker in &mut metadata.brokers {
@@ -48,13 +48,13 @@ pub fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Option<Res
         }
         Response::DescribeQuorum(quorum) => {
             for node in &mut quorum.nodes {
-                let port = via.port_of(BrokerId(node.node_id.0));
+                let port = via.advertised_port_of(BrokerId(node.node_id.0));
                 node.listeners.iter_mut().for_each(|listener| (listener.host, listener.port) = (host(), port));
             }
         }
         Response::Fetch(reply) => {
             for endpoint in &mut reply.node_endpoints {
-                (endpoint.host, endpoint.port) = (via.host.clone(), via.port_of(endpoint.broker));
+                (endpoint.host, endpoint.port) = (via.host.clone(), via.advertised_port_of(endpoint.broker));
             }
         }
         Response::Produce(produced) => {

@@ -72,11 +72,11 @@ impl ClusterApi for LiveClusterApi {
             let copy = supervisor.host.lock_observer().observer.clone_for_recording();
             copy.cluster_report(scope)
         };
-        let host = supervisor.options.advertised_host();
         let slots = supervisor.lock_brokers();
         for broker in &mut report.brokers {
             let Some((_, slot)) = slots.iter().find(|(id, _)| id.0 == broker.id) else { continue };
-            broker.address = Some(format_host_port(&host, slot.address.port()));
+            let (host, port) = supervisor.client_address(slot);
+            broker.address = Some(format_host_port(&host, port));
             if let (Some(counts), Some(service)) = (&mut broker.counts, &slot.service) {
                 (counts.requests, counts.took) =
                     (service.request_metrics.counts_by_api(), service.request_metrics.latency_by_api());
@@ -113,6 +113,9 @@ impl ClusterApi for LiveClusterApi {
     fn check_ready(&self) -> Result<(), String> {
         match self.cluster.wait_ready(Duration::ZERO) {
             Err(error) if !error.has_serving_brokers() => Err(error.to_string()),
+            _ if self.cluster.is_initializing() => {
+                Err("the users and the commands of --init are not complete".to_owned())
+            }
             _ => Ok(()),
         }
     }

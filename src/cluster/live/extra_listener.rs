@@ -39,8 +39,6 @@ struct ListenerSecurity {
     options: ExtraListenerOptions,
     /// The host names of the brokers.
     names: Vec<String>,
-    /// The address to listen on; `None`: that of the plain listener.
-    listen: Option<IpAddr>,
 }
 
 /// A broker's port of the listener.
@@ -62,13 +60,12 @@ pub struct ExtraListenerEndpoint {
 /// Every name and address that a client may use for a broker.
 fn certificate_hosts(options: &ClusterOptions) -> Vec<String> {
     let here = ["localhost".to_owned(), Ipv4Addr::LOCALHOST.to_string(), Ipv6Addr::LOCALHOST.to_string()];
-    let configured = [Some(options.secured_listen.unwrap_or(options.listen).to_string()), options.advertise.clone()];
+    let secured = options.listeners.iter().filter(|one| one.is_secured());
+    let addresses = secured.map(|one| Some(one.listen.unwrap_or(options.listen).to_string()));
+    let configured = addresses.chain([options.advertise.clone()]);
     let second = options.advertised_listener.as_ref().map(|name| name.host.clone());
-    let configured = configured
-        .into_iter()
-        .flatten()
-        .chain(second)
-        .chain(options.listeners.iter().filter_map(|one| one.host.clone()));
+    let configured =
+        configured.flatten().chain(second).chain(options.listeners.iter().filter_map(|one| one.host.clone()));
     let mut names = here.to_vec();
     for name in configured
         .filter(|name| name.parse::<IpAddr>().is_ok_and(|address| !address.is_unspecified()) || is_host_name(name))
@@ -106,7 +103,6 @@ impl ExtraListener {
                 tls: authority.filter(|_| listener.protocol.uses_tls()).cloned(),
                 options: listener.clone(),
                 names: certificate_hosts(options),
-                listen: options.secured_listen.filter(|_| listener.is_secured()),
             }),
             ports: Mutex::default(),
         });
@@ -135,12 +131,20 @@ impl ExtraListener {
         self.lock_ports().get(&broker).map_or(0, |entry| entry.port)
     }
 
+    /// The port of a broker that clients receive.
+    pub fn advertised_port_of(&self, broker: BrokerId) -> u16 {
+        match self.options().and_then(|options| options.advertised_port) {
+            Some(first_port) => ExtraAdvertisedListener { host: String::new(), first_port }.port_of(broker),
+            None => self.port_of(broker),
+        }
+    }
+
     /// Binds a broker's port. `listen` is the address of the plain listener.
     ///
     /// # Errors
     /// If it is in use, or cannot be bound for another reason.
     pub fn bind(&self, listen: IpAddr, broker: BrokerId) -> Result<TcpListener, ClusterStartError> {
-        let listen = self.security.as_ref().and_then(|security| security.listen).unwrap_or(listen);
+        let listen = self.options().and_then(|options| options.listen).unwrap_or(listen);
         let mut address = SocketAddr::new(listen, self.port_of(broker));
         if address.port() == 0
             && let Some(reserved) = ports::reserve_port(address)
@@ -173,7 +177,13 @@ impl ExtraListener {
         let mut ports = self.lock_ports();
         let resolver = ports.entry(broker).or_default().cert_resolver.get_or_insert_with(|| {
             let name = format!("broker {broker}");
-            Arc::new(CertResolver::new(Arc::clone(authority), name, names.clone(), options.client_auth))
+            Arc::new(CertResolver::new(
+                Arc::clone(authority),
+                name,
+                names.clone(),
+                options.client_auth,
+                options.stores.clone(),
+            ))
         });
         Some(Arc::clone(resolver))
     }

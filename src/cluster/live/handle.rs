@@ -21,6 +21,7 @@ use kafkarium_schemas::registry::SchemaRegistry;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Why a cluster is not ready.
@@ -71,7 +72,11 @@ impl LiveCluster {
     pub fn start(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, ClusterStartError> {
         let inner = Supervisor::start(options, data)?;
         jwks::start_refresh(&inner.host.jwks, &inner.config, inner.host.warning_sink())?;
-        if let Some(text) = inner.options.exposed_plaintext_warning() {
+        let own_id = &inner.config.cluster_id;
+        let other_id = inner.options.cluster_id.as_ref().filter(|id| *id != own_id);
+        let other_id =
+            other_id.map(|id| format!("the cluster in the data folder keeps its id {own_id}: {id} has no effect"));
+        for text in inner.options.start_warnings().into_iter().chain(other_id) {
             inner.host.emit(HostHistoryEvent::Warning { text });
         }
         Ok(LiveCluster { inner })
@@ -80,6 +85,20 @@ impl LiveCluster {
     /// `HOST:PORT,…` as a client wants it.
     pub fn bootstrap_servers(&self) -> String {
         self.inner.bootstrap_servers()
+    }
+
+    /// The bootstrap servers for clients on this machine, whatever is advertised to others.
+    pub fn internal_bootstrap_servers(&self) -> String {
+        self.inner.internal_bootstrap_servers()
+    }
+
+    /// Sets whether the cluster still gets its first users, topics and records. Meanwhile it reports that it is not ready.
+    pub fn set_initializing(&self, is_initializing: bool) {
+        self.inner.is_initializing.store(is_initializing, Ordering::Release);
+    }
+
+    pub(super) fn is_initializing(&self) -> bool {
+        self.inner.is_initializing.load(Ordering::Acquire)
     }
 
     /// Its schemas: those of its topic `_schemas`, which is created if it is missing.

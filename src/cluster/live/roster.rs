@@ -232,7 +232,7 @@ fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster
     let voters = brokers.iter().take(usize::from(options.voter_count())).map(|member| (member.id.0, member.directory));
     let voters = voters.collect();
     StoredClusterRoster {
-        cluster_id: format_cluster_id(rng.uuid()),
+        cluster_id: options.cluster_id.clone().unwrap_or_else(|| format_cluster_id(rng.uuid())),
         log_dirs: default_log_dir_count(),
         brokers,
         voters,

@@ -7,7 +7,7 @@ use crate::live::extra_listener::ExtraListener;
 use crate::live::handle::LiveCluster;
 use crate::live::history::{FaultCategory, HostHistoryEvent};
 use crate::live::supervisor::Supervisor;
-use crate::security::cert_resolver::{CertExpiryStatus, CertResolver, SslClientAuth};
+use crate::security::cert_resolver::{CertExpiryStatus, CertResolver, ListenerStores, SslClientAuth};
 use crate::security::{client_files, users};
 use kafkarium_command::{ClientLibrary, Command, UserLoginFaultCommand};
 use kafkarium_net::address::format_host_port;
@@ -35,15 +35,18 @@ pub struct HttpsConfig {
 }
 
 impl Supervisor {
-    /// `HOST:PORT,…` of the listener that the settings are for: the first with TLS, and with a login if there are users. `None`: there is none.
+    /// `HOST:PORT,…` of the listener that the settings are for: the first with the cluster's CA, and with a login if there are users.
+    /// `None`: there is none.
     pub fn secure_bootstrap_servers(&self) -> Option<String> {
         let has_users = self.security.as_ref().is_some_and(|security| !security.passwords.is_empty());
-        let protocol = |listener: &ExtraListener| listener.options().map(|options| options.protocol);
+        let protocol = |listener: &ExtraListener| {
+            listener.options().filter(|options| options.stores.is_empty()).map(|options| options.protocol)
+        };
         let required = if has_users { SecurityProtocol::SaslSsl } else { SecurityProtocol::Ssl };
         let listener = self.extra_listeners.iter().find(|listener| protocol(listener) == Some(required))?;
         let slots = self.lock_brokers();
         let addresses: Vec<String> =
-            slots.keys().map(|id| format_host_port(&listener.host, listener.port_of(*id))).collect();
+            slots.keys().map(|id| format_host_port(&listener.host, listener.advertised_port_of(*id))).collect();
         Some(addresses.join(","))
     }
 
@@ -88,21 +91,25 @@ impl LiveCluster {
         let authority = Arc::clone(self.inner.security.as_ref()?.authority());
         let trusted = authority.certificate().clone();
         let hosts = self.inner.extra_listeners.iter().find_map(|listener| listener.certificate_host_names())?.to_vec();
-        let resolver = CertResolver::new(authority, "kafkarium".to_owned(), hosts, SslClientAuth::None);
+        let resolver =
+            CertResolver::new(authority, "kafkarium".to_owned(), hosts, SslClientAuth::None, ListenerStores::default());
         Some(HttpsConfig { config: resolver.server_config(), trusted })
     }
 
-    /// Creates the users of a secured cluster, which has to be ready.
+    /// Creates the users of `--secure` and of the settings. The cluster has to be ready.
     ///
     /// # Errors
     /// Why it does not.
     pub fn create_users(&self) -> Result<(), String> {
-        let passwords = self.inner.security.as_ref().map(|security| &security.passwords);
-        let Some(passwords) = passwords.filter(|passwords| !passwords.is_empty()) else { return Ok(()) };
-        let admitted = self
-            .inner
-            .connect_plaintext()
-            .and_then(|mut connection| users::provision_users(passwords, &mut connection));
+        let generated = self.inner.security.as_ref().map(|security| &security.passwords);
+        let (generated, configured) = (generated.filter(|passwords| !passwords.is_empty()), &self.inner.options.users);
+        if generated.is_none() && configured.is_empty() {
+            return Ok(());
+        }
+        let admitted = self.inner.connect_plaintext().and_then(|mut connection| {
+            generated.map_or(Ok(()), |passwords| users::provision_users(passwords, &mut connection))?;
+            configured.iter().try_for_each(|(user, password)| users::set_credentials(user, password, &mut connection))
+        });
         admitted.map_err(|reason| {
             let text = format!("users cannot log in: {reason}");
             self.inner.emit(HostHistoryEvent::FaultBegan {
@@ -125,15 +132,18 @@ impl Supervisor {
         let ids = ids.unwrap_or(&all);
         let shown = if is_expired { CertExpiryStatus::Expired } else { CertExpiryStatus::Valid };
         let mut is_done = false;
-        for (listener, id) in self.extra_listeners.iter().flat_map(|listener| ids.iter().map(move |id| (listener, *id)))
-        {
+        let is_issued = |listener: &&Arc<ExtraListener>| {
+            listener.options().is_some_and(|options| options.stores.uses_issued_certificates())
+        };
+        let listeners = self.extra_listeners.iter().filter(is_issued);
+        for (listener, id) in listeners.flat_map(|listener| ids.iter().map(move |id| (listener, *id))) {
             if let Some(resolver) = listener.ensure_cert_resolver(id) {
                 resolver.reissue(shown);
                 is_done = true;
             }
         }
         if !is_done {
-            return Err("no listener of the cluster uses TLS: start it with --secure".to_owned());
+            return Err("no listener uses TLS with the cluster's own CA: start it with --secure".to_owned());
         }
         for id in ids {
             let expired = format!("cert expire {id}");

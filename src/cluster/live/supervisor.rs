@@ -107,6 +107,8 @@ pub struct Supervisor {
     ticker: Mutex<Option<JoinHandle<()>>>,
     ticker_stop: (Mutex<bool>, Condvar),
     is_stopped: AtomicBool,
+    /// Whether users and the commands of `--init` are still missing.
+    pub(super) is_initializing: AtomicBool,
     data: DataDir,
 }
 
@@ -156,6 +158,7 @@ impl Supervisor {
             ticker: Mutex::default(),
             ticker_stop: (Mutex::new(false), Condvar::new()),
             is_stopped: AtomicBool::new(false),
+            is_initializing: AtomicBool::new(false),
             data,
             options,
             reserved_ports: Mutex::new(reserved_ports),
@@ -230,7 +233,7 @@ impl Supervisor {
             member,
         };
         let id = slot.member.id;
-        self.host.lock_observer().observer.add_broker(id, slot.address.port());
+        self.host.lock_observer().observer.add_broker(id, self.client_address(&slot).1);
         let mut slots = self.lock_brokers();
         slots.insert(id, slot);
         self.spawn_broker(slots.get_mut(&id).expect("just put in"), ports)
@@ -292,10 +295,18 @@ impl Supervisor {
 
     /// `HOST:PORT,…` as a client wants it.
     pub fn bootstrap_servers(&self) -> String {
-        let host = self.options.advertised_host();
-        let slots = self.lock_brokers();
-        let addresses: Vec<String> = slots.values().map(|slot| format_host_port(&host, slot.address.port())).collect();
-        addresses.join(",")
+        let addresses = self.lock_brokers().values().map(|slot| self.client_address(slot)).collect::<Vec<_>>();
+        addresses.iter().map(|(host, port)| format_host_port(host, *port)).collect::<Vec<_>>().join(",")
+    }
+
+    /// A broker's address for clients without a login. An internal listener is shown only if there is no other plain one.
+    pub(super) fn client_address(&self, slot: &BrokerHandle) -> (String, u16) {
+        let plain = self.extra_listeners.iter().filter(|listener| !listener.is_secured());
+        let is_local = |listener: &ExtraListener| listener.options().is_some_and(|one| one.advertises_loopback());
+        match plain.min_by_key(|listener| !is_local(listener)).filter(|_| self.options.is_plain_listener_internal) {
+            Some(listener) => (listener.host.clone(), listener.advertised_port_of(slot.member.id)),
+            None => (self.options.advertised_host(), slot.address.port()),
+        }
     }
 
     /// The addresses for the cluster's own clients, whatever is advertised.

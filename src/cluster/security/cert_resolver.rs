@@ -7,9 +7,12 @@
 use super::authority::{CertAuthority, IssuedCert};
 use super::certificate::CertPurpose;
 use super::verifier::CaClientCertVerifier;
+use kafkarium_net::client_config::ClientProperties;
 use kafkarium_net::tls::crypto_provider;
-use rustls::ServerConfig;
+use rustls::pki_types::CertificateDer;
 use rustls::server::NoServerSessionStorage;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{RootCertStore, ServerConfig};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Whether clients show a certificate, too (`ssl.client.auth`).
@@ -36,6 +39,51 @@ impl SslClientAuth {
     }
 }
 
+/// A listener's own key store and trust store. The cluster's CA stands in for one that is missing.
+#[derive(Debug, Clone, Default)]
+pub struct ListenerStores {
+    /// The certificate of all brokers, with its key.
+    identity: Option<Arc<CertifiedKey>>,
+    /// The CAs of the clients' certificates.
+    trusted_cas: Option<Vec<CertificateDer<'static>>>,
+}
+
+impl PartialEq for ListenerStores {
+    fn eq(&self, other: &ListenerStores) -> bool {
+        let [chain, other_chain] = [self, other].map(|stores| stores.identity.as_ref().map(|identity| &identity.cert));
+        chain == other_chain && self.trusted_cas == other.trusted_cas
+    }
+}
+
+impl Eq for ListenerStores {}
+
+impl ListenerStores {
+    /// Reads the stores that `ssl.keystore.*` and `ssl.truststore.*` describe.
+    ///
+    /// # Errors
+    /// Which store cannot be used, and why.
+    pub fn load(settings: &ClientProperties) -> Result<ListenerStores, String> {
+        let identity = settings.load_identity()?.map(|identity| identity.into_certified_key(&crypto_provider()));
+        let identity = identity.transpose().map_err(|reason| format!("ssl.keystore.location: {reason}"))?;
+        let trusted_cas = settings.load_trusted_certificates("")?;
+        if trusted_cas.as_ref().is_some_and(|cas| RootCertStore::empty().add_parsable_certificates(cas.clone()).0 == 0)
+        {
+            return Err("ssl.truststore.location: it has no certificate that can sign others".to_owned());
+        }
+        Ok(ListenerStores { identity: identity.map(Arc::new), trusted_cas })
+    }
+
+    /// Whether the brokers' certificates are from the cluster's CA.
+    pub fn uses_issued_certificates(&self) -> bool {
+        self.identity.is_none()
+    }
+
+    /// Whether the cluster's CA stands in for both stores.
+    pub fn is_empty(&self) -> bool {
+        self.identity.is_none() && self.trusted_cas.is_none()
+    }
+}
+
 /// The state of a broker's certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CertExpiryStatus {
@@ -53,6 +101,7 @@ pub struct CertResolver {
     /// Its host names and addresses.
     hosts: Vec<String>,
     client_auth: SslClientAuth,
+    stores: ListenerStores,
     cert_state: Mutex<(CertExpiryStatus, Arc<ServerConfig>)>,
 }
 
@@ -63,10 +112,18 @@ impl CertResolver {
         name: String,
         hosts: Vec<String>,
         client_auth: SslClientAuth,
+        stores: ListenerStores,
     ) -> CertResolver {
         let certified = authority.issue(&name, &hosts, CertPurpose::Broker, None);
-        let config = build_server_config(&authority, &certified, client_auth);
-        CertResolver { authority, name, hosts, client_auth, cert_state: Mutex::new((CertExpiryStatus::Valid, config)) }
+        let config = build_server_config(&authority, &certified, client_auth, &stores);
+        CertResolver {
+            authority,
+            name,
+            hosts,
+            client_auth,
+            stores,
+            cert_state: Mutex::new((CertExpiryStatus::Valid, config)),
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, (CertExpiryStatus, Arc<ServerConfig>)> {
@@ -89,7 +146,7 @@ impl CertResolver {
             CertExpiryStatus::Valid => self.authority.issue(&self.name, &self.hosts, CertPurpose::Broker, None),
             CertExpiryStatus::Expired => self.authority.issue_expired(&self.name, &self.hosts, CertPurpose::Broker),
         };
-        *self.lock() = (cert_state, build_server_config(&self.authority, &certified, self.client_auth));
+        *self.lock() = (cert_state, build_server_config(&self.authority, &certified, self.client_auth, &self.stores));
     }
 }
 
@@ -97,6 +154,7 @@ fn build_server_config(
     authority: &CertAuthority,
     certified: &IssuedCert,
     client_auth: SslClientAuth,
+    stores: &ListenerStores,
 ) -> Arc<ServerConfig> {
     let provider = Arc::new(crypto_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions();
@@ -104,12 +162,17 @@ fn build_server_config(
     let builder = if client_auth == SslClientAuth::None {
         builder.with_no_client_auth()
     } else {
-        let verifier =
-            CaClientCertVerifier::new(authority.certificate(), client_auth == SslClientAuth::Required, provider);
+        let cas = stores.trusted_cas.clone().unwrap_or_else(|| vec![authority.certificate().clone()]);
+        let verifier = CaClientCertVerifier::new(cas, client_auth == SslClientAuth::Required, provider);
         builder.with_client_cert_verifier(Arc::new(verifier))
     };
-    let chain = vec![certified.certificate.clone()];
-    let mut config = builder.with_single_cert(chain, certified.private_key()).expect("a certificate and its key");
+    let mut config = match &stores.identity {
+        Some(identity) => builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(identity)))),
+        None => {
+            let chain = vec![certified.certificate.clone()];
+            builder.with_single_cert(chain, certified.private_key()).expect("a certificate and its key")
+        }
+    };
     // A session that is resumed shows no certificate, and its memory would be one for each client.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;

@@ -48,11 +48,15 @@ impl ClusterSecrets {
         }
         files::create_private_dir(&folder)?;
         let authority = Arc::new(CertAuthority::open(&folder.join("authority.pem"))?);
-        let passwords = if options.is_secure {
+        let mut passwords = if options.is_secure {
             users::load_or_create_passwords(&folder.join("passwords.json"))?
         } else {
             BTreeMap::default()
         };
+        // The files for clients need the password that the settings give to `admin`, `app` or `reader`.
+        for (user, password) in &mut passwords {
+            *password = options.users.get(user).unwrap_or(password).clone();
+        }
         let token_key = if options.is_secure {
             users::load_or_create_token_key(&folder.join("delegation-token.key"))?
         } else {
@@ -73,19 +77,23 @@ impl ClusterSecrets {
     }
 }
 
-/// Adds `User:ANONYMOUS` to the super users of a cluster with `--secure`: the cluster creates its users, and the console
-/// works, through the plain listener.
+/// Adds `User:ANONYMOUS` to the super users of a cluster with `--secure` or an internal plain listener: the cluster creates
+/// its users, and the console works, through the plain listener.
 ///
 /// # Errors
 /// If that would give all rights to the anonymous clients of another listener too.
 pub fn add_anonymous_super_user(options: &ClusterOptions, super_users: &mut BTreeSet<String>) -> Result<(), String> {
-    if !options.is_secure || super_users.contains(ANONYMOUS) {
+    if !(options.is_secure || options.is_plain_listener_internal) || super_users.contains(ANONYMOUS) {
         return Ok(());
     }
     let is_anonymous = |listener: &&ExtraListenerOptions| {
         !listener.protocol.uses_sasl() && listener.client_auth != SslClientAuth::Required
     };
     if let Some(ExtraListenerOptions { name, .. }) = options.listeners.iter().find(is_anonymous) {
+        if !options.is_secure {
+            // The console has the rights of that listener's clients.
+            return Ok(());
+        }
         return Err(format!(
             "--secure needs {ANONYMOUS} in super.users, which gives all rights to clients of {name} without a certificate: \
              add it, or use SSL with ssl.client.auth=required"
@@ -98,8 +106,8 @@ pub fn add_anonymous_super_user(options: &ClusterOptions, super_users: &mut BTre
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::listeners::apply_listener_configs;
     use crate::security::client_files;
+    use crate::server_config::apply_own_settings;
     use kafkarium_net::client_config::keystores;
     use kafkarium_storage::files::observe_changes;
     use std::fs;
@@ -218,8 +226,8 @@ mod tests {
     fn only_the_plain_listener_is_added_to_own_super_users() {
         let super_users = |settings: &[&str]| {
             let settings = settings.iter().map(|setting| setting.parse().expect("KEY=VALUE")).collect();
-            let options =
-                apply_listener_configs(ClusterOptions { is_secure: true, settings, ..ClusterOptions::default() })?;
+            let options = apply_own_settings(ClusterOptions { is_secure: true, settings, ..ClusterOptions::default() })
+                .expect("valid");
             let mut users: BTreeSet<String> = ["User:deploy".to_owned()].into_iter().collect();
             add_anonymous_super_user(&options, &mut users).map(|()| users.iter().cloned().collect::<Vec<_>>().join(";"))
         };

@@ -1,4 +1,4 @@
-//! Checks the certificates of clients against the cluster's CA: version 3 with `rustls`, version 1 with
+//! Checks the certificates of clients against the cluster's CA or a trust store: version 3 with `rustls`, version 1 with
 //! `net/x509.rs`.
 //!
 //! Invariant: an accepted certificate has a subject that can be written as a principal.
@@ -11,13 +11,12 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
-use std::slice;
 use std::sync::Arc;
 
-/// Accepts the client certificates that the cluster's CA has signed.
+/// Accepts the client certificates that one of its CAs has signed.
 #[derive(Debug)]
 pub struct CaClientCertVerifier {
-    ca: CertificateDer<'static>,
+    cas: Vec<CertificateDer<'static>>,
     webpki: Arc<dyn ClientCertVerifier>,
     algorithms: WebPkiSupportedAlgorithms,
     /// Whether a client without a certificate is refused.
@@ -25,12 +24,18 @@ pub struct CaClientCertVerifier {
 }
 
 impl CaClientCertVerifier {
-    pub fn new(ca: &CertificateDer<'static>, is_required: bool, provider: Arc<CryptoProvider>) -> CaClientCertVerifier {
+    /// At least one of `cas` has to be a valid trust anchor.
+    pub fn new(
+        cas: Vec<CertificateDer<'static>>,
+        is_required: bool,
+        provider: Arc<CryptoProvider>,
+    ) -> CaClientCertVerifier {
         let mut roots = RootCertStore::empty();
-        roots.add(ca.clone()).expect("the CA was checked when it was read");
+        roots.add_parsable_certificates(cas.iter().cloned());
         let algorithms = provider.signature_verification_algorithms;
-        let webpki = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build().expect("a CA");
-        CaClientCertVerifier { ca: ca.clone(), webpki, algorithms, is_required }
+        let webpki = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
+        let webpki = webpki.expect("the CAs were checked when they were read");
+        CaClientCertVerifier { cas, webpki, algorithms, is_required }
     }
 }
 
@@ -50,7 +55,7 @@ impl ClientCertVerifier for CaClientCertVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         match x509::parse_v1(end_entity) {
-            Some(certificate) => x509::verify_v1(&certificate, slice::from_ref(&self.ca), now)?,
+            Some(certificate) => x509::verify_v1(&certificate, &self.cas, now)?,
             None => self.webpki.verify_client_cert(end_entity, intermediates, now).map(drop)?,
         }
         // Without a name the client would be `User:ANONYMOUS`, which may be a super user.

@@ -300,6 +300,15 @@ fn parse_number(def: &ConfigDef, value: &str) -> i64 {
     }
 }
 
+/// Whether a setting is accepted and has no effect, by its description or by those of the topic settings whose default it is.
+pub fn has_no_effect(def: &ConfigDef) -> bool {
+    let mentions_no_effect = |def: &ConfigDef| def.doc.contains("without effect here");
+    let is_default_of = |topic: &&ConfigDef| topic.synonyms.iter().any(|synonym| synonym.name == def.name);
+    let mut of_topics = config_table::TOPIC_CONFIGS.iter().filter(is_default_of).peekable();
+    mentions_no_effect(def)
+        || def.scope == ConfigScope::Broker && of_topics.peek().is_some() && of_topics.all(mentions_no_effect)
+}
+
 /// The static value of a broker configuration, if it is not the default.
 pub fn static_value(config: &ClusterConfig, name: &str) -> Option<String> {
     if let Some(text_field) = find_text_field(name) {

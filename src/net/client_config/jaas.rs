@@ -1,4 +1,5 @@
-//! `sasl.jaas.config`: the login of a Java client in one line, `MODULE required NAME="VALUE" …;`.
+//! `sasl.jaas.config`: the login of a Java client or broker in one line, `MODULE required NAME="VALUE" …;`. A JAAS file
+//! has such logins in sections: `KafkaServer { … };`.
 //!
 //! Values can be in single or double quotes, where a backslash escapes, as in Kafka's `JaasConfig`. A missing semicolon
 //! is accepted, unlike in Kafka.
@@ -19,7 +20,32 @@ pub struct JaasConfig {
 /// # Errors
 /// What is missing, without values.
 pub fn parse(text: &str) -> Result<JaasConfig, String> {
-    let mut tokens = JaasTokenizer { rest: text.trim() };
+    parse_login(&mut JaasTokenizer { rest: text.trim() })
+}
+
+/// Reads the logins of a JAAS file, each with the name of its section.
+///
+/// # Errors
+/// What is missing, without values.
+pub fn parse_file(text: &str) -> Result<Vec<(String, JaasConfig)>, String> {
+    let (mut tokens, mut logins) = (JaasTokenizer { rest: text }, Vec::new());
+    loop {
+        tokens.consume(';');
+        if tokens.rest.is_empty() {
+            return Ok(logins);
+        }
+        let (name, rest) = tokens.rest.split_once('{').ok_or("a section has no {")?;
+        tokens.rest = rest;
+        while !tokens.consume('}') {
+            logins.push((name.trim().to_owned(), parse_login(&mut tokens)?));
+            if !tokens.consume(';') {
+                return Err("a login does not end with a semicolon".to_owned());
+            }
+        }
+    }
+}
+
+fn parse_login(tokens: &mut JaasTokenizer<'_>) -> Result<JaasConfig, String> {
     let module = tokens.next()?.filter(|word| !word.is_empty()).ok_or("it names no login module")?;
     let flag = tokens.next()?.unwrap_or_default();
     if !["required", "requisite", "sufficient", "optional"].iter().any(|known| flag.eq_ignore_ascii_case(known)) {
@@ -31,7 +57,7 @@ pub fn parse(text: &str) -> Result<JaasConfig, String> {
         let after =
             tokens.rest.strip_prefix('=').ok_or_else(|| format!("option {} has no value", options.len() + 1))?;
         tokens.rest = after;
-        let value = tokens.next()?.ok_or_else(|| format!("the option {name} has no value"))?;
+        let value = tokens.next_value()?.ok_or_else(|| format!("the option {name} has no value"))?;
         options.insert(name, Secret::from(value));
     }
     Ok(JaasConfig { module, options })
@@ -42,8 +68,36 @@ struct JaasTokenizer<'a> {
 }
 
 impl JaasTokenizer<'_> {
+    /// Skips white space and comments.
+    fn skip_blanks(&mut self) {
+        loop {
+            self.rest = self.rest.trim_start();
+            let end = match self.rest.get(..2) {
+                Some("//") => "\n",
+                Some("/*") => "*/",
+                _ => return,
+            };
+            self.rest = self.rest[2..].split_once(end).map_or("", |(_, after)| after);
+        }
+    }
+
+    /// Skips a character if it is the next one, with the blanks around it.
+    fn consume(&mut self, character: char) -> bool {
+        self.skip_blanks();
+        let Some(rest) = self.rest.strip_prefix(character) else { return false };
+        self.rest = rest;
+        self.skip_blanks();
+        true
+    }
+
     /// The next word, quoted or not; `None` at the end.
     fn next(&mut self) -> Result<Option<String>, String> {
+        self.skip_blanks();
+        self.next_value()
+    }
+
+    /// The same for a value, which may begin like a comment.
+    fn next_value(&mut self) -> Result<Option<String>, String> {
         self.rest = self.rest.trim_start();
         let Some(first) = self.rest.chars().next().filter(|first| *first != ';') else { return Ok(None) };
         if first != '"' && first != '\'' {
@@ -100,5 +154,17 @@ mod tests {
             assert!(!reason.contains("hunter2"), "{reason}");
         }
         assert!(!format!("{:?}", parse("M required password=hunter2;")).contains("hunter2"));
+    }
+
+    #[test]
+    fn a_file_has_sections_and_comments() {
+        let text = "// Brokers\r\nKafkaServer {\r\n A required /* old */ user_ada=\"a//b\";\r\n B optional;\r\n};\r\nClient{};\r\n";
+        let logins = parse_file(text).expect("a file");
+        let modules: Vec<_> = logins.iter().map(|(section, login)| (section.as_str(), login.module.as_str())).collect();
+        assert_eq!(modules, [("KafkaServer", "A"), ("KafkaServer", "B")]);
+        assert_eq!(logins[0].1.options["user_ada"].reveal(), "a//b");
+        for damaged in ["KafkaServer", "KafkaServer { A required", "KafkaServer { A required a=b }"] {
+            assert!(parse_file(damaged).is_err(), "{damaged}");
+        }
     }
 }

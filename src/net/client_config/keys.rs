@@ -110,20 +110,30 @@ pub const SECRET_KEYS: &[&str] = &[
 ];
 
 /// Settings about security that cannot make our connections less secure: Kerberos is only for GSSAPI, which is refused; logins are renewed in
-/// time without settings; the brokers check the claims of a token; the rest configures Java.
+/// time without settings; the brokers check the claims of a token; some are settings of brokers, which no client reads; the rest
+/// configures Java.
 const IGNORED_SECURITY_PREFIXES: &[&str] = &[
+    "sasl.enabled.mechanisms",
     "sasl.kerberos.",
     "sasl.login.connect.timeout.ms",
     "sasl.login.read.timeout.ms",
     "sasl.login.refresh.",
     "sasl.login.retry.backoff.",
+    "sasl.mechanism.controller.protocol",
+    "sasl.mechanism.inter.broker.protocol",
     "sasl.oauthbearer.clock.skew.seconds",
     "sasl.oauthbearer.expected.",
     "sasl.oauthbearer.jwks.",
     "sasl.oauthbearer.jwt.validator.class",
     "sasl.oauthbearer.scope.claim.name",
     "sasl.oauthbearer.sub.claim.name",
+    "sasl.server.",
+    "security.inter.broker.protocol",
+    "ssl.allow.dn.changes",
+    "ssl.allow.san.changes",
+    "ssl.client.auth",
     "ssl.keymanager.algorithm",
+    "ssl.principal.mapping.rules",
     "ssl.protocol",
     "ssl.secure.random.implementation",
     "ssl.trustmanager.algorithm",
@@ -236,6 +246,8 @@ mod tests {
             ("ssl.engine.factory.class", ClientPropertySupport::Unsafe),
             ("enable.sasl.oauthbearer.unsecure.jwt", ClientPropertySupport::Supported),
             ("sasl.kerberos.service.name", ClientPropertySupport::Ignored),
+            ("ssl.client.auth", ClientPropertySupport::Ignored),
+            ("security.inter.broker.protocol", ClientPropertySupport::Ignored),
             ("enable.idempotence", ClientPropertySupport::Ignored),
             ("group.id", ClientPropertySupport::Ignored),
             ("secruity.protocol", ClientPropertySupport::Unknown),

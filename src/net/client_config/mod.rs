@@ -7,7 +7,7 @@
 
 pub mod clusters;
 mod encryption;
-mod jaas;
+pub mod jaas;
 mod keys;
 pub mod keystores;
 mod login;
@@ -15,6 +15,8 @@ pub mod pkcs12;
 mod properties;
 mod providers;
 mod unsecured_jwt;
+
+pub use properties::ClientPropertiesEntry;
 
 use crate::address::{self, BrokerAddress};
 use crate::config::{ConnectionConfig, SchemaRegistryClientConfig};
@@ -132,9 +134,7 @@ impl ClientProperties {
     /// Why it cannot be read.
     pub fn from_file(path: &Path) -> Result<ClientProperties, String> {
         let name = path.display().to_string();
-        let bytes = read_size_limited_file(path).map_err(|error| format!("{name}: {error}"))?;
-        let settings = properties::parse(&properties::decode_text(&bytes)).and_then(providers::resolve_references);
-        let settings = settings.map_err(|reason| format!("{name}, {reason}"))?;
+        let settings = read_properties_file(path)?;
         let value = |setting: properties::ClientPropertiesEntry| {
             (setting.key, ClientPropertyValue { text: setting.value, line: Some(setting.line) })
         };
@@ -145,6 +145,17 @@ impl ClientProperties {
             values: settings.into_iter().map(value).collect(),
             ..ClientProperties::default()
         })
+    }
+
+    /// Settings from another source, which messages call `name`. Relative paths may be in `folder`.
+    pub fn from_values<'a>(
+        name: String,
+        folder: PathBuf,
+        values: impl Iterator<Item = (&'a str, &'a str)>,
+    ) -> ClientProperties {
+        let mut properties = ClientProperties { name, folder, ..ClientProperties::default() };
+        values.for_each(|(key, text)| properties.set(key, text));
+        properties
     }
 
     /// The address of the cluster, if it is set.
@@ -334,7 +345,7 @@ impl ClientProperties {
             } else {
                 self.load_trusted_certificates("")?
             },
-            identity: self.load_client_identity()?,
+            identity: self.load_identity()?,
             verification,
             protocols: list("ssl.enabled.protocols"),
             cipher_suites: list("ssl.cipher.suites"),
@@ -358,7 +369,10 @@ impl ClientProperties {
     }
 
     /// The trusted authorities; `None`: those of the system. `prefix` is the prefix of the settings.
-    fn load_trusted_certificates(&self, prefix: &str) -> Result<Option<Vec<CertificateDer<'static>>>, String> {
+    ///
+    /// # Errors
+    /// Which store cannot be read, and why.
+    pub fn load_trusted_certificates(&self, prefix: &str) -> Result<Option<Vec<CertificateDer<'static>>>, String> {
         let mut all = Vec::new();
         for key in ["ssl.ca.pem", "ssl.truststore.certificates"].map(|key| format!("{prefix}{key}")) {
             let key = key.as_str();
@@ -399,8 +413,11 @@ impl ClientProperties {
         self.first_non_empty(&keys).is_some()
     }
 
-    /// Our client certificate, if there is one.
-    fn load_client_identity(&self) -> Result<Option<TlsIdentity>, String> {
+    /// The certificate and key of the key store, if there is one.
+    ///
+    /// # Errors
+    /// Which store cannot be read, and why.
+    pub fn load_identity(&self) -> Result<Option<TlsIdentity>, String> {
         let key_password = self.resolve_secret("ssl.key.password")?;
         let key = "ssl.keystore.location";
         if let Some(bytes) = self.read_referenced_file(key)? {
@@ -455,6 +472,24 @@ fn run_shell_command(command: &str) -> Result<String, String> {
         return Err(format!("the command failed ({})", output.status));
     }
     String::from_utf8(output.stdout).map_err(|_| "the command printed no text".to_owned())
+}
+
+/// The settings of a properties file, in their order, with the values of its `config.providers`.
+///
+/// # Errors
+/// Why it cannot be read, with its name and the line.
+pub fn read_properties_file(path: &Path) -> Result<Vec<ClientPropertiesEntry>, String> {
+    let name = path.display();
+    let text = read_text_file(path).map_err(|error| format!("{name}: {error}"))?;
+    properties::parse(&text).and_then(providers::resolve_references).map_err(|reason| format!("{name}, {reason}"))
+}
+
+/// The text of a file with settings or a password, in any encoding that such files have.
+///
+/// # Errors
+/// The error of the disk, or that the file is larger than 16 MiB.
+pub fn read_text_file(path: &Path) -> io::Result<String> {
+    read_size_limited_file(path).map(|bytes| properties::decode_text(&bytes))
 }
 
 /// Reads a file with settings, keys or certificates, of at most 16 MiB.

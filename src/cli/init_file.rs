@@ -1,0 +1,243 @@
+//! `--init FILE`: commands of this program that run before a cluster is ready.
+//!
+//! A line is a command line without the program's name, with the quotes and comments of a shell. `<<WORD` at its end makes
+//! the following lines, up to `WORD`, its standard input. Each command is a process of its own, so that its output does
+//! not mix with the events of `serve`.
+//!
+//! Invariants: every line is checked before the cluster starts. A command that has succeeded does not run again on the
+//! same data. No message contains a command's input, which may be a password.
+
+use super::exit::{CliError, CliResult, ExitStatus};
+use super::{input, output};
+use kafkarium_client::secret::Secret;
+use kafkarium_cluster::security::client_files::CA_FILE;
+use kafkarium_storage::durable_file;
+use std::ffi::OsString;
+use std::io::{self, Read, Seek, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// The file in the data folder with the checksums of the commands that have succeeded.
+const DONE_FILE: &str = "init.json";
+/// The commands that a file can have. The others start a cluster or need a terminal.
+const COMMANDS: [&str; 16] = [
+    "acl", "acls", "config", "copy", "ctl", "group", "groups", "produce", "quotas", "schema", "schemas", "sql",
+    "status", "topic", "topics", "users",
+];
+/// How often a running command is checked for its end and for a signal.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// How the commands reach the cluster.
+pub struct InitTarget {
+    pub bootstrap_servers: String,
+    /// The control socket, as an absolute path.
+    pub socket: PathBuf,
+    pub registry_url: Option<String>,
+    pub registry_token: Option<Secret>,
+    /// An absolute path.
+    pub data_folder: PathBuf,
+    /// Whether the next start finds the results of the commands.
+    pub keeps_data: bool,
+}
+
+struct InitCommand {
+    /// Its first line, from 1.
+    line: usize,
+    args: Vec<String>,
+    input: String,
+}
+
+/// The commands of a file.
+pub struct InitFile {
+    path: PathBuf,
+    commands: Vec<InitCommand>,
+}
+
+impl InitFile {
+    /// Reads and checks a file.
+    ///
+    /// # Errors
+    /// If it cannot be read, or the first line that is no command.
+    pub fn read(path: &Path) -> Result<InitFile, CliError> {
+        let commands = parse_commands(&input::read_text_file(path)?.text);
+        let commands = commands.map_err(|reason| CliError::usage(format!("{}, {reason}", path.display())))?;
+        Ok(InitFile { path: path.to_owned(), commands })
+    }
+
+    /// Runs the commands that have not run on this data yet, until one fails or `shutdown` is set.
+    ///
+    /// # Errors
+    /// The line of the command that has failed, with its exit code and its message.
+    pub fn run(&self, target: &InitTarget, shutdown: &AtomicBool) -> CliResult {
+        let done_path = target.data_folder.join(DONE_FILE);
+        let failed = |error| CliError::at_path(ExitStatus::Io, &done_path, error);
+        let stored =
+            if target.keeps_data { durable_file::read_json_or_backup(&done_path).map_err(failed)? } else { None };
+        let mut done: Vec<u32> = stored.unwrap_or_default();
+        // A file may have the same command twice.
+        let mut earlier = done.clone();
+        for command in &self.commands {
+            let checksum = crc32c::crc32c(command.args.join("\0").as_bytes());
+            if let Some(index) = earlier.iter().position(|other| *other == checksum) {
+                earlier.swap_remove(index);
+                continue;
+            }
+            let location = format!("{}, line {}", self.path.display(), command.line);
+            let ended = self.run_command(command, target, shutdown);
+            let Some((code, printed)) = ended.map_err(|error| CliError::internal(format!("{location}: {error}")))?
+            else {
+                return Ok(());
+            };
+            let printed = printed.trim().trim_start_matches("kafkarium: ");
+            if code != ExitStatus::Done {
+                return Err(CliError::new(code, format!("{location}: {printed}")));
+            }
+            output::print_notice(&format!("kafkarium: {location}: {}", printed.lines().next().unwrap_or("done")));
+            done.push(checksum);
+            if target.keeps_data {
+                durable_file::write_json_with_backup(&done_path, &done).map_err(failed)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the exit status and the output of a command. `None`: a shutdown has ended it.
+    fn run_command(
+        &self,
+        command: &InitCommand,
+        target: &InitTarget,
+        shutdown: &AtomicBool,
+    ) -> io::Result<Option<(ExitStatus, String)>> {
+        // Files without a name, so that neither side blocks on a pipe.
+        let (mut stdin, mut printed) = (tempfile::tempfile()?, tempfile::tempfile()?);
+        stdin.write_all(command.input.as_bytes())?;
+        stdin.rewind()?;
+        let mut process = Command::new(own_program()?);
+        process.args(&command.args).current_dir(std::path::absolute(&self.path)?.parent().unwrap_or(Path::new("/")));
+        process.stdin(stdin).stdout(Stdio::from(printed.try_clone()?)).stderr(printed.try_clone()?);
+        target.export(&mut process);
+        let mut child = process.spawn()?;
+        let status = loop {
+            if shutdown.load(Ordering::Acquire) {
+                return child.kill().and_then(|()| child.wait()).map(|_| None);
+            }
+            match child.try_wait()? {
+                Some(status) => break status,
+                None => std::thread::sleep(POLL_INTERVAL),
+            }
+        };
+        let mut text = Vec::new();
+        printed.rewind()?;
+        printed.take(1 << 16).read_to_end(&mut text)?;
+        let code = status.code().and_then(|code| u8::try_from(code).ok());
+        Ok(Some((code.map_or(ExitStatus::Failed, ExitStatus::from_code), String::from_utf8_lossy(&text).into_owned())))
+    }
+}
+
+/// The file of this program. Linux finds it in `/proc`, which a `chroot` may lack.
+fn own_program() -> io::Result<PathBuf> {
+    std::env::current_exe().or_else(|error| std::env::args_os().next().map_or(Err(error), std::fs::canonicalize))
+}
+
+impl InitTarget {
+    /// Sets the variables by which a command finds the cluster.
+    fn export(&self, process: &mut Command) {
+        process.env("KAFKARIUM_BOOTSTRAP", &self.bootstrap_servers).env("KAFKARIUM_SOCKET", &self.socket);
+        let Some((scheme, address)) = self.registry_url.as_deref().and_then(|url| url.split_once("://")) else {
+            return;
+        };
+        let login = self.registry_token.as_ref().map(|token| format!("kafkarium:{}@", token.reveal()));
+        process.env("KAFKARIUM_SCHEMA_REGISTRY", format!("{scheme}://{}{address}", login.unwrap_or_default()));
+        if scheme == "https" {
+            process.env("SSL_CERT_FILE", self.data_folder.join("secure").join(CA_FILE));
+        }
+    }
+}
+
+fn parse_commands(text: &str) -> Result<Vec<InitCommand>, String> {
+    let (mut lines, mut commands) = ((1..).zip(text.lines()), Vec::new());
+    while let Some((line, first)) = lines.next() {
+        let invalid = |reason: String| format!("line {line}: {reason}");
+        let mut whole = first.to_owned();
+        while whole.ends_with('\\') && !first.trim_start().starts_with('#') {
+            whole.pop();
+            whole.push_str(lines.next().map_or("", |(_, next)| next));
+        }
+        let mut args = kafkarium_command::split_words(&whole).map_err(|error| invalid(error.to_string()))?;
+        if args.first().is_some_and(|first| first == "kafkarium") {
+            args.remove(0);
+        }
+        let mut input = String::new();
+        if let Some(end) = take_input_marker(&mut args) {
+            let missing = || invalid(format!("its input has no line {end} at its end"));
+            while let Some((_, text)) = Some(lines.next().ok_or_else(missing)?).filter(|(_, text)| text.trim() != end) {
+                input.extend([text, "\n"]);
+            }
+        }
+        if !args.is_empty() {
+            check_command(&args).map_err(invalid)?;
+            commands.push(InitCommand { line, args, input });
+        }
+    }
+    Ok(commands)
+}
+
+/// Removes `<<WORD` or `<< WORD` from the end of a command, and returns the word.
+fn take_input_marker(args: &mut Vec<String>) -> Option<String> {
+    let (count, word) = match args.as_slice() {
+        [.., marker, word] if marker == "<<" => (2, word.clone()),
+        [.., last] => (1, last.strip_prefix("<<").filter(|word| !word.is_empty())?.to_owned()),
+        [] => return None,
+    };
+    args.truncate(args.len() - count);
+    Some(word)
+}
+
+fn check_command(args: &[String]) -> Result<(), String> {
+    if !COMMANDS.contains(&args[0].as_str()) {
+        // The line may be a password below a command without `<<`.
+        return Err(
+            "write one of the commands acls, config, copy, ctl, group, produce, quotas, schemas, sql, status, topics \
+                    and users; the input of a command follows `<<END`"
+                .to_owned(),
+        );
+    }
+    let line: Vec<OsString> =
+        std::iter::once("kafkarium").chain(args.iter().map(String::as_str)).map(Into::into).collect();
+    super::parse(&line).map(drop).map_err(|error| {
+        let rendered = error.render().to_string();
+        let first_paragraph = rendered.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ");
+        first_paragraph.split_whitespace().collect::<Vec<_>>().join(" ")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn commands_have_quotes_comments_continued_lines_and_input() {
+        let text = "# The shop \\\n\nkafkarium topics create orders \\\n  --partitions 3 # keys\nproduce 'a b' << END\n# one\n\n END\nstatus";
+        let commands = parse_commands(text).expect("valid");
+        let read: Vec<_> = commands.iter().map(|one| (one.line, one.args.join("|"), one.input.as_str())).collect();
+        let expected =
+            [(3, "topics|create|orders|--partitions|3", ""), (5, "produce|a b", "# one\n\n"), (9, "status", "")];
+        assert_eq!(read, expected.map(|(line, args, input)| (line, args.to_owned(), input)));
+    }
+
+    #[test]
+    fn an_invalid_line_is_reported_without_a_password() {
+        for (text, expected) in [
+            ("users add ann\nhunter2", "line 2: write one of the commands"),
+            ("serve", "line 1: write one of the commands"),
+            ("users add ann <<END\nhunter2", "line 1: its input has no line END at its end"),
+            ("status\ntopics create", "line 2: the following required arguments were not provided: <"),
+            ("produce 'orders", "line 1: a quote is not closed"),
+        ] {
+            let reason = parse_commands(text).map(drop).expect_err(text);
+            assert!(reason.starts_with(expected) && !reason.contains("hunter2"), "{reason}");
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! `kafkarium schemas …`: lists, shows and registers the schemas of a schema registry.
+//!
+//! Not here: the requests (`kafkarium_schemas::cache`), and the option that names the registry (`schemas`).
+
+use super::connection::ConnectionArgs;
+use super::exit::{CliError, CliResult};
+use super::input;
+use super::output::{self, OutputFormat};
+use super::schemas::RegistryUrlArgs;
+use clap::{Args, Subcommand, ValueEnum};
+use kafkarium_schemas::cache::SchemaCache;
+use kafkarium_schemas::{Json, RawSchema, SchemaReference, SchemaType};
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// Arguments of `schemas`.
+#[derive(Debug, Args)]
+pub struct SchemasArgs {
+    #[command(flatten)]
+    cluster: ConnectionArgs,
+    #[command(flatten)]
+    registry: RegistryUrlArgs,
+    /// The format of the result
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, global = true)]
+    #[arg(help_heading = "Output")]
+    output: OutputFormat,
+    #[command(subcommand)]
+    command: SchemasCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum SchemasCommand {
+    /// List the subjects with their latest versions
+    #[command(visible_alias = "ls")]
+    List,
+    /// Print a schema of a subject
+    Show {
+        /// The subject
+        subject: String,
+        /// The version [default: the latest]
+        #[arg(long, value_name = "N")]
+        version: Option<u32>,
+    },
+    /// Register a schema as the next version of a subject, unless the subject has it
+    Register {
+        /// The subject, as orders-value for the values of the topic orders
+        subject: String,
+        /// The file with the schema; - reads standard input
+        #[arg(default_value = "-")]
+        file: PathBuf,
+        /// The schema's format [default: by the file's extension: .avsc, .json or .proto]
+        #[arg(long = "type", value_enum, value_name = "TYPE")]
+        kind: Option<SchemaTypeArg>,
+        /// A schema that it imports, by its name there; repeat the option for more [default version: the latest]
+        #[arg(long = "reference", value_name = "NAME=SUBJECT[:VERSION]", value_parser = parse_reference)]
+        references: Vec<ReferenceArg>,
+    },
+}
+
+/// `--type`.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum SchemaTypeArg {
+    /// Avro
+    Avro,
+    /// JSON Schema
+    Json,
+    /// Protobuf
+    Protobuf,
+}
+
+/// `--reference`.
+#[derive(Debug, Clone)]
+struct ReferenceArg {
+    name: String,
+    subject: String,
+    version: Option<u32>,
+}
+
+fn parse_reference(text: &str) -> Result<ReferenceArg, String> {
+    let (name, target) = text.split_once('=').ok_or("write NAME=SUBJECT, as customer.proto=customer")?;
+    let numbered = target.rsplit_once(':').and_then(|(subject, version)| Some((subject, Some(version.parse().ok()?))));
+    let (subject, version) = numbered.unwrap_or((target, None));
+    Ok(ReferenceArg { name: name.to_owned(), subject: subject.to_owned(), version })
+}
+
+/// The number in a field of the registry's response.
+fn number_in(response: &Json, field: &str) -> i64 {
+    response.get(field).and_then(Json::as_i64).unwrap_or_default()
+}
+
+/// `orders-value: version 2, id 7, AVRO`
+fn describe_version(version: &Json) -> String {
+    let (subject, kind) = (version.get_str("subject").unwrap_or_default(), version.get_str("schemaType"));
+    let (number, id) = (number_in(version, "version"), number_in(version, "id"));
+    format!("{subject}: version {number}, id {id}, {}", kind.unwrap_or(SchemaType::Avro.name()))
+}
+
+impl SchemasArgs {
+    /// Sends the requests and prints the result.
+    pub fn run(&self) -> CliResult {
+        let registry = self.registry.build_schema_cache_or_default(&self.cluster)?;
+        match &self.command {
+            SchemasCommand::List => {
+                let subjects = registry.list_subjects().map_err(CliError::failed)?;
+                if subjects.is_empty() {
+                    output::print_notice("The registry has no subjects.");
+                }
+                subjects.iter().try_for_each(|subject| {
+                    let version = registry.fetch_version(subject, None).map_err(CliError::failed)?;
+                    self.print(&version, &describe_version(&version))
+                })
+            }
+            SchemasCommand::Show { subject, version } => {
+                let version = registry.fetch_version(subject, *version).map_err(CliError::failed)?;
+                self.print(&version, version.get_str("schema").unwrap_or_default())
+            }
+            SchemasCommand::Register { subject, file, kind, references } => {
+                self.cluster.check_writable()?;
+                let schema = read_schema(file, *kind, references, &registry)?;
+                let version = registry.register(subject, &schema).map_err(CliError::failed)?;
+                self.print(&version, &describe_version(&version))
+            }
+        }
+    }
+
+    fn print(&self, json: &Json, text: &str) -> CliResult {
+        match self.output {
+            OutputFormat::Text => output::print_text(text),
+            OutputFormat::Json => output::print_text(&json.to_string()),
+        }
+    }
+}
+
+fn read_schema(
+    file: &Path,
+    kind: Option<SchemaTypeArg>,
+    references: &[ReferenceArg],
+    registry: &SchemaCache,
+) -> Result<RawSchema, CliError> {
+    let kind = match (kind, file.extension().and_then(|extension| extension.to_str())) {
+        (Some(SchemaTypeArg::Avro), _) | (None, Some("avsc")) => SchemaType::Avro,
+        (Some(SchemaTypeArg::Json), _) | (None, Some("json")) => SchemaType::Json,
+        (Some(SchemaTypeArg::Protobuf), _) | (None, Some("proto")) => SchemaType::Protobuf,
+        (None, _) => return Err(CliError::usage("the schema's format is unknown: use --type avro, json or protobuf")),
+    };
+    let schema = if file.as_os_str() == "-" {
+        io::read_to_string(input::BomDecodingReader::new(io::stdin()))?
+    } else {
+        input::read_text_file(file)?.text
+    };
+    let resolve = |ReferenceArg { name, subject, version }: &ReferenceArg| {
+        let found = registry.fetch_version(subject, *version).map_err(CliError::failed)?;
+        let version = i32::try_from(number_in(&found, "version")).map_err(CliError::failed)?;
+        Ok(SchemaReference { name: name.clone(), subject: subject.clone(), version })
+    };
+    let references = references.iter().map(resolve).collect::<Result<_, CliError>>()?;
+    Ok(RawSchema { kind, schema, references, metadata: None, rule_set: None })
+}

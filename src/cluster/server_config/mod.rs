@@ -1,0 +1,214 @@
+//! Kafka's broker settings from a `server.properties`, from the variables of its container images, and from `--set`.
+//!
+//! Kafka's settings describe one node. All brokers are in one process here, so they describe broker 1, and the others get
+//! the next ports.
+//!
+//! Invariants: each setting is applied, listed as one without effect, or refused. One error has all refusals. No message
+//! contains a value that may be secret.
+//!
+//! Not here: the meaning of the settings that the engine reads (`engine/controller/static_config.rs`).
+
+mod listeners;
+mod logins;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod variables;
+
+pub use settings::{BrokerSettings, SettingsError};
+pub use variables::{ImageFolders, unused_variables_warning};
+
+use crate::options::ClusterOptions;
+use kafkarium_command::values::KeyValueArg;
+use kafkarium_engine::config::ClusterConfig;
+use kafkarium_engine::controller::config_def::ConfigScope;
+use kafkarium_engine::controller::config_table::{AUTHORIZER, find_config_def, split_list};
+use kafkarium_engine::controller::static_config::{StaticConfigError, has_no_effect, set_static_config};
+use settings::BrokerSetting;
+
+/// Settings that name a Java class which decides something, with the classes whose behaviour the brokers have.
+const PLUGIN_SETTINGS: [(&str, &[&str]); 7] = [
+    ("alter.config.policy.class.name", &[]),
+    ("client.quota.callback.class", &[]),
+    ("create.topic.policy.class.name", &[]),
+    ("principal.builder.class", &["DefaultKafkaPrincipalBuilder"]),
+    (
+        "sasl.server.callback.handler.class",
+        &[
+            "OAuthBearerUnsecuredValidatorCallbackHandler",
+            "OAuthBearerValidatorCallbackHandler",
+            "PlainServerCallbackHandler",
+            "ScramServerCallbackHandler",
+        ],
+    ),
+    ("security.providers", &[]),
+    ("ssl.engine.factory.class", &["DefaultSslEngineFactory"]),
+];
+
+/// Features that the brokers do not have.
+const MISSING_FEATURES: [(&str, &str); 2] = [
+    ("remote.log.storage.system.enable", "tiered storage"),
+    ("transaction.two.phase.commit.enable", "two-phase commits"),
+];
+
+/// Settings that need at least as many brokers as their value.
+const REPLICATION_FACTORS: [&str; 4] = [
+    "default.replication.factor",
+    "offsets.topic.replication.factor",
+    "share.coordinator.state.topic.replication.factor",
+    "transaction.state.log.replication.factor",
+];
+
+/// The authorizer of clusters with ZooKeeper, which has the rules of the standard one.
+const ZOOKEEPER_AUTHORIZER: &str = "kafka.security.authorizer.AclAuthorizer";
+/// The longest cluster id. Kafka's own have 22 characters.
+const CLUSTER_ID_LENGTH_MAX: usize = 64;
+
+/// Applies the settings of `--set` that are in `options.settings`.
+///
+/// # Errors
+/// All settings that cannot work.
+pub fn apply_own_settings(options: ClusterOptions) -> Result<ClusterOptions, SettingsError> {
+    apply_settings(options, BrokerSettings::default())
+}
+
+/// Applies the settings of a file and of variables, and over them those in `options.settings`. The result keeps only the
+/// settings for the engine there, and has a warning that lists those without effect.
+///
+/// # Errors
+/// All settings that cannot work.
+pub fn apply_settings(
+    mut options: ClusterOptions,
+    mut settings: BrokerSettings,
+) -> Result<ClusterOptions, SettingsError> {
+    settings.add_options(std::mem::take(&mut options.settings));
+    apply_node_settings(&mut options, &mut settings);
+    listeners::apply(&mut options, &mut settings);
+    let mut scratch = ClusterConfig::for_timing(options.timing, "", usize::from(options.brokers));
+    for setting in settings.take_all() {
+        options.settings.extend(check_engine_setting(setting, &mut scratch, &mut settings));
+    }
+    logins::check_provisioning(&options, &scratch, &mut settings);
+    options.warnings.extend(settings.finish()?);
+    Ok(options)
+}
+
+/// The number of brokers of the cluster that the settings of a file or of variables belong to. `None`: they do not describe
+/// a node.
+pub fn implied_broker_count(settings: &BrokerSettings) -> Option<u8> {
+    let has_listeners = settings.has_imported_listeners();
+    let replicas = REPLICATION_FACTORS.iter().filter_map(|name| settings.get(name)?.value.trim().parse().ok());
+    let count = voter_count(settings).or(has_listeners.then_some(1))?;
+    Some(replicas.fold(count, u8::max).min(ClusterOptions::MAX_BROKERS))
+}
+
+fn voter_count(settings: &BrokerSettings) -> Option<u8> {
+    let lists = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"].map(|name| settings.get(name));
+    let count = lists.into_iter().flatten().map(|list| split_list(&list.value).count()).find(|count| *count > 0)?;
+    Some(u8::try_from(count).unwrap_or(u8::MAX))
+}
+
+/// Applies the settings about the node's identity and roles.
+fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettings) {
+    if options.controllers.is_none() {
+        options.controllers = voter_count(settings).map(|count| count.min(options.brokers));
+    }
+    for name in ["controller.quorum.voters", "controller.quorum.bootstrap.servers", "inter.broker.listener.name"] {
+        settings.take(name);
+    }
+    for id in ["node.id", "broker.id"].map(|name| settings.take(name)).into_iter().flatten() {
+        if id.value.trim() != "1" {
+            settings.ignore_because(&id, "the ids begin at 1");
+        }
+    }
+    if let Some(roles) = settings.take("process.roles")
+        && split_list(&roles.value).eq(["controller"])
+    {
+        settings
+            .refuse(&roles, "this node has no broker: use the settings of a broker, which start the controllers too");
+    }
+    if let Some(rack) = settings.take("broker.rack") {
+        match rack.value.parse() {
+            Ok(racks) if options.brokers == 1 && options.racks.is_none() => options.racks = Some(racks),
+            _ => settings.ignore_because(&rack, "use --racks"),
+        }
+    }
+    for folder in ["log.dirs", "log.dir", "metadata.log.dir"].map(|name| settings.take(name)).into_iter().flatten() {
+        settings.ignore_because(&folder, "use --data");
+    }
+    if let Some(id) = settings.take("cluster.id") {
+        let text = id.value.trim();
+        let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        if is_plain && (1..=CLUSTER_ID_LENGTH_MAX).contains(&text.len()) {
+            options.cluster_id = Some(text.to_owned());
+        } else {
+            settings.refuse(&id, format!("write 1 to {CLUSTER_ID_LENGTH_MAX} letters, digits, - and _"));
+        }
+    }
+    if let Some(protocols) = settings.take("group.coordinator.rebalance.protocols")
+        && !["classic", "consumer", "streams"].iter().all(|name| split_list(&protocols.value).any(|one| one == *name))
+    {
+        settings.ignore_because(&protocols, "all protocols are on");
+    }
+    for name in REPLICATION_FACTORS {
+        let too_many = settings.get(name).filter(|factor| factor.is_imported()).cloned();
+        let exceeds =
+            |factor: &BrokerSetting| factor.value.trim().parse().is_ok_and(|n: u16| n > options.brokers.into());
+        if let Some(factor) = too_many.filter(exceeds) {
+            let reason = format!("it is more than the {} of the cluster: lower it, or use --brokers", options.brokers);
+            settings.refuse(&factor, reason);
+        }
+    }
+}
+
+/// Returns the setting if the engine takes it, and reports it otherwise.
+fn check_engine_setting(
+    mut setting: BrokerSetting,
+    scratch: &mut ClusterConfig,
+    settings: &mut BrokerSettings,
+) -> Option<KeyValueArg> {
+    if let Some(reason) = unsupported_reason(&setting.key, &setting.value) {
+        settings.refuse(&setting, reason);
+        return None;
+    }
+    if setting.key == "authorizer.class.name" && setting.value.trim() == ZOOKEEPER_AUTHORIZER {
+        AUTHORIZER.clone_into(&mut setting.value);
+    }
+    match set_static_config(scratch, &setting.key, &setting.value) {
+        Ok(()) => {
+            if find_config_def(ConfigScope::Broker, &setting.key).is_some_and(has_no_effect) {
+                settings.ignore(&setting);
+            }
+            return Some(KeyValueArg { key: setting.key, value: setting.value });
+        }
+        Err(StaticConfigError::NoEffect { .. }) => settings.ignore(&setting),
+        // Kafka starts with unknown settings too. Files and variables have those of other versions, vendors and programs.
+        Err(StaticConfigError::UnknownName { nearest, .. }) if setting.is_imported() => {
+            match nearest.filter(|name| is_misspelling(&setting.key, name)) {
+                Some(name) => settings.ignore_because(&setting, &format!("did you mean {name}?")),
+                None => settings.ignore(&setting),
+            }
+        }
+        Err(error) => settings.refuse(&setting, error),
+    }
+    None
+}
+
+/// Whether an unknown name is close enough to a known one to suggest it, in a list of names of other programs.
+fn is_misspelling(unknown: &str, known: &str) -> bool {
+    unknown.len().abs_diff(known.len()) <= 2 || known.ends_with(unknown)
+}
+
+/// Why the brokers cannot do what a setting asks for; `None` if they can, or if it is harmless to ignore.
+fn unsupported_reason(key: &str, value: &str) -> Option<String> {
+    let value = value.trim();
+    if let Some((_, feature)) = MISSING_FEATURES.iter().find(|(name, _)| *name == key) {
+        return value
+            .eq_ignore_ascii_case("true")
+            .then(|| format!("the brokers have no {feature}: remove the setting"));
+    }
+    let (_, built_in) = PLUGIN_SETTINGS.iter().find(|(name, _)| *name == key)?;
+    let class = value.rsplit('.').next().unwrap_or_default();
+    let is_supported = value.is_empty() || value.starts_with("org.apache.kafka.") && built_in.contains(&class);
+    (!is_supported).then(|| "the brokers cannot run a Java class: remove the setting".to_owned())
+}
