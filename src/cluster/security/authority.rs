@@ -144,7 +144,7 @@ impl CertAuthority {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::security::cert_resolver::{CertExpiryStatus, CertResolver, SslClientAuth};
+    use crate::security::cert_resolver::{CertExpiryStatus, CertResolver, ListenerStores, SslClientAuth};
     use crate::security::{keystore, subject};
     use kafkarium_client::secret::Secret;
     use kafkarium_net::client_config::keystores;
@@ -216,7 +216,13 @@ mod tests {
     #[test]
     fn clients_that_trust_the_ca_accept_every_broker_name_until_the_certificate_expires() {
         let authority = Arc::new(CertAuthority::new());
-        let resolver = CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), SslClientAuth::None);
+        let resolver = CertResolver::new(
+            Arc::clone(&authority),
+            "broker 1".to_owned(),
+            names(),
+            SslClientAuth::None,
+            ListenerStores::default(),
+        );
         for name in names() {
             assert_eq!(handshake(&authority, &resolver, &name, None), Ok(None), "{name}");
         }
@@ -235,7 +241,9 @@ mod tests {
     #[test]
     fn a_broker_that_requires_a_certificate_takes_those_of_its_own_authority() {
         let authority = Arc::new(CertAuthority::new());
-        let show = |auth| CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), auth);
+        let show = |auth| {
+            CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), auth, ListenerStores::default())
+        };
         let (required, requested) = (show(SslClientAuth::Required), show(SslClientAuth::Requested));
         let issue = |authority: &CertAuthority| Some(authority.issue("app", &[], CertPurpose::Client, None));
         let known = handshake(&authority, &required, "localhost", issue(&authority));
@@ -284,8 +292,13 @@ mod tests {
             _ => None,
         });
         assert!(own.is_some() && own == named, "{own:?} {named:?}");
-        let resolver =
-            CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), SslClientAuth::Required);
+        let resolver = CertResolver::new(
+            Arc::clone(&authority),
+            "broker 1".to_owned(),
+            names(),
+            SslClientAuth::Required,
+            ListenerStores::default(),
+        );
         assert_eq!(handshake(&authority, &resolver, "localhost", Some(certified)), Ok(Some("CN=app".to_owned())));
     }
 
@@ -293,8 +306,13 @@ mod tests {
     fn a_client_certificate_of_version_1_needs_the_ca_its_validity_and_its_key() {
         let authority = CertAuthority::from_pem((fixture("x509/ca.pem") + &fixture("x509/ca.key")).as_bytes());
         let authority = Arc::new(authority.expect("read"));
-        let resolver =
-            CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), SslClientAuth::Requested);
+        let resolver = CertResolver::new(
+            Arc::clone(&authority),
+            "broker 1".to_owned(),
+            names(),
+            SslClientAuth::Requested,
+            ListenerStores::default(),
+        );
         for (certificate, key, expected) in [
             ("v1", "leaf", Ok(Some("CN=broker.example".to_owned()))),
             ("v1", "ca", Err(CertificateError::BadSignature)),
