@@ -8,6 +8,7 @@ use crate::access::BrokerAccessControl;
 use crate::access::acl::BrokerAuthConfig;
 use crate::access::login::ANONYMOUS;
 use crate::active_controller::{ActiveControllerDriver, ControllerRequestOrigin};
+use crate::api::auto_create::AutoTopicCreation;
 use crate::api::request_context::RequestContext;
 use crate::config::BrokerConfig;
 use crate::controller::BrokerToControllerRequest;
@@ -39,7 +40,7 @@ use crate::txn::{AddPartitionsRequestOrigin, TransactionCoordinators};
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId};
-use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest};
+use kafkarium_protocol::peer::{ForwardResponse, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -78,8 +79,8 @@ pub struct Broker {
     quotas: Option<Box<QuotaManager>>,
     /// Injected errors that wait for their responses.
     pub(crate) topic_errors: PendingTopicErrors,
-    /// Topics whose automatic creation was requested, with the time of the next attempt.
-    pub(crate) auto_creating: BTreeMap<String, Instant>,
+    /// Topics whose automatic creation was requested.
+    pub(crate) auto_creating: BTreeMap<String, AutoTopicCreation>,
     /// The controller that gets this broker's own requests.
     pub(crate) last_controller: Option<BrokerId>,
     /// When the next part of the committed metadata is applied, if one step was not enough.
@@ -560,6 +561,11 @@ impl Broker {
             RpcPurpose::Lifecycle => self.lifecycle.on_response(cx, &self.config, result.outcome.ok()),
             RpcPurpose::ProducerIds => self.on_producer_id_block(cx, result.outcome.ok()),
             RpcPurpose::Forward(token) => self.on_forward_result(cx, token, result.outcome),
+            RpcPurpose::AutoCreate => {
+                if let Ok(PeerResponse::Forward(ForwardResponse { response: Some(response), .. })) = result.outcome {
+                    self.on_auto_create_response(&response);
+                }
+            }
             RpcPurpose::TxnMarkers(number) => self.on_markers_response(cx, number, result.outcome.ok()),
             RpcPurpose::Verification(number) => self.on_verification_response(cx, number, result.outcome.ok()),
             RpcPurpose::ShareState(number) => self.on_share_state_peer_response(cx, number, result.outcome.ok()),
@@ -633,7 +639,8 @@ impl Broker {
         QuotaManager::apply_image(&mut self.quotas, &self.image.quotas, self.config.cluster.clients.quota);
         self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.apply_metadata(cx, rpc, env, &delta));
         self.on_topics_deleted(cx, &delta);
-        self.auto_creating.retain(|name, until| *until > cx.now && !self.image.topic_ids.contains_key(name));
+        self.auto_creating
+            .retain(|name, creation| !creation.is_expired(cx.now) && !self.image.topic_ids.contains_key(name));
         self.lifecycle.retry_now_if_waiting(cx.now);
         true
     }

@@ -86,7 +86,10 @@ impl Broker {
                     replicas.on_local_isr_response(cx, rpc, env, ready);
                 });
             }
-            // Peers notice a missing response by timeout, or ask the next controller. An automatic topic creation needs none.
+            (ControllerRequestOrigin::AutoCreate, Some(ControllerDecisionResponse::Client(response))) => {
+                self.on_auto_create_response(&response);
+            }
+            // Peers notice a missing response by timeout, or ask the next controller. Clients ask for missing topics again.
             (ControllerRequestOrigin::Peer { .. } | ControllerRequestOrigin::AutoCreate, _) => {}
         }
     }

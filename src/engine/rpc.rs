@@ -19,6 +19,8 @@ pub enum RpcPurpose {
     ProducerIds,
     /// A client's request that was forwarded.
     Forward(RequestToken),
+    /// The broker's own request for missing topics.
+    AutoCreate,
     /// A follower's fetch from a leader.
     ReplicaFetch,
     /// Transaction markers, by their number.

@@ -86,6 +86,8 @@ pub enum ShareStateOperation {
     Delete,
     /// Reads the start offset without the records' states.
     Summary,
+    /// Reads the high watermark, for the group's lag. The partition's leader answers it, and not a coordinator.
+    HighWatermark,
 }
 
 /// A request about one share partition.
@@ -105,6 +107,7 @@ impl ShareStateRequest {
             ShareStateOperation::Write { .. } => "WriteShareGroupState",
             ShareStateOperation::Delete => "DeleteShareGroupState",
             ShareStateOperation::Summary => "ReadShareGroupStateSummary",
+            ShareStateOperation::HighWatermark => "ListOffsets",
         }
     }
 }
@@ -127,6 +130,8 @@ pub struct ShareStateResponse {
     pub complete_count: i32,
     /// The states of records from there on; only in the response to a read.
     pub batches: Vec<ShareStateBatch>,
+    /// Only in the response to [`ShareStateOperation::HighWatermark`].
+    pub high_watermark: Option<i64>,
 }
 
 impl ShareStateResponse {
@@ -141,6 +146,7 @@ impl ShareStateResponse {
             start_offset: NO_START_OFFSET,
             complete_count: -1,
             batches: Vec::new(),
+            high_watermark: None,
         }
     }
 }

@@ -63,7 +63,9 @@ impl ShareConsumer {
             match (error, codes) {
                 (ErrorCode::None, Some(ErrorCode::None)) => ShareAckOutcome::Stored,
                 // Any other error may come after it was written.
-                (ErrorCode::None, Some(ErrorCode::InvalidRecordState)) => ShareAckOutcome::Invalid,
+                (ErrorCode::None, Some(ErrorCode::InvalidRecordState | ErrorCode::InvalidRequest)) => {
+                    ShareAckOutcome::Invalid
+                }
                 (ErrorCode::None | ErrorCode::NetworkException, _) => ShareAckOutcome::Unknown,
                 _ => ShareAckOutcome::Invalid,
             }

@@ -15,9 +15,11 @@ pub fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Option<Res
     let has_address = match response {
         Response::Metadata(_) | Response::FindCoordinator(_) | Response::DescribeCluster(_) => true,
         Response::DescribeQuorum(quorum) => !quorum.nodes.is_empty(),
-        // These two have addresses with errors only (KIP-951), and are large without.
+        // These have addresses with errors only (KIP-951), and are large without.
         Response::Fetch(reply) => !reply.node_endpoints.is_empty(),
         Response::Produce(produced) => !produced.node_endpoints.is_empty(),
+        Response::ShareFetch(fetched) => !fetched.node_endpoints.is_empty(),
+        Response::ShareAcknowledge(acknowledged) => !acknowledged.node_endpoints.is_empty(),
         _ => false,
     };
     if !has_address {
@@ -62,6 +64,16 @@ pub fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Option<Res
                 (endpoint.host, endpoint.port) = (host(), port(endpoint.node_id.0));
             }
         }
+        Response::ShareFetch(fetched) => {
+            for endpoint in &mut fetched.node_endpoints {
+                (endpoint.host, endpoint.port) = (host(), port(endpoint.node_id.0));
+            }
+        }
+        Response::ShareAcknowledge(acknowledged) => {
+            for endpoint in &mut acknowledged.node_endpoints {
+                (endpoint.host, endpoint.port) = (host(), port(endpoint.node_id.0));
+            }
+        }
         _ => {}
     }
     Some(rewritten)
@@ -78,7 +90,8 @@ mod tests {
     use kafka_protocol::messages::produce_response::NodeEndpoint as ProducedEndpoint;
     use kafka_protocol::messages::{
         BrokerId as WireBroker, DescribeClusterResponse, DescribeQuorumResponse, FindCoordinatorResponse,
-        MetadataResponse, ProduceResponse,
+        MetadataResponse, ProduceResponse, ShareAcknowledgeResponse, ShareFetchResponse, share_acknowledge_response,
+        share_fetch_response,
     };
     use kafkarium_protocol::error::ErrorCode;
     use kafkarium_protocol::fetch::{ClientFetchResponse, NodeEndpoint};
@@ -97,6 +110,9 @@ mod tests {
         let one = FindCoordinatorResponse::default().with_node_id(broker).with_host(internal.clone()).with_port(9093);
         let many = Coordinator::default().with_node_id(broker).with_host(internal.clone()).with_port(9093);
         let listener = Listener::default().with_host(internal.clone()).with_port(9093);
+        let shared = share_fetch_response::NodeEndpoint::default().with_node_id(broker).with_host(internal.clone());
+        let acked =
+            share_acknowledge_response::NodeEndpoint::default().with_node_id(broker).with_host(internal.clone());
         let produced = ProducedEndpoint::default().with_node_id(broker).with_host(internal).with_port(9093);
         let name =
             ExtraListener::from_advertised(&ExtraAdvertisedListener { host: "outside".to_owned(), first_port: 19_092 });
@@ -110,6 +126,8 @@ mod tests {
                 .into(),
             fetched(vec![endpoint]),
             ProduceResponse::default().with_node_endpoints(vec![produced]).into(),
+            ShareFetchResponse::default().with_node_endpoints(vec![shared]).into(),
+            ShareAcknowledgeResponse::default().with_node_endpoints(vec![acked]).into(),
         ] {
             let rewritten = format!("{:?}", rewrite_addresses(&name, &response).expect("it has an address"));
             assert!(rewritten.contains("outside") && rewritten.contains("19093"), "{rewritten}");

@@ -17,6 +17,7 @@ use crate::live::mailbox::{BrokerMailbox, BrokerMailboxItem, BrokerTerminationRe
 use crate::live::socket_server::SocketServer;
 use crate::live::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
 use crate::live::wire_capture::{CapturedRequest, CapturedResponse};
+use kafka_protocol::messages::DescribeLogDirsResponse;
 use kafkarium_command::Acks;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::BrokerConfig;
@@ -35,7 +36,7 @@ use kafkarium_storage::{
 };
 use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
@@ -48,6 +49,12 @@ pub enum StoreLocation {
     Directory(PathBuf),
     /// In memory, kept by the host.
     Memory(Box<MemoryStore>),
+}
+
+impl StoreLocation {
+    fn directory(&self) -> Option<&Path> {
+        if let StoreLocation::Directory(directory) = self { Some(directory) } else { None }
+    }
 }
 
 /// What a broker starts with.
@@ -87,6 +94,16 @@ pub struct BrokerThreadResult {
     pub logs: Vec<StoreLogSummary>,
 }
 
+/// Adds the size and the free space of the disk (KIP-827), which the engine does not know. All log directories of a broker
+/// are in one folder.
+fn set_disk_sizes(response: &mut DescribeLogDirsResponse, directory: &Path) {
+    let Ok(disk) = rustix::fs::statvfs(directory) else { return };
+    let bytes = |blocks: u64| i64::try_from(blocks.saturating_mul(disk.f_frsize)).unwrap_or(i64::MAX);
+    for dir in &mut response.results {
+        (dir.total_bytes, dir.usable_bytes) = (bytes(disk.f_blocks), bytes(disk.f_bavail));
+    }
+}
+
 /// Runs a broker. Call on a thread of its own; `ready` is called once it takes part.
 pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThreadResult {
     let BrokerThreadSetup {
@@ -103,6 +120,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         disk,
         cause,
     } = setup;
+    let directory = location.directory().map(Path::to_owned);
     let store = match open_store(location, options, Arc::clone(&mailbox)) {
         Ok(store) => store,
         Err(error) => {
@@ -117,11 +135,11 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
     control.set_disk_full(disk.is_full);
     control.set_disk_failing(disk.is_failing);
     status.set_store_fault_control(control);
-    let id = config.broker;
     let mut thread = BrokerThread {
-        id,
+        id: config.broker,
         broker: None,
         store: Some(store),
+        directory,
         seqs,
         rng,
         host,
@@ -152,11 +170,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         }
         exit
     }));
-    let exit = match outcome {
-        Ok(exit) => exit,
-        Err(panic) => BrokerLoopExit::Crash(panic_message(panic.as_ref())),
-    };
-    thread.exit(exit)
+    thread.exit(outcome.unwrap_or_else(|panic| BrokerLoopExit::Crash(panic_message(panic.as_ref()))))
 }
 
 /// Opens a broker's store, which reports its events to the mailbox. A panic over damaged files is an error.
@@ -195,6 +209,8 @@ struct BrokerThread {
     broker: Option<Broker>,
     /// `None` only after its end.
     store: Option<BrokerStore>,
+    /// The folder of its store; `None` if that is in memory.
+    directory: Option<PathBuf>,
     seqs: WriteAndEventSequences,
     rng: Prng,
     host: Arc<LiveHostState>,
@@ -502,7 +518,12 @@ impl BrokerThread {
                         self.persisted = Some(seq);
                     }
                 }
-                Effect::Respond { token, response } => self.respond(token, &response),
+                Effect::Respond { token, mut response } => {
+                    if let (Response::DescribeLogDirs(described), Some(directory)) = (&mut response, &self.directory) {
+                        set_disk_sizes(described, directory);
+                    }
+                    self.respond(token, &response);
+                }
                 Effect::NoResponse { token } => {
                     if let Some((connection, _)) = self.in_flight.remove(&token) {
                         self.intercept_response(token, None);

@@ -7,23 +7,41 @@ use crate::active_controller::ControllerRequestOrigin;
 use crate::broker::Broker;
 use crate::config::ClusterConfig;
 use crate::group::OFFSETS_TOPIC;
-use crate::io::{Ctx, RequestToken};
+use crate::io::Ctx;
 use crate::rpc::RpcPurpose;
 use crate::share::SHARE_TOPIC;
+use crate::time::Instant;
 use crate::txn::TRANSACTIONS_TOPIC;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
-use kafkarium_protocol::codec::{AdminRequest, RequestHeader};
+use kafkarium_protocol::codec::{AdminRequest, RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::{ForwardRequest, PeerRequest};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long to wait before a topic's creation is requested again, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1_000;
 
-/// The token of requests whose response is not needed.
-const UNUSED_TOKEN: RequestToken = RequestToken(u64::MAX);
+/// How long the reason of a failed creation is kept, in milliseconds: two of the longest heartbeat intervals.
+const ERROR_RETENTION_MS: u64 = 30_000;
+
+/// A topic whose creation this broker has requested.
+#[derive(Debug, Clone)]
+pub(crate) struct AutoTopicCreation {
+    /// When the request may be repeated.
+    retry_at: Instant,
+    /// Why the controller refused the last request.
+    error: Option<String>,
+}
+
+impl AutoTopicCreation {
+    /// Whether the broker can forget it.
+    pub(crate) fn is_expired(&self, now: Instant) -> bool {
+        self.retry_at.plus_millis(ERROR_RETENTION_MS) <= now
+    }
+}
 
 impl Broker {
     /// Requests the creation of missing topics in a Metadata request.
@@ -59,9 +77,29 @@ impl Broker {
         self.send_create_topics(cx, header, missing);
     }
 
+    /// Keeps the reasons for which the controller has refused topics.
+    pub(crate) fn on_auto_create_response(&mut self, response: &Response) {
+        let Response::CreateTopics(response) = response else { return };
+        for topic in &response.topics {
+            let Some(creation) = self.auto_creating.get_mut(topic.name.as_str()) else { continue };
+            creation.error = match ErrorCode::from_code(topic.error_code) {
+                ErrorCode::None | ErrorCode::TopicAlreadyExists => None,
+                error => Some(topic.error_message.as_deref().unwrap_or(error.name()).to_owned()),
+            };
+        }
+    }
+
+    /// The topics whose creation has failed lately, each with the reason.
+    pub(crate) fn auto_create_errors(&self, now: Instant) -> BTreeMap<String, String> {
+        let recent = self.auto_creating.iter().filter(|(_, creation)| !creation.is_expired(now));
+        recent
+            .filter_map(|(name, creation)| creation.error.as_ref().map(|error| (name.clone(), error.clone())))
+            .collect()
+    }
+
     /// Whether a topic does not exist, and its creation was not just requested. After the pause an attempt counts as failed.
     fn should_create_topic(&self, cx: &Ctx, name: &str) -> bool {
-        let is_in_flight = self.auto_creating.get(name).is_some_and(|until| *until > cx.now);
+        let is_in_flight = self.auto_creating.get(name).is_some_and(|creation| creation.retry_at > cx.now);
         !is_in_flight && !self.image.topic_ids.contains_key(name)
     }
 
@@ -72,8 +110,11 @@ impl Broker {
 
     fn send_create_topics(&mut self, cx: &mut Ctx, header: &RequestHeader, topics: Vec<CreatableTopic>) {
         let Some(controller) = self.controller_id().filter(|_| !topics.is_empty()) else { return };
-        let until = cx.now.plus_millis(RETRY_AFTER_MS);
-        self.auto_creating.extend(topics.iter().map(|topic| (topic.name.to_string(), until)));
+        let retry_at = cx.now.plus_millis(RETRY_AFTER_MS);
+        for topic in &topics {
+            let creation = self.auto_creating.entry(topic.name.to_string());
+            creation.or_insert(AutoTopicCreation { retry_at, error: None }).retry_at = retry_at;
+        }
         let create = CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(30_000);
         let create = AdminRequest::CreateTopics(create);
         let header = RequestHeader { api: ApiKey::CreateTopics, version: 7, ..header.clone() };
@@ -83,7 +124,7 @@ impl Broker {
         } else {
             let request = PeerRequest::Forward(Box::new(forward));
             let timeout_ms = self.config.cluster.peer_request_timeout_ms;
-            self.rpc.send_request(cx, controller, RpcPurpose::Forward(UNUSED_TOKEN), request, timeout_ms);
+            self.rpc.send_request(cx, controller, RpcPurpose::AutoCreate, request, timeout_ms);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! DescribeLogDirs (key 35, versions 1 to 5): the sizes of this broker's logs, by log directory, with those that move
-//! (KIP-113, KIP-827). The names of the directories and the sizes of their disks are constants, because the engine uses no
-//! files.
+//! (KIP-113, KIP-827). The names of the directories are constants, because the engine uses no files. The live host
+//! adds the sizes of the disk.
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;

@@ -13,6 +13,7 @@ use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::newer_versions::ACKNOWLEDGE_IS_RENEW_ACK;
 
 /// Responds when the acknowledgements are stored.
 impl SharePartitionRequestHandler for ShareAcknowledgeRequest {
@@ -68,6 +69,7 @@ fn start_acknowledge(
         member: member.1,
         kind: ShareRequestKind::Acknowledge,
         ends_session: epoch == FINAL_EPOCH,
+        is_renew_ack: ACKNOWLEDGE_IS_RENEW_ACK.get(&request.unknown_tagged_fields) != 0,
         deadline: cx.now,
         acks,
     };

@@ -60,6 +60,11 @@ fn start_fetch(
 ) -> Result<(), ErrorCode> {
     let member = member_key(context, request.group_id.as_ref(), request.member_id.as_ref())?;
     let epoch = request.share_session_epoch;
+    let is_renew_ack = FETCH_IS_RENEW_ACK.get(&request.unknown_tagged_fields) != 0;
+    // A renewal gets no records, since the wait for them could outlast the renewed locks.
+    if is_renew_ack && [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms] != [0; 4] {
+        return Err(ErrorCode::InvalidRequest);
+    }
     let (mut acks, mut ack_batches, mut read) = (Vec::new(), Vec::new(), Vec::new());
     for topic in &request.topics {
         for partition in &topic.partitions {
@@ -82,7 +87,6 @@ fn start_fetch(
             ids.for_each(|id| session.remove_partition(id));
         }
     }
-    let only_renews = FETCH_IS_RENEW_ACK.get(&request.unknown_tagged_fields) != 0;
     let max_bytes = usize::try_from(context.env.config.fetch_max_bytes).unwrap_or(usize::MAX);
     let limit = |bytes: i32| usize::try_from(bytes).unwrap_or(0).min(max_bytes);
     let limits = ShareFetchLimits {
@@ -100,8 +104,9 @@ fn start_fetch(
         version: caller.header.version,
         group: member.0,
         member: member.1,
-        kind: ShareRequestKind::Fetch((!only_renews && epoch != FINAL_EPOCH).then_some(limits)),
+        kind: ShareRequestKind::Fetch((!is_renew_ack && epoch != FINAL_EPOCH).then_some(limits)),
         ends_session: epoch == FINAL_EPOCH,
+        is_renew_ack,
         deadline: cx.now.plus_millis(wait_ms),
         acks,
     };

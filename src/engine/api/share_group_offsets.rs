@@ -34,6 +34,11 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
     (!error.is_none()).then(|| StrBytes::from_static_str(error.name()))
 }
 
+/// Offsets of a group without a name can be described, but not changed (`GroupCoordinatorService.isGroupIdNotEmpty`).
+fn check_group_id(id: &str) -> Result<(), ErrorCode> {
+    if id.is_empty() { Err(ErrorCode::InvalidGroupId) } else { Ok(()) }
+}
+
 impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let groups = broker.with_group_coordinators(cx, |groups, _, context| {
@@ -47,11 +52,12 @@ impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
         for group in &groups {
             let id: Arc<str> = Arc::from(group.id.as_str());
             let partitions = group.partitions.iter().filter_map(|(.., partition_id)| partition_id.ok());
-            requests.extend(partitions.map(|partition| ShareStateRequest {
-                group: Arc::clone(&id),
-                partition,
-                op: ShareStateOperation::Summary,
-            }));
+            for partition in partitions {
+                let request = |op| ShareStateRequest { group: Arc::clone(&id), partition, op };
+                requests.push(request(ShareStateOperation::Summary));
+                requests
+                    .extend((caller.header.version >= LAG_FROM).then(|| request(ShareStateOperation::HighWatermark)));
+            }
         }
         let kind = ShareStateOperationPurpose::Describe { token: caller.token, version: caller.header.version, groups };
         broker.begin_share_operation(cx, ShareStateRequestBatch { kind, requests });
@@ -85,14 +91,13 @@ fn resolve_group_partitions(
                 let name: Arc<str> = Arc::from(topic.topic_name.as_str());
                 let found = metadata.topic_by_name(&name);
                 for number in &topic.partitions {
-                    let partition_id = found
-                        .filter(|found| found.partitions.contains_key(number))
-                        .map(|found| PartitionId::new(found.id, *number));
-                    partitions.push((
-                        Arc::clone(&name),
-                        *number,
-                        partition_id.ok_or(ErrorCode::UnknownTopicOrPartition),
-                    ));
+                    let partition_id = match found {
+                        Some(found) if found.partitions.contains_key(number) => Ok(PartitionId::new(found.id, *number)),
+                        Some(_) => Err(ErrorCode::UnknownTopicOrPartition),
+                        // A topic that does not exist has no offsets, which is not an error.
+                        None => Err(ErrorCode::None),
+                    };
+                    partitions.push((Arc::clone(&name), *number, partition_id));
                 }
             }
             partitions
@@ -103,12 +108,14 @@ fn resolve_group_partitions(
 
 /// The response to DescribeShareGroupOffsets.
 pub(crate) fn build_describe_response(
-    broker: &Broker,
     version: i16,
     groups: &[DescribeShareOffsetsGroup],
     results: &[ShareStateExchange],
 ) -> m::DescribeShareGroupOffsetsResponse {
-    let states = results.iter().map(|(requested, state)| ((Arc::clone(&requested.group), requested.partition), state));
+    let high_watermarks: BTreeMap<PartitionId, i64> =
+        results.iter().filter_map(|(request, response)| Some((request.partition, response.high_watermark?))).collect();
+    let summaries = results.iter().filter(|(request, _)| request.op == ShareStateOperation::Summary);
+    let states = summaries.map(|(requested, state)| ((Arc::clone(&requested.group), requested.partition), state));
     let states: BTreeMap<(Arc<str>, PartitionId), &ShareStateResponse> = states.collect();
     let group = |group: &DescribeShareOffsetsGroup| {
         let id: Arc<str> = Arc::from(group.id.as_str());
@@ -128,8 +135,10 @@ pub(crate) fn build_describe_response(
                 .with_leader_epoch(state.map_or(0, |state| state.leader_epoch))
                 .with_error_code(error.code())
                 .with_error_message(error_message(error));
-            let lag =
-                partition_id.ok().zip(state).and_then(|(partition_id, state)| share_lag(broker, partition_id, state));
+            let lag = partition_id
+                .ok()
+                .zip(state)
+                .and_then(|(partition_id, state)| share_lag(*high_watermarks.get(&partition_id)?, state));
             if let Some(lag) = lag.filter(|_| version >= LAG_FROM) {
                 LAG.set_tagged_value(&mut partition.unknown_tagged_fields, lag);
             }
@@ -144,9 +153,8 @@ pub(crate) fn build_describe_response(
     m::DescribeShareGroupOffsetsResponse::default().with_groups(groups.iter().map(group).collect())
 }
 
-/// The lag of a group, if this broker knows it.
-fn share_lag(broker: &Broker, partition_id: PartitionId, state: &ShareStateResponse) -> Option<i64> {
-    let end = broker.replicas.replicas().find(|(id, _)| *id == partition_id)?.1.high_watermark;
+/// The unfinished records below the high watermark `end`, if the group has a start offset.
+fn share_lag(end: i64, state: &ShareStateResponse) -> Option<i64> {
     let is_known = state.start_offset != NO_START_OFFSET && state.complete_count >= 0;
     is_known.then(|| (end - state.start_offset - i64::from(state.complete_count)).max(0))
 }
@@ -181,6 +189,7 @@ impl BrokerWideRequestHandler for m::AlterShareGroupOffsetsRequest {
             response.responses.push(topic);
         }
         let started = broker.with_group_coordinators(cx, |groups, cx, context| {
+            check_group_id(&request.group_id)?;
             let started = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
                 shard.check_share_offsets_alterable(id)?;
                 let kind = ShareStateOperationPurpose::Alter { token: caller.token, group: Arc::clone(id), response };
@@ -230,6 +239,7 @@ impl BrokerWideRequestHandler for m::DeleteShareGroupOffsetsRequest {
             );
         }
         let started = broker.with_group_coordinators(cx, |groups, cx, context| {
+            check_group_id(&request.group_id)?;
             let started = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
                 shard.check_share_group_empty(id)?;
                 let kind = ShareStateOperationPurpose::Delete { token: caller.token, group: Arc::clone(id), response };

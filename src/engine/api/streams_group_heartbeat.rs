@@ -38,7 +38,11 @@ impl BrokerWideRequestHandler for StreamsGroupHeartbeatRequest {
         if let Some(api_error) = api_error {
             return cx.respond(caller.token, heartbeat_error_response(&api_error));
         }
-        let heartbeat = StreamsHeartbeat { client: caller.client.clone(), ..parse_heartbeat(&caller.header, &request) };
+        let heartbeat = StreamsHeartbeat {
+            client: caller.client.clone(),
+            creation_errors: broker.auto_create_errors(cx.now),
+            ..parse_heartbeat(&caller.header, &request)
+        };
         let found = broker.with_group_coordinators(cx, |groups, cx, context| {
             groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
                 shard.handle_streams_heartbeat(cx, context, group, &heartbeat, caller.token)
@@ -150,7 +154,7 @@ fn parse_heartbeat(header: &RequestHeader, request: &StreamsGroupHeartbeatReques
         endpoint_epoch: request.endpoint_information_epoch,
         client_id: Arc::from(header.client_id.as_deref().unwrap_or_default()),
         client_host: client_host(header),
-        client: None,
+        ..StreamsHeartbeat::default()
     }
 }
 

@@ -562,7 +562,7 @@ pub static GROUP_CONFIGS: &[ConfigDef] = &[
     define_group_string_config("share.isolation.level", "read_uncommitted", OneOf(ISOLATIONS),
         "Whether a share group reads records of aborted transactions."),
     define_group_config("share.partition.max.record.locks", "2000", &[define_synonym("group.share.partition.max.record.locks")],
-        "How many records of a partition members may have at a time."),
+        "How many records of a partition may be in flight, counted from the first unfinished one."),
     define_group_config("share.record.lock.duration.ms", "30000", &[define_synonym("group.share.record.lock.duration.ms")],
         "How long a member has a record before another may get it."),
     ConfigDef { kind: Boolean,

@@ -61,7 +61,10 @@ fn alter_quotas_response<'a>(results: impl Iterator<Item = (&'a RequestedEntry, 
             Err((error, message)) => (error, Some(StrBytes::from_string(message))),
         };
         let data = EntryData::default().with_error_code(error.code()).with_error_message(message);
-        data.with_entity(entry.entity.iter().map(to_wire).collect())
+        // Kafka answers from a hash map, in which `client-id` comes before `user`.
+        let mut entity: Vec<EntityData> = entry.entity.iter().map(to_wire).collect();
+        entity.sort_by(|a, b| a.entity_type.cmp(&b.entity_type));
+        data.with_entity(entity)
     };
     AlterClientQuotasResponse::default().with_entries(results.map(entry).collect()).into()
 }

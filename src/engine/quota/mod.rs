@@ -15,7 +15,8 @@
 //! Invariants: without quotas, a request only costs the check of an option. Each broker counts separately, as in Kafka.
 //!
 //! Deviations from Kafka: a Produce request counts with its records, without the frame around them. A throttled Fetch loses its records, but not its
-//! other fields. A consumer that got no records in all windows gets them whatever their size; otherwise it would never progress. The time of a
+//! other fields. A throttled ShareFetch keeps its records, which would otherwise stay locked and lose a delivery.
+//! A consumer that got no records in all windows gets them whatever their size; otherwise it would never progress. The time of a
 //! request is that of its step (live), or [`SIMULATED_REQUEST_NS`] (simulated).
 
 pub mod connections;
@@ -28,7 +29,9 @@ use crate::io::{Ctx, Effect, RequestToken};
 use crate::observe::EventKind;
 use crate::quota::limit::{ONE, QuotaLimit, QuotaType};
 use crate::time::Instant;
+use bytes::Bytes;
 use image::{QuotaImage, QuotaSharingKey};
+use kafka_protocol::messages::{FetchRequest, ShareFetchRequest};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::ConnectionId;
 use rate::{QuotaWindows, SampledRate};
@@ -167,11 +170,12 @@ impl QuotaManager {
                 bytes =
                     partitions.filter_map(|partition| partition.records.as_ref()).map(|records| records.len()).sum();
             }
-            Request::Fetch(fetch) => {
+            Request::Fetch(FetchRequest { max_bytes, .. })
+            | Request::ShareFetch(ShareFetchRequest { max_bytes, .. }) => {
                 // A larger response would always be throttled.
                 if let Some(quota) = &client.fetch {
-                    let max_bytes = i32::try_from(self.windows.max_unthrottled_usage(quota.limit)).unwrap_or(i32::MAX);
-                    fetch.max_bytes = fetch.max_bytes.min(max_bytes.max(1));
+                    let allowed = i32::try_from(self.windows.max_unthrottled_usage(quota.limit)).unwrap_or(i32::MAX);
+                    *max_bytes = allowed.max(1).min(*max_bytes);
                 }
             }
             // Requests for authentication and from coordinators are exempt (`sendResponseExemptThrottle`).
@@ -267,14 +271,31 @@ impl QuotaManager {
                 }
                 client.fetch.clone().map(|quota| (QuotaType::ConsumerByteRate, quota, excess_ms))
             }
-            _ if bytes > 0 => client.produce.as_ref().map(|quota| {
-                let rate = &mut self.usage_mut(QuotaType::ProducerByteRate, quota).rate;
-                rate.record(windows, now_ms, QuotaLimit::from_integer(bytes as u64).billionths());
-                (QuotaType::ProducerByteRate, quota.clone(), rate.throttle_time_ms(windows, now_ms, quota.limit))
-            }),
+            Some(Response::ShareFetch(reply)) => {
+                let partitions = reply.responses.iter().flat_map(|topic| &topic.partitions);
+                let bytes = partitions.filter_map(|partition| partition.records.as_ref()).map(Bytes::len).sum();
+                client.fetch.as_ref().map(|quota| self.charge_bytes(now, QuotaType::ConsumerByteRate, quota, bytes))
+            }
+            _ if bytes > 0 => {
+                client.produce.as_ref().map(|quota| self.charge_bytes(now, QuotaType::ProducerByteRate, quota, bytes))
+            }
             _ => None,
         };
         [for_time, for_bytes].into_iter().flatten().filter(|charge| charge.2 > 0).max_by_key(|charge| charge.2)
+    }
+
+    /// Adds bytes to the usage of a quota. Returns the quota, and its throttle time in milliseconds.
+    fn charge_bytes(
+        &mut self,
+        now: Instant,
+        key: QuotaType,
+        quota: &AppliedQuota,
+        bytes: usize,
+    ) -> (QuotaType, AppliedQuota, u64) {
+        let windows = self.windows;
+        let rate = &mut self.usage_mut(key, quota).rate;
+        rate.record(windows, now.as_millis(), QuotaLimit::from_integer(bytes as u64).billionths());
+        (key, quota.clone(), rate.throttle_time_ms(windows, now.as_millis(), quota.limit))
     }
 
     /// Records that a client is throttled. Returns an event if it was not throttled for a while.

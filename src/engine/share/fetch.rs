@@ -84,9 +84,14 @@ impl SharePartitionManager {
                 break;
             }
             let lock = AcquisitionLock { member: Arc::clone(&member.1), until: cx.now.plus_millis(settings.lock_ms) };
-            let (max_locks, batch_size) = (settings.max_locks, limits.batch_size);
-            let request =
-                ShareAcquireParams { lock, max_records: left, is_strict: limits.is_strict, max_locks, batch_size };
+            let request = ShareAcquireParams {
+                lock,
+                max_records: left,
+                is_strict: limits.is_strict,
+                max_locks: settings.max_locks,
+                delivery_limit: settings.delivery_limit,
+                batch_size: limits.batch_size,
+            };
             let Some(partition) = self.partitions.get_mut(&key) else { continue };
             let acquired = partition.in_flight.acquire(&ranges, &request);
             left -= acquired.iter().map(|acquired| acquired.last + 1 - acquired.first).sum::<i64>();
@@ -136,7 +141,7 @@ impl SharePartitionManager {
         let outcome = loop {
             let from = partition.in_flight.next_available_offset();
             let is_new = from == partition.in_flight.end_offset();
-            if from >= limit || (is_new && partition.in_flight.unfinished_count() >= settings.max_locks) {
+            if from >= limit || (is_new && partition.in_flight.in_flight_count() >= settings.max_locks) {
                 break ShareLogReadOutcome::Empty;
             }
             let results = match replica.log.read(cx.log_reader(), from, max_bytes, limit) {

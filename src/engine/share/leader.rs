@@ -151,7 +151,8 @@ impl SharePartitionManager {
             return Some(ErrorCode::InvalidRecordState);
         };
         let renewed_until = settings.allows_renewal.then(|| cx.now.plus_millis(settings.lock_ms));
-        let params = ShareGroupDeliveryConfig { delivery_limit: settings.delivery_limit, renewed_until };
+        let is_renew_ack = self.requests[&origin.request].is_renew_ack;
+        let params = ShareGroupDeliveryConfig { delivery_limit: settings.delivery_limit, renewed_until, is_renew_ack };
         let write = partition.next_write;
         let result = match partition.in_flight.acknowledge(member, acks, write, params) {
             Err(error) => Some(error),

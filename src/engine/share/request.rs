@@ -55,6 +55,8 @@ pub struct PendingShareRequest {
     pub kind: ShareRequestKind,
     /// Whether it ends the session.
     pub ends_session: bool,
+    /// Whether it may renew locks (KIP-1222).
+    pub is_renew_ack: bool,
     /// How long it waits for records.
     pub deadline: Instant,
     /// The acknowledged partitions, each with its result.

@@ -205,7 +205,8 @@ fn state_change_for_request(
                 state_epoch,
                 leader_epoch: before.map_or(0, |before| before.leader_epoch),
                 start_offset,
-                complete_count: -1,
+                // With a start offset the lag is known at once (`ShareGroupOffset.fromRequest`).
+                complete_count: if start_offset < 0 { -1 } else { 0 },
                 created_at_ms: wall_ms,
                 written_at_ms: wall_ms,
                 batches: Vec::new(),
@@ -246,7 +247,7 @@ fn state_change_for_request(
             })))
         }
         ShareStateOperation::Delete => Ok(before.map(|_| None)),
-        ShareStateOperation::Summary => Ok(None),
+        ShareStateOperation::Summary | ShareStateOperation::HighWatermark => Ok(None),
     }
 }
 

@@ -11,6 +11,7 @@ use crate::api::{share_group_offsets, share_group_state};
 use crate::broker::Broker;
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
+use crate::replica::RequiredReplicaRole;
 use crate::rpc::{RpcPurpose, RpcTracker};
 use crate::share::leader::SharePartitionManager;
 use crate::share::shard::{OutgoingShareResponse, ShareStateRequestOrigin};
@@ -24,7 +25,7 @@ use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::peer::{PeerRequest, PeerResponse};
-use kafkarium_protocol::share_state::{ShareStateRequest, ShareStateResponse};
+use kafkarium_protocol::share_state::{ShareStateOperation, ShareStateRequest, ShareStateResponse};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -111,7 +112,7 @@ impl Broker {
                 cx.respond(token, share_group_state::build_response(api, &responses))
             }
             ShareStateOperationPurpose::Describe { token, version, groups } => {
-                let response = share_group_offsets::build_describe_response(self, version, &groups, &responses);
+                let response = share_group_offsets::build_describe_response(version, &groups, &responses);
                 cx.respond(token, response);
             }
             ShareStateOperationPurpose::Alter { token, group, response } => {
@@ -185,7 +186,17 @@ impl Broker {
         requester: ShareStateRequestOrigin,
         request: &ShareStateRequest,
     ) {
-        self.with_share_coordinators(cx, |states, cx, context| states.operation(cx, context, requester, request));
+        if request.op != ShareStateOperation::HighWatermark {
+            return self
+                .with_share_coordinators(cx, |states, cx, context| states.operation(cx, context, requester, request));
+        }
+        let found = self.with_coordinator_context(cx, |_, context| {
+            let role = RequiredReplicaRole::Leader;
+            context.replicas.find_serving_replica(context.env, request.partition, -1, role).map(|of| of.high_watermark)
+        });
+        let empty = ShareStateResponse::from_error(request.api_name(), found.err().unwrap_or(ErrorCode::None));
+        let response = ShareStateResponse { high_watermark: found.ok(), ..empty };
+        self.share_coordinators.shared.ready.push(OutgoingShareResponse { requester, response });
     }
 
     /// Sends a request to the coordinator of a share partition.
@@ -201,7 +212,14 @@ impl Broker {
         let Some(call) = self.share_state_client.pending.get(&number) else { return };
         let request = call.request.clone();
         let key = SharePartitionKey::new(&request.group, request.partition);
-        match ShareCoordinators::coordinator_of(&self.image, &key.coordinator_key()) {
+        let target = match request.op {
+            // Without a leader this broker answers, with an error.
+            ShareStateOperation::HighWatermark => {
+                self.image.partition(request.partition).and_then(|state| state.leader).or(Some(self.config.broker))
+            }
+            _ => ShareCoordinators::coordinator_of(&self.image, &key.coordinator_key()),
+        };
+        match target {
             None => {
                 let header = RequestHeader {
                     api: ApiKey::FindCoordinator,
@@ -241,7 +259,9 @@ impl Broker {
     fn on_share_state_response(&mut self, cx: &mut Ctx, number: u64, response: Option<ShareStateResponse>) {
         let Some(call) = self.share_state_client.pending.get(&number) else { return };
         let error = response.as_ref().map_or(ErrorCode::NetworkException, |response| response.error);
-        if is_retriable(error) && cx.now < call.deadline {
+        // A partition without a leader has an unknown lag, and does not delay the offsets of the others.
+        let may_retry = call.request.op != ShareStateOperation::HighWatermark;
+        if may_retry && is_retriable(error) && cx.now < call.deadline {
             self.share_state_client.retries.insert((cx.now.plus_millis(RETRY_MS), number));
             return;
         }

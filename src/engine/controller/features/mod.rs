@@ -27,7 +27,7 @@ pub struct SupportedFeatureRange {
 /// Groups: 1 has the consumer protocol (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";
 
-/// Kafka's version of the metadata: 27 is 4.1-IV1, 7 is 3.3-IV3.
+/// Kafka's version of the metadata: 30 is 4.3-IV0, 7 is 3.3-IV3.
 pub const METADATA_VERSION: &str = "metadata.version";
 
 /// Share groups: 1 has them (KIP-932).
@@ -43,7 +43,7 @@ pub const FEATURES: &[SupportedFeatureRange] = &[
     SupportedFeatureRange { name: ELIGIBLE_LEADER_REPLICAS, min: 0, max: 1, initial: 1 },
     SupportedFeatureRange { name: GROUP_VERSION, min: 0, max: 1, initial: 1 },
     SupportedFeatureRange { name: "kraft.version", min: 0, max: 1, initial: 1 },
-    SupportedFeatureRange { name: METADATA_VERSION, min: 7, max: 27, initial: 27 },
+    SupportedFeatureRange { name: METADATA_VERSION, min: 7, max: 30, initial: 30 },
     SupportedFeatureRange { name: SHARE_VERSION, min: 0, max: 1, initial: 1 },
     SupportedFeatureRange { name: STREAMS_VERSION, min: 0, max: 1, initial: 1 },
     SupportedFeatureRange { name: TRANSACTION_VERSION, min: 0, max: 2, initial: 2 },

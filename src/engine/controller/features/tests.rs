@@ -47,7 +47,7 @@ fn levels_stay_within_their_bounds_and_a_downgrade_is_explicit() {
     assert!(cluster.last_decision.records.is_empty());
     assert_eq!(update(&mut cluster, METADATA_VERSION, 25, SAFE_DOWNGRADE), ErrorCode::None);
     assert_eq!(cluster.image().feature_level(METADATA_VERSION), 25);
-    assert_eq!(update(&mut cluster, METADATA_VERSION, 27, UPGRADE), ErrorCode::None);
+    assert_eq!(update(&mut cluster, METADATA_VERSION, 30, UPGRADE), ErrorCode::None);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The assignor of Streams groups (KIP-1071; Kafka's `StickyTaskAssignor`): members keep their tasks as far as the
 //! distribution is fair, and a task of a removed member goes to a member with its state.
 //!
-//! Active tasks with state are distributed first, so that each member gets the same number; those without state follow.
+//! Active tasks are distributed first, so that each member gets the same number, and about the same of each subtopology.
 //! Then each task with state gets its standbys, never two copies in one process.
 //!
 //! Not here: client tags (racks of standbys) and warm-up tasks, which Kafka 4.2 does not have either.
@@ -101,22 +101,18 @@ pub fn assign(
     standbys: usize,
 ) -> BTreeMap<Arc<str>, TasksByRole> {
     let mut state = StreamsAssignorState::new(candidates);
-    let tasks_of = |is_stateful: bool| -> Vec<TaskId> {
-        let matching = topology.tasks.iter().filter(|(id, _)| topology.stateful.contains(*id) == is_stateful);
-        matching.flat_map(|(id, count)| (0..*count).map(|number| (Arc::clone(id), number))).collect()
-    };
-    let (stateful, stateless) = (tasks_of(true), tasks_of(false));
-    assign_active(&mut state, &stateful, stateful.len());
-    assign_active(&mut state, &stateless, stateful.len() + stateless.len());
-    assign_standby(&mut state, &stateful, standbys);
+    let tasks = topology.tasks.iter().flat_map(|(id, count)| (0..*count).map(|number| (Arc::clone(id), number)));
+    let mut tasks: Vec<TaskId> = tasks.collect();
+    // In this order a member that has too many tasks keeps some of each subtopology.
+    tasks.sort_by_key(|(_, number)| *number);
+    assign_active(&mut state, &tasks);
+    tasks.retain(|(id, _)| topology.stateful.contains(id));
+    assign_standby(&mut state, &tasks, standbys);
     candidates.iter().map(|candidate| Arc::clone(&candidate.member)).zip(state.assigned).collect()
 }
 
-fn assign_active(state: &mut StreamsAssignorState, tasks: &[TaskId], total: usize) {
-    let mut quota = MemberTaskQuota { tasks: total, members: state.candidates.len() };
-    for count in state.counts.clone().into_iter().filter(|count| *count > 0) {
-        quota.track_task_count(count);
-    }
+fn assign_active(state: &mut StreamsAssignorState, tasks: &[TaskId]) {
+    let mut quota = MemberTaskQuota { tasks: tasks.len(), members: state.candidates.len() };
     let mut left: Vec<&TaskId> = tasks.iter().collect();
     // Where it runs, then where its state is.
     let holds: [fn(&TaskAssignorMember, &TaskId) -> bool; 2] = [
@@ -137,6 +133,7 @@ fn assign_active(state: &mut StreamsAssignorState, tasks: &[TaskId], total: usiz
             })
         });
     }
+    left.sort();
     for task in left {
         if let Some(index) = state.least_loaded_member(task) {
             state.assign_task(index, task, true);
@@ -145,25 +142,28 @@ fn assign_active(state: &mut StreamsAssignorState, tasks: &[TaskId], total: usiz
 }
 
 fn assign_standby(state: &mut StreamsAssignorState, tasks: &[TaskId], standbys: usize) {
-    let members = state.candidates.len().max(1);
-    let max_tasks = (state.counts.iter().sum::<usize>() + tasks.len() * standbys).div_ceil(members);
-    // A member that runs a task has its state, and would be a good standby if another runs it now.
-    let has_state = |candidate: &TaskAssignorMember, task: &TaskId| {
-        contains_task(&candidate.target.standby, task)
-            || contains_task(&candidate.target.active, task)
-            || contains_task(&candidate.target.warmup, task)
-    };
-    for task in tasks {
-        for _ in 0..standbys {
-            let known = (0..state.candidates.len()).filter(|index| has_state(&state.candidates[*index], task));
-            let known =
-                known.filter(|index| !state.member_process_has_task(*index, task) && state.counts[*index] < max_tasks);
-            let Some(index) =
-                known.min_by_key(|index| state.counts[*index]).or_else(|| state.least_loaded_member(task))
-            else {
-                // There are fewer processes than copies.
-                break;
-            };
+    let total = state.counts.iter().sum::<usize>() + tasks.len() * standbys;
+    let mut quota = MemberTaskQuota { tasks: total, members: state.candidates.len() };
+    state.counts.iter().for_each(|count| quota.track_task_count(*count));
+    // All members with state keep it before any gets a new standby, which could use up its quota.
+    let mut left = Vec::new();
+    for task in tasks.iter().rev().flat_map(|task| std::iter::repeat_n(task, standbys)) {
+        let was_active = |index: &usize| contains_task(&state.candidates[*index].target.active, task);
+        let has_state =
+            |index: &usize| was_active(index) || contains_task(&state.candidates[*index].target.standby, task);
+        let known = (0..state.candidates.len())
+            .filter(has_state)
+            .filter(|index| !state.member_process_has_task(*index, task) && state.counts[*index] < quota.per_member())
+            .min_by_key(|index| (!was_active(index), state.counts[*index]));
+        match known {
+            Some(index) => quota.track_task_count(state.assign_task(index, task, false)),
+            None => left.push(task),
+        }
+    }
+    left.sort();
+    for task in left.into_iter().rev() {
+        // There may be fewer processes than copies.
+        if let Some(index) = state.least_loaded_member(task) {
             state.assign_task(index, task, false);
         }
     }
@@ -243,5 +243,36 @@ mod tests {
         let with_new = [candidate("c", "q", target("c")), candidate("d", "r", TasksByRole::default())];
         let taken = assign(&with_new, &two, 0);
         assert_eq!((count(&taken["c"]).0, count(&taken["d"]).0), (1, 1));
+    }
+
+    #[test]
+    fn a_member_that_has_all_tasks_keeps_some_of_each_subtopology() {
+        let both = topology(&[("0", 4), ("1", 4)], &[]);
+        let all = active(&[("0", &[0, 1, 2, 3]), ("1", &[0, 1, 2, 3])]);
+        let shared = assign(&[candidate("a", "p", all), candidate("b", "q", TasksByRole::default())], &both, 0);
+        assert_eq!(shared["a"], active(&[("0", &[0, 1]), ("1", &[0, 1])]));
+    }
+
+    #[test]
+    fn a_balanced_assignment_stays_whichever_tasks_have_state() {
+        let both = topology(&[("0", 2), ("1", 2)], &["1"]);
+        let old = [candidate("a", "p", active(&[("0", &[0, 1])])), candidate("b", "q", active(&[("1", &[0, 1])]))];
+        let same = assign(&old, &both, 0);
+        assert_eq!((&same["a"], &same["b"]), (&old[0].target, &old[1].target));
+    }
+
+    #[test]
+    fn a_second_assignment_moves_no_active_task_and_leaves_no_task_without_its_standbys() {
+        for (members, count, standbys) in [(2, 3, 1), (3, 7, 1), (4, 6, 2), (5, 12, 2)] {
+            let topology = topology(&[("0", count), ("1", count)], &["1"]);
+            let names = &["a", "b", "c", "d", "e"][..members];
+            let fresh: Vec<_> = names.iter().map(|name| candidate(name, name, TasksByRole::default())).collect();
+            let first = assign(&fresh, &topology, standbys);
+            let again: Vec<_> = names.iter().map(|name| candidate(name, name, first[*name].clone())).collect();
+            let second = assign(&again, &topology, standbys);
+            assert!(names.iter().all(|name| first[*name].active == second[*name].active), "{members} members");
+            let copies: usize = second.values().map(|set| self::count(set).1).sum();
+            assert_eq!(copies, usize::try_from(count).expect("small") * standbys);
+        }
     }
 }

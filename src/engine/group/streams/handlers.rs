@@ -13,7 +13,7 @@ use crate::group::shard::GroupShard;
 use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
 use crate::group::streams::rebalance_timeout_ms;
 use crate::group::streams::record::{StreamsGroupRecord, StreamsMember, SubtopologyTasks, TasksByRole};
-use crate::group::streams::topics::ConfiguredTopology;
+use crate::group::streams::topics::{ConfiguredTopology, summarize};
 use crate::group::streams::update::{StreamsGroupUpdater, StreamsHeartbeat, StreamsHeartbeatResult};
 use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
 use crate::io::{Ctx, RequestToken};
@@ -195,19 +195,17 @@ impl GroupShard {
         let mut add_status =
             |code: i8, detail: &str| status.push(Status { status_code: code, status_detail: to_str_bytes(detail) });
         if result.is_stale {
-            add_status(STALE_TOPOLOGY, "The member's topology epoch is behind the group's topology epoch.");
+            let own = image.member(&heartbeat.member).map_or(0, |member| member.topology_epoch);
+            let newest = image.topology().map_or(0, |topology| topology.epoch);
+            let detail = format!("The member's topology epoch {own} is behind the group's topology epoch {newest}.");
+            add_status(STALE_TOPOLOGY, &detail);
         }
         if result.is_delayed {
             add_status(ASSIGNMENT_DELAYED, "Assignment delayed due to the configured initial rebalance delay.");
         }
         if let Some((code, detail)) = result.topology.status.as_ref().map(|topic_status| topic_status.code_and_detail())
         {
-            match result.unauthorized_topics.as_slice() {
-                [] => add_status(code, detail),
-                topics => {
-                    add_status(code, &format!("{detail}; Unauthorized to CREATE on topics {}.", topics.join(", ")))
-                }
-            }
+            add_status(code, &format!("{detail}{}", creation_failure(heartbeat, result)));
         }
         let requester = heartbeat.shuts_down.then_some(&heartbeat.member);
         if let Some(member) = group.and_then(|group| group.shut_down_by.as_ref()).or(requester) {
@@ -221,7 +219,8 @@ impl GroupShard {
             member_id: to_str_bytes(&heartbeat.member),
             member_epoch: result.current.epoch,
             heartbeat_interval_ms: i32::try_from(settings.timeouts.heartbeat_interval_ms).unwrap_or(i32::MAX),
-            status: (!status.is_empty()).then_some(status),
+            // Null would mean that the statuses are unchanged.
+            status: Some(status),
             active_tasks: tasks(&result.current.assigned.active),
             standby_tasks: tasks(&result.current.assigned.standby),
             warmup_tasks: tasks(&result.current.assigned.warmup),
@@ -253,7 +252,12 @@ impl GroupShard {
             group.record_shutdown_request(heartbeat);
         }
         let member_id = to_str_bytes(&heartbeat.member);
-        let response = StreamsGroupHeartbeatResponse { member_id, member_epoch: LEAVE_EPOCH, ..Default::default() };
+        let response = StreamsGroupHeartbeatResponse {
+            member_id,
+            member_epoch: LEAVE_EPOCH,
+            status: Some(Vec::new()),
+            ..Default::default()
+        };
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
         self.remove_streams_members(cx, context, id, &[Arc::clone(&heartbeat.member)], &cause, follow_ups);
@@ -293,6 +297,17 @@ impl GroupShard {
         let of_streams = |record: StreamsGroupRecord| GroupRecord::Streams { group: Arc::clone(id), record };
         image.map(StreamsGroupImage::tombstones).unwrap_or_default().into_iter().map(of_streams).collect()
     }
+}
+
+/// Why the missing internal topics are not created, as an addition to their status (`KafkaApis.handleStreamsGroupHeartbeat`).
+fn creation_failure(heartbeat: &StreamsHeartbeat, result: &StreamsHeartbeatResult) -> String {
+    if !result.unauthorized_topics.is_empty() {
+        return format!("; Unauthorized to CREATE on topics {}.", result.unauthorized_topics.join(", "));
+    }
+    let missing = result.topology.missing.iter().map(|topic| topic.name.as_str());
+    let errors: Vec<String> =
+        missing.filter_map(|name| Some(format!("{name} ({})", heartbeat.creation_errors.get(name)?))).collect();
+    if errors.is_empty() { String::new() } else { format!("; Creation failed: {}.", summarize(&errors, "more")) }
 }
 
 /// The settings of a group.
@@ -356,6 +371,7 @@ pub fn heartbeat_error_response(error: &GroupCoordinatorError) -> StreamsGroupHe
     StreamsGroupHeartbeatResponse {
         error_code: error.error.code(),
         error_message: Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()),
+        status: Some(Vec::new()),
         ..StreamsGroupHeartbeatResponse::default()
     }
 }

@@ -17,6 +17,7 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::{Subtopology, TopicInfo, Topology};
 use kafkarium_protocol::topic_names::{is_internal, is_valid_name};
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -111,7 +112,7 @@ pub fn resolve_topology(topology: &Topology, metadata: &MetadataImage) -> Result
         .filter(|name| existing(name).is_none())
         .collect();
     if !absent.is_empty() {
-        let names = absent.into_iter().collect::<Vec<_>>().join(", ");
+        let names = summarize(&Vec::from_iter(absent), "additional topics");
         let status = Some(StreamsTopologyProblem::MissingSources(format!("Source topics {names} are missing.")));
         return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
     }
@@ -125,8 +126,9 @@ pub fn resolve_topology(topology: &Topology, metadata: &MetadataImage) -> Result
         let sources = one.source_topics.iter().filter_map(|name| existing(name.as_str()));
         let repartition =
             one.repartition_source_topics.iter().filter_map(|info| decided.get(info.name.as_str()).copied());
-        let count = sources.chain(repartition).max().unwrap_or(0);
         let id: Arc<str> = Arc::from(one.subtopology_id.as_str());
+        let count =
+            sources.chain(repartition).max().ok_or_else(|| format!("No source topics found for subtopology {id}"))?;
         if !one.state_changelog_topics.is_empty() {
             configured.stateful.insert(Arc::clone(&id));
         }
@@ -158,13 +160,21 @@ pub fn resolve_topology(topology: &Topology, metadata: &MetadataImage) -> Result
     if !configured.missing.is_empty() {
         let mut names: Vec<&str> = configured.missing.iter().map(|topic| topic.name.as_str()).collect();
         names.sort();
-        let detail = format!("Internal topics are missing: [{}]", names.join(", "));
+        let detail = format!("Internal topics are missing: {}", summarize(&names, "additional topics"));
         configured.status = Some(StreamsTopologyProblem::MissingInternal(detail));
     }
     let sources = all.iter().flat_map(|one| &one.source_topics);
     let sources = sources.filter_map(|name| Some((Arc::from(name.as_str()), existing(name.as_str())?)));
     configured.partitions = decided.into_iter().chain(sources).collect();
     Ok(configured)
+}
+
+/// The first three items, and how many others there are (`InternalTopicManager.summarizeTopics`).
+pub fn summarize<T: Borrow<str>>(items: &[T], others: &str) -> String {
+    match items.split_at_checked(3) {
+        Some((shown, rest @ [_, ..])) => format!("{} and {} {others}", shown.join(", "), rest.len()),
+        _ => items.join(", "),
+    }
 }
 
 fn creatable_topic(info: &TopicInfo, partitions: i32) -> CreatableTopic {

@@ -45,6 +45,8 @@ pub struct StreamsHeartbeat {
     pub client_host: Arc<str>,
     /// The client, if its access is limited.
     pub client: Option<Arc<ClientPrincipalAndHost>>,
+    /// The topics that this broker has failed to create, each with the reason.
+    pub creation_errors: BTreeMap<String, String>,
 }
 
 /// The result of a heartbeat.

@@ -111,7 +111,7 @@ fn start_member(cluster: &mut Cluster) -> StreamsMember {
     assert_eq!(response.status.as_ref().map(|status| status[0].status_code), Some(3), "internal topics are missing");
     assert_eq!((first.tasks().len(), state(cluster).as_str()), (0, "NotReady"));
     cluster.advance(100);
-    assert_eq!(first.heartbeat(cluster).status, None);
+    assert_eq!(first.heartbeat(cluster).status, Some(Vec::new()), "null would keep the old statuses");
     assert_eq!(first.tasks(), ["0_0", "0_1", "1_0", "1_1"]);
     first
 }
@@ -226,6 +226,10 @@ fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
         request.topology.as_mut().expect("it joins").subtopologies[1].state_changelog_topics[0].partitions = 2;
     };
     assert_eq!(invalid(&fixed, &mut cluster), ErrorCode::StreamsInvalidTopology);
+    let without_source = |request: &mut StreamsGroupHeartbeatRequest| {
+        request.topology = Some(Topology { epoch: 0, subtopologies: vec![Subtopology::default()] });
+    };
+    assert_eq!(invalid(&without_source, &mut cluster), ErrorCode::StreamsInvalidTopology);
     let mut lost = StreamsMember::new("a");
     lost.topology.subtopologies[0].source_topics = vec![to_str_bytes("nothing")];
     let response = lost.heartbeat(&mut cluster);
@@ -235,6 +239,28 @@ fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
     assert_eq!(error(&other.heartbeat(&mut cluster)), ErrorCode::InvalidRequest, "another topology of the same epoch");
     let mut off = Cluster::new();
     assert_eq!(error(&StreamsMember::new("a").heartbeat(&mut off)), ErrorCode::UnsupportedVersion);
+}
+
+#[test]
+fn the_status_has_the_reason_why_internal_topics_are_not_created() {
+    let mut cluster = cluster();
+    let mut member = StreamsMember::new("a");
+    let changelog = |number| TopicInfo {
+        name: to_str_bytes(&format!("log-{number}")),
+        replication_factor: 9,
+        ..TopicInfo::default()
+    };
+    member.topology.subtopologies[1].state_changelog_topics = (1..=4).map(changelog).collect();
+    let mut detail =
+        |cluster: &mut Cluster| member.heartbeat(cluster).status.expect("a list")[0].status_detail.to_string();
+    assert_eq!(detail(&mut cluster), "Internal topics are missing: log-1, log-2, log-3 and 2 additional topics");
+    cluster.advance(100);
+    let failed = detail(&mut cluster);
+    assert!(
+        failed.contains("1 additional topics; Creation failed: log-1 (") && failed.ends_with(") and 1 more."),
+        "{failed}"
+    );
+    assert!(failed.contains("replication factor"), "{failed}");
 }
 
 #[test]

@@ -13,6 +13,7 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::messages::to_str_bytes;
+use kafkarium_protocol::newer_versions::FETCH_IS_RENEW_ACK;
 use kafkarium_protocol::records::{self, BatchBuilder};
 use std::sync::Arc;
 
@@ -93,15 +94,17 @@ impl TestShareMember {
         let topic = m::share_fetch_request::FetchTopic::default()
             .with_topic_id(world.partition(TOPIC, number).topic.0)
             .with_partitions(vec![partition]);
-        let request = m::ShareFetchRequest::default()
+        let mut request = m::ShareFetchRequest::default()
             .with_group_id(Some(m::GroupId(to_str_bytes(GROUP))))
             .with_member_id(Some(to_str_bytes(&self.id)))
             .with_share_session_epoch(self.session_epoch)
-            .with_max_wait_ms(wait_ms)
-            .with_min_bytes(1)
-            .with_max_records(100)
-            .with_batch_size(100)
             .with_topics(vec![topic]);
+        if acks.iter().any(|(.., ack_type)| *ack_type == 4) {
+            request.max_bytes = 0;
+            FETCH_IS_RENEW_ACK.set_tagged_value(&mut request.unknown_tagged_fields, 1);
+        } else {
+            request = request.with_max_wait_ms(wait_ms).with_min_bytes(1).with_max_records(100).with_batch_size(100);
+        }
         self.session_epoch += 1;
         let leader = world.leader(TOPIC, number);
         world.send_to(leader, 2, Request::ShareFetch(request))
@@ -339,4 +342,22 @@ impl World {
         };
         self.alive().into_iter().find_map(of)
     }
+}
+
+#[test]
+fn a_member_beyond_its_quota_gets_its_records_and_a_throttle_time() {
+    use m::alter_client_quotas_request::{EntityData, EntryData, OpData};
+    let mut world = World::with_shares(3);
+    let mut a = TestShareMember::new("a");
+    a.join(&mut world);
+    let entity = EntityData::default().with_entity_type(to_str_bytes("client-id")).with_entity_name(None);
+    let op = OpData::default().with_key(to_str_bytes("consumer_byte_rate")).with_value(10.0);
+    let entry = EntryData::default().with_entity(vec![entity]).with_ops(vec![op]);
+    call!(world => 1, AlterClientQuotas, 1, m::AlterClientQuotasRequest::default().with_entries(vec![entry]));
+    world.advance(200);
+    world.produce_records(0, 50);
+    let token = a.begin_fetch(&mut world, 0, &[], 1_000);
+    let Response::ShareFetch(response) = world.wait_for_response(token) else { panic!("another API") };
+    assert_eq!(response.responses[0].partitions[0].acquired_records[0].last_offset, 49);
+    assert!(response.throttle_time_ms > 10_000, "{}", response.throttle_time_ms);
 }

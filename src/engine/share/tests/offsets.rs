@@ -69,10 +69,29 @@ fn offsets_are_set_of_a_group_that_does_not_exist_yet() {
     assert_eq!(world.offsets(), [], "no error");
     assert_eq!(world.set_offset(9, 2), ErrorCode::UnknownTopicOrPartition);
     assert_eq!(world.set_offset(0, 2), ErrorCode::None);
-    assert_eq!(world.offsets(), [(0, 2, -1)]);
+    assert_eq!(world.offsets(), [(0, 2, 2)], "the lag is known at once");
     let mut a = TestShareMember::new("a");
     a.join(&mut world);
     assert_eq!(a.fetch(&mut world, 0, &[]).1, [(2, 3, 1)]);
+}
+
+#[test]
+fn the_lag_is_known_where_the_coordinator_has_no_replica() {
+    let mut world = World::with_shares(5);
+    let coordinator = world.coordinator_for(GROUP_KEY_TYPE, GROUP);
+    let others = (1..=5).filter(|id| *id != coordinator).take(3).map(m::BrokerId).collect();
+    let moved = m::alter_partition_reassignments_request::ReassignablePartition::default().with_replicas(Some(others));
+    let topic = m::alter_partition_reassignments_request::ReassignableTopic::default()
+        .with_name(m::TopicName(to_str_bytes(TOPIC)))
+        .with_partitions(vec![moved]);
+    let request = m::AlterPartitionReassignmentsRequest::default().with_topics(vec![topic]);
+    call!(world => 1, AlterPartitionReassignments, 0, request);
+    world.advance(3_000);
+    let replicas = &world.image().partition(world.partition(TOPIC, 0)).expect("it exists").replicas;
+    assert!(replicas.iter().all(|broker| broker.0 != coordinator), "{replicas:?}");
+    world.produce_records(0, 4);
+    assert_eq!(world.set_offset(0, 1), ErrorCode::None);
+    assert_eq!(world.offsets(), [(0, 1, 3)]);
 }
 
 #[test]

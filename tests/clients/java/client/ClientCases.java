@@ -232,6 +232,9 @@ public final class ClientCases {
                 var sizes = new HashSet<Long>();
                 for (var folders : admin.describeLogDirs(List.of(1, 2, 3)).allDescriptions().get().values()) {
                     var replica = folders.values().stream().map(folder -> folder.replicaInfos().get(partition));
+                    if (!folders.values().stream().allMatch(dir -> dir.totalBytes().orElse(0) > dir.usableBytes().orElse(0))) {
+                        return false;
+                    }
                     sizes.add(replica.filter(info -> info != null).mapToLong(info -> info.size()).sum());
                 }
                 return sizes.size() == 1 && !sizes.contains(0L);

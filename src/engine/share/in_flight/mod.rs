@@ -6,6 +6,12 @@
 //! Invariants: one member at a time holds a record, and only it can acknowledge it. A finished record stays finished.
 //! An acknowledgement is valid when it is stored; until then the member holds the record.
 
+mod acquire;
+#[cfg(test)]
+mod tests;
+
+pub use acquire::{AcquiredRecords, ShareAcquireParams};
+
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::share_state::{DeliveryState, ShareStateBatch};
@@ -75,31 +81,6 @@ pub struct ShareLogBatchOffsets {
     pub is_hidden: bool,
 }
 
-/// A request for records.
-#[derive(Debug, Clone)]
-pub struct ShareAcquireParams {
-    /// The lock for the records: the member and the expiry.
-    pub lock: AcquisitionLock,
-    /// The maximum number of records.
-    pub max_records: i64,
-    /// Whether `max_records` is a strict limit; otherwise the last batch is delivered completely.
-    pub is_strict: bool,
-    /// The maximum number of records in flight; above it no new ones are delivered.
-    pub max_locks: i64,
-    /// How many records one entry in the response covers.
-    pub batch_size: i64,
-}
-
-/// Records that a member has acquired.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AcquiredRecords {
-    /// The first offset.
-    pub first: i64,
-    pub last: i64,
-    /// The delivery count, with the current delivery.
-    pub delivery_count: i16,
-}
-
 /// A member's acknowledgement of a range of records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AcknowledgementBatch {
@@ -116,13 +97,15 @@ const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
 const RENEW: i8 = 4;
 
-/// The settings of a group that affect acknowledgements.
+/// The settings of a group and of a request that affect acknowledgements.
 #[derive(Debug, Clone, Copy)]
 pub struct ShareGroupDeliveryConfig {
     /// The maximum number of deliveries of a record.
     pub delivery_limit: i16,
     /// The new expiry of a lock that is renewed; `None` if the group does not allow that.
     pub renewed_until: Option<Instant>,
+    /// Whether the request declares that it renews locks (`IsRenewAck`).
+    pub is_renew_ack: bool,
 }
 
 /// How many records of a share partition are finished since this broker became its leader. The loaded state counts too.
@@ -151,6 +134,8 @@ pub struct ShareInFlightRecords {
     start_offset: i64,
     end_offset: i64,
     ranges: BTreeMap<i64, ShareInFlightRange>,
+    /// The first and last offsets of records that were first delivered together, or were stored together (`InFlightBatch`).
+    batches: BTreeMap<i64, i64>,
     finished: FinishedShareRecordCounts,
 }
 
@@ -161,6 +146,7 @@ impl ShareInFlightRecords {
             start_offset,
             end_offset: start_offset,
             ranges: BTreeMap::new(),
+            batches: BTreeMap::new(),
             finished: FinishedShareRecordCounts::default(),
         }
     }
@@ -171,6 +157,7 @@ impl ShareInFlightRecords {
         for batch in batches.iter().filter(|batch| batch.last >= start && batch.first < log_end) {
             let first = batch.first.max(records.end_offset);
             records.extend_to_offset(first - 1, InFlightState::Available, 0);
+            records.batches.insert(first, batch.last.min(log_end - 1));
             // A delivery count of 0 means that these offsets were never visible to members.
             if batch.count > 0 {
                 records.finished.add(batch.state, batch.last.min(log_end - 1) + 1 - first);
@@ -211,9 +198,10 @@ impl ShareInFlightRecords {
         available.map_or(self.end_offset, |(first, _)| first)
     }
 
-    /// How many records are in flight or wait for another delivery.
-    pub fn unfinished_count(&self) -> i64 {
-        self.ranges().filter(|(_, of)| !of.state.is_done()).map(|(first, of)| of.last + 1 - first).sum()
+    /// How many offsets count towards the limit of record locks: all from the first unfinished record on, finished ones
+    /// too (`SharePartition.numInFlightRecords`).
+    pub fn in_flight_count(&self) -> i64 {
+        self.end_offset - self.start_offset
     }
 
     /// Whether a member has acquired a record.
@@ -266,6 +254,9 @@ impl ShareInFlightRecords {
             self.ranges.insert(first, range);
         }
         self.start_offset = self.ranges.first_key_value().map_or(self.end_offset, |(first, _)| *first);
+        while let Some(batch) = self.batches.first_entry().filter(|batch| *batch.get() < self.start_offset) {
+            batch.remove();
+        }
     }
 
     /// Archives offsets without records, or without visible ones.
@@ -298,76 +289,11 @@ impl ShareInFlightRecords {
         !batch.is_hidden && (is_new || known.by_ref().take_while(|(first, _)| *first <= batch.last).any(is_available))
     }
 
-    /// Acquires records for a member. The batches are all that the log has from [`ShareInFlightRecords::next_available_offset`] up to the last of
-    /// them.
-    pub fn acquire(&mut self, batches: &[ShareLogBatchOffsets], request: &ShareAcquireParams) -> Vec<AcquiredRecords> {
-        let (mut at, mut left) = (self.next_available_offset(), request.max_records);
-        let mut acquired: Vec<AcquiredRecords> = Vec::new();
-        for batch in batches {
-            if left <= 0 {
-                break;
-            }
-            // The records between were compacted away.
-            self.archive_range(at, batch.first - 1);
-            at = at.max(batch.last + 1);
-            if batch.is_hidden {
-                self.archive_range(batch.first.max(self.start_offset), batch.last);
-                continue;
-            }
-            if batch.last >= self.end_offset {
-                if self.unfinished_count() >= request.max_locks {
-                    break;
-                }
-                self.extend_to_offset(batch.last, InFlightState::Available, 0);
-            }
-            let mut last = batch.last;
-            if request.is_strict {
-                last = self.last_acquirable_offset(batch.first, batch.last, left);
-            }
-            let available =
-                self.split_ranges_within(batch.first, last).filter(|(_, of)| of.state == InFlightState::Available);
-            for (first, range) in available {
-                range.delivery_count = range.delivery_count.saturating_add(1);
-                range.state = InFlightState::Acquired(request.lock.clone());
-                left -= range.last + 1 - first;
-                match acquired.last_mut() {
-                    Some(before)
-                        if before.last + 1 == first
-                            && before.delivery_count == range.delivery_count
-                            && range.last - before.first < request.batch_size =>
-                    {
-                        before.last = range.last;
-                    }
-                    _ => {
-                        acquired.push(AcquiredRecords { first, last: range.last, delivery_count: range.delivery_count })
-                    }
-                }
-            }
-        }
-        self.merge_ranges();
-        acquired
-    }
-
-    /// The last offset within bounds up to which at most this many records are available.
-    fn last_acquirable_offset(&self, first: i64, last: i64, mut max_records: i64) -> i64 {
-        for (begin, of) in self.ranges().filter(|(begin, of)| of.last >= first && *begin <= last) {
-            if of.state != InFlightState::Available {
-                continue;
-            }
-            let begin = begin.max(first);
-            let length = of.last.min(last) + 1 - begin;
-            if length >= max_records {
-                return begin + max_records - 1;
-            }
-            max_records -= length;
-        }
-        last
-    }
-
     /// Applies a member's acknowledgements, all or none. Returns whether there are changes to store.
     ///
     /// # Errors
-    /// `INVALID_RECORD_STATE` if it has not acquired a record, `INVALID_REQUEST` if a type is unknown, or offsets overlap.
+    /// `INVALID_RECORD_STATE` if it has not acquired a record, or may not renew its lock. `INVALID_REQUEST` if a type is
+    /// unknown, offsets overlap, or lie after the records in flight.
     pub fn acknowledge(
         &mut self,
         member: &str,
@@ -380,7 +306,7 @@ impl ShareInFlightRecords {
             if index > 0 && one.first < acks[index - 1].last {
                 return Err(ErrorCode::InvalidRequest);
             }
-            parse_ack_types(one, params.renewed_until.is_some(), &mut runs)?;
+            parse_ack_types(one, params.is_renew_ack, &mut runs)?;
         }
         // A repeated acknowledgement of dropped records is valid, because its response may have been lost.
         let start = self.start_offset;
@@ -390,9 +316,13 @@ impl ShareInFlightRecords {
         });
         let is_owned =
             |of: &ShareInFlightRange| matches!(&of.state, InFlightState::Acquired(lock) if *lock.member == *member);
-        for (first, last, _) in &runs {
+        for (first, last, ack_type) in &runs {
+            if *last >= self.end_offset && !self.ranges.is_empty() {
+                return Err(ErrorCode::InvalidRequest);
+            }
+            let is_refused_renewal = *ack_type == RENEW && params.renewed_until.is_none();
             let mut covered = self.ranges().filter(|(begin, of)| of.last >= *first && begin <= last);
-            if *last >= self.end_offset || !covered.all(|(_, of)| is_owned(of)) {
+            if *last >= self.end_offset || is_refused_renewal || !covered.all(|(_, of)| is_owned(of)) {
                 return Err(ErrorCode::InvalidRecordState);
             }
         }
@@ -536,163 +466,4 @@ fn parse_ack_types(
         }
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::prng::Prng;
-    use std::collections::BTreeSet;
-
-    const PARAMS: ShareGroupDeliveryConfig = ShareGroupDeliveryConfig { delivery_limit: 3, renewed_until: None };
-
-    fn at(milliseconds: u64) -> Instant {
-        Instant::from_millis(milliseconds)
-    }
-
-    fn request(member: &str, max_records: i64) -> ShareAcquireParams {
-        let lock = AcquisitionLock { member: Arc::from(member), until: at(100) };
-        ShareAcquireParams { lock, max_records, is_strict: false, max_locks: 100, batch_size: 100 }
-    }
-
-    fn batch(first: i64, last: i64) -> ShareLogBatchOffsets {
-        ShareLogBatchOffsets { first, last, is_hidden: false }
-    }
-
-    fn acks(first: i64, last: i64, types: &[i8]) -> Vec<AcknowledgementBatch> {
-        vec![AcknowledgementBatch { first, last, types: types.to_vec() }]
-    }
-
-    fn acquired(first: i64, last: i64, delivery_count: i16) -> AcquiredRecords {
-        AcquiredRecords { first, last, delivery_count }
-    }
-
-    #[test]
-    fn a_record_is_acquired_by_one_member_and_available_again_when_released() {
-        let mut records = ShareInFlightRecords::new(0);
-        let log = [batch(0, 4), batch(5, 9)];
-        assert_eq!(records.acquire(&log, &request("a", 5)), [acquired(0, 4, 1)]);
-        assert_eq!(records.next_available_offset(), 5);
-        assert_eq!(records.acquire(&log[1..], &request("b", 1)), [acquired(5, 9, 1)], "whole batches");
-        assert_eq!(records.acknowledge("b", &acks(0, 0, &[1]), 1, PARAMS), Err(ErrorCode::InvalidRecordState));
-        assert_eq!(records.acknowledge("a", &acks(0, 4, &[1, 2, 1, 3, 2]), 1, PARAMS), Ok(true));
-        assert_eq!((records.next_available_offset(), records.start_offset()), (10, 0), "it is not written yet");
-        records.on_write_done(1, true);
-        assert_eq!((records.next_available_offset(), records.start_offset()), (1, 1));
-        assert_eq!(records.finished_counts(), FinishedShareRecordCounts { acknowledged: 2, archived: 1 });
-        assert_eq!(records.acquire(&log, &request("b", 9)), [acquired(1, 1, 2), acquired(4, 4, 2)]);
-        assert_eq!(
-            records.acknowledge("a", &acks(0, 0, &[1]), 2, PARAMS),
-            Ok(false),
-            "a repeated acknowledgement of a finished record"
-        );
-        assert_eq!(records.acknowledge("a", &acks(2, 2, &[1]), 2, PARAMS), Err(ErrorCode::InvalidRecordState));
-    }
-
-    #[test]
-    fn offsets_that_are_acknowledged_twice_in_a_request_are_refused() {
-        let mut records = ShareInFlightRecords::new(0);
-        records.acquire(&[batch(0, 9)], &request("a", 10));
-        let twice = [acks(0, 4, &[1]), acks(3, 9, &[1])].concat();
-        assert_eq!(records.acknowledge("a", &twice, 1, PARAMS), Err(ErrorCode::InvalidRequest));
-        let once = [acks(0, 4, &[1]), acks(5, 9, &[1])].concat();
-        assert_eq!(records.acknowledge("a", &once, 1, PARAMS), Ok(true));
-    }
-
-    #[test]
-    fn what_could_not_be_written_still_belongs_to_the_member() {
-        let mut records = ShareInFlightRecords::new(0);
-        records.acquire(&[batch(0, 4)], &request("a", 5));
-        assert_eq!(records.acknowledge("a", &acks(0, 4, &[1]), 1, PARAMS), Ok(true));
-        assert_eq!(records.to_stored(), (5, 0, Vec::new()));
-        records.on_write_done(1, false);
-        assert_eq!(records.to_stored().0, 0);
-        assert!(!records.expire_locks(at(99), 3) && records.expire_locks(at(100), 3));
-        assert_eq!(records.acquire(&[batch(0, 4)], &request("b", 5)), [acquired(0, 4, 2)]);
-    }
-
-    #[test]
-    fn expired_and_released_locks_count_towards_the_delivery_limit() {
-        let mut records = ShareInFlightRecords::new(0);
-        for count in [1, 2, 3] {
-            assert_eq!(records.acquire(&[batch(0, 1)], &request("a", 5)), [acquired(0, 1, count)]);
-            assert_eq!(records.acknowledge("a", &acks(0, 0, &[2]), 1, PARAMS), Ok(true));
-            records.on_write_done(1, true);
-            let is_lost =
-                if count == 2 { records.expire_locks(at(100), 3) } else { records.release_member_records("a", 3) };
-            assert!(is_lost && !records.release_member_records("a", 3));
-        }
-        assert_eq!((records.start_offset(), records.next_available_offset()), (2, 2), "archived");
-        assert_eq!(records.finished_counts(), FinishedShareRecordCounts { acknowledged: 0, archived: 2 });
-    }
-
-    #[test]
-    fn markers_and_gaps_are_skipped_and_records_in_flight_are_limited() {
-        let mut records = ShareInFlightRecords::new(0);
-        let marker = ShareLogBatchOffsets { is_hidden: true, ..batch(3, 3) };
-        let log = [batch(0, 2), marker, batch(6, 9), batch(10, 12)];
-        let few = ShareAcquireParams { max_locks: 5, ..request("a", 100) };
-        assert_eq!(records.acquire(&log, &few), [acquired(0, 2, 1), acquired(6, 9, 1)]);
-        assert_eq!((records.end_offset(), records.unfinished_count()), (10, 7));
-        assert!(records.acquire(&log[3..], &few).is_empty());
-        let strict = ShareAcquireParams { is_strict: true, ..request("a", 2) };
-        assert_eq!(records.acquire(&log[3..], &strict), [acquired(10, 11, 1)]);
-        assert_eq!(records.next_available_offset(), 12);
-    }
-
-    #[test]
-    fn the_stored_state_is_loaded_up_to_the_log_end_offset() {
-        let mut records = ShareInFlightRecords::new(0);
-        records.acquire(&[batch(0, 9)], &request("a", 100));
-        records.acknowledge("a", &acks(2, 3, &[1]), 1, PARAMS).expect("its own");
-        records.on_write_done(1, true);
-        let (start, complete, batches) = records.to_stored();
-        assert_eq!((start, complete, batches.len()), (0, 2, 3));
-        let loaded = ShareInFlightRecords::load(start, &batches, 10);
-        assert_eq!((loaded.start_offset(), loaded.end_offset(), loaded.next_available_offset()), (0, 10, 0));
-        assert_eq!(loaded.to_stored(), (start, complete, batches.clone()));
-        assert_eq!(ShareInFlightRecords::load(start, &batches, 3).end_offset(), 3);
-        assert_eq!(ShareInFlightRecords::load(7, &[], 3), ShareInFlightRecords::new(3));
-    }
-
-    /// Members acquire, accept, release and lose records at random: each record is accepted exactly once.
-    #[test]
-    fn every_record_is_accepted_once_whatever_happens() {
-        for seed in 0..200 {
-            let mut rng = Prng::new(seed);
-            let mut records = ShareInFlightRecords::new(0);
-            let log: Vec<ShareLogBatchOffsets> = (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
-            let mut accepted = BTreeSet::new();
-            let (mut now, mut write) = (0, 0);
-            while records.start_offset() < 50 {
-                now += 10;
-                let member = *rng.choose(&["a", "b", "c"]).expect("three");
-                let from = log.partition_point(|batch| batch.last < records.next_available_offset());
-                let lock = AcquisitionLock { member: Arc::from(member), until: at(now + 30) };
-                let max_records = i64::try_from(1 + rng.next_below(11)).expect("small");
-                let is_strict = rng.chance(1, 2);
-                let received = records
-                    .acquire(&log[from..], &ShareAcquireParams { lock, is_strict, ..request(member, max_records) });
-                write += 1;
-                for AcquiredRecords { first, last, .. } in received {
-                    for offset in first..=last {
-                        // Gap, accept or release.
-                        let ack_type = i8::try_from(rng.next_below(3)).expect("small");
-                        let is_acknowledged = ack_type > 0;
-                        let params = ShareGroupDeliveryConfig { delivery_limit: i16::MAX, renewed_until: None };
-                        if is_acknowledged
-                            && records.acknowledge(member, &acks(offset, offset, &[ack_type]), write, params).is_ok()
-                        {
-                            assert!(ack_type != 1 || accepted.insert(offset), "{offset} twice");
-                        }
-                    }
-                }
-                records.on_write_done(write, true);
-                records.expire_locks(at(now), i16::MAX);
-                let reloaded = ShareInFlightRecords::load(records.to_stored().0, &records.to_stored().2, 50);
-                assert_eq!(reloaded.to_stored(), records.to_stored());
-            }
-            assert_eq!(accepted.len(), 50);
-        }
-    }
 }
