@@ -12,6 +12,7 @@ use super::{input, output};
 use kafkarium_client::secret::Secret;
 use kafkarium_cluster::security::client_files::CA_FILE;
 use kafkarium_storage::durable_file;
+use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
@@ -40,6 +41,13 @@ pub struct InitTarget {
     pub data_folder: PathBuf,
     /// Whether the next start finds the results of the commands.
     pub keeps_data: bool,
+}
+
+/// The content of [`DONE_FILE`].
+#[derive(Default, Serialize, Deserialize)]
+struct InitProgress {
+    /// The CRC32C of the arguments of each command that has succeeded.
+    checksums: Vec<u32>,
 }
 
 struct InitCommand {
@@ -75,9 +83,9 @@ impl InitFile {
         let failed = |error| CliError::at_path(ExitStatus::Io, &done_path, error);
         let stored =
             if target.keeps_data { durable_file::read_json_or_backup(&done_path).map_err(failed)? } else { None };
-        let mut done: Vec<u32> = stored.unwrap_or_default();
+        let mut done: InitProgress = stored.unwrap_or_default();
         // A file may have the same command twice.
-        let mut earlier = done.clone();
+        let mut earlier = done.checksums.clone();
         for command in &self.commands {
             let checksum = crc32c::crc32c(command.args.join("\0").as_bytes());
             if let Some(index) = earlier.iter().position(|other| *other == checksum) {
@@ -95,7 +103,7 @@ impl InitFile {
                 return Err(CliError::new(code, format!("{location}: {printed}")));
             }
             output::print_notice(&format!("kafkarium: {location}: {}", printed.lines().next().unwrap_or("done")));
-            done.push(checksum);
+            done.checksums.push(checksum);
             if target.keeps_data {
                 durable_file::write_json_with_backup(&done_path, &done).map_err(failed)?;
             }

@@ -17,6 +17,7 @@ mod kafka_clients;
 mod kept;
 mod kit;
 mod live;
+mod moving_in;
 mod mutants;
 mod openapi;
 mod produced_batches;

@@ -81,7 +81,8 @@ impl ServerProcess {
         ServerProcess::start_with(free_ports(brokers), brokers, flags, prepare)
     }
 
-    fn start_with(first_port: u16, brokers: u16, flags: &[&str], prepare: impl FnOnce(&Path)) -> ServerProcess {
+    /// The same with both the port and the number of brokers.
+    pub fn start_with(first_port: u16, brokers: u16, flags: &[&str], prepare: impl FnOnce(&Path)) -> ServerProcess {
         let home = tempfile::tempdir().expect("a temporary folder");
         prepare(home.path());
         let folder = home.path().to_owned();

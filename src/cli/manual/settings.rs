@@ -38,7 +38,8 @@ pub(super) fn group_settings_table() -> String {
 pub(super) fn broker_settings_table() -> String {
     let list = format!(
         "Kafka's {} other settings are shown with their defaults (`kafka-configs --describe --all`). Except those for \
-         [listeners of your own](security.md#listeners-of-your-own), they have no effect here: a start [lists or refuses them](moving-in.md#what-a-start-reports).",
+         [listeners of your own](security.md#listeners-of-your-own), they have no effect here: a start \
+         [lists or refuses them](moving-in.md#what-a-start-reports).",
         IGNORED_CONFIGS.len()
     );
     format!("{}\n{}\n", settings_table(BROKER_CONFIGS, true), textwrap::fill(&list, wrapping_options(120)))

@@ -241,3 +241,14 @@ fn only_settings_of_brokers_count_as_unused_variables() {
         Some("these variables are not used without --from-env: KAFKA_CFG_NODE_ID, KAFKA_NUM_PARTITIONS")
     );
 }
+
+#[test]
+fn a_variable_has_the_escapes_of_a_properties_file() {
+    // A literal and a folded scalar of YAML.
+    for separator in [" \\\n  ", " \\ "] {
+        let login =
+            format!("KAFKA_SASL_JAAS_CONFIG={PLAIN_MODULE}{separator}user_ann=\"a\"{separator}user_bob=\"b\";\n");
+        let options = without_files(&["KAFKA_LISTENERS=SASL_PLAINTEXT://:9092", &login]).expect("valid");
+        assert_eq!(options.users.keys().collect::<Vec<_>>(), ["ann", "bob"]);
+    }
+}

@@ -7,7 +7,7 @@ use super::logins;
 use super::settings::{BrokerSetting, BrokerSettings, SettingOrigin};
 use kafkarium_engine::controller::config_def::ConfigScope;
 use kafkarium_engine::controller::config_table::{find_config_def, split_list};
-use kafkarium_net::client_config::read_text_file;
+use kafkarium_net::client_config::{read_text_file, unescape_property_value};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -84,7 +84,9 @@ impl BrokerSettings {
             variables.iter().partition(|(name, _)| name.starts_with(BITNAMI_PREFIX));
         for (name, value) in others.into_iter().chain(bitnami) {
             let Some(key) = setting_name(name) else { continue };
-            let setting = BrokerSetting { key, value: value.clone(), origin: SettingOrigin::Variable(name.clone()) };
+            // The images write the value into a properties file, so users continue long lines with a backslash.
+            let value = unescape_property_value(value).unwrap_or_else(|| value.clone());
+            let setting = BrokerSetting { key, value, origin: SettingOrigin::Variable(name.clone()) };
             if name == "KAFKA_OPTS" {
                 self.add_java_options(setting);
             } else {

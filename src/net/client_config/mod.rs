@@ -16,7 +16,7 @@ mod properties;
 mod providers;
 mod unsecured_jwt;
 
-pub use properties::ClientPropertiesEntry;
+pub use properties::{ClientPropertiesEntry, unescape_property_value};
 
 use crate::address::{self, BrokerAddress};
 use crate::config::{ConnectionConfig, SchemaRegistryClientConfig};

@@ -100,6 +100,12 @@ fn parse_java(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
     Ok(settings)
 }
 
+/// The value that Java reads if this text is written after a key. `None` if it has an invalid `\u` escape.
+pub fn unescape_property_value(text: &str) -> Option<String> {
+    let lines = text.lines().map(|line| if has_line_continuation(line) { &line[..line.len() - 1] } else { line });
+    unescape(&lines.collect::<Vec<_>>().join("\n"), 1).ok()
+}
+
 /// Key and value of a line in Java's format, separated by the first `=`, `:` or blank that is not escaped.
 fn split_key_value(line: &str) -> (&str, &str) {
     let mut is_escaped = false;

@@ -1,0 +1,109 @@
+//! Kafka's own settings start a cluster: a `server.properties`, the variables of its images, and `--init`.
+
+use crate::support::{ServerProcess, TIMEOUT, free_ports, kafkarium_command};
+use rdkafka::ClientConfig;
+use rdkafka::consumer::{BaseConsumer, Consumer};
+use std::fs;
+use std::path::Path;
+
+/// Runs a command, and returns its exit code with all that it prints.
+fn run(home: &Path, variables: &[(&str, &str)], line: &str) -> (i32, String) {
+    let output =
+        kafkarium_command(home).envs(variables.iter().copied()).args(line.split(' ')).output().expect("it starts");
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    (output.status.code().expect("it exits"), printed)
+}
+
+#[test]
+fn a_server_properties_gives_mapped_ports_users_and_a_key_store() {
+    let others = free_ports(2);
+    let (mapped, secured) = (others, others + 1);
+    let key = rcgen::generate_simple_self_signed(["localhost".to_owned()]).expect("a certificate");
+    let plain = free_ports(1);
+    let properties = format!(
+        "process.roles=broker,controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\n\
+         listeners=PLAINTEXT://127.0.0.1:{plain},HOST://:{mapped},SASL_SSL://localhost:{secured},CONTROLLER://:9093\n\
+         advertised.listeners=PLAINTEXT://127.0.0.1:{plain},HOST://localhost:29092,SASL_SSL://localhost:{secured}\n\
+         listener.security.protocol.map=HOST:PLAINTEXT,CONTROLLER:PLAINTEXT\n\
+         listener.name.sasl_ssl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule \
+         required user_ann=\"ann-secret\";\nssl.keystore.type=PEM\nssl.keystore.location=broker.pem\nnum.io.threads=8\n"
+    );
+    let client = |password: &str| {
+        format!(
+            "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.username=ann\nsasl.password={password}\n\
+             ssl.ca.location=ca.pem\nssl.client.auth=required\n"
+        )
+    };
+    let server = ServerProcess::start_with(plain, 1, &["--config=server.properties"], |folder| {
+        let store = format!("{}{}", key.signing_key.serialize_pem(), key.cert.pem());
+        let files = [("server.properties", properties), ("broker.pem", store), ("ca.pem", key.cert.pem())];
+        for (name, text) in files.into_iter().chain([("right", client("ann-secret")), ("wrong", client("other"))]) {
+            fs::write(folder.join(name), text).expect("written");
+        }
+    });
+    assert!(server.stderr().contains("no effect here: num.io.threads\n"), "{}", server.stderr());
+    assert!(!format!("{}{}", server.stderr(), server.events()).contains("ann-secret"));
+
+    let consumer: BaseConsumer =
+        ClientConfig::new().set("bootstrap.servers", format!("127.0.0.1:{mapped}")).create().expect("a consumer");
+    let metadata = consumer.fetch_metadata(None, TIMEOUT).expect("a response");
+    assert_eq!((metadata.brokers()[0].host(), metadata.brokers()[0].port()), ("localhost", 29_092));
+
+    let create = |file: &str| {
+        run(server.folder(), &[], &format!("topics create t -b localhost:{secured} --command-config {file}"))
+    };
+    assert_ne!(create("wrong").0, 0);
+    let (code, printed) = create("right");
+    assert_eq!(code, 0, "{printed}");
+}
+
+#[test]
+fn variables_that_cannot_work_are_refused_in_one_message() {
+    let home = tempfile::tempdir().expect("a folder");
+    let variables = [
+        ("KAFKARIUM_FROM_ENV", "true"),
+        ("KAFKA_NUM_PARTITIONS", "many"),
+        ("KAFKA_CFG_PROCESS_ROLES", "controller"),
+        ("KAFKA_CREATE_TOPIC_POLICY_CLASS_NAME", "com.example.Policy"),
+    ];
+    let (code, printed) = run(home.path(), &variables, "serve --ephemeral --port 0");
+    assert_eq!(code, 2, "{printed}");
+    assert!(printed.contains("3 settings cannot work"), "{printed}");
+    assert!(variables[1..].iter().all(|(name, _)| printed.contains(name)), "{printed}");
+}
+
+#[test]
+fn init_commands_run_once_and_before_the_cluster_is_ready() {
+    let commands = "topics create orders --partitions 1\nschemas register orders-value order.avsc\n\
+                    produce orders --schema orders-value <<END\n{\"id\": 7}\nEND\nusers add ann <<END\nann-secret\nEND\n";
+    let registry = format!("127.0.0.1:{}", free_ports(1));
+    let mut server = ServerProcess::start_on(1, &["--init=shop.init", "--schema-registry", &registry], |folder| {
+        let schema = r#"{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "int"}]}"#;
+        fs::write(folder.join("order.avsc"), schema).expect("written");
+        fs::write(folder.join("shop.init"), commands).expect("written");
+    });
+    let ask = |server: &ServerProcess, line: &str| {
+        let variables = [
+            ("KAFKARIUM_BOOTSTRAP", &*server.bootstrap()),
+            ("KAFKARIUM_SCHEMA_REGISTRY", &format!("http://{registry}")),
+        ];
+        run(server.folder(), &variables, line).1
+    };
+    assert_eq!(ask(&server, "consume orders"), "{\"id\":7}\n");
+    assert!(ask(&server, "users list").contains("ann"));
+    assert!(ask(&server, "schemas list").contains("orders-value"));
+    server.stop_process();
+    server.start_process();
+    assert_eq!(ask(&server, "consume orders"), "{\"id\":7}\n", "the record is not written again");
+    assert!(!server.stderr().contains("ann-secret"));
+}
+
+#[test]
+fn a_failed_init_command_ends_the_start_with_its_line() {
+    let home = tempfile::tempdir().expect("a folder");
+    fs::write(home.path().join("init"), "# The shop\ntopics create orders --replicas 5\n").expect("written");
+    let (code, printed) =
+        run(home.path(), &[], "serve --ephemeral --brokers 1 --port 0 --init init --ready-file ready");
+    assert!(code != 0 && printed.contains("init, line 2: "), "{printed}");
+    assert!(!home.path().join("ready").exists());
+}
