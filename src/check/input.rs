@@ -1,7 +1,7 @@
 //! The values of input records, and how an output names its input.
 
-use kafkarium_schemas::Json;
-use kafkarium_schemas::cache::{SchemaCache, SchemaSerializer};
+use kafkarium_schemas::cache::SchemaCache;
+use kafkarium_schemas::{Json, SchemaSerializer};
 use std::sync::Arc;
 
 /// Stands for the record's key in a template.

@@ -9,6 +9,7 @@ use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::HttpArgs;
 use super::output::{self, OutputFormat};
+use super::schema_files::SchemaFileArgs;
 use super::schemas::RegistryUrlArgs;
 use super::signals::register_shutdown_flag;
 use clap::Args;
@@ -20,7 +21,7 @@ use kafkarium_net::client_config::clusters::ClustersFile;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_text::escape;
-use kafkarium_tui::terminal::run;
+use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use serde_json::{Value, json};
 use std::io::{Write, stdin};
 use std::sync::Arc;
@@ -53,6 +54,8 @@ pub struct AttachArgs {
     output: OutputFormat,
     #[command(flatten)]
     schemas: RegistryUrlArgs,
+    #[command(flatten)]
+    schema_files: SchemaFileArgs,
     #[command(flatten)]
     http: HttpArgs,
     #[command(flatten)]
@@ -127,6 +130,7 @@ impl AttachArgs {
     pub fn run(&self) -> CliResult {
         let is_line_output = self.console.is_line_mode() || self.output == OutputFormat::Json;
         let shutdown = if is_line_output { register_shutdown_flag()? } else { Arc::default() };
+        let schema_files = self.schema_files.load()?;
         let listener = self.http.bind()?;
         let which = self.resolve_cluster(is_line_output)?;
         if self.operate {
@@ -135,6 +139,7 @@ impl AttachArgs {
         let may_change = self.operate || which.allows_changes()?;
         let config = self.schemas.config_with_registry(&which)?;
         let cluster = attach_with_config(&which, config, self.name.as_deref(), self.looks.budget, may_change)?;
+        cluster.use_schema_files(schema_files);
         let http = listener.map(|listener| listener.serve_without_tls(cluster.enable_api())).transpose()?;
         let url = http.as_ref().map(HttpServer::url);
         // The console itself shows that no broker answers. Plain output starts with a complete view.
@@ -144,9 +149,8 @@ impl AttachArgs {
         }
         let mut backend = AttachedBackend::new(&cluster);
         if !is_line_output {
-            return run::run_console(LessonBackend::new(backend), self.console.options())
-                .map(|_| ())
-                .map_err(CliError::from);
+            let options = ConsoleOptions { schema_file_topics: self.schema_files.topics(), ..self.console.options() };
+            return run::run_console(LessonBackend::new(backend), options).map(|_| ()).map_err(CliError::from);
         }
         if !has_responded {
             let (_, status) = cluster.status();

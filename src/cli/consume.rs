@@ -12,6 +12,7 @@ use super::new_runtime;
 use super::output::{self, OutputFormat};
 use super::progress::{CliProgressPrinter, CliStallNotifier, TERMINAL_INTERVAL, format_rate};
 use super::records::{PrintedRecordField, record_to_json, record_to_text};
+use super::schema_files::SchemaFileArgs;
 use super::schemas::RegistryUrlArgs;
 use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
@@ -23,7 +24,7 @@ use kafkarium_command::values::{ConsumeStartPosition, unescape};
 use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocolArg};
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::Request;
-use kafkarium_schemas::cache::SchemaCache;
+use kafkarium_schemas::{TopicSchemaFile, TopicSchemas};
 use kafkarium_text::escape;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
 use kafkarium_workload::to_decoded_record;
@@ -47,6 +48,8 @@ pub struct ConsumeArgs {
     cluster: ConnectionArgs,
     #[command(flatten)]
     schemas: RegistryUrlArgs,
+    #[command(flatten)]
+    schema_files: SchemaFileArgs,
     /// The parts to print before the value, separated by commas
     #[arg(long, value_enum, value_name = "PARTS", value_delimiter = ',', help_heading = "Output")]
     with: Vec<PrintedRecordField>,
@@ -84,6 +87,7 @@ impl ConsumeArgs {
 
     fn validate_and_consume(&self) -> CliResult {
         self.wanted.validate().map_err(CliError::usage)?;
+        let files = self.schema_files.load_for_topic(&self.wanted.topic)?;
         if self.wanted.membership.group.is_some() {
             // A member changes what the others of its group get.
             self.cluster.check_writable()?;
@@ -102,10 +106,10 @@ impl ConsumeArgs {
             _ => {}
         }
         let runtime = new_runtime().map_err(CliError::internal)?;
-        runtime.block_on(self.connect_and_consume())
+        runtime.block_on(self.connect_and_consume(files))
     }
 
-    async fn connect_and_consume(&self) -> CliResult {
+    async fn connect_and_consume(&self, files: Vec<TopicSchemaFile>) -> CliResult {
         let options = ConsumerOptions {
             start: to_start_offset(self.wanted.from),
             partitions: self.wanted.partition.clone(),
@@ -118,7 +122,7 @@ impl ConsumeArgs {
             AnyConsumer::new(&self.wanted, options, new_member_id),
             self.cluster.connection_config()?,
         );
-        let schemas = self.schemas.build_schema_cache(&self.cluster)?;
+        let schemas = self.schemas.build_topic_schemas(&self.cluster, files)?;
         let mut out = BufWriter::with_capacity(1 << 16, escape::sanitized_stdout());
         let mut read = 0;
         let ended = self.read_loop(&mut driver, schemas.as_deref(), &mut out, &mut read).await;
@@ -153,7 +157,7 @@ impl ConsumeArgs {
     async fn read_loop(
         &self,
         driver: &mut TcpClientDriver<AnyConsumer>,
-        schemas: Option<&SchemaCache>,
+        schemas: Option<&TopicSchemas>,
         out: &mut impl Write,
         read: &mut usize,
     ) -> CliResult {
@@ -241,7 +245,7 @@ impl ConsumeArgs {
     fn print_record(
         &self,
         mut record: ConsumerRecord,
-        schemas: Option<&SchemaCache>,
+        schemas: Option<&TopicSchemas>,
         out: &mut impl Write,
     ) -> CliResult {
         match self.output {

@@ -43,6 +43,7 @@ mod records;
 mod remote_args;
 mod replay;
 mod resend;
+mod schema_files;
 mod schemas;
 mod send_window;
 mod serve;

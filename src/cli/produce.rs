@@ -7,10 +7,12 @@
 //! Not here: the producer (`client::producer`) and the input format (`records`).
 
 use super::connection::ConnectionArgs;
+use super::csv_input::DecimalSign;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use super::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format_rate};
 use super::records::{InputRecordParser, KeyValueSerializers, ProduceInputFormat, substitute_record_number};
+use super::schema_files::SchemaFileArgs;
 use super::schemas::RegistryUrlArgs;
 use super::send_window::ProduceInFlightLimit;
 use super::{csv_input, input, new_runtime};
@@ -24,6 +26,7 @@ use kafkarium_command::{Acks, ProduceRecordOptions};
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::Compression;
+use kafkarium_schemas::{KeyOrValue, TopicSchemas};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -38,6 +41,8 @@ const IN_FLIGHT_MAX: usize = 20_000;
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(800);
 /// After this time without an acknowledgement a message gives the reason.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a row of CSV from a pipe waits for the rows that show its decimal sign.
+const LOOKAHEAD_TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest line that is read, in bytes; no topic takes such a record unless its own limit was raised, and the limit bounds memory.
 const LINE_BYTES_MAX: u64 = 64 << 20;
 
@@ -69,7 +74,11 @@ CSV needs a header line. Cells are separated by commas, semicolons or tabs. Thes
 - timestamp: milliseconds since 1970, or a time such as 2026-01-31T12:00:00Z, in UTC unless it has an offset
 
 All other columns become fields of a JSON object, which is the value. Numbers and booleans stay as they are, empty cells become null, and the rest \
-becomes text. Spaces around a cell are ignored unless they are in quotes. Errors are reported with line and column.";
+becomes text. With a schema, the type of a field decides. Spaces around a cell are ignored unless they are in quotes. Errors are reported with line \
+and column.
+
+With semicolons or tabs, a column has decimal commas if its cells show that, as in sql: beside 12,5 the cell 1.200 is 1200. A number that can be read \
+in two ways is refused, and --decimal-sign decides it.";
 
 /// The options that generate records instead of reading them.
 const GENERATOR_OPTIONS: [&str; 4] = ["value", "tombstone", "size", "count"];
@@ -95,6 +104,8 @@ pub struct ProduceArgs {
     cluster: ConnectionArgs,
     #[command(flatten)]
     schemas: RegistryUrlArgs,
+    #[command(flatten)]
+    schema_files: SchemaFileArgs,
     /// Read records from this file, one per line; - reads standard input
     #[arg(long, value_name = "FILE", conflicts_with_all = GENERATOR_OPTIONS, help_heading = "Input")]
     file: Option<PathBuf>,
@@ -110,16 +121,19 @@ pub struct ProduceArgs {
     /// The separator of CSV [default: comma, semicolon or tab, as in the header]
     #[arg(long, value_name = "CHARACTER", value_parser = parse_separator, help_heading = "Input")]
     separator: Option<u8>,
+    /// The decimal sign of numbers in CSV [default: with semicolons or tabs that of each column, else point]
+    #[arg(long, value_enum, value_name = "SIGN", help_heading = "Input")]
+    decimal_sign: Option<DecimalSign>,
     /// Treat the CSV column `value` as a field of the JSON object, like other columns
     #[arg(long, help_heading = "Input")]
     object: bool,
     #[command(flatten, next_help_heading = "Records")]
     records: ProduceRecordOptions,
     /// Encode values, which have to be JSON, with the latest schema of this subject
-    #[arg(long, value_name = "SUBJECT", help_heading = "Records")]
+    #[arg(long, value_name = "SUBJECT", conflicts_with = "schema_file", help_heading = "Records")]
     schema: Option<String>,
     /// Encode keys with the latest schema of this subject
-    #[arg(long, value_name = "SUBJECT", help_heading = "Records")]
+    #[arg(long, value_name = "SUBJECT", conflicts_with = "key_schema_file", help_heading = "Records")]
     key_schema: Option<String>,
     /// The compression of record batches
     #[arg(long, value_enum, value_name = "CODEC", default_value_t = CompressionArg::None, help_heading = "Records")]
@@ -225,19 +239,20 @@ impl ProduceArgs {
 
     /// The encoders for records with schemas.
     fn load_schema_encoders(&self) -> Result<KeyValueSerializers, CliError> {
-        if self.schema.is_none() && self.key_schema.is_none() {
-            return Ok(KeyValueSerializers::default());
-        }
-        let cache = self.schemas.build_schema_cache(&self.cluster)?.ok_or_else(|| {
-            CliError::usage(
-                "the schema registry is missing: use --schema-registry, or schema.registry.url in the cluster's entry",
-            )
-        })?;
-        let writer =
-            |subject: &Option<String>| subject.as_ref().map(|subject| cache.fetch_serializer(subject)).transpose();
+        let files = TopicSchemas { registry: None, files: self.schema_files.load_for_topic(&self.topic)? };
+        let serializer = |part, subject: &Option<String>| {
+            let Some(subject) = subject else { return Ok(files.file_serializer(&self.topic, part).cloned()) };
+            let cache = self.schemas.build_schema_cache(&self.cluster)?.ok_or_else(|| {
+                CliError::usage(
+                    "the schema registry is missing: use --schema-registry, or schema.registry.url in the cluster's entry; \
+                     without a registry use --schema-file",
+                )
+            })?;
+            cache.fetch_serializer(subject).map(Some).map_err(CliError::failed)
+        };
         Ok(KeyValueSerializers {
-            key: writer(&self.key_schema).map_err(CliError::failed)?,
-            value: writer(&self.schema).map_err(CliError::failed)?,
+            key: serializer(KeyOrValue::Key, &self.key_schema)?,
+            value: serializer(KeyOrValue::Value, &self.schema)?,
         })
     }
 
@@ -254,6 +269,8 @@ impl ProduceArgs {
             partition: self.records.partition,
             null: self.null.clone(),
             separator: self.separator,
+            decimal_sign: self.decimal_sign,
+            lookahead_timeout: (!self.input_file().is_some_and(Path::is_file)).then_some(LOOKAHEAD_TIMEOUT),
             is_object: self.object,
         }
     }
@@ -273,6 +290,7 @@ impl ProduceArgs {
                 self.separator.is_some() && !is_csv,
                 "CSV; in text --key-separator is between key and value",
             ),
+            ("--decimal-sign", self.decimal_sign.is_some() && !is_csv, "CSV"),
             ("--object", self.object && !is_csv, "CSV"),
         ];
         match unused.iter().find(|(_, is_unused, _)| *is_unused) {
@@ -552,7 +570,7 @@ async fn next_record(
 type RecordChannel = mpsc::Sender<Result<ProducerRecord, CliError>>;
 
 /// Reads records until the input ends, a record is invalid, or the receiver has closed.
-fn read_records(input: impl Read, parser: &InputRecordParser, send: &RecordChannel) {
+fn read_records(input: impl Read + Send + 'static, parser: &InputRecordParser, send: &RecordChannel) {
     let read = match parser.format {
         ProduceInputFormat::Csv => {
             let take = |record| send.blocking_send(Ok(record)).is_ok();

@@ -6,6 +6,7 @@
 //!
 //! Not here: tables (`csv_input`), encodings (`input`), sending and fetching.
 
+use super::csv_input::DecimalSign;
 use super::input;
 use bytes::Bytes;
 use clap::ValueEnum;
@@ -13,11 +14,12 @@ use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::values::parse_timestamp;
 use kafkarium_protocol::batch;
-use kafkarium_schemas::cache::{SchemaCache, SchemaSerializer};
+use kafkarium_schemas::{KeyOrValue, SchemaSerializer, TopicSchemas};
 use kafkarium_text::{OrderedJsonFields, decode_hex};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use std::time::Duration;
 
 /// How input is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
@@ -49,6 +51,10 @@ pub struct InputRecordParser {
     pub null: Option<String>,
     /// In a table, the separator of cells; by default that of the header.
     pub separator: Option<u8>,
+    /// In a table, the decimal sign; by default that of each column.
+    pub decimal_sign: Option<DecimalSign>,
+    /// How long a row of a table may wait for later rows, which show its decimal sign. `None` for a file, which never pauses.
+    pub lookahead_timeout: Option<Duration>,
     /// In a table, a column `value` is a field as any other.
     pub is_object: bool,
     /// The encoders for keys and values with schemas.
@@ -72,15 +78,11 @@ impl KeyValueSerializers {
     /// # Errors
     /// Which of them does not fit, and why.
     pub fn encode(&self, record: &mut ProducerRecord) -> Result<(), String> {
-        for (name, writer, part) in [("key", &self.key, &mut record.key), ("value", &self.value, &mut record.value)] {
-            if let (Some(writer), Some(bytes)) = (writer, part.as_ref()) {
-                let written = writer
-                    .serialize(bytes)
-                    .map_err(|reason| format!("the {name} does not fit its schema: {reason}"))?;
-                *part = Some(Bytes::from(written));
-            }
-        }
-        Ok(())
+        let parts =
+            [(KeyOrValue::Key, &self.key, &mut record.key), (KeyOrValue::Value, &self.value, &mut record.value)];
+        parts.into_iter().try_for_each(|(part, serializer, bytes)| {
+            serializer.as_ref().map_or(Ok(()), |serializer| serializer.serialize_in_place(part, bytes))
+        })
     }
 }
 
@@ -291,14 +293,17 @@ pub fn record_to_text(record: &ConsumerRecord, parts: &[PrintedRecordField], sep
 
 /// A record as a JSON object. With `schemas` key and value are decoded; bytes that do not fit stay, with the reason
 /// beside them.
-pub fn record_to_json(record: &ConsumerRecord, schemas: Option<&SchemaCache>) -> Value {
+pub fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSchemas>) -> Value {
     let mut object = json!({
         "topic": record.partition.topic, "partition": record.partition.partition, "offset": record.record.offset,
         "timestamp": record.record.timestamp, "leader_epoch": record.leader_epoch,
     });
-    for (name, bytes) in [("key", &record.record.key), ("value", &record.record.value)] {
-        let bytes = bytes.as_deref();
-        let text = match schemas.zip(bytes).and_then(|(schemas, bytes)| schemas.decode(bytes)) {
+    for (part, bytes) in [(KeyOrValue::Key, &record.record.key), (KeyOrValue::Value, &record.record.value)] {
+        let (name, bytes) = (part.name(), bytes.as_deref());
+        let text = match schemas
+            .zip(bytes)
+            .and_then(|(schemas, bytes)| schemas.decode(&record.partition.topic, part, bytes))
+        {
             Some(Ok(text)) => Some(json!(text)),
             Some(Err(reason)) => {
                 object[format!("{name}_error")] = json!(reason);

@@ -7,6 +7,7 @@ use super::exit::CliError;
 use clap::Args;
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_schemas::cache::SchemaCache;
+use kafkarium_schemas::{TopicSchemaFile, TopicSchemas};
 use std::sync::Arc;
 
 /// The default address of Confluent's registry and of ours.
@@ -53,7 +54,20 @@ impl RegistryUrlArgs {
         SchemaCache::for_cluster(&self.config_with_registry(cluster)?).map_err(CliError::config)
     }
 
-    /// The same for the default address if no registry is configured.
+    /// The schemas of a cluster's records: those of its registry, and `files`. `None`: it has neither.
+    ///
+    /// # Errors
+    /// If the cluster cannot be reached so, or the registry.
+    pub fn build_topic_schemas(
+        &self,
+        cluster: &ConnectionArgs,
+        files: Vec<TopicSchemaFile>,
+    ) -> Result<Option<Arc<TopicSchemas>>, CliError> {
+        let schemas = TopicSchemas { registry: self.build_schema_cache(cluster)?, files };
+        Ok((!schemas.is_empty()).then(|| Arc::new(schemas)))
+    }
+
+    /// The schema cache, for the default address if no registry is configured.
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.

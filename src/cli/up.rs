@@ -4,6 +4,7 @@ use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::host::LiveClusterArgs;
 use super::ready_file::ReadyFile;
+use super::schema_files::SchemaFileArgs;
 use super::serve::LiveClusterWithServers;
 use super::signals::register_shutdown_flag;
 use super::{output, ports, replay, serve};
@@ -29,7 +30,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Options without a use in a simulated cluster, which are refused.
-const SIM_CONFLICTS: [&str; 15] = [
+const SIM_CONFLICTS: [&str; 18] = [
     "data",
     "config",
     "ready_file",
@@ -45,6 +46,9 @@ const SIM_CONFLICTS: [&str; 15] = [
     "durability",
     "memory_limit",
     "schema_registry",
+    "schema_file",
+    "key_schema_file",
+    "proto_path",
 ];
 
 /// Host a cluster and show it (the default)
@@ -63,6 +67,8 @@ pub struct UpArgs {
     empty: bool,
     #[command(flatten)]
     console: ConsoleArgs,
+    #[command(flatten)]
+    schema_files: SchemaFileArgs,
 }
 
 /// Initializes the cluster and writes the ready file, beside the console when the brokers serve: they may take long to recover their
@@ -83,12 +89,13 @@ fn announce_when_ready(hosted: &LiveClusterWithServers, ready: Option<&ReadyFile
 impl UpArgs {
     /// Shows the cluster until the user quits.
     pub fn run(&self) -> CliResult {
-        let console = self.console.options();
+        let console = ConsoleOptions { schema_file_topics: self.schema_files.topics(), ..self.console.options() };
         if self.sim {
             return self.run_simulated();
         }
         let shutdown = if self.console.is_line_mode() { register_shutdown_flag()? } else { Arc::default() };
         let mut options = self.host.build_options(!self.empty)?;
+        let schema_files = self.schema_files.load()?;
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
         let hosted = loop {
             match serve::start_cluster(&self.host, options.clone()) {
@@ -103,6 +110,7 @@ impl UpArgs {
             }
         };
         let cluster = &hosted.cluster;
+        cluster.use_schema_files(schema_files);
         for warning in options.start_warnings() {
             output::print_notice(&format!("kafkarium: warning: {warning}"));
         }

@@ -32,6 +32,10 @@ pub struct ProduceFormInput {
     /// A partition, or by key and else in turn.
     pub partition: Option<i32>,
     pub record: RawRecordFields,
+    /// Whether the key is typed text, which a schema file encodes, and not the bytes of a record that is sent again.
+    pub is_key_typed: bool,
+    /// The same for the value.
+    pub is_value_typed: bool,
     /// How many acknowledgements to wait for.
     pub acks: Acks,
     /// How many times to send it.

@@ -6,9 +6,7 @@
 //!
 //! Not here: the use of the decoded text.
 
-use super::{Json, ParsedSchema, RawSchema, SchemaReference, wire};
-use bytes::Bytes;
-use kafkarium_client::consumer::ConsumerRecord;
+use super::{Json, ParsedSchema, RawSchema, SchemaReference, SchemaSerializer, wire};
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::http;
 use std::collections::BTreeMap;
@@ -117,24 +115,6 @@ impl SchemaCache {
         Some(text.map_err(|reason| format!("schema {id}: {reason}")))
     }
 
-    /// The same for people: an invalid one is shown as the reason and its bytes.
-    pub fn decode_for_display(&self, bytes: &[u8]) -> Option<String> {
-        let decoded = self.decode(bytes)?;
-        Some(decoded.unwrap_or_else(|reason| format!("({reason}) {}", bytes.escape_ascii())))
-    }
-
-    /// Replaces a record's key and value by their JSON. False if neither has a schema.
-    pub fn decode_in_place(&self, record: &mut ConsumerRecord) -> bool {
-        let mut is_any = false;
-        for part in [&mut record.record.key, &mut record.record.value] {
-            if let Some(text) = part.as_deref().and_then(|bytes| self.decode_for_display(bytes)) {
-                *part = Some(Bytes::from(text));
-                is_any = true;
-            }
-        }
-        is_any
-    }
-
     /// The names of all subjects.
     ///
     /// # Errors
@@ -171,7 +151,7 @@ impl SchemaCache {
         let json = self.fetch_version(subject, None)?;
         let id = json.get("id").and_then(Json::as_i64).and_then(|id| i32::try_from(id).ok());
         let id = id.ok_or_else(|| format!("the schema registry reports no id for {subject}"))?;
-        Ok(SchemaSerializer { id, schema: Arc::new(self.parse_schema(&json)?) })
+        Ok(SchemaSerializer::for_registry(id, self.parse_schema(&json)?))
     }
 }
 
@@ -184,49 +164,12 @@ fn percent_encode(name: &str) -> String {
     name.bytes().map(escape).collect()
 }
 
-/// Encodes values with a schema.
-#[derive(Debug, Clone)]
-pub struct SchemaSerializer {
-    id: i32,
-    schema: Arc<ParsedSchema>,
-}
-
-impl SchemaSerializer {
-    /// The bytes of a value in JSON. Any other input is a text, so that it needs no quotes.
-    ///
-    /// # Errors
-    /// What does not fit, and why.
-    pub fn serialize(&self, value: &[u8]) -> Result<Vec<u8>, String> {
-        let text = std::str::from_utf8(value).map_err(|_| "it is not UTF-8 text".to_owned())?;
-        let parsed = match Json::parse_with_duplicates(text) {
-            Err(reason) if text.trim_start().starts_with(['{', '[', '"']) => return Err(reason),
-            parsed => parsed.ok(),
-        };
-        let as_text = || self.schema.encode(&Json::from(text));
-        let bytes = match &parsed {
-            None => as_text(),
-            Some(json @ Json::Text(_)) => self.schema.encode_json_text(text, json),
-            // It may be a text that looks like a number: 007.
-            Some(json) => self.schema.encode_json_text(text, json).or_else(|error| as_text().map_err(|_| error)),
-        };
-        bytes.map(|bytes| wire::prepend_schema_id(self.id, &bytes)).map_err(|error| error.to_string())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_serializer_accepts_unquoted_text() {
-        let mut text = RawSchema::from_json(&Json::from_fields([("schema", "\"string\"".into())])).expect("a schema");
-        let schema = Arc::new(ParsedSchema::parse(&mut text, &[], false).expect("a schema"));
-        let serializer = SchemaSerializer { id: 1, schema };
-        for (value, expected) in [("Bern", "Bern"), ("\"Bern\"", "Bern"), ("007", "007"), ("7", "7")] {
-            let bytes = serializer.serialize(value.as_bytes()).expect(value);
-            assert_eq!(&bytes[6..], expected.as_bytes());
-        }
-        assert!(serializer.serialize(b"{\"a\"").is_err());
+    fn a_subject_is_one_segment_of_a_path() {
         assert_eq!(percent_encode("a/b c-value"), "a%2Fb%20c-value");
     }
 }

@@ -6,7 +6,8 @@
 //! Invariants: no schema and no record causes a panic or endless work. The error for a record that does not fit its schema has the place and the
 //! reason.
 //!
-//! Consumers and producers use a [`SchemaCache`](cache::SchemaCache), which requests each schema from a registry once.
+//! Consumers use [`TopicSchemas`] and producers a [`SchemaSerializer`]. Their schemas come from files ([`local`]) or from a
+//! [`SchemaCache`](cache::SchemaCache), which requests each schema from a registry once.
 //!
 //! Not here: the registry's REST interface (`http`).
 #![forbid(unsafe_code)]
@@ -17,12 +18,20 @@ mod avro;
 pub mod cache;
 mod json;
 mod json_schema;
+pub mod local;
 mod protobuf;
 pub mod registry;
+mod round_trip;
 mod sample;
+mod serializer;
+mod topic_schemas;
+mod value_types;
 pub mod wire;
 
 pub use json::Json;
+pub use serializer::SchemaSerializer;
+pub use topic_schemas::{KeyOrValue, TopicSchemaFile, TopicSchemas};
+pub use value_types::{FieldTypes, ValueTypes};
 
 use avro::AvroSchema;
 use json_schema::JsonSchema;

@@ -6,11 +6,14 @@
 //!
 //! If a comma is not the separator, it can be the decimal sign, in a column that has only such numbers.
 //!
-//! Not here: rows (`kafkarium_text`).
+//! Not here: rows and decimal signs (`kafkarium_text`).
 
 use super::statement::{quote_identifier, sqlite_error_message};
 use kafkarium_command::decimal::Decimal;
-use kafkarium_text::{ByteRecord, CsvRowReader, MixedCsvSeparatorPolicy, column_name, decode_utf8};
+use kafkarium_text::{
+    ByteRecord, CsvNumberStats, CsvRowReader, MixedCsvSeparatorPolicy, column_name, decode_utf8,
+    normalize_decimal_comma,
+};
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 use std::borrow::Cow;
@@ -22,17 +25,12 @@ use std::path::Path;
 const DIGITS_COLLATION: &str = "digits";
 
 /// What the cells of a column have in common.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 struct CsvColumnStats {
-    /// All of its cells are numbers with a point, or with none.
-    has_points: bool,
-    /// All of its cells are numbers with a comma, or with none.
-    has_commas: bool,
-    /// Some comma cannot be a thousands separator.
-    has_decimal_comma: bool,
+    numbers: CsvNumberStats,
     /// Some cells would lose digits as numbers.
     loses_digits: bool,
-    is_empty: bool,
+    has_cells: bool,
 }
 
 /// How the cells of a column are converted.
@@ -47,52 +45,26 @@ enum CsvCellConversion {
 }
 
 impl CsvColumnStats {
-    const NEW: CsvColumnStats = CsvColumnStats {
-        has_points: true,
-        has_commas: true,
-        has_decimal_comma: false,
-        loses_digits: false,
-        is_empty: true,
-    };
-
     fn observe(&mut self, cell: &str) {
         if cell.is_empty() {
             return;
         }
-        self.is_empty = false;
-        let comma = normalize_decimal_comma(cell);
-        self.has_points &= Decimal::parse(cell).is_some();
-        self.has_commas &= comma.is_some();
-        self.has_decimal_comma |= cell.rsplit_once(',').is_some_and(|(_, digits)| digits.len() != 3);
-        let number = if self.has_points { Some(Cow::Borrowed(cell)) } else { comma.map(Cow::Owned) };
+        self.has_cells = true;
+        self.numbers.observe(cell);
+        let is_point = self.numbers.fits_decimal_point();
+        let number = if is_point { Some(Cow::Borrowed(cell)) } else { normalize_decimal_comma(cell).map(Cow::Owned) };
         self.loses_digits |= number.is_some_and(|number| parse_lossless_number(&number).is_none());
     }
 
     fn cell_conversion(self, separator: u8) -> CsvCellConversion {
-        let is_comma =
-            !self.has_points && self.has_commas && (separator == b';' || separator == b'\t' && self.has_decimal_comma);
+        let is_comma = self.numbers.uses_decimal_comma(separator);
         match (self.loses_digits, is_comma) {
-            _ if self.is_empty => CsvCellConversion::PerCell,
             (true, true) => CsvCellConversion::Digits { is_comma },
-            (true, false) if self.has_points => CsvCellConversion::Digits { is_comma },
+            (true, false) if self.numbers.fits_decimal_point() => CsvCellConversion::Digits { is_comma },
             (false, true) => CsvCellConversion::DecimalComma,
             _ => CsvCellConversion::PerCell,
         }
     }
-}
-
-/// `1.234,50` as `1234.50`, if that is a number with a comma or without one.
-fn normalize_decimal_comma(cell: &str) -> Option<String> {
-    let (integer, rest) = cell.split_once(',').map_or((cell, None), |(integer, rest)| (integer, Some(rest)));
-    let mut groups = integer.trim_start_matches('-').split('.');
-    let first = groups.next()?;
-    let has_groups = groups.clone().next().is_some();
-    if has_groups && (first.len() > 3 || groups.any(|group| group.len() != 3)) {
-        return None;
-    }
-    let plain = integer.replace('.', "");
-    let plain = rest.map_or(plain.clone(), |rest| format!("{plain}.{rest}"));
-    Decimal::parse(&plain).filter(|number| !number.as_str().contains(['e', 'E'])).map(|_| plain)
 }
 
 /// The SQLite number that prints as exactly this text.
@@ -136,7 +108,7 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
     for_each_cell(&mut rows, |position, cell| {
         if let Some(title) = position.title {
             titles.push(column_name(title.as_bytes())?.to_owned());
-            stats.push(CsvColumnStats::NEW);
+            stats.push(CsvColumnStats::default());
             return Ok(());
         }
         let nameless = titles.iter().filter(|title| title.is_empty()).count();
@@ -152,7 +124,7 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
         return Err("it is empty, and its first line should have the names of its columns".to_owned());
     }
     // Spreadsheets end lines with separators behind which there is nothing.
-    let is_there = |(title, column): (&String, &CsvColumnStats)| !title.is_empty() || !column.is_empty;
+    let is_there = |(title, column): (&String, &CsvColumnStats)| !title.is_empty() || column.has_cells;
     let are_there: Vec<bool> = titles.iter().zip(&stats).map(is_there).collect();
     let column_types: Vec<CsvCellConversion> =
         stats.into_iter().map(|column| column.cell_conversion(separator)).collect();

@@ -1,23 +1,17 @@
-//! Decodes the bytes of records to text for SQL, also with schemas.
+//! Decodes the bytes of records to text for SQL, also with schemas, and encodes inserted records with schema files.
 
 use super::lock_unpoisoned;
 use super::monitor::SqlQueryProgressHandle;
 use bytes::Bytes;
+use kafkarium_client::producer::ProducerRecord;
 use kafkarium_protocol::records::Record;
-use kafkarium_schemas::cache::SchemaCache;
-use kafkarium_schemas::wire;
+pub(super) use kafkarium_schemas::KeyOrValue;
+use kafkarium_schemas::{TopicSchemas, wire};
 use rusqlite::ToSql;
 use rusqlite::types::{Assign, ValueRef};
 use serde_json::json;
 use std::borrow::Cow;
 use std::sync::{Arc, Mutex};
-
-/// The key or the value of a record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum KeyOrValue {
-    Key,
-    Value,
-}
 
 /// A record's key or value as an SQL value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,26 +35,26 @@ impl ToSql for DecodedSqlValue<'_> {
     }
 }
 
-/// Decodes the keys and values of records into cells. The default has no schema registry.
+/// Decodes the keys and values of records into cells. The default has no schemas.
 ///
-/// Data that names a schema becomes JSON. Of everything else UTF-8 is text and the rest bytes, also of data that does not fit its schema: it stays
+/// Data with a schema becomes JSON. Of everything else UTF-8 is text and the rest bytes, also of data that does not fit its schema: it stays
 /// the same if it is written to another topic.
 #[derive(Debug, Default)]
 pub struct SqlValueDecoder {
-    schemas: Option<Arc<SchemaCache>>,
+    schemas: Option<Arc<TopicSchemas>>,
     schema_errors: Mutex<Option<(u64, String)>>,
 }
 
 impl SqlValueDecoder {
-    /// A decoder that uses a schema registry if there is one.
-    pub fn new(schemas: Option<Arc<SchemaCache>>) -> SqlValueDecoder {
+    /// A decoder that uses schemas if there are any.
+    pub fn new(schemas: Option<Arc<TopicSchemas>>) -> SqlValueDecoder {
         SqlValueDecoder { schemas, schema_errors: Mutex::default() }
     }
 
     /// Decodes the key or the value of a record of a topic.
-    pub(super) fn decode<'a>(&self, part: KeyOrValue, bytes: Option<&'a [u8]>) -> DecodedSqlValue<'a> {
+    pub(super) fn decode<'a>(&self, topic: &str, part: KeyOrValue, bytes: Option<&'a [u8]>) -> DecodedSqlValue<'a> {
         let Some(bytes) = bytes else { return DecodedSqlValue::Null };
-        match self.schemas.as_ref().and_then(|schemas| schemas.decode(bytes)) {
+        match self.schemas.as_ref().and_then(|schemas| schemas.decode(topic, part, bytes)) {
             Some(Ok(text)) => return DecodedSqlValue::Text(Cow::Owned(text)),
             // A key may be a number that begins like that.
             Some(Err(reason)) if part == KeyOrValue::Value => {
@@ -72,7 +66,25 @@ impl SqlValueDecoder {
             .map_or(DecodedSqlValue::Blob(bytes), |text| DecodedSqlValue::Text(Cow::Borrowed(text)))
     }
 
-    /// How many values name a schema that cannot decode them, and the first error.
+    /// Encodes the key and the value of an inserted record with the schema files of its topic. `cells` are those of its row: a blob is encoded already.
+    ///
+    /// # Errors
+    /// Which of them does not fit, and why.
+    pub(super) fn encode(&self, record: &mut ProducerRecord, cells: &[ValueRef<'_>]) -> Result<(), String> {
+        let (Some(schemas), [_, _, _, key, value, ..]) = (&self.schemas, cells) else { return Ok(()) };
+        for (part, cell, bytes) in
+            [(KeyOrValue::Key, key, &mut record.key), (KeyOrValue::Value, value, &mut record.value)]
+        {
+            if !matches!(cell, ValueRef::Blob(_)) {
+                schemas
+                    .encode_in_place(&record.topic, part, bytes)
+                    .map_err(|reason| format!("{}: {reason}", record.topic))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// How many values have a schema that cannot decode them, and the first error.
     pub fn schema_errors(&self) -> Option<(u64, String)> {
         lock_unpoisoned(&self.schema_errors).clone()
     }
@@ -132,8 +144,11 @@ mod tests {
     #[test]
     fn bytes_that_are_text_are_text() {
         let decoder = SqlValueDecoder::default();
-        assert_eq!(decoder.decode(KeyOrValue::Value, Some(b"{\"a\":1}")), DecodedSqlValue::Text("{\"a\":1}".into()));
-        assert_eq!(decoder.decode(KeyOrValue::Key, Some(b"\xff\x00")), DecodedSqlValue::Blob(b"\xff\x00"));
+        assert_eq!(
+            decoder.decode("t", KeyOrValue::Value, Some(b"{\"a\":1}")),
+            DecodedSqlValue::Text("{\"a\":1}".into())
+        );
+        assert_eq!(decoder.decode("t", KeyOrValue::Key, Some(b"\xff\x00")), DecodedSqlValue::Blob(b"\xff\x00"));
     }
 
     #[test]

@@ -166,7 +166,7 @@ impl SqlContext {
         if let Some(spool) = lock_unpoisoned(&self.state).spools.get(topic) {
             return Ok(Arc::clone(spool));
         }
-        let spool = SqlJoinTopicCache::from_reader(self.open_reader(topic, &TopicScanRange::default()), self)?;
+        let spool = SqlJoinTopicCache::from_reader(topic, self.open_reader(topic, &TopicScanRange::default()), self)?;
         let spool = Arc::new(Mutex::new(spool));
         lock_unpoisoned(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
         Ok(spool)

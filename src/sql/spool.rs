@@ -38,7 +38,11 @@ impl SqlJoinTopicCache {
     ///
     /// # Errors
     /// Why the topic cannot be read, or the file not written.
-    pub fn from_reader(mut reader: TopicScanReader, shared: &SqlContext) -> Result<SqlJoinTopicCache, String> {
+    pub fn from_reader(
+        topic: &str,
+        mut reader: TopicScanReader,
+        shared: &SqlContext,
+    ) -> Result<SqlJoinTopicCache, String> {
         // Without a name it is a private temporary file.
         let db = Connection::open("").map_err(temp_file_error)?;
         let make = "pragma journal_mode = off; pragma synchronous = off;
@@ -49,7 +53,7 @@ impl SqlJoinTopicCache {
             let mut statement = db.prepare_cached(insert).map_err(temp_file_error)?;
             for record in records {
                 let (raw_key, raw_value) = (record.key.as_deref(), record.value.as_deref());
-                let key = shared.decoder.decode(KeyOrValue::Key, raw_key);
+                let key = shared.decoder.decode(topic, KeyOrValue::Key, raw_key);
                 let headers = super::decoding::headers_to_json(&record.headers);
                 let row = params![key, partition, record.offset, record.timestamp, raw_key, raw_value, headers];
                 statement.execute(row).map_err(temp_file_error)?;

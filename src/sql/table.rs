@@ -142,7 +142,8 @@ impl UpdateVTab for TopicVirtualTable {
     fn insert(&mut self, values: &Inserts<'_>) -> Result<i64> {
         // Behind the old and the new row number come the columns.
         let cells: Vec<ValueRef<'_>> = values.iter().skip(2).collect();
-        let record = writer::row_to_record(&self.topic, &cells).map_err(module_error)?;
+        let mut record = writer::row_to_record(&self.topic, &cells).map_err(module_error)?;
+        self.shared.decoder.encode(&mut record, &cells).map_err(module_error)?;
         self.shared.enqueue_insert(record).map_err(module_error)?;
         Ok(0)
     }
@@ -272,9 +273,11 @@ unsafe impl VTabCursor for SqlTopicTableCursor {
             0 => context.set_result(row.partition),
             1 => context.set_result(row.offset),
             2 => context.set_result(row.timestamp),
-            KEY_COLUMN => context.set_result(self.shared.decoder.decode(KeyOrValue::Key, row.key.as_deref())),
+            KEY_COLUMN => {
+                context.set_result(self.shared.decoder.decode(&self.topic, KeyOrValue::Key, row.key.as_deref()))
+            }
             4 => {
-                let cell = self.shared.decoder.decode(KeyOrValue::Value, row.value.as_deref());
+                let cell = self.shared.decoder.decode(&self.topic, KeyOrValue::Value, row.value.as_deref());
                 if self.shared.reads_json_fields() && !row.is_json_checked.replace(true) {
                     decoding::count_value_format(&cell, &self.shared.monitor);
                 }

@@ -9,6 +9,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod csv_normalizer;
+mod csv_numbers;
 mod csv_rows;
 mod encoding;
 pub mod escape;
@@ -17,6 +18,7 @@ pub mod saved_queries;
 mod text_file;
 
 pub use csv::ByteRecord;
+pub use csv_numbers::{CsvNumberStats, normalize_decimal_comma};
 pub use csv_rows::{CsvRowReader, MixedCsvSeparatorPolicy, column_name};
 pub use encoding::{BomDecodingReader, UnicodeEncoding, decode_utf8};
 pub use json::{OrderedJsonFields, decode_hex};

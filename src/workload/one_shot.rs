@@ -21,6 +21,7 @@ use kafkarium_engine::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::fmt::Write;
 use std::time::Duration;
 
@@ -66,7 +67,7 @@ pub struct OneShotError {
 }
 
 impl OneShotError {
-    fn without_code(reason: String) -> OneShotError {
+    pub(crate) fn without_code(reason: String) -> OneShotError {
         OneShotError { reason, code: None }
     }
 
@@ -139,21 +140,36 @@ impl OneShotProducer {
 
     /// Gives the producer as many records as may be in flight.
     pub fn queue_records(&mut self, now_ms: u64, wall_ms: i64) {
+        let Ok(()) = self.queue_encoded_records(now_ms, wall_ms, Ok::<_, Infallible>);
+    }
+
+    /// The same with a function that converts each record.
+    ///
+    /// # Errors
+    /// The first error of `encode`.
+    pub(crate) fn queue_encoded_records<E>(
+        &mut self,
+        now_ms: u64,
+        wall_ms: i64,
+        encode: impl Fn(ProducerRecord) -> Result<ProducerRecord, E>,
+    ) -> Result<(), E> {
         match &mut self.producer {
             PlainOrHangingProducer::Plain(producer) => {
                 while self.sent < self.job.count && (producer.pending_count() as u64) < IN_FLIGHT_MAX {
                     self.sent += 1;
-                    producer.send(now_ms, self.job.generate_record(self.sent, wall_ms));
+                    producer.send(now_ms, encode(self.job.generate_record(self.sent, wall_ms))?);
                 }
             }
             PlainOrHangingProducer::Hanging(hanging) => {
                 if self.sent == 0 {
                     self.sent = self.job.count;
-                    hanging.begin(now_ms, (1..=self.sent).map(|number| self.job.generate_record(number, wall_ms)));
+                    let records = (1..=self.sent).map(|number| encode(self.job.generate_record(number, wall_ms)));
+                    hanging.begin(now_ms, records.collect::<Result<Vec<_>, E>>()?.into_iter());
                 }
                 hanging.check_timeout(now_ms);
             }
         }
+        Ok(())
     }
 
     /// Collects the delivery results of records.

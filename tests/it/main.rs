@@ -21,6 +21,7 @@ mod mutants;
 mod openapi;
 mod produced_batches;
 mod recording;
+mod schema_files;
 mod schemas;
 mod second_ports;
 mod secure;

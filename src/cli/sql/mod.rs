@@ -15,6 +15,7 @@ use super::formulas::{CsvFormulaEscaper, EXACT_CELLS_HELP};
 use super::input::BomDecodingReader;
 use super::output;
 use super::progress::reporting_interval;
+use super::schema_files::SchemaFileArgs;
 use super::schemas::RegistryUrlArgs;
 use super::signals::register_shutdown_flag;
 use chart::ChartPrinter;
@@ -85,6 +86,8 @@ pub struct SqlArgs {
     cluster: ConnectionArgs,
     #[command(flatten)]
     schemas: RegistryUrlArgs,
+    #[command(flatten)]
+    schema_files: SchemaFileArgs,
     /// The format of the result
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = SqlOutputFormat::Text, help_heading = "Output")]
     output: SqlOutputFormat,
@@ -101,7 +104,8 @@ impl SqlArgs {
         let sql = self.read_statements()?;
         let monitor = Arc::new(SqlQueryProgressHandle::new(register_shutdown_flag().map_err(CliError::internal)?));
         let config = self.cluster.connection_config()?;
-        let decoder = Arc::new(SqlValueDecoder::new(self.schemas.build_schema_cache(&self.cluster)?));
+        let decoder =
+            Arc::new(SqlValueDecoder::new(self.schemas.build_topic_schemas(&self.cluster, self.schema_files.load()?)?));
         let opened = SqlSession::open(config, self.db.as_deref(), Arc::clone(&decoder), Arc::clone(&monitor));
         let mut session = opened.map_err(CliError::failed)?;
         session.set_event_source(Arc::new(fetch_events));
@@ -212,7 +216,7 @@ fn print_query_warnings(monitor: &SqlQueryProgressHandle) {
             "{some} of {values} {is} not JSON: -> and ->> give null for {them}, and json_each no rows."
         ));
         if monitor.needs_schema_registry() {
-            output::print_notice("Some values have a schema: use --schema-registry to decode them.");
+            output::print_notice("Some values have a schema: use --schema-registry or --schema-file to decode them.");
         }
     }
     if monitor.is_result_partial() {

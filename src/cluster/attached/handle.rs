@@ -20,6 +20,7 @@ use kafkarium_observer::view::{
     TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView, ViewRequest,
 };
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_schemas::TopicSchemaFile;
 use kafkarium_workload::WorkloadTasks;
 use kafkarium_workload::commands::WorkloadLauncher;
 use std::collections::{BTreeMap, BTreeSet};
@@ -227,6 +228,11 @@ impl AttachedCluster {
             (&inner.workload).start_reassigner(ReassignmentStateMachine::new_watch_only());
         }
         Ok(AttachedCluster { inner })
+    }
+
+    /// Decodes and encodes records with these schema files from now on.
+    pub fn use_schema_files(&self, files: Vec<TopicSchemaFile>) {
+        self.inner.workload.set_schema_files(files);
     }
 
     /// Requests everything in view at once.

@@ -17,6 +17,7 @@ use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
 use kafkarium_net::config::SchemaRegistryClientConfig;
 use kafkarium_observer::command_history::CommandHistoryEntry;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_schemas::TopicSchemaFile;
 use kafkarium_schemas::registry::SchemaRegistry;
 use std::collections::BTreeMap;
 use std::io;
@@ -116,6 +117,11 @@ impl LiveCluster {
     /// If it does not answer.
     pub fn use_schema_registry(&self, registry: SchemaRegistryClientConfig) -> Result<(), String> {
         self.inner.workload.set_schema_registry(registry)
+    }
+
+    /// Decodes and encodes records with these schema files from now on.
+    pub fn use_schema_files(&self, files: Vec<TopicSchemaFile>) {
+        self.inner.workload.set_schema_files(files);
     }
 
     /// The cluster's data folder.

@@ -12,6 +12,7 @@ mod canonical;
 mod compare;
 mod decode;
 mod encode;
+mod field_types;
 mod fixed;
 mod inline;
 mod logical_type;

@@ -9,6 +9,7 @@
 //! effect.
 
 mod compare;
+mod field_types;
 mod validate;
 
 use super::SchemaMismatchError;

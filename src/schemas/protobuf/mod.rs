@@ -10,10 +10,15 @@
 mod builtin;
 mod compare;
 mod from_json;
+mod local;
+mod message;
 mod parser;
 mod print;
 mod sample;
 mod to_json;
+
+pub(crate) use local::{load_descriptor_set, load_source};
+pub(crate) use message::ProtobufMessageType;
 
 use super::{Json, SchemaMismatchError};
 use base64::Engine;

@@ -11,6 +11,7 @@ use super::{events, scores};
 use crate::draw::{downgrade_for_terminal, draw_console};
 use crate::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
+use crate::model::SchemaFileTopics;
 use crate::msg::{Cmd, Msg};
 use crate::pen::Pen;
 use crate::saved_lesson::LessonReplayFn;
@@ -65,6 +66,8 @@ pub struct ConsoleOptions {
     pub quit_flag: Arc<AtomicBool>,
     /// Begin in presenter mode.
     pub is_presenting: bool,
+    /// The topics of `--schema-file` and `--key-schema-file`.
+    pub schema_file_topics: SchemaFileTopics,
 }
 
 impl Default for ConsoleOptions {
@@ -84,6 +87,7 @@ impl Default for ConsoleOptions {
             starts_at_ms: None,
             quit_flag: Arc::default(),
             is_presenting: false,
+            schema_file_topics: SchemaFileTopics::default(),
         }
     }
 }
@@ -256,6 +260,7 @@ impl ConsoleApp {
         model.mouse = options.mouse;
         model.legend = options.legend;
         model.is_presenting = options.is_presenting;
+        model.schema_file_topics = options.schema_file_topics.clone();
         if let Some(at_ms) = options.starts_at_ms {
             model.view = backend.view(&model.view_request());
             crate::update::time::seek_to(model, at_ms);

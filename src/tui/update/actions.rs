@@ -138,7 +138,8 @@ fn open_form(model: &mut Model, kind: TopicFormKind) -> Vec<Cmd> {
         _ => model.cluster.list.selected.as_ref().map(|name| &*name.topic),
     };
     let topic = here.filter(|_| kind != TopicFormKind::NewTopic).unwrap_or_default().to_owned();
-    model.overlays.push(Dialog::Form(Box::new(TopicActionForm::new(kind, &topic, &model.view))));
+    let form = TopicActionForm::new(kind, &topic, &model.view).with_schema_files(&model.schema_file_topics);
+    model.overlays.push(Dialog::Form(Box::new(form)));
     vec![Cmd::RequestTopics(String::new())]
 }
 

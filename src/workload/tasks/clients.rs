@@ -12,6 +12,7 @@ use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::consumer::ConsumerOptions;
 use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceRecordsCommandArgs, Reply};
 use kafkarium_engine::time::Instant;
+use kafkarium_schemas::KeyOrValue;
 use std::sync::mpsc;
 use std::time::Duration;
 
@@ -36,6 +37,9 @@ impl WorkloadLauncher for &WorkloadTasks {
         let written = one_shot::produce_once(
             self.shared.connection_config(one_shot::CLIENT_ID),
             OneShotProduceSpec::from_command(produce),
+            self.shared.schemas(),
+            // With escapes the user gives the bytes.
+            if produce.escapes { Vec::new() } else { vec![KeyOrValue::Key, KeyOrValue::Value] },
         );
         self.runtime.spawn(async move {
             // The caller may have given up.

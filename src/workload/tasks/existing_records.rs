@@ -12,7 +12,7 @@ use kafkarium_command::DisplayRecord;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::TopicTailRequest;
-use kafkarium_schemas::cache::SchemaCache;
+use kafkarium_schemas::TopicSchemas;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -32,7 +32,7 @@ pub(super) async fn read_existing_records(
     config: ConnectionConfig,
     request: TopicTailRequest,
     max: usize,
-    schemas: Option<Arc<SchemaCache>>,
+    schemas: Option<Arc<TopicSchemas>>,
 ) -> Result<Vec<DisplayRecord>, String> {
     let options = ConsumerOptions {
         start: to_start_offset(request.from),

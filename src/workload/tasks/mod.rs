@@ -23,6 +23,7 @@ use kafkarium_net::wall_ms;
 use kafkarium_observer::ledger::{Ledger, LedgerReport, WorkloadId};
 use kafkarium_observer::view::{TailId, TailUpdate, TopicTailRequest};
 use kafkarium_schemas::cache::SchemaCache;
+use kafkarium_schemas::{KeyOrValue, TopicSchemaFile, TopicSchemas};
 use load::LoadProducerTask;
 use reassigner::ReassignerTask;
 use std::collections::BTreeMap;
@@ -51,7 +52,7 @@ struct WorkloadShared {
     /// How the cluster is reached.
     connection_config: Mutex<ConnectionConfig>,
     /// The schemas of its records.
-    schemas: Mutex<Option<Arc<SchemaCache>>>,
+    schemas: Mutex<TopicSchemas>,
     ledger: Mutex<Ledger>,
     speed: Mutex<ClockSpeed>,
     /// Cluster time, for the ledger.
@@ -68,8 +69,9 @@ impl WorkloadShared {
         ConnectionConfig { client_id: client_id.to_owned(), ..lock_ignoring_poison(&self.connection_config).clone() }
     }
 
-    fn schemas(&self) -> Option<Arc<SchemaCache>> {
-        lock_ignoring_poison(&self.schemas).clone()
+    fn schemas(&self) -> Option<Arc<TopicSchemas>> {
+        let schemas = lock_ignoring_poison(&self.schemas);
+        (!schemas.is_empty()).then(|| Arc::new(schemas.clone()))
     }
 }
 
@@ -100,7 +102,7 @@ impl WorkloadTasks {
     }
 
     /// The schemas of its records, if they are known.
-    pub fn schemas(&self) -> Option<Arc<SchemaCache>> {
+    pub fn schemas(&self) -> Option<Arc<TopicSchemas>> {
         self.shared.schemas()
     }
 
@@ -112,7 +114,10 @@ impl WorkloadTasks {
             runtime,
             shared: Arc::new(WorkloadShared {
                 // The settings for schemas were checked when the cluster was opened.
-                schemas: Mutex::new(SchemaCache::for_cluster(&config).ok().flatten()),
+                schemas: Mutex::new(TopicSchemas {
+                    registry: SchemaCache::for_cluster(&config).ok().flatten(),
+                    files: Vec::new(),
+                }),
                 connection_config: Mutex::new(config),
                 ledger: Mutex::default(),
                 speed: Mutex::default(),
@@ -146,8 +151,13 @@ impl WorkloadTasks {
     /// # Errors
     /// If it does not answer.
     pub fn set_schema_registry(&self, registry: SchemaRegistryClientConfig) -> Result<(), String> {
-        *lock_ignoring_poison(&self.shared.schemas) = Some(SchemaCache::new(Arc::new(registry))?);
+        lock_ignoring_poison(&self.shared.schemas).registry = Some(SchemaCache::new(Arc::new(registry))?);
         Ok(())
+    }
+
+    /// Readers and single writes that start from now on decode and encode records with these files.
+    pub fn set_schema_files(&self, files: Vec<TopicSchemaFile>) {
+        lock_ignoring_poison(&self.shared.schemas).files = files;
     }
 
     /// Sets the speed of cluster time: thousandths of real time; 0 while it is paused. Loads follow it.
@@ -259,9 +269,12 @@ impl WorkloadTasks {
         draft: &ProduceFormInput,
         done: impl FnOnce(Result<String, String>) + Send + 'static,
     ) -> WorkloadTaskAbortHandle {
+        let typed = [(KeyOrValue::Key, draft.is_key_typed), (KeyOrValue::Value, draft.is_value_typed)];
         let written = one_shot::produce_once(
             self.shared.connection_config(one_shot::CLIENT_ID),
             OneShotProduceSpec::from_form(draft),
+            self.shared.schemas(),
+            typed.into_iter().filter_map(|(part, is_typed)| is_typed.then_some(part)).collect(),
         );
         let topic = draft.topic.clone();
         let task = self.runtime.spawn(async move {

@@ -6,11 +6,12 @@ use crate::one_shot::{
     to_display_record, to_start_offset,
 };
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
+use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord};
 use kafkarium_engine::time::Instant;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::{TcpClientDriver, wall_ms};
-use kafkarium_schemas::cache::SchemaCache;
+use kafkarium_schemas::{KeyOrValue, TopicSchemas};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,19 +20,29 @@ pub(super) const CLIENT_ID: &str = "kafkarium";
 /// How long one poll may wait.
 const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Writes records and waits for each one's end.
+/// Writes records and waits for each one's end. The schema files of `schemas` encode their `parts`.
 ///
 /// # Errors
 /// Why the first one that failed did.
 pub(super) async fn produce_once(
     config: ConnectionConfig,
     job: OneShotProduceSpec,
+    schemas: Option<Arc<TopicSchemas>>,
+    parts: Vec<KeyOrValue>,
 ) -> Result<ProduceSummary, OneShotError> {
     let is_acks_none = job.acks == Acks::None;
     let mut driver = TcpClientDriver::from_config(OneShotProducer::new(job), config);
+    let encode = |mut record: ProducerRecord| {
+        for (part, bytes) in [(KeyOrValue::Key, &mut record.key), (KeyOrValue::Value, &mut record.value)] {
+            if let Some(schemas) = schemas.as_ref().filter(|_| parts.contains(&part)) {
+                schemas.encode_in_place(&record.topic, part, bytes).map_err(OneShotError::without_code)?;
+            }
+        }
+        Ok(record)
+    };
     loop {
         let now_ms = driver.now_ms();
-        driver.client.queue_records(now_ms, wall_ms());
+        driver.client.queue_encoded_records(now_ms, wall_ms(), encode)?;
         driver.step(POLL_TIMEOUT).await;
         driver.client.collect_deliveries().map_err(|error| {
             let connection =
@@ -54,7 +65,7 @@ pub(super) async fn produce_once(
 pub(super) async fn consume_until_done(
     config: ConnectionConfig,
     consume: ConsumeOptions,
-    schemas: Option<Arc<SchemaCache>>,
+    schemas: Option<Arc<TopicSchemas>>,
 ) -> Result<Vec<DisplayRecord>, OneShotError> {
     let options = ConsumerOptions {
         start: to_start_offset(consume.from, wall_ms()),
@@ -86,7 +97,7 @@ pub(super) async fn consume_until_done(
 }
 
 /// A record as the console shows it, with key and value decoded by their schemas. Decoding may send a request to a registry.
-pub fn to_decoded_record(read: &ConsumerRecord, schemas: Option<&SchemaCache>) -> DisplayRecord {
+pub fn to_decoded_record(read: &ConsumerRecord, schemas: Option<&TopicSchemas>) -> DisplayRecord {
     let mut decoded = read.clone();
     if !schemas.is_some_and(|schemas| schemas.decode_in_place(&mut decoded)) {
         return to_display_record(read);
@@ -97,7 +108,7 @@ pub fn to_decoded_record(read: &ConsumerRecord, schemas: Option<&SchemaCache>) -
 /// Records as the console shows them, with keys and values decoded by their schemas.
 pub(super) async fn decode_records(
     records: Vec<ConsumerRecord>,
-    schemas: Option<&Arc<SchemaCache>>,
+    schemas: Option<&Arc<TopicSchemas>>,
 ) -> Vec<DisplayRecord> {
     let Some(schemas) = schemas.cloned() else { return records.iter().map(to_display_record).collect() };
     let translate = move |record: ConsumerRecord| to_decoded_record(&record, Some(&schemas));

@@ -14,7 +14,7 @@ use kafkarium_command::DisplayRecord;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::{TailStart, TailUpdate, TopicTailRequest};
-use kafkarium_schemas::cache::SchemaCache;
+use kafkarium_schemas::TopicSchemas;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -88,7 +88,7 @@ impl TailReader {
     pub(super) fn open(
         runtime: &Handle,
         config: ConnectionConfig,
-        schemas: Option<Arc<SchemaCache>>,
+        schemas: Option<Arc<TopicSchemas>>,
         request: &TopicTailRequest,
     ) -> TailReader {
         let shared = Arc::new(TailReaderShared::default());
@@ -116,7 +116,7 @@ pub(super) fn to_start_offset(from: TailStart) -> StartOffset {
 
 async fn run_tail(
     config: ConnectionConfig,
-    schemas: Option<Arc<SchemaCache>>,
+    schemas: Option<Arc<TopicSchemas>>,
     request: TopicTailRequest,
     shared: Arc<TailReaderShared>,
 ) {

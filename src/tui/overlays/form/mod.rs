@@ -19,6 +19,7 @@ mod view;
 use super::fields::{FormField, FormFieldValue};
 use super::{DialogResponse, join_lines, normalize_newlines};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
+use crate::model::SchemaFileTopics;
 use crate::msg::Cmd;
 use crate::text_input::{apply_key, insert_text};
 use kafkarium_command::values::format_duration_arg;
@@ -68,6 +69,7 @@ pub struct TopicActionForm {
     /// The setting that the form was opened with.
     initial_setting: String,
     sent: u32,
+    schema_file_topics: SchemaFileTopics,
 }
 
 const FROM: &[&str] = &["last 20 of each partition", "the oldest record", "now on"];
@@ -227,7 +229,14 @@ impl TopicActionForm {
             bootstrap: view.host.kafka_tool_options(),
             initial_setting: String::new(),
             sent: 0,
+            schema_file_topics: SchemaFileTopics::default(),
         }
+    }
+
+    /// The same form, with hints for the keys and values that the host encodes.
+    #[must_use]
+    pub fn with_schema_files(self, topics: &SchemaFileTopics) -> TopicActionForm {
+        TopicActionForm { schema_file_topics: topics.clone(), ..self }
     }
 
     /// Whether its first field is an existing topic.
@@ -377,6 +386,8 @@ impl TopicActionForm {
         ProduceFormInput {
             topic: self.field_value("topic").to_string(),
             record: RawRecordFields { key: part("key", &resend.key), value: part("value", &resend.value), headers },
+            is_key_typed: !resend.key.is_unchanged(self.field_value("key")),
+            is_value_typed: !resend.value.is_unchanged(self.field_value("value")),
             partition: self.field_value("partition").parse().ok(),
             count: self.field_value("times").parse().unwrap_or(1),
             acks: match self.field_value("acks") {
@@ -506,6 +517,7 @@ impl TopicActionForm {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::SchemaFileTopics;
     use crate::msg::TOPICS_MAX;
     use crate::overlays::fields::FormFieldValidation;
 
@@ -624,6 +636,19 @@ mod tests {
             TopicActionForm::for_resend("orders", &empty, &ClusterView::default()).build_produce_input().record.value,
             Some(Vec::new())
         );
+    }
+
+    #[test]
+    fn a_schema_file_encodes_only_what_is_typed() {
+        let record = DisplayRecord { key: Some("k".into()), value: Some("7".into()), ..DisplayRecord::default() };
+        let topics = SchemaFileTopics { keys: vec!["orders".into()], values: vec!["ord*".into()] };
+        let mut form =
+            TopicActionForm::for_resend("orders", &record, &ClusterView::default()).with_schema_files(&topics);
+        press(&mut form, KeyCode::Char('1'));
+        let draft = form.build_produce_input();
+        assert_eq!((draft.is_key_typed, draft.is_value_typed), (false, true));
+        let encoded = FormFieldValidation::Info("encoded with its schema".into());
+        assert_eq!((form.validate_field(1) == encoded, form.validate_field(2) == encoded), (false, true));
     }
 
     #[test]

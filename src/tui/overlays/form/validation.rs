@@ -68,6 +68,9 @@ impl TopicActionForm {
                 }
             }
             (_, "times") => validate_number(value, 1, 100_000),
+            (_, label @ ("key" | "value")) if self.is_encoded_by_schema_file(label, value) => {
+                FormFieldValidation::Info("encoded with its schema".into())
+            }
             (_, label @ ("key" | "value")) if self.binary_key_or_value(label).is_some() => {
                 match self.binary_key_or_value(label) {
                     Some(field) if field.is_unchanged(value) => FormFieldValidation::Info("the same bytes".into()),
@@ -84,6 +87,15 @@ impl TopicActionForm {
             (_, "acks") if value != "all" => FormFieldValidation::Warning("may be lost when a broker dies".into()),
             _ => FormFieldValidation::Valid,
         }
+    }
+
+    /// Whether the host encodes this text of the field `key` or `value`.
+    fn is_encoded_by_schema_file(&self, label: &str, typed: &str) -> bool {
+        let (topic, is_key) = (self.field_value("topic"), label == "key");
+        let patterns = if is_key { &self.schema_file_topics.keys } else { &self.schema_file_topics.values };
+        let matches = |pattern: &String| pattern.strip_suffix('*').map_or(pattern == topic, |it| topic.starts_with(it));
+        let before = self.resend.as_ref().map(|resend| if is_key { &resend.key } else { &resend.value });
+        !typed.is_empty() && !before.is_some_and(|before| before.is_unchanged(typed)) && patterns.iter().any(matches)
     }
 
     /// The key or the value of the record that is sent again, if it is no text.

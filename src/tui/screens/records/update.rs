@@ -172,7 +172,8 @@ pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
 }
 
 fn open_prefilled_produce_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd> {
-    let form = form::TopicActionForm::for_resend(topic, record, &model.view);
+    let form =
+        form::TopicActionForm::for_resend(topic, record, &model.view).with_schema_files(&model.schema_file_topics);
     model.overlays.push(Dialog::Form(Box::new(form)));
     vec![Cmd::RequestTopics(String::new())]
 }

@@ -1,0 +1,153 @@
+//! Reads a message type from a `.proto` file with its imports, or from a descriptor set.
+//!
+//! Invariant: all files go through [`ProtobufSchema::parse`], so its checks and limits apply to them.
+
+use super::message::ProtobufMessageType;
+use super::{ProtobufSchema, builtin, parser};
+use crate::Json;
+use crate::local::{SchemaFileError, format_choices, read_schema_text};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use prost_reflect::prost::Message;
+use prost_reflect::prost_types::FileDescriptorSet;
+use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Component, Path, PathBuf};
+
+/// The most files that one message type may need, or one descriptor set may have.
+const FILES_MAX: usize = 1_000;
+
+/// A file as [`ProtobufSchema::parse`] takes it: source text or a descriptor in Base64.
+struct ProtoFile {
+    text: String,
+    imports: Vec<String>,
+}
+
+/// The message type in a `.proto` file. Imports are searched in `import_paths`, in the file's folder and those above
+/// it, and in the working directory.
+pub(crate) fn load_source(
+    path: &Path,
+    message: Option<&str>,
+    import_paths: &[PathBuf],
+) -> Result<ProtobufMessageType, SchemaFileError> {
+    let absolute = std::path::absolute(path).map_err(|error| SchemaFileError::unreadable(path, error))?;
+    let folders = import_paths.iter().map(PathBuf::as_path).chain(absolute.ancestors().skip(1)).chain([Path::new(".")]);
+    let folders: Vec<&Path> = folders.collect();
+    // No import has such a name, since imports are relative.
+    let root = absolute.to_string_lossy().into_owned();
+    let mut files = BTreeMap::new();
+    let mut unread = vec![(root.clone(), path.to_owned())];
+    while let Some((name, path)) = unread.pop() {
+        if files.contains_key(&name) {
+            continue;
+        }
+        let invalid = |reason| SchemaFileError::invalid(&path, reason);
+        if files.len() == FILES_MAX {
+            return Err(invalid(format!("a schema has at most {FILES_MAX} files")));
+        }
+        let text = read_schema_text(&path)?;
+        let imports = parser::parse(&name, &text).map_err(invalid)?.dependency;
+        for import in imports.iter().filter(|import| !is_google_protobuf_file(import)) {
+            unread.extend(find_import(import, &folders).map_err(invalid)?.map(|found| (import.clone(), found)));
+        }
+        files.insert(name, ProtoFile { text, imports });
+    }
+    select_message(&files, &[root.as_str()], message)
+        .map_err(|reason| SchemaFileError::invalid(path, reason.strip_prefix(&format!("{root}: ")).unwrap_or(&reason)))
+}
+
+fn is_google_protobuf_file(name: &str) -> bool {
+    DescriptorPool::global().get_file_by_name(name).is_some()
+}
+
+/// The path of an import. `None`: it is built in.
+fn find_import(name: &str, folders: &[&Path]) -> Result<Option<PathBuf>, String> {
+    // The rule of protoc.
+    if !Path::new(name).components().all(|part| matches!(part, Component::Normal(_))) {
+        return Err(format!("the import {name} has to be a relative path without . and .."));
+    }
+    match folders.iter().map(|folder| folder.join(name)).find(|path| path.is_file()) {
+        None if builtin::builtin_proto_source(name).is_none() => {
+            Err(format!("the import {name} is not found: name the folder that has it with --proto-path"))
+        }
+        found => Ok(found),
+    }
+}
+
+/// The message type in a `FileDescriptorSet`, as `protoc --descriptor_set_out` and `buf build` write it.
+pub(crate) fn load_descriptor_set(bytes: &[u8], message: Option<&str>) -> Result<ProtobufMessageType, String> {
+    let set = FileDescriptorSet::decode(bytes).ok().filter(|set| !set.file.is_empty());
+    let set =
+        set.ok_or("it is not a descriptor set of Protobuf, and its name does not end with .proto, .avsc or .json")?;
+    if set.file.len() > FILES_MAX {
+        return Err(format!("a schema has at most {FILES_MAX} files"));
+    }
+    let mut files = BTreeMap::new();
+    for mut file in set.file.into_iter().filter(|file| !is_google_protobuf_file(file.name())) {
+        file.source_code_info = None;
+        let text = BASE64_STANDARD.encode(file.encode_to_vec());
+        files.insert(file.name().to_owned(), ProtoFile { text, imports: file.dependency });
+    }
+    let imported: BTreeSet<&str> = files.values().flat_map(|file| &file.imports).map(String::as_str).collect();
+    let is_missing = |name: &&&str| {
+        !files.contains_key(**name) && !is_google_protobuf_file(name) && builtin::builtin_proto_source(name).is_none()
+    };
+    if let Some(missing) = imported.iter().find(is_missing) {
+        return Err(format!("the import {missing} is not in it: run protoc with --include_imports"));
+    }
+    let roots: Vec<&str> = files.keys().map(String::as_str).filter(|name| !imported.contains(name)).collect();
+    select_message(&files, &roots, message)
+}
+
+/// The names and texts of all files, each after its imports.
+fn sort_by_imports(files: &BTreeMap<String, ProtoFile>) -> Result<Vec<(&str, &str)>, String> {
+    let mut left: BTreeMap<&str, &ProtoFile> = files.iter().map(|(name, file)| (name.as_str(), file)).collect();
+    let mut sorted = Vec::new();
+    while !left.is_empty() {
+        let is_ready = |file: &ProtoFile| file.imports.iter().all(|import| !left.contains_key(import.as_str()));
+        let ready = left.iter().filter(|(_, file)| is_ready(file)).map(|(name, file)| (*name, file.text.as_str()));
+        let ready: Vec<(&str, &str)> = ready.collect();
+        if ready.is_empty() {
+            let is_imported = |name: &&str| left.values().any(|file| file.imports.iter().any(|import| import == name));
+            return Err(format!("imports form a cycle: {}", format_choices(left.keys().copied().filter(is_imported))));
+        }
+        for (name, _) in &ready {
+            left.remove(name);
+        }
+        sorted.extend(ready);
+    }
+    Ok(sorted)
+}
+
+/// The message type with a name, which may lack its package. Without a name, the only one that `roots` declare.
+fn select_message(
+    files: &BTreeMap<String, ProtoFile>,
+    roots: &[&str],
+    name: Option<&str>,
+) -> Result<ProtobufMessageType, String> {
+    let sorted = sort_by_imports(files)?;
+    let imports: String = roots.iter().map(|root| format!("import public {};", Json::from(*root))).collect();
+    let main = format!("syntax = \"proto3\"; {imports} message KafkariumSchemaFile {{}}");
+    let (schema, _) = ProtobufSchema::parse(&main, &sorted)?;
+    let pool = schema.file.parent_pool();
+    let roots: Vec<FileDescriptor> = roots.iter().filter_map(|root| pool.get_file_by_name(root)).collect();
+    let declared: Vec<MessageDescriptor> = roots.iter().flat_map(FileDescriptor::messages).collect();
+    let names = |messages: &[MessageDescriptor]| format_choices(messages.iter().map(MessageDescriptor::full_name));
+    let candidates = match name.map(|name| name.trim_start_matches('.')) {
+        None => declared.clone(),
+        Some(name) => {
+            let suffix = format!(".{name}");
+            let is_candidate = |message: &MessageDescriptor| {
+                message.full_name().ends_with(&suffix) && files.contains_key(message.parent_file().name())
+            };
+            let by_suffix = || pool.all_messages().filter(is_candidate).collect();
+            pool.get_message_by_name(name).map_or_else(by_suffix, |exact| vec![exact])
+        }
+    };
+    match (candidates.as_slice(), name) {
+        ([only], _) => Ok(ProtobufMessageType(only.clone())),
+        ([], Some(name)) if !declared.is_empty() => Err(format!("it has no message {name}, but {}", names(&declared))),
+        ([], _) => Err("it declares no message".to_owned()),
+        (several, _) => Err(format!("choose a message with FILE:MESSAGE: {}", names(several))),
+    }
+}

@@ -1,0 +1,119 @@
+//! [`TopicSchemas`]: decodes the keys and values of topics, with schema files and with a registry.
+//!
+//! Invariant: a record that does not fit its schema is returned with the reason.
+
+use super::cache::SchemaCache;
+use super::local::LocalSchema;
+use super::{SchemaMismatchError, SchemaSerializer};
+use bytes::Bytes;
+use kafkarium_client::consumer::ConsumerRecord;
+use std::sync::Arc;
+
+/// The key or the value of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyOrValue {
+    Key,
+    Value,
+}
+
+impl KeyOrValue {
+    /// `key` or `value`.
+    pub fn name(self) -> &'static str {
+        match self {
+            KeyOrValue::Key => "key",
+            KeyOrValue::Value => "value",
+        }
+    }
+}
+
+/// A schema file, and the records that it is for.
+#[derive(Debug, Clone)]
+pub struct TopicSchemaFile {
+    /// A topic's name, or a prefix and `*`.
+    topics: String,
+    part: KeyOrValue,
+    schema: Arc<LocalSchema>,
+    serializer: SchemaSerializer,
+}
+
+impl TopicSchemaFile {
+    /// A file for the keys or values of `topics`: a topic's name, or a prefix and `*`.
+    pub fn new(topics: String, part: KeyOrValue, schema: LocalSchema) -> TopicSchemaFile {
+        let schema = Arc::new(schema);
+        TopicSchemaFile { topics, part, serializer: SchemaSerializer::for_file(Arc::clone(&schema)), schema }
+    }
+
+    /// Whether it is for these records, unless another file matches more closely.
+    pub fn applies_to(&self, topic: &str, part: KeyOrValue) -> bool {
+        self.part == part && self.specificity(topic).is_some()
+    }
+
+    /// How closely it matches a topic: a name wins over a prefix, and a long prefix over a short one.
+    fn specificity(&self, topic: &str) -> Option<usize> {
+        match self.topics.strip_suffix('*') {
+            Some(prefix) => topic.starts_with(prefix).then_some(prefix.len()),
+            None => (self.topics == topic).then_some(usize::MAX),
+        }
+    }
+}
+
+/// The schemas of a cluster's records. The default has none.
+#[derive(Debug, Clone, Default)]
+pub struct TopicSchemas {
+    /// For records that start with the id of their schema.
+    pub registry: Option<Arc<SchemaCache>>,
+    pub files: Vec<TopicSchemaFile>,
+}
+
+impl TopicSchemas {
+    /// Whether it has neither a registry nor files.
+    pub fn is_empty(&self) -> bool {
+        self.registry.is_none() && self.files.is_empty()
+    }
+
+    fn find_file(&self, topic: &str, part: KeyOrValue) -> Option<&TopicSchemaFile> {
+        let files = self.files.iter().filter(|file| file.part == part);
+        let best = files.filter_map(|file| Some((file.specificity(topic)?, file))).max_by_key(|(rank, _)| *rank);
+        best.map(|(_, file)| file)
+    }
+
+    /// The serializer of the schema file for the keys or values of a topic, if they have one.
+    pub fn file_serializer(&self, topic: &str, part: KeyOrValue) -> Option<&SchemaSerializer> {
+        self.find_file(topic, part).map(|file| &file.serializer)
+    }
+
+    /// Replaces a key or value by its encoding, if its topic has a schema file for it.
+    ///
+    /// # Errors
+    /// Why it does not fit the schema.
+    pub fn encode_in_place(&self, topic: &str, part: KeyOrValue, bytes: &mut Option<Bytes>) -> Result<(), String> {
+        self.file_serializer(topic, part).map_or(Ok(()), |serializer| serializer.serialize_in_place(part, bytes))
+    }
+
+    /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May wait for the registry.
+    pub fn decode(&self, topic: &str, part: KeyOrValue, bytes: &[u8]) -> Option<Result<String, String>> {
+        let by_registry = || self.registry.as_ref()?.decode(bytes);
+        let Some(TopicSchemaFile { schema, .. }) = self.find_file(topic, part) else { return by_registry() };
+        // A plain Avro value can start like a prefix, so it comes first. The registry has the writer's own schema, so it precedes the file.
+        let decoded = schema.decode_to_json(bytes).or_else(|error| match by_registry() {
+            Some(Ok(text)) => Ok(text),
+            _ => schema.decode_prefixed(bytes).unwrap_or(Err(error)),
+        });
+        Some(decoded.map_err(|error: SchemaMismatchError| format!("{}: {error}", schema.name())))
+    }
+
+    /// Replaces a record's key and value by their JSON, and an invalid one by the reason and its bytes. False if neither has a schema.
+    pub fn decode_in_place(&self, record: &mut ConsumerRecord) -> bool {
+        let mut is_any = false;
+        for (part, place) in [(KeyOrValue::Key, &mut record.record.key), (KeyOrValue::Value, &mut record.record.value)]
+        {
+            if let Some(bytes) = place
+                && let Some(decoded) = self.decode(&record.partition.topic, part, bytes)
+            {
+                *bytes = decoded.unwrap_or_else(|reason| format!("({reason}) {}", bytes.escape_ascii())).into();
+                is_any = true;
+            }
+        }
+        is_any
+    }
+}
