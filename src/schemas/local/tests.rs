@@ -85,7 +85,7 @@ fn a_descriptor_set_needs_its_imports_in_any_order() {
         type_name: type_name.map(str::to_owned),
         ..Default::default()
     };
-    let order = file("a.proto", "Order", &["b.proto"], field("key", Type::Message, Some(".Key")));
+    let order = file("schema.proto", "Order", &["b.proto"], field("key", Type::Message, Some(".Key")));
     let key = file("b.proto", "Key", &[], field("id", Type::Int64, None));
     let set = |file| FileDescriptorSet { file }.encode_to_vec();
     let folder = folder_with(&[("all.desc", set(vec![order.clone(), key])), ("part.pb", set(vec![order]))]);

@@ -4,12 +4,12 @@
 
 use super::message::ProtobufMessageType;
 use super::{ProtobufSchema, builtin, parser};
-use crate::Json;
 use crate::local::{SchemaFileError, format_choices, read_schema_text};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use prost_reflect::prost::Message;
-use prost_reflect::prost_types::FileDescriptorSet;
+use prost_reflect::prost::encoding::{self, DecodeContext, decode_key, skip_field};
+use prost_reflect::prost_types::FileDescriptorProto;
 use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
@@ -76,18 +76,14 @@ fn find_import(name: &str, folders: &[&Path]) -> Result<Option<PathBuf>, String>
 
 /// The message type in a `FileDescriptorSet`, as `protoc --descriptor_set_out` and `buf build` write it.
 pub(crate) fn load_descriptor_set(bytes: &[u8], message: Option<&str>) -> Result<ProtobufMessageType, String> {
-    let set = FileDescriptorSet::decode(bytes).ok().filter(|set| !set.file.is_empty());
+    let set = split_descriptor_set(bytes).filter(|set| !set.is_empty());
     let set =
         set.ok_or("it is not a descriptor set of Protobuf, and its name does not end with .proto, .avsc or .json")?;
-    if set.file.len() > FILES_MAX {
+    if set.len() > FILES_MAX {
         return Err(format!("a schema has at most {FILES_MAX} files"));
     }
-    let mut files = BTreeMap::new();
-    for mut file in set.file.into_iter().filter(|file| !is_google_protobuf_file(file.name())) {
-        file.source_code_info = None;
-        let text = BASE64_STANDARD.encode(file.encode_to_vec());
-        files.insert(file.name().to_owned(), ProtoFile { text, imports: file.dependency });
-    }
+    let files: BTreeMap<String, ProtoFile> =
+        set.into_iter().filter(|(name, _)| !is_google_protobuf_file(name)).collect();
     let imported: BTreeSet<&str> = files.values().flat_map(|file| &file.imports).map(String::as_str).collect();
     let is_missing = |name: &&&str| {
         !files.contains_key(**name) && !is_google_protobuf_file(name) && builtin::builtin_proto_source(name).is_none()
@@ -97,6 +93,24 @@ pub(crate) fn load_descriptor_set(bytes: &[u8], message: Option<&str>) -> Result
     }
     let roots: Vec<&str> = files.keys().map(String::as_str).filter(|name| !imported.contains(name)).collect();
     select_message(&files, &roots, message)
+}
+
+/// The files of a descriptor set with their names. They stay in their bytes, because `prost-types` drops editions.
+fn split_descriptor_set(mut bytes: &[u8]) -> Option<Vec<(String, ProtoFile)>> {
+    const FILE_FIELD: u32 = 1;
+    let mut files = Vec::new();
+    while !bytes.is_empty() {
+        let (field, wire_type) = decode_key(&mut bytes).ok()?;
+        if field != FILE_FIELD {
+            skip_field(wire_type, field, &mut bytes, DecodeContext::default()).ok()?;
+            continue;
+        }
+        let mut encoded = Vec::new();
+        encoding::bytes::merge(wire_type, &mut encoded, &mut bytes, DecodeContext::default()).ok()?;
+        let file = FileDescriptorProto::decode(encoded.as_slice()).ok()?;
+        files.push((file.name?, ProtoFile { text: BASE64_STANDARD.encode(encoded), imports: file.dependency }));
+    }
+    Some(files)
 }
 
 /// The names and texts of all files, each after its imports.
@@ -126,9 +140,8 @@ fn select_message(
     name: Option<&str>,
 ) -> Result<ProtobufMessageType, String> {
     let sorted = sort_by_imports(files)?;
-    let imports: String = roots.iter().map(|root| format!("import public {};", Json::from(*root))).collect();
-    let main = format!("syntax = \"proto3\"; {imports} message KafkariumSchemaFile {{}}");
-    let (schema, _) = ProtobufSchema::parse(&main, &sorted)?;
+    // Only the pool of the imports is needed, so the schema's own file is a placeholder.
+    let (schema, _) = ProtobufSchema::parse("syntax = \"proto3\"; message KafkariumSchemaFile {}", &sorted)?;
     let pool = schema.file.parent_pool();
     let roots: Vec<FileDescriptor> = roots.iter().filter_map(|root| pool.get_file_by_name(root)).collect();
     let declared: Vec<MessageDescriptor> = roots.iter().flat_map(FileDescriptor::messages).collect();

@@ -471,7 +471,10 @@ impl TopicActionForm {
         }
         let server = &self.bootstrap;
         let topic = if self.value_at(0).is_empty() { "NAME" } else { self.value_at(0) };
+        let is_encoded = |label: &&str| self.is_encoded_by_schema_file(label, self.field_value(label));
         match (self.kind, &self.current) {
+            // Kafka's tool would send the text.
+            (TopicFormKind::Produce, _) if ["key", "value"].iter().any(is_encoded) => Vec::new(),
             (TopicFormKind::Produce, _) => vec![format!(
                 "kafka-console-producer.sh --bootstrap-server {server} --topic {topic} --producer-property acks={}",
                 self.field_value("acks")
@@ -647,7 +650,7 @@ mod tests {
         press(&mut form, KeyCode::Char('1'));
         let draft = form.build_produce_input();
         assert_eq!((draft.is_key_typed, draft.is_value_typed), (false, true));
-        let encoded = FormFieldValidation::Info("encoded with its schema".into());
+        let encoded = FormFieldValidation::Info("encoded when it is sent".into());
         assert_eq!((form.validate_field(1) == encoded, form.validate_field(2) == encoded), (false, true));
     }
 

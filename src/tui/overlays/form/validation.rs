@@ -69,7 +69,7 @@ impl TopicActionForm {
             }
             (_, "times") => validate_number(value, 1, 100_000),
             (_, label @ ("key" | "value")) if self.is_encoded_by_schema_file(label, value) => {
-                FormFieldValidation::Info("encoded with its schema".into())
+                FormFieldValidation::Info("encoded when it is sent".into())
             }
             (_, label @ ("key" | "value")) if self.binary_key_or_value(label).is_some() => {
                 match self.binary_key_or_value(label) {
@@ -90,7 +90,7 @@ impl TopicActionForm {
     }
 
     /// Whether the host encodes this text of the field `key` or `value`.
-    fn is_encoded_by_schema_file(&self, label: &str, typed: &str) -> bool {
+    pub(super) fn is_encoded_by_schema_file(&self, label: &str, typed: &str) -> bool {
         let (topic, is_key) = (self.field_value("topic"), label == "key");
         let patterns = if is_key { &self.schema_file_topics.keys } else { &self.schema_file_topics.values };
         let matches = |pattern: &String| pattern.strip_suffix('*').map_or(pattern == topic, |it| topic.starts_with(it));
