@@ -269,7 +269,7 @@ impl JsonParser<'_> {
     fn parse_nested(&mut self, read: fn(&mut Self) -> ParseResult<Json>) -> ParseResult<Json> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err("lists and objects stand in each other too often");
+            return Err("lists and objects exceed the limit on depth (128 levels)");
         }
         self.at += 1;
         let value = read(self)?;
@@ -368,5 +368,12 @@ mod tests {
         assert_eq!(json.with_sorted_keys().to_string(), r#"{"a":[true,null,-2.5,"é\n\"\\\u0001"],"m":{},"z":1}"#);
         assert_eq!(Json::parse(r#"{"a":1,"b":2,"a":3}"#).expect("JSON").to_string(), r#"{"b":2,"a":3}"#);
         assert!(Json::parse("{").is_err() && Json::parse("{} x").is_err());
+    }
+
+    #[test]
+    fn too_deep_a_value_is_refused_with_the_limit() {
+        let nested = |depth: usize| Json::parse(&("[".repeat(depth) + &"]".repeat(depth)));
+        assert!(nested(DEPTH_MAX).is_ok());
+        assert!(nested(DEPTH_MAX + 1).is_err_and(|reason| reason.contains(&format!("depth ({DEPTH_MAX} levels)"))));
     }
 }
