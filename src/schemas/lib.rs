@@ -200,7 +200,11 @@ impl ParsedSchema {
 
     /// An error that prevents the registration of a schema, but not its use.
     fn registration_error(&self) -> Option<String> {
-        if let ParsedSchema::Avro(avro) = self { avro.find_invalid_default() } else { None }
+        match self {
+            ParsedSchema::Avro(avro) => avro.find_invalid_default(),
+            ParsedSchema::Json(schema) => schema.registration_error(),
+            ParsedSchema::Protobuf(_) => None,
+        }
     }
 
     /// The schema's descriptor, for clients without a parser: only Protobuf has one.
