@@ -1,131 +1,118 @@
 //! The [`ValueTypes`] of a JSON schema and of its properties.
 //!
-//! Invariant: one question visits at most [`VISITS_MAX`] schemas. Those beyond allow every type.
+//! Invariant: one question visits at most [`VISITS_MAX`] subschemas. Those beyond allow every type.
 
-use super::{JsonSchema, SchemaInDocument};
-use crate::{FieldTypes, Json, ValueTypes};
+use super::JsonSchema;
+use super::graph::{NUMBER_LIMITS, NodeId, ROOT, Subschema};
+use super::limits::{BACKTRACKING, REFERENCE_DEPTH};
+use crate::{FieldTypes, ValueTypes};
 
-/// The most schemas that one question visits: references can be cyclic, and alternatives can double at each level.
+/// The most subschemas that one question visits: references can be cyclic, and alternatives can double at each level.
 const VISITS_MAX: usize = 10_000;
-/// The most levels of references and alternatives.
-const DEPTH_MAX: usize = 50;
 
 /// Keywords that apply to one type. A schema without `type` is meant for the types of its keywords.
 const KEYWORDS_BY_TYPE: [(ValueTypes, &[&str]); 4] = [
     (ValueTypes::TEXT, &["pattern", "minLength", "maxLength"]),
-    (ValueTypes::NUMBER, &["minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"]),
+    (ValueTypes::NUMBER, &NUMBER_LIMITS),
     (ValueTypes::LIST, &["items", "prefixItems", "minItems", "maxItems", "contains"]),
     (ValueTypes::OBJECT, &["properties", "required", "additionalProperties", "patternProperties"]),
 ];
 
 impl JsonSchema {
     pub(crate) fn value_types(&self) -> ValueTypes {
-        TypeSearch { schema: self, visits: 0 }.value_types(self.root(), 0)
+        self.search_types().map_or(ValueTypes::ANY, |mut search| search.value_types(ROOT, 0))
     }
 
     pub(crate) fn field_types(&self, name: &str) -> Option<FieldTypes> {
-        TypeSearch { schema: self, visits: 0 }.field_types(self.root(), name, 0)
+        self.search_types()?.field_types(ROOT, name, 0)
+    }
+
+    fn search_types(&self) -> Option<TypeSearch<'_>> {
+        Some(TypeSearch { nodes: &self.graph.as_ref().ok()?.nodes, visits: 0, pattern_steps_left: BACKTRACKING.max })
     }
 }
 
 struct TypeSearch<'a> {
-    schema: &'a JsonSchema,
+    nodes: &'a [Subschema],
     visits: usize,
+    pattern_steps_left: usize,
 }
 
-/// The schemas in a keyword with a list of them.
-fn subschemas<'a>(at: SchemaInDocument<'a>, keyword: &str) -> Vec<SchemaInDocument<'a>> {
-    at.schema.get(keyword).map_or(&[][..], Json::items).iter().map(|part| at.subschema(part)).collect()
+/// The subschemas of some keywords.
+fn subschemas<'a>(node: &'a Subschema, keywords: &'a [&str]) -> impl Iterator<Item = NodeId> + 'a {
+    keywords.iter().flat_map(|keyword| node.children(keyword)).map(|(_, id)| id)
 }
 
 impl<'a> TypeSearch<'a> {
-    fn may_visit(&mut self, depth: usize) -> bool {
+    /// The subschema, unless a limit is reached.
+    fn visit(&mut self, id: NodeId, depth: usize) -> Option<&'a Subschema> {
         self.visits += 1;
-        self.visits <= VISITS_MAX && depth <= DEPTH_MAX
+        (self.visits <= VISITS_MAX && depth <= REFERENCE_DEPTH.max).then(|| &self.nodes[id])
     }
 
-    /// The other schemas that a value has to fit too.
-    fn conjuncts(&self, at: SchemaInDocument<'a>) -> Vec<SchemaInDocument<'a>> {
-        let mut all = subschemas(at, "allOf");
-        all.extend(at.schema.get_str("$ref").and_then(|target| self.schema.resolve_reference(target, at.document)));
-        all
-    }
-
-    fn value_types(&mut self, at: SchemaInDocument<'a>, depth: usize) -> ValueTypes {
-        if !self.may_visit(depth) {
-            return ValueTypes::ANY;
-        }
-        let mut types = own_types(at.schema);
-        for part in self.conjuncts(at) {
+    fn value_types(&mut self, id: NodeId, depth: usize) -> ValueTypes {
+        let Some(node) = self.visit(id, depth) else { return ValueTypes::ANY };
+        let mut types = own_types(node);
+        for part in subschemas(node, &["$ref", "allOf"]) {
             types = types & self.value_types(part, depth + 1);
         }
-        for keyword in ["anyOf", "oneOf"] {
-            let alternatives = subschemas(at, keyword).into_iter().map(|part| self.value_types(part, depth + 1));
+        for keyword in [["anyOf"], ["oneOf"]] {
+            let alternatives = subschemas(node, &keyword).map(|part| self.value_types(part, depth + 1));
             types = types & alternatives.reduce(|one, other| one | other).unwrap_or(ValueTypes::ANY);
         }
         types
     }
 
-    fn field_types(&mut self, at: SchemaInDocument<'a>, name: &str, depth: usize) -> Option<FieldTypes> {
-        if !self.may_visit(depth) {
-            return None;
-        }
-        let mut rules: Vec<FieldTypes> = self.own_field_types(at, name, depth).into_iter().collect();
-        for part in self.conjuncts(at) {
-            rules.extend(self.field_types(part, name, depth + 1));
-        }
-        let mut in_one_of = |parts: Vec<SchemaInDocument<'a>>| {
-            parts.into_iter().filter_map(|part| self.field_types(part, name, depth + 1)).reduce(FieldTypes::or)
+    fn field_types(&mut self, id: NodeId, name: &str, depth: usize) -> Option<FieldTypes> {
+        let node = self.visit(id, depth)?;
+        let mut rules: Vec<FieldTypes> = self.own_field_types(node, name, depth).into_iter().collect();
+        rules.extend(subschemas(node, &["$ref", "allOf"]).filter_map(|part| self.field_types(part, name, depth + 1)));
+        let mut in_one_of = |keywords: &[&str]| {
+            subschemas(node, keywords).filter_map(|part| self.field_types(part, name, depth + 1)).reduce(FieldTypes::or)
         };
-        rules.extend(["anyOf", "oneOf"].into_iter().filter_map(|keyword| in_one_of(subschemas(at, keyword))));
+        rules.extend(in_one_of(&["anyOf"]).into_iter().chain(in_one_of(&["oneOf"])));
         let both = |one: FieldTypes, other: FieldTypes| FieldTypes { types: one.types & other.types, ..one.or(other) };
         // A condition applies only to some values, so it does not narrow other rules.
-        let conditional = ["then", "else"].into_iter().filter_map(|keyword| at.schema.get(keyword));
-        rules.into_iter().reduce(both).or_else(|| in_one_of(conditional.map(|part| at.subschema(part)).collect()))
+        rules.into_iter().reduce(both).or_else(|| in_one_of(&["then", "else", "dependentSchemas"]))
     }
 
-    fn own_field_types(&mut self, at: SchemaInDocument<'a>, name: &str, depth: usize) -> Option<FieldTypes> {
-        let named = at.schema.get("properties").and_then(|properties| properties.get(name));
+    fn own_field_types(&mut self, node: &Subschema, name: &str, depth: usize) -> Option<FieldTypes> {
+        let named = node.named_children("properties").and_then(|properties| properties.get(name)).copied();
         let by_pattern = || {
-            let patterns = at.schema.get("patternProperties")?.fields();
-            patterns.iter().find(|(pattern, _)| self.schema.matches_pattern(pattern, name)).map(|(_, rule)| rule)
+            let mut rules = node.name_patterns.iter().zip(node.children("patternProperties"));
+            let found =
+                rules.find(|(pattern, _)| matches!(pattern.is_match(name, &mut self.pattern_steps_left), Ok(true)));
+            found.map(|(_, (_, rule))| rule)
         };
-        let rule = named.or_else(by_pattern).or_else(|| at.schema.get("additionalProperties"))?;
-        Some(FieldTypes { types: self.value_types(at.subschema(rule), depth + 1), is_named: named.is_some() })
+        let rule = named.or_else(by_pattern).or_else(|| node.child("additionalProperties"))?;
+        Some(FieldTypes { types: self.value_types(rule, depth + 1), is_named: named.is_some() })
     }
 }
 
-impl JsonSchema {
-    fn matches_pattern(&self, pattern: &str, name: &str) -> bool {
-        self.patterns.get(pattern).is_some_and(|regex| regex.is_match(name))
+/// The types of a subschema without those of its children.
+fn own_types(node: &Subschema) -> ValueTypes {
+    if node.is_never {
+        return ValueTypes::NONE;
     }
-}
-
-/// The types of a schema without those of its subschemas.
-fn own_types(schema: &Json) -> ValueTypes {
-    let has = |keywords: &[&str]| keywords.iter().any(|keyword| schema.get(keyword).is_some());
-    let by_name = |name: &Json| match name.as_str() {
-        Some("null") => ValueTypes::NULL,
-        Some("boolean") => ValueTypes::BOOLEAN,
-        Some("integer") => ValueTypes::INTEGER,
-        Some("number") => ValueTypes::NUMBER,
-        Some("string") if has(&["pattern", "minLength", "format"]) => ValueTypes::FORMATTED_TEXT,
-        Some("string") => ValueTypes::TEXT,
-        Some("array") => ValueTypes::LIST,
-        Some("object") => ValueTypes::OBJECT,
-        _ => ValueTypes::ANY,
+    let has = |keyword: &&str| match *keyword {
+        "pattern" => node.pattern.is_some(),
+        "required" => !node.required.is_empty(),
+        _ => node.limit(keyword).is_some() || node.child(keyword).is_some(),
+    };
+    let by_name = |name: &&str| match *name {
+        "null" => ValueTypes::NULL,
+        "boolean" => ValueTypes::BOOLEAN,
+        "integer" => ValueTypes::INTEGER,
+        "number" => ValueTypes::NUMBER,
+        "string" if ["pattern", "minLength"].iter().any(has) => ValueTypes::FORMATTED_TEXT,
+        "string" => ValueTypes::TEXT,
+        "array" => ValueTypes::LIST,
+        _ => ValueTypes::OBJECT,
     };
     let union = |one, other| one | other;
-    let declared = match schema.get("type") {
-        _ if *schema == Json::Bool(false) => return ValueTypes::NONE,
-        Some(Json::List(names)) => names.iter().map(by_name).reduce(union),
-        Some(name) => Some(by_name(name)),
-        None => {
-            let implied = KEYWORDS_BY_TYPE.into_iter().filter(|(_, keywords)| has(keywords));
-            implied.map(|(types, _)| types | ValueTypes::NULL).reduce(union)
-        }
-    };
-    let values = schema.get("const").map(std::slice::from_ref).or_else(|| schema.get("enum").map(Json::items));
-    let listed = values.and_then(|values| values.iter().map(ValueTypes::of).reduce(union));
+    let implied = KEYWORDS_BY_TYPE.into_iter().filter(|(_, keywords)| keywords.iter().any(has));
+    let implied = implied.map(|(types, _)| types | ValueTypes::NULL);
+    let declared = node.types.iter().map(by_name).reduce(union).or_else(|| implied.reduce(union));
+    let listed = node.values.as_ref().and_then(|values| values.values().map(ValueTypes::of).reduce(union));
     declared.unwrap_or(ValueTypes::ANY) & listed.unwrap_or(ValueTypes::ANY)
 }
