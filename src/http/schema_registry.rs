@@ -2,7 +2,7 @@
 //! of Confluent's registry.
 //!
 //! Invariants: access control is that of the HTTP API (`guard`). An invalid request gets an error code and a sentence.
-//! A request that waits for brokers does not delay others. A path is divided before its parts are decoded, so the name
+//! No read waits for a change or a comparison. A path is divided before its parts are decoded, so the name
 //! of a subject can contain a slash.
 //!
 //! Not here: the registry itself (`kafkarium_schemas`).
@@ -11,24 +11,25 @@ use super::guard::HttpAccessGuard;
 use super::request::{HttpError, UrlQueryParams, read_body};
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Path, Query, Request, State};
-use axum::http::{StatusCode, header};
+use axum::http::{StatusCode, Uri, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{RequestExt, Router};
 use futures_util::future::BoxFuture;
 use kafkarium_schemas::registry::{
-    LENIENT, RegisterSchemaRequest, RegistryError, RegistryMode, RegistryState, SchemaRegistry, SchemaVersion,
-    SoftDeleteFilter, SubjectConfig, compatibility_policy_name,
+    LENIENT, REQUEST_BYTES_MAX, RegisterSchemaRequest, RegistryError, RegistryMode, RegistryState, SchemaRegistry,
+    SchemaVersion, SoftDeleteFilter, SubjectConfig, compatibility_policy_name,
 };
 use kafkarium_schemas::{CompatibilityLevel, Json, SchemaType};
 use serde::Deserialize;
 use std::sync::Arc;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The registry's type of JSON.
 const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
-/// The largest request, in bytes.
-const BODY_BYTES_MAX: usize = 2 << 20;
+/// The most changes and comparisons that run at once. The server has more threads than this.
+const SLOW_THREADS_MAX: usize = 8;
 
 type HandlerResult<T = Json> = Result<T, RegistryError>;
 
@@ -81,7 +82,7 @@ impl<S: Sync> FromRequest<S> for SchemaRegistryRequest {
             .map_err(|_| error_response(400, "the path is not UTF-8 text"))?;
         let Query(query) =
             Query::try_from_uri(request.uri()).map_err(|error| error_response(400, error.body_text()))?;
-        Ok(SchemaRegistryRequest { path_params, query, json_body: read_body(request, BODY_BYTES_MAX).await })
+        Ok(SchemaRegistryRequest { path_params, query, json_body: read_body(request, REQUEST_BYTES_MAX).await })
     }
 }
 
@@ -103,10 +104,12 @@ impl SchemaRegistryRequest {
 
     /// The object in the body.
     fn json_body(&self) -> HandlerResult {
-        let body = self
-            .json_body
-            .as_ref()
-            .map_err(|HttpError(status, reason)| registry_error(status.as_u16().into(), reason))?;
+        let body = self.json_body.as_ref().map_err(|HttpError(status, reason)| match *status {
+            StatusCode::PAYLOAD_TOO_LARGE => {
+                registry_error(413, format!("it exceeds the limit `request size`: {reason}"))
+            }
+            status => registry_error(status.as_u16().into(), reason),
+        })?;
         let text = std::str::from_utf8(body).map_err(|_| registry_error(400, "the request is not UTF-8 text"))?;
         let json = Json::parse(text.trim_start_matches('\u{feff}'))
             .map_err(|parse_error| registry_error(400, format!("the request is not JSON: {parse_error}")))?;
@@ -146,7 +149,10 @@ fn parse_version(text: &str) -> HandlerResult<Option<i32>> {
         "latest" | "-1" => Ok(None),
         number => match number.parse::<i32>() {
             Ok(number) if number > 0 => Ok(Some(number)),
-            _ => Err(registry_error(42202, format!("{text} is not a version: write a number from 1 on, or latest"))),
+            _ => Err(registry_error(
+                42202,
+                format!("'{text}' is not a valid version id: write a number from 1 on, or latest"),
+            )),
         },
     }
 }
@@ -183,7 +189,7 @@ fn lookup_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
             None => find(registration.inherit_from(last)?)?,
             found => found,
         };
-        let (version, entry) = found.ok_or_else(|| registry_error(40403, format!("{subject} has no such schema")))?;
+        let (version, entry) = found.ok_or_else(|| registry_error(40403, format!("Schema not found in {subject}")))?;
         Ok(version_json(subject, version, entry))
     })
 }
@@ -206,7 +212,7 @@ fn register_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -
         return Err(registry_error(42208, "a subject's name has no control characters"));
     }
     let registration = RegisterSchemaRequest::from_json(&request.json_body()?, request.bool_param("normalize"))?;
-    let (version, entry) = registry.update(|state| state.plan_register(request.subject(), registration))?;
+    let (version, entry) = registry.register(request.subject(), registration)?;
     let mut fields = vec![("id".to_owned(), entry.id.into()), ("version".to_owned(), version.into())];
     // Python's clients take the schema in this response for the one they sent, a descriptor and no source.
     let is_included = |(name, _): &(String, Json)| name != "schema" || entry.source.kind != SchemaType::Protobuf;
@@ -359,7 +365,10 @@ fn get_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Han
     registry.query(|state| {
         let own = state.explicit_config(subject);
         if own.is_none() && !or_all && !subject.is_empty() {
-            return Err(registry_error(40408, format!("{subject} has no settings of its own")));
+            return Err(registry_error(
+                40408,
+                format!("Subject '{subject}' does not have subject-level compatibility configured"),
+            ));
         }
         let own = own.unwrap_or_default();
         let uses_global = or_all || subject.is_empty();
@@ -389,7 +398,8 @@ fn set_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Han
     }
     let level = |name: &str| {
         let names = CompatibilityLevel::ALL.map(|(_, name)| name).join(", ");
-        CompatibilityLevel::from_name(name).ok_or_else(|| registry_error(42203, format!("{name} is none of {names}")))
+        CompatibilityLevel::from_name(name)
+            .ok_or_else(|| registry_error(42203, format!("Invalid compatibility level: {name} is none of {names}")))
     };
     let compatibility = body.get_str("compatibility").map(level).transpose()?;
     let policy = body.get_str("compatibilityPolicy").map(|name| match name.to_ascii_uppercase().as_str() {
@@ -423,7 +433,7 @@ fn get_mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Handl
         None if request.bool_param("defaultToGlobal") || subject.is_empty() => {
             Ok(mode_json(state.effective_mode(subject)))
         }
-        None => Err(registry_error(40409, format!("{subject} has no mode of its own"))),
+        None => Err(registry_error(40409, format!("Subject '{subject}' does not have subject-level mode configured"))),
     })
 }
 
@@ -457,14 +467,45 @@ fn list_contexts(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult
     Ok(Json::from_items(["."]))
 }
 
-/// Makes a handler that runs `work` on a thread of its own, because it may wait for brokers.
-fn blocking_handler<T: ToString + 'static>(
-    work: fn(&SchemaRegistry, &SchemaRegistryRequest) -> HandlerResult<T>,
-) -> impl Fn(State<Arc<SchemaRegistry>>, SchemaRegistryRequest) -> BoxFuture<'static, Response> + Clone {
-    move |State(registry), request| {
-        let task = tokio::task::spawn_blocking(move || work(&registry, &request).map(|body| body.to_string()));
-        Box::pin(async {
-            task.await.map_or_else(|_| error_response(500, "the registry has failed over this"), to_response)
+/// What the handlers share.
+#[derive(Clone)]
+struct RegistryService {
+    registry: Arc<SchemaRegistry>,
+    /// A permit for each thread that changes and comparisons may take. The other threads stay free for reads.
+    slow_threads: Arc<Semaphore>,
+}
+
+type RegistryWork<T> = fn(&SchemaRegistry, &SchemaRegistryRequest) -> HandlerResult<T>;
+
+/// Runs `work` on a thread of its own, because it may wait for brokers. The thread keeps the permit, also if the client leaves.
+async fn run_blocking<T: ToString + 'static>(
+    work: RegistryWork<T>,
+    registry: Arc<SchemaRegistry>,
+    request: SchemaRegistryRequest,
+    permit: Option<OwnedSemaphorePermit>,
+) -> Response {
+    let task = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        work(&registry, &request).map(|body| body.to_string())
+    });
+    task.await.map_or_else(|_| error_response(500, "the registry has failed over this"), to_response)
+}
+
+/// Makes the handler of a request that only reads.
+fn read_handler<T: ToString + 'static>(
+    work: RegistryWork<T>,
+) -> impl Fn(State<RegistryService>, SchemaRegistryRequest) -> BoxFuture<'static, Response> + Clone {
+    move |State(service), request| Box::pin(run_blocking(work, service.registry, request, None))
+}
+
+/// Makes the handler of a request that changes the registry or compares schemas.
+fn slow_handler(
+    work: RegistryWork<Json>,
+) -> impl Fn(State<RegistryService>, SchemaRegistryRequest) -> BoxFuture<'static, Response> + Clone {
+    move |State(service), request| {
+        Box::pin(async move {
+            let permit = service.slow_threads.acquire_owned().await.ok();
+            run_blocking(work, service.registry, request, permit).await
         })
     }
 }
@@ -473,53 +514,60 @@ async fn not_found() -> Response {
     error_response(404, "the schema registry has no such page")
 }
 
-/// Refuses requests without access, and paths with an empty part, which the router would take for a parameter.
-async fn check_access_and_path(State(guard): State<HttpAccessGuard>, request: Request, next: Next) -> Response {
+/// Refuses requests without access, and paths with an empty part, which the router would take for a parameter. Removes a slash at the
+/// end: clients ask for `/config/` when they mean all subjects.
+async fn check_access_and_path(State(guard): State<HttpAccessGuard>, mut request: Request, next: Next) -> Response {
     match guard.check(request.headers()) {
         Err(HttpError(status, reason)) => error_response(status.as_u16().into(), reason),
         Ok(()) if request.uri().path().contains("//") => not_found().await,
-        Ok(()) => next.run(request).await,
+        Ok(()) => {
+            if let Some(uri) = without_trailing_slash(request.uri()) {
+                *request.uri_mut() = uri;
+            }
+            next.run(request).await
+        }
     }
+}
+
+fn without_trailing_slash(uri: &Uri) -> Option<Uri> {
+    let path = uri.path().strip_suffix('/').filter(|path| !path.is_empty())?;
+    format!("{path}?{}", uri.query().unwrap_or_default()).parse().ok()
 }
 
 /// All endpoints of a schema registry.
 pub(super) fn router(registry: Arc<SchemaRegistry>, guard: HttpAccessGuard) -> Router {
-    let config =
-        get(blocking_handler(get_config)).put(blocking_handler(set_config)).delete(blocking_handler(delete_config));
-    let mode = get(blocking_handler(get_mode)).put(blocking_handler(set_mode)).delete(blocking_handler(delete_mode));
+    let config = get(read_handler(get_config)).put(slow_handler(set_config)).delete(slow_handler(delete_config));
+    let mode = get(read_handler(get_mode)).put(slow_handler(set_mode)).delete(slow_handler(delete_mode));
     let routes = Router::new()
-        .route("/", get(blocking_handler(get_root)))
-        .route("/subjects", get(blocking_handler(list_subjects)))
-        .route("/subjects/{subject}", post(blocking_handler(lookup_schema)).delete(blocking_handler(delete_subject)))
-        .route("/subjects/{subject}/metadata", get(blocking_handler(get_version_by_metadata)))
-        .route(
-            "/subjects/{subject}/versions",
-            get(blocking_handler(list_versions)).post(blocking_handler(register_schema)),
-        )
+        .route("/", get(read_handler(get_root)))
+        .route("/subjects", get(read_handler(list_subjects)))
+        .route("/subjects/{subject}", post(read_handler(lookup_schema)).delete(slow_handler(delete_subject)))
+        .route("/subjects/{subject}/metadata", get(read_handler(get_version_by_metadata)))
+        .route("/subjects/{subject}/versions", get(read_handler(list_versions)).post(slow_handler(register_schema)))
         .route(
             "/subjects/{subject}/versions/{version}",
-            get(blocking_handler(get_version)).delete(blocking_handler(delete_version)),
+            get(read_handler(get_version)).delete(slow_handler(delete_version)),
         )
-        .route("/subjects/{subject}/versions/{version}/schema", get(blocking_handler(get_version_schema_text)))
-        .route("/subjects/{subject}/versions/{version}/referencedby", get(blocking_handler(list_referencing_ids)))
-        .route("/schemas", get(blocking_handler(list_schemas)))
-        .route("/schemas/types", get(blocking_handler(list_schema_types)))
-        .route("/schemas/ids/{id}", get(blocking_handler(get_schema)))
-        .route("/schemas/ids/{id}/schema", get(blocking_handler(get_schema_text)))
-        .route("/schemas/ids/{id}/subjects", get(blocking_handler(list_schema_subjects)))
-        .route("/schemas/ids/{id}/versions", get(blocking_handler(list_schema_versions)))
-        .route("/compatibility/subjects/{subject}/versions", post(blocking_handler(check_compatibility)))
-        .route("/compatibility/subjects/{subject}/versions/{version}", post(blocking_handler(check_compatibility)))
+        .route("/subjects/{subject}/versions/{version}/schema", get(read_handler(get_version_schema_text)))
+        .route("/subjects/{subject}/versions/{version}/referencedby", get(read_handler(list_referencing_ids)))
+        .route("/schemas", get(read_handler(list_schemas)))
+        .route("/schemas/types", get(read_handler(list_schema_types)))
+        .route("/schemas/ids/{id}", get(read_handler(get_schema)))
+        .route("/schemas/ids/{id}/schema", get(read_handler(get_schema_text)))
+        .route("/schemas/ids/{id}/subjects", get(read_handler(list_schema_subjects)))
+        .route("/schemas/ids/{id}/versions", get(read_handler(list_schema_versions)))
+        .route("/compatibility/subjects/{subject}/versions", post(slow_handler(check_compatibility)))
+        .route("/compatibility/subjects/{subject}/versions/{version}", post(slow_handler(check_compatibility)))
         .route("/config", config.clone())
         .route("/config/{subject}", config)
         .route("/mode", mode.clone())
         .route("/mode/{subject}", mode)
-        .route("/contexts", get(blocking_handler(list_contexts)))
-        .route("/v1/metadata/id", get(blocking_handler(get_server_id)))
-        .route("/v1/metadata/version", get(blocking_handler(get_server_version)))
+        .route("/contexts", get(read_handler(list_contexts)))
+        .route("/v1/metadata/id", get(read_handler(get_server_id)))
+        .route("/v1/metadata/version", get(read_handler(get_server_version)))
         .method_not_allowed_fallback(|| async { error_response(405, "this path does not support the method") })
         .fallback(not_found)
-        .with_state(registry);
+        .with_state(RegistryService { registry, slow_threads: Arc::new(Semaphore::new(SLOW_THREADS_MAX)) });
     // The outer router runs the check before the routing, so that a refusal is the same for every path and method.
     Router::new().fallback_service(routes).layer(middleware::from_fn_with_state(guard, check_access_and_path))
 }

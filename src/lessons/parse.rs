@@ -692,4 +692,24 @@ mod tests {
             parse_error(&format!("{HEADER}```kafkarium\n! run 2s\n```\n")).contains("only a command can be refused")
         );
     }
+
+    proptest::proptest! {
+        #![proptest_config(proptest::test_runner::Config {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            failure_persistence: None,
+            ..Default::default()
+        })]
+
+        #[test]
+        fn a_changed_lesson_is_parsed_or_refused(
+            place in proptest::prelude::any::<proptest::sample::Index>(),
+            word in "[-{}`#*:=.ß0-9a\n ]{0,22}",
+        ) {
+            let mut words: Vec<&str> = include_str!("../../demos/leader-failover.md").split_inclusive([' ', '\n']).collect();
+            *place.get_mut(&mut words) = &word;
+            if let Err(error) = parse_lesson("changed.md", &words.concat()) {
+                proptest::prop_assert!(error.to_string().contains("changed.md"), "{}", error);
+            }
+        }
+    }
 }

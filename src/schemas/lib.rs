@@ -17,6 +17,7 @@ mod avro;
 pub mod cache;
 mod json;
 mod json_schema;
+mod limits;
 mod protobuf;
 pub mod registry;
 mod sample;
@@ -28,6 +29,7 @@ use avro::AvroSchema;
 use json_schema::JsonSchema;
 use protobuf::ProtobufSchema;
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
+use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -87,9 +89,6 @@ pub type SchemaFingerprint = [u8; SHA256_OUTPUT_LEN];
 /// The schemas that another one needs, with their names there.
 type ResolvedReferences = Vec<(String, Arc<RawSchema>)>;
 
-/// The most schemas that one may need, directly and indirectly.
-const REFERENCES_MAX: usize = 1_000;
-
 impl RawSchema {
     /// Its identity, which ignores comments, white space, and the order of fields that the specification defines.
     pub fn fingerprint(&self) -> SchemaFingerprint {
@@ -104,6 +103,14 @@ impl RawSchema {
         digest(&SHA256, Json::Object(fields).to_string().as_bytes()).as_ref().try_into().expect("a hash has its length")
     }
 
+    /// The length of its text, metadata, rules and references.
+    fn size_bytes(&self) -> usize {
+        let attached = self.metadata.iter().chain(&self.rule_set).map(|json| json.to_string().len());
+        let references =
+            self.references.iter().map(|it| size_of::<SchemaReference>() + it.name.len() + it.subject.len());
+        self.schema.len() + attached.chain(references).sum::<usize>()
+    }
+
     /// All schemas that it needs, with their names there, each after those that it needs itself.
     ///
     /// # Errors
@@ -116,7 +123,8 @@ impl RawSchema {
         // The stack of a depth-first search. A schema returns to it behind those that it needs.
         let mut left: Vec<Result<(String, Arc<RawSchema>), SchemaReference>> =
             self.references.iter().rev().cloned().map(Err).collect();
-        let mut visited = Vec::new();
+        let (mut visited, mut bytes) = (HashSet::new(), self.schema.len());
+        limits::TOTAL_SIZE.check(bytes)?;
         while let Some(next) = left.pop() {
             let reference = match next {
                 Ok(ready) => {
@@ -125,16 +133,14 @@ impl RawSchema {
                 }
                 Err(reference) => reference,
             };
-            let key = (reference.subject.clone(), reference.version);
-            if visited.contains(&key) {
+            if !visited.insert((reference.subject.clone(), reference.version)) {
                 continue;
             }
-            visited.push(key);
-            if visited.len() > REFERENCES_MAX {
-                return Err(format!("it needs more than {REFERENCES_MAX} other schemas"));
-            }
+            limits::REFERENCES.check(visited.len())?;
             let text = find(&reference)
                 .map_err(|reason| format!("the reference {} cannot be resolved: {reason}", reference.name))?;
+            bytes += text.size_bytes();
+            limits::TOTAL_SIZE.check(bytes)?;
             left.push(Ok((reference.name, Arc::clone(&text))));
             left.extend(text.references.iter().rev().cloned().map(Err));
         }
@@ -198,9 +204,14 @@ impl ParsedSchema {
         ))
     }
 
-    /// An error that prevents the registration of a schema, but not its use.
-    fn registration_error(&self) -> Option<String> {
-        if let ParsedSchema::Avro(avro) = self { avro.find_invalid_default() } else { None }
+    /// An error that prevents the registration of a schema, but not its use. With `normalize`, Avro's defaults have to fit their fields, as
+    /// in Confluent's registry.
+    fn registration_error(&self, normalize: bool) -> Option<String> {
+        match self {
+            ParsedSchema::Avro(schema) => schema.registration_error(normalize),
+            ParsedSchema::Json(_) => None,
+            ParsedSchema::Protobuf(schema) => schema.registration_error(),
+        }
     }
 
     /// The schema's descriptor, for clients without a parser: only Protobuf has one.

@@ -2,6 +2,8 @@
 
 use crate::http::assert_responses;
 use crate::support::{ServerProcess, kafkarium_command};
+use kafkarium_schemas::Json;
+use kafkarium_schemas::registry::{RegisterSchemaRequest, SchemaRegistry};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -96,19 +98,49 @@ fn the_rest_api_responds_like_the_confluent_registry() {
 }
 
 #[test]
+fn a_schema_can_be_larger_than_the_default_record() {
+    let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
+    let register = |subject: &str| {
+        let body = json!({"schemaType": "PROTOBUF", "schema": format!("// {}\nmessage A {{}}", "x".repeat(1_500_000))});
+        http_request("POST", &format!("{}/subjects/{subject}/versions", server.http()), Some(&body), &[])
+    };
+    assert_eq!(register("a").0, 200);
+    // As in a topic that another program has created.
+    server.ctl("config alter topic _schemas --set max.message.bytes=1000000");
+    let (status, error) = register("b");
+    assert_eq!((status, &error["error_code"]), (422, &json!(42209)), "{error}");
+}
+
+#[test]
+fn a_registration_inside_a_query_does_not_wait_for_it() {
+    let server = ServerProcess::start(&["--ephemeral"]);
+    let registry = SchemaRegistry::open(&server.bootstrap(), 1).expect("a registry");
+    let request = RegisterSchemaRequest::from_json(&Json::from_fields([("schema", "\"int\"".into())]), false);
+    let ids = registry.query(|snapshot| {
+        registry.register("a", request?)?;
+        Ok((snapshot.max_schema_id(), registry.query(|state| Ok(state.max_schema_id()))?))
+    });
+    assert_eq!(ids, Ok((0, 1)));
+}
+
+#[test]
 fn a_request_goes_to_the_route_of_its_path_and_method() {
     let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
     let cases = [
         ("HEAD /schemas/types", 200, "content-type: application/vnd.schemaregistry.v1+json\r\n"),
         ("GET /schemas/ids/a%2Fb%20%C3%9F/schema", 404, "a/b ß is not the id of a schema"),
-        ("DELETE /subjects/a%2Fb/versions/x", 422, "x is not a version"),
+        ("DELETE /subjects/a%2Fb/versions/x", 422, "'x' is not a valid version id"),
+        ("GET /config/", 200, "BACKWARD"),
+        ("GET /subjects/?deleted=true", 200, "[]"),
+        ("GET /subjects/a/versions/", 404, "Subject 'a' not found"),
+        ("GET /schemas/ids/7", 404, "Schema 7 not found"),
         ("GET /subjects/%FF/versions/1", 400, "the path is not UTF-8 text"),
         ("PUT /subjects/a/versions/1", 405, "allow: GET,HEAD,DELETE\r\n"),
         ("POST /config/a", 405, "allow: GET,HEAD,PUT,DELETE\r\n"),
         ("GET /subjects/a", 405, "this path does not support the method"),
     ];
     assert_responses(&server.http(), &[], &cases);
-    let unknown = ["GET /subjects/", "GET /Subjects", "GET /subjects//versions/1", "GET //subjects", "GET /config/"];
+    let unknown = ["GET /Subjects", "GET /subjects//versions/1", "GET //subjects", "GET /config//"];
     assert_responses(&server.http(), &[], &unknown.map(|line| (line, 404, "the schema registry has no such page")));
     assert_responses(&server.http(), &[("origin", "https://example.org")], &[("PUT /subjects", 403, "cross-site")]);
 }

@@ -383,4 +383,22 @@ mod tests {
             assert!(error.contains(expected), "{text}: {error}");
         }
     }
+
+    proptest::proptest! {
+        #![proptest_config(proptest::test_runner::Config {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            failure_persistence: None,
+            ..Default::default()
+        })]
+
+        #[test]
+        fn any_condition_is_applied_or_refused(
+            text in r#"((not )?(key|value|header|offset|time)[.\[\]a0ß]{0,4} ?[=!<>~]{1,2} ?[-+:.0-9emTß"]{1,20}( and | or )?){1,3}"#,
+        ) {
+            match parse_record_filter(&text, 1_600_000, 3_600) {
+                Ok(filter) => _ = filter.matches(&record()),
+                Err(reason) => proptest::prop_assert!(!reason.is_empty()),
+            }
+        }
+    }
 }

@@ -470,4 +470,24 @@ mod tests {
             assert!(parse_certificates(other, None).is_err(), "{other:?}");
         }
     }
+
+    proptest::proptest! {
+        #![proptest_config(proptest::test_runner::Config {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            failure_persistence: None,
+            ..Default::default()
+        })]
+
+        #[test]
+        fn a_changed_jks_without_its_password_is_read_or_refused(
+            place in proptest::prelude::any::<proptest::sample::Index>(),
+            new in proptest::collection::vec(proptest::prelude::any::<u8>(), 0..5),
+        ) {
+            let mut bytes = store!("key.jks").to_vec();
+            let place = place.index(bytes.len());
+            bytes.splice(place..=place, new);
+            proptest::prop_assert!(!parse_certificates(&bytes, None).is_ok_and(|found| found.is_empty()));
+            let _ = parse_client_identity(&bytes, None, password("changeit").as_ref());
+        }
+    }
 }

@@ -1,17 +1,22 @@
 //! Checks whether a schema can read the records of another one. The rules and the names of incompatibilities are those
 //! of Java's `SchemaCompatibility`.
 //!
-//! Invariant: the cost is bounded by the product of the sizes of both schemas, also for recursive records.
+//! Invariant: each pair of named types is compared once, also in recursive records. Work and depth are limited.
 
+use super::super::limits::{self, SchemaLimit};
 use super::super::{SchemaCompatibilityOptions, SchemaIncompatibility};
 use super::{AvroField, AvroNamedKind, AvroSchema, AvroType};
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 
-/// The most levels of nested records.
-const DEPTH_MAX: usize = 200;
+/// What a named type adds to the depth, besides the level of every type.
+const NAMED_TYPE_LEVELS: usize = 2;
 
 /// A reader's and a writer's type.
 type ReaderWriterTypes<'a> = (&'a AvroType, &'a AvroType);
+
+/// The types of a reader's union by the names that they can read: full names, simple names and aliases. Types without a name have the empty one.
+type UnionIndex<'a> = HashMap<&'a str, Vec<&'a AvroType>>;
 
 struct AvroCompatChecker<'a> {
     reader: &'a AvroSchema,
@@ -20,7 +25,12 @@ struct AvroCompatChecker<'a> {
     /// Pairs of named types that were compared, or are being compared, with the first incompatibility.
     visited: HashMap<(usize, usize), Option<SchemaIncompatibility>>,
     incompatibilities: Vec<SchemaIncompatibility>,
+    /// The reader's unions, by their addresses.
+    unions: HashMap<*const AvroType, UnionIndex<'a>>,
     depth: usize,
+    work: usize,
+    /// The limit that has ended the comparison.
+    exceeded: Option<SchemaLimit>,
 }
 
 impl AvroSchema {
@@ -30,10 +40,19 @@ impl AvroSchema {
         writer: &AvroSchema,
         context: SchemaCompatibilityOptions<'_>,
     ) -> Vec<SchemaIncompatibility> {
-        let (visited, incompatibilities) = (HashMap::new(), Vec::new());
-        let mut checker = AvroCompatChecker { reader: self, writer, context, visited, incompatibilities, depth: 0 };
+        let mut checker = AvroCompatChecker {
+            reader: self,
+            writer,
+            context,
+            visited: HashMap::new(),
+            incompatibilities: Vec::new(),
+            unions: HashMap::new(),
+            depth: 0,
+            work: 0,
+            exceeded: None,
+        };
         checker.compare((&self.root, &writer.root), "");
-        checker.incompatibilities
+        checker.exceeded.map_or(checker.incompatibilities, |limit| vec![limit.to_incompatibility()])
     }
 }
 
@@ -47,10 +66,64 @@ fn simple_name(name: &str) -> &str {
     name.rsplit('.').next().unwrap_or(name)
 }
 
+fn index_union<'a>(schema: &'a AvroSchema, branches: &'a [AvroType]) -> UnionIndex<'a> {
+    let mut index = UnionIndex::new();
+    for branch in branches {
+        let AvroType::Named(named) = branch else {
+            index.entry("").or_default().push(branch);
+            continue;
+        };
+        let named = schema.named_type(*named);
+        let names = [named.name.as_str(), simple_name(&named.name)];
+        for name in names.into_iter().chain(named.aliases.iter().map(String::as_str)) {
+            index.entry(name).or_default().push(branch);
+        }
+    }
+    index
+}
+
 impl<'a> AvroCompatChecker<'a> {
     fn add_incompatibility(&mut self, kind: &'static str, at: &str, reason: String) {
         let at = if at.is_empty() { "/" } else { at };
-        self.incompatibilities.push(SchemaIncompatibility { kind, path: at.to_owned(), reason });
+        if self.add_work(at.len() + reason.len()) {
+            self.incompatibilities.push(SchemaIncompatibility { kind, path: at.to_owned(), reason });
+        }
+    }
+
+    /// Counts steps. False: a limit has ended the comparison.
+    fn add_work(&mut self, steps: usize) -> bool {
+        self.work += steps;
+        if self.work > limits::COMPARISON_WORK.max {
+            self.exceeded = Some(limits::COMPARISON_WORK);
+        } else if self.depth > limits::COMPARISON_DEPTH.max {
+            self.exceeded = Some(limits::COMPARISON_DEPTH);
+        }
+        self.exceeded.is_none()
+    }
+
+    /// Whether a type of the reader's union reads a type that is no union. It tries only those with a matching name.
+    fn union_reads(&mut self, branches: &'a [AvroType], writer: &'a AvroType) -> bool {
+        let reader = self.reader;
+        if let Entry::Vacant(entry) = self.unions.entry(branches.as_ptr()) {
+            self.work += entry.insert(index_union(reader, branches)).len();
+        }
+        let names = match writer {
+            AvroType::Named(index) => {
+                let name = self.writer.named_type(*index).name.as_str();
+                vec![name, simple_name(name)]
+            }
+            _ => vec![""],
+        };
+        for name in names {
+            for position in 0.. {
+                let found = self.unions[&branches.as_ptr()].get(name).and_then(|found| found.get(position));
+                let Some(&branch) = found else { break };
+                if self.is_compatible((branch, writer)) {
+                    return true;
+                }
+            }
+        }
+        false
     }
 
     /// Whether a pair is compatible, without a report.
@@ -62,7 +135,15 @@ impl<'a> AvroCompatChecker<'a> {
         fits
     }
 
-    fn compare(&mut self, (reader, writer): ReaderWriterTypes<'a>, at: &str) {
+    fn compare(&mut self, pair: ReaderWriterTypes<'a>, at: &str) {
+        self.depth += 1;
+        if self.add_work(1) {
+            self.compare_types(pair, at);
+        }
+        self.depth -= 1;
+    }
+
+    fn compare_types(&mut self, (reader, writer): ReaderWriterTypes<'a>, at: &str) {
         match (underlying_type(reader), underlying_type(writer)) {
             (reader @ AvroType::Union(_), AvroType::Union(branches)) => {
                 for (index, branch) in branches.iter().enumerate() {
@@ -75,7 +156,7 @@ impl<'a> AvroCompatChecker<'a> {
                 branches.iter().for_each(|branch| self.compare((reader, branch), at))
             }
             (AvroType::Union(branches), writer) => {
-                if !branches.iter().any(|branch| self.is_compatible((branch, writer))) {
+                if !self.union_reads(branches, writer) {
                     self.report_missing_branch(writer, at);
                 }
             }
@@ -118,23 +199,17 @@ impl<'a> AvroCompatChecker<'a> {
     fn compare_named(&mut self, reader: usize, writer: usize, at: &str) {
         let pair = (reader, writer);
         if let Some(seen) = self.visited.get(&pair) {
+            self.work += seen.as_ref().map_or(0, |seen| seen.path.len() + seen.reason.len());
             self.incompatibilities.extend(seen.clone());
             return;
         }
         self.visited.insert(pair, None);
         let before = self.incompatibilities.len();
-        self.depth += 1;
-        if self.depth > DEPTH_MAX {
-            self.add_incompatibility(
-                "TYPE_MISMATCH",
-                at,
-                format!("records stand in records deeper than {DEPTH_MAX} times"),
-            );
-        } else {
-            self.compare_definitions(pair, at);
-        }
-        self.depth -= 1;
+        self.depth += NAMED_TYPE_LEVELS;
+        self.compare_definitions(pair, at);
+        self.depth -= NAMED_TYPE_LEVELS;
         let first = self.incompatibilities.get(before).cloned();
+        self.work += first.as_ref().map_or(0, |first| first.path.len() + first.reason.len());
         self.visited.insert(pair, first);
     }
 
@@ -144,15 +219,16 @@ impl<'a> AvroCompatChecker<'a> {
         if std::mem::discriminant(&one.kind) != std::mem::discriminant(&other.kind) {
             return self.report_type_mismatch(&AvroType::Named(read), &AvroType::Named(written), at);
         }
+        self.work += one.aliases.len() + one.positions.len() + other.positions.len();
         if simple_name(&one.name) != simple_name(&other.name) && !one.aliases.contains(&other.name) {
             let reason = format!("{writer} calls this {}, and {reader} {}, without an alias", other.name, one.name);
             self.add_incompatibility("NAME_MISMATCH", &format!("{at}/name"), reason);
         }
         match (&one.kind, &other.kind) {
             (AvroNamedKind::Record(read), AvroNamedKind::Record(written)) => self.compare_fields(read, written, at),
-            (AvroNamedKind::Enum { symbols, default: None }, AvroNamedKind::Enum { symbols: written, .. }) => {
+            (AvroNamedKind::Enum { default: None, .. }, AvroNamedKind::Enum { symbols: written, .. }) => {
                 let missing: Vec<&str> =
-                    written.iter().filter(|symbol| !symbols.contains(symbol)).map(String::as_str).collect();
+                    written.iter().filter(|symbol| !one.positions.contains_key(*symbol)).map(String::as_str).collect();
                 if !missing.is_empty() {
                     let reason = format!("{reader} has no {}, which {writer} has, and no default", missing.join(", "));
                     self.add_incompatibility("MISSING_ENUM_SYMBOLS", &format!("{at}/symbols"), reason);
@@ -170,6 +246,9 @@ impl<'a> AvroCompatChecker<'a> {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         let by_name: HashMap<&str, &AvroField> = written.iter().map(|field| (field.name.as_str(), field)).collect();
         for (index, field) in read.iter().enumerate() {
+            if !self.add_work(field.aliases.len()) {
+                return;
+            }
             let names = std::iter::once(&field.name).chain(&field.aliases);
             match names.filter_map(|name| by_name.get(name.as_str())).next() {
                 Some(written) => self.compare((&field.kind, &written.kind), &format!("{at}/fields/{index}/type")),

@@ -7,16 +7,12 @@
 
 use super::super::SchemaMismatchError;
 use super::super::json::write_quoted;
+use super::super::limits::{self, SchemaLimit};
 use super::logical_type::{AvroLogicalType, format_decimal};
 use super::{AvroNamedKind, AvroSchema, AvroType};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_protocol::varint::{self, VarintError};
 use std::fmt::Write;
-
-/// The most levels of nested values: JSON parsers accept no more.
-const DEPTH_MAX: usize = 100;
-/// The longest text, in bytes: a fixed part, and a part for each byte of the record. An array of a billion nulls takes no bytes.
-const TEXT_MAX: (usize, usize) = (1 << 20, 256);
 
 impl AvroSchema {
     /// The record's value in JSON.
@@ -24,7 +20,7 @@ impl AvroSchema {
     /// # Errors
     /// What does not fit, and why.
     pub fn decode_to_json(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
-        let text_max = TEXT_MAX.0 + TEXT_MAX.1 * bytes.len();
+        let text_max = limits::DECODED_SIZE.for_record(bytes.len());
         let mut reader =
             AvroDecoder { avro: self, rest: bytes, text: String::with_capacity(bytes.len() * 2), text_max, depth: 0 };
         reader.decode_value(&self.root)?;
@@ -39,7 +35,7 @@ struct AvroDecoder<'a> {
     avro: &'a AvroSchema,
     rest: &'a [u8],
     text: String,
-    text_max: usize,
+    text_max: SchemaLimit,
     depth: usize,
 }
 
@@ -96,12 +92,8 @@ impl<'a> AvroDecoder<'a> {
 
     fn decode_value(&mut self, kind: &AvroType) -> DecodeResult {
         self.depth += 1;
-        if self.depth > DEPTH_MAX {
-            return Err(SchemaMismatchError::new(format!("values stand in values deeper than {DEPTH_MAX} times")));
-        }
-        if self.text.len() > self.text_max {
-            return Err(SchemaMismatchError::new("it would be too long as text".to_owned()));
-        }
+        limits::VALUE_DEPTH.check(self.depth).map_err(SchemaMismatchError::new)?;
+        self.text_max.check(self.text.len()).map_err(SchemaMismatchError::new)?;
         match kind {
             AvroType::Null => self.text.push_str("null"),
             AvroType::Boolean => match self.read_exact(1)?[0] {

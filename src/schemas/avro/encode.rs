@@ -1,18 +1,19 @@
 //! Encodes JSON as an Avro record. It accepts the output of `decode`, and Avro's own JSON with the type of a union
 //! around its value.
 //!
-//! Invariant: the cost depends only on the value: the type of a union is chosen without trying the others.
+//! Invariants: the type of a union is chosen without trying to encode the others. The work for defaults, which can contain defaults, is limited.
 
 use super::super::SchemaMismatchError;
 use super::super::json::Json;
+use super::super::limits::{self, SchemaLimit};
 use super::logical_type::{AvroLogicalType, parse_decimal};
 use super::{AvroField, AvroNamedKind, AvroSchema, AvroType};
 use bytes::{BufMut, BytesMut};
 use kafkarium_command::decimal::Decimal;
 use kafkarium_protocol::varint;
 
-/// The most levels of nested defaults.
-const DEPTH_MAX: usize = 100;
+/// The most symbols or types that an error lists.
+const LISTED_NAMES_MAX: usize = 30;
 
 impl AvroSchema {
     /// Encodes a value as a record.
@@ -20,24 +21,31 @@ impl AvroSchema {
     /// # Errors
     /// What does not fit, and why.
     pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
-        let mut writer = AvroEncoder { avro: self, bytes: BytesMut::new(), depth: 0, is_default: false };
+        let mut writer = AvroEncoder::new(self);
         writer.encode_value(&self.root, value)?;
         Ok(writer.bytes.into())
     }
 
     /// The first default value that is invalid for its field.
-    pub fn find_invalid_default(&self) -> Option<String> {
-        let records = self.names.iter().filter_map(|named| match &named.kind {
-            AvroNamedKind::Record(fields) => Some((&named.name, fields)),
-            _ => None,
-        });
-        let mut fields = records.flat_map(|(name, fields)| fields.iter().map(move |field| (name, field)));
-        fields.find_map(|(name, field)| {
-            let default = field.default.as_ref()?;
-            let mut writer = AvroEncoder { avro: self, bytes: BytesMut::new(), depth: 0, is_default: true };
-            let error = writer.encode_value(&field.kind, default).err()?;
-            Some(format!("Invalid default for field {}.{}: {default}: {error}", name, field.name))
-        })
+    ///
+    /// # Errors
+    /// If the defaults are too large when they are expanded.
+    pub fn find_invalid_default(&self) -> Result<Option<String>, String> {
+        let mut writer = AvroEncoder { is_default: true, is_expanding: true, ..AvroEncoder::new(self) };
+        let mut first = None;
+        for named in &self.names {
+            let AvroNamedKind::Record(fields) = &named.kind else { continue };
+            for field in fields {
+                let Some(default) = &field.default else { continue };
+                writer.depth = 0;
+                let Err(error) = writer.encode_value(&field.kind, default) else { continue };
+                writer.work_limit.check(writer.work)?;
+                first.get_or_insert_with(|| {
+                    format!("Invalid default for field {}.{}: {default}: {error}", named.name, field.name)
+                });
+            }
+        }
+        Ok(first)
     }
 }
 
@@ -47,6 +55,11 @@ struct AvroEncoder<'a> {
     depth: usize,
     /// Whether it writes a default value, which a schema contains in encoded form: decimals as bytes, times as numbers.
     is_default: bool,
+    /// Whether the value comes from the schema, in either form.
+    is_expanding: bool,
+    /// The steps for defaults so far.
+    work: usize,
+    work_limit: SchemaLimit,
 }
 
 type EncodeResult = Result<(), SchemaMismatchError>;
@@ -54,6 +67,21 @@ type EncodeResult = Result<(), SchemaMismatchError>;
 /// Checks that each field is there once: otherwise a value would be lost.
 fn check_unique_fields(value: &Json) -> EncodeResult {
     value.find_duplicate_key().map_or(Ok(()), |name| Err(SchemaMismatchError::new(format!("{name} is there twice"))))
+}
+
+/// The first names of a list, for an error.
+fn format_names<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
+    let more = if names.len() > LISTED_NAMES_MAX { ", …" } else { "" };
+    names.take(LISTED_NAMES_MAX).collect::<Vec<_>>().join(", ") + more
+}
+
+/// The bytes of a text, a number, or the keys of an object.
+fn shallow_size(value: &Json) -> usize {
+    match value {
+        Json::Text(text) => text.len(),
+        Json::Number(number) => number.as_str().len(),
+        value => value.fields().iter().map(|(name, _)| name.len()).sum(),
+    }
 }
 
 /// The bytes of a text with one character for each byte.
@@ -71,7 +99,20 @@ fn parse_float(value: &Json, is_plain: bool) -> Option<f64> {
     }
 }
 
-impl AvroEncoder<'_> {
+impl<'a> AvroEncoder<'a> {
+    fn new(avro: &'a AvroSchema) -> AvroEncoder<'a> {
+        let (bytes, work_limit) = (BytesMut::new(), limits::DEFAULTS_WORK);
+        AvroEncoder { avro, bytes, depth: 0, is_default: false, is_expanding: false, work: 0, work_limit }
+    }
+
+    /// Counts steps if they are for a default.
+    fn add_work(&mut self, steps: usize) -> EncodeResult {
+        if self.is_expanding {
+            self.work = self.work.saturating_add(steps);
+        }
+        self.work_limit.check(self.work).map_err(SchemaMismatchError::new)
+    }
+
     fn write_long(&mut self, value: i64) {
         varint::put_i64(&mut self.bytes, value);
     }
@@ -106,11 +147,15 @@ impl AvroEncoder<'_> {
             (AvroType::Logical(logical), value) => self.matches_type(logical.underlying_type(), value),
             (AvroType::Named(index), value) => match (&self.avro.named_type(*index).kind, value) {
                 (AvroNamedKind::Record(fields), Json::Object(given)) => {
-                    let is_there = |name: &str| value.get(name).is_some();
-                    fields.iter().all(|field| is_there(&field.name) || field.default.is_some())
-                        && given.iter().all(|(name, _)| fields.iter().any(|field| field.name == *name))
+                    let named = self.avro.named_type(*index);
+                    let required = given.iter().try_fold(0, |count, (name, _)| {
+                        Some(count + usize::from(fields[*named.positions.get(name)?].default.is_none()))
+                    });
+                    required.is_some_and(|count| count >= named.required_fields)
                 }
-                (AvroNamedKind::Enum { symbols, .. }, Json::Text(text)) => symbols.contains(text),
+                (AvroNamedKind::Enum { .. }, Json::Text(text)) => {
+                    self.avro.named_type(*index).positions.contains_key(text)
+                }
                 (AvroNamedKind::Fixed { .. }, Json::Text(_)) => true,
                 _ => false,
             },
@@ -119,24 +164,23 @@ impl AvroEncoder<'_> {
     }
 
     fn encode_value(&mut self, kind: &AvroType, value: &Json) -> EncodeResult {
+        let avro = self.avro;
         let error =
-            || SchemaMismatchError::new(format!("found {}, expected {}", value.type_name(), self.avro.type_name(kind)));
+            || SchemaMismatchError::new(format!("found {}, expected {}", value.type_name(), avro.type_name(kind)));
         self.depth += 1;
-        if self.depth > DEPTH_MAX {
-            return Err(SchemaMismatchError::new(format!("values stand in values deeper than {DEPTH_MAX} times")));
+        limits::VALUE_DEPTH.check(self.depth).map_err(SchemaMismatchError::new)?;
+        if self.is_expanding {
+            self.add_work(1 + shallow_size(value))?;
+        } else {
+            self.work_limit = self.work_limit.for_record(1);
         }
         match (kind, value) {
             (AvroType::Null, Json::Null) => {}
             (AvroType::Boolean, Json::Bool(value)) => self.bytes.put_u8((*value).into()),
             (AvroType::Int, _) => {
-                let integer = value.as_i64().filter(|value| i32::try_from(*value).is_ok());
-                let integer = integer.ok_or_else(error)?;
-                self.write_long(integer);
+                self.write_long(value.as_i64().filter(|value| i32::try_from(*value).is_ok()).ok_or_else(error)?);
             }
-            (AvroType::Long, _) => {
-                let integer = value.as_i64().ok_or_else(error)?;
-                self.write_long(integer);
-            }
+            (AvroType::Long, _) => self.write_long(value.as_i64().ok_or_else(error)?),
             (AvroType::Float, _) => {
                 let value = parse_float(value, self.is_default).ok_or_else(error)? as f32;
                 self.bytes.extend_from_slice(&value.to_le_bytes());
@@ -191,14 +235,16 @@ impl AvroEncoder<'_> {
             self.write_count(index);
             return self.encode_value(&branches[index], inner);
         }
+        let index = branches.iter().position(|branch| self.matches_type(branch, value));
+        self.add_work(index.unwrap_or(branches.len()).saturating_mul(1 + shallow_size(value)))?;
         // If only one type is possible, its error is the most useful.
-        let index = branches.iter().position(|branch| self.matches_type(branch, value)).or_else(|| {
+        let index = index.or_else(|| {
             let mut others = branches.iter().enumerate().filter(|(_, branch)| **branch != AvroType::Null);
             others.next().filter(|_| others.next().is_none() && *value != Json::Null).map(|(index, _)| index)
         });
         let Some(index) = index else {
-            let names: Vec<&str> = branches.iter().map(|branch| self.avro.type_name(branch)).collect();
-            return Err(SchemaMismatchError::new(format!("{} is none of {}", value.type_name(), names.join(", "))));
+            let names = format_names(branches.iter().map(|branch| self.avro.type_name(branch)));
+            return Err(SchemaMismatchError::new(format!("{} is none of {names}", value.type_name())));
         };
         self.write_count(index);
         self.encode_value(&branches[index], value)
@@ -209,12 +255,16 @@ impl AvroEncoder<'_> {
         let named = avro.named_type(index);
         match (&named.kind, value) {
             (AvroNamedKind::Record(fields), Json::Object(given)) => {
-                if let Some((name, _)) = given.iter().find(|(name, _)| fields.iter().all(|field| field.name != *name)) {
-                    return Err(SchemaMismatchError::new(format!("{} has no field {name}", named.name)));
+                self.add_work(fields.len())?;
+                let mut values = vec![None; fields.len()];
+                for (name, value) in given {
+                    let unknown = || SchemaMismatchError::new(format!("{} has no field {name}", named.name));
+                    if values[*named.positions.get(name).ok_or_else(unknown)?].replace(value).is_some() {
+                        return Err(SchemaMismatchError::new(format!("{name} is there twice")));
+                    }
                 }
-                check_unique_fields(value)?;
-                for field in fields {
-                    let written = match (value.get(&field.name), &field.default) {
+                for (field, value) in fields.iter().zip(values) {
+                    let written = match (value, &field.default) {
                         (Some(value), _) => self.encode_value(&field.kind, value),
                         (None, Some(default)) => self.encode_default(field, default),
                         (None, None) => {
@@ -229,14 +279,16 @@ impl AvroEncoder<'_> {
                 Ok(())
             }
             (AvroNamedKind::Enum { symbols, .. }, Json::Text(text)) => {
-                let index = symbols.iter().position(|symbol| symbol == text);
-                let index = index
-                    .ok_or_else(|| SchemaMismatchError::new(format!("{text} is none of {}", symbols.join(", "))))?;
-                self.write_count(index);
+                let names = || format_names(symbols.iter().map(String::as_str));
+                let unknown = || SchemaMismatchError::new(format!("{text} is none of {}", names()));
+                self.write_count(*named.positions.get(text).ok_or_else(unknown)?);
                 Ok(())
             }
             (AvroNamedKind::Fixed { size, logical_type }, Json::Text(text)) => {
-                let logical = logical_type.parse(text, *size).filter(|_| !self.is_default);
+                // A short decimal is filled up to the size.
+                let is_readable = !self.is_default && *size <= limits::DECODED_SIZE.max;
+                let logical = is_readable.then(|| logical_type.parse(text, *size)).flatten();
+                self.add_work(logical.as_ref().map_or(0, Vec::len))?;
                 let plain = || latin1_bytes(text).filter(|bytes| bytes.len() == *size);
                 let wrong = || {
                     SchemaMismatchError::new(format!(
@@ -256,15 +308,17 @@ impl AvroEncoder<'_> {
     fn encode_default(&mut self, field: &AvroField, default: &Json) -> EncodeResult {
         let (length, depth) = (self.bytes.len(), self.depth);
         let was_default = std::mem::replace(&mut self.is_default, true);
-        let written = self.encode_value(&field.kind, default);
+        let was_expanding = std::mem::replace(&mut self.is_expanding, true);
+        let mut written = self.encode_value(&field.kind, default);
         self.is_default = was_default;
-        if written.is_ok() || was_default {
-            return written;
+        if written.is_err() && !was_default {
+            // Some schemas contain the readable form, which other registries accept.
+            self.bytes.truncate(length);
+            self.depth = depth;
+            written = self.encode_value(&field.kind, default).or(written);
         }
-        // Some schemas contain the readable form, which other registries accept.
-        self.bytes.truncate(length);
-        self.depth = depth;
-        self.encode_value(&field.kind, default).or(written)
+        self.is_expanding = was_expanding;
+        written
     }
 
     fn encode_logical(&mut self, logical: AvroLogicalType, value: &Json) -> EncodeResult {

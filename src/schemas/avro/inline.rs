@@ -4,13 +4,21 @@ use super::super::json::Json;
 use super::{AvroSchema, full_name, namespace_of, primitive_type};
 use std::collections::BTreeMap;
 
-/// Types that other schemas declare, by their full names, each with the enclosing namespace.
-struct ReferencedAvroTypes<'a>(BTreeMap<String, (&'a Json, String)>);
+/// Below this many types, names stay: each takes a level of JSON, so no schema that a client sends is equal to the result.
+const DEPTH_MAX: usize = 128;
+
+#[derive(Default)]
+struct ReferencedAvroTypes<'a> {
+    /// Types that other schemas declare, by their full names, each with the enclosing namespace.
+    declarations: BTreeMap<String, (&'a Json, String)>,
+    /// The types around the current one.
+    depth: usize,
+}
 
 impl AvroSchema {
     /// The canonical text of a parsed schema, with its references included.
     pub fn inline_references(schema: &Json, others: &[&Json], normalize: bool) -> String {
-        let mut declared = ReferencedAvroTypes(BTreeMap::new());
+        let mut declared = ReferencedAvroTypes::default();
         others.iter().for_each(|other| declared.collect_declarations(other, ""));
         AvroSchema::canonical_text(&declared.inline(schema, ""), normalize)
     }
@@ -31,7 +39,7 @@ impl<'a> ReferencedAvroTypes<'a> {
     fn collect_declarations(&mut self, json: &'a Json, enclosing: &str) {
         let name = declared_name(json, enclosing);
         if let Some(name) = &name {
-            self.0.insert(name.clone(), (json, enclosing.to_owned()));
+            self.declarations.insert(name.clone(), (json, enclosing.to_owned()));
         }
         let namespace = name.as_deref().map_or(enclosing, namespace_of).to_owned();
         json.items().iter().for_each(|inner| self.collect_declarations(inner, &namespace));
@@ -41,11 +49,15 @@ impl<'a> ReferencedAvroTypes<'a> {
 
     /// The same type, with each name replaced by its declaration at its first use.
     fn inline(&mut self, json: &Json, enclosing: &str) -> Json {
-        match json {
+        if self.depth > DEPTH_MAX {
+            return json.clone();
+        }
+        self.depth += 1;
+        let inlined = match json {
             Json::Text(name) if primitive_type(name).is_none() => {
                 let qualified = full_name(name, None, enclosing);
-                let found = self.0.remove(&qualified).map(|found| (qualified, found));
-                match found.or_else(|| self.0.remove(name).map(|found| (name.clone(), found))) {
+                let found = self.declarations.remove(&qualified).map(|found| (qualified, found));
+                match found.or_else(|| self.declarations.remove(name).map(|found| (name.clone(), found))) {
                     // Later uses keep the name.
                     Some((qualified, (declaration, namespace))) => {
                         self.inline_declaration(declaration, &qualified, &namespace)
@@ -56,13 +68,15 @@ impl<'a> ReferencedAvroTypes<'a> {
             Json::List(branches) => Json::List(branches.iter().map(|branch| self.inline(branch, enclosing)).collect()),
             Json::Object(fields) => match declared_name(json, enclosing) {
                 Some(name) => {
-                    self.0.remove(&name);
+                    self.declarations.remove(&name);
                     self.inline_declaration(json, &name, enclosing)
                 }
                 None => Json::Object(self.inline_attributes(fields, enclosing)),
             },
             other => other.clone(),
-        }
+        };
+        self.depth -= 1;
+        inlined
     }
 
     fn inline_declaration(&mut self, json: &Json, qualified: &str, enclosing: &str) -> Json {

@@ -18,9 +18,10 @@ mod logical_type;
 mod sample;
 
 use super::json::Json;
+use super::limits;
 use fixed::AvroFixedLogicalType;
 use logical_type::AvroLogicalType;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 #[derive(Debug, Clone, PartialEq)]
 enum AvroType {
@@ -49,6 +50,10 @@ struct AvroNamedType {
     /// With their namespaces.
     aliases: Vec<String>,
     kind: AvroNamedKind,
+    /// The index of each field or symbol, by its name.
+    positions: HashMap<String, usize>,
+    /// The number of fields without a default.
+    required_fields: usize,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -85,6 +90,12 @@ impl AvroSchema {
         }
         let root = parser.parse_type(schema, "")?;
         Ok(AvroSchema { names: parser.names, root })
+    }
+
+    /// Why a new schema is refused: a limit, or with `checks_defaults` a default that does not fit its field.
+    pub fn registration_error(&self, checks_defaults: bool) -> Option<String> {
+        let invalid_default = limits::TYPES.check(self.names.len()).and_then(|()| self.find_invalid_default());
+        invalid_default.map_or_else(Some, |invalid| invalid.filter(|_| checks_defaults))
     }
 
     fn named_type(&self, index: usize) -> &AvroNamedType {
@@ -181,10 +192,13 @@ fn primitive_type(name: &str) -> Option<AvroType> {
 struct AvroSchemaParser {
     names: Vec<AvroNamedType>,
     indexes: BTreeMap<String, usize>,
+    /// The steps so far, for [`limits::PARSING_WORK`].
+    work: usize,
 }
 
 impl AvroSchemaParser {
     fn parse_type(&mut self, json: &Json, namespace: &str) -> Result<AvroType, String> {
+        self.add_work(namespace.len())?;
         match json {
             Json::Text(name) => self.resolve_name(name, namespace),
             Json::List(branches) => self.parse_union(branches, namespace),
@@ -202,6 +216,11 @@ impl AvroSchemaParser {
         }
     }
 
+    fn add_work(&mut self, steps: usize) -> Result<(), String> {
+        self.work = self.work.saturating_add(steps);
+        limits::PARSING_WORK.check(self.work)
+    }
+
     fn parse_child_type(&mut self, json: &Json, name: &str, namespace: &str) -> Result<AvroType, String> {
         let part = json.get(name).ok_or_else(|| format!("`{name}` is missing: {json}"))?;
         self.parse_type(part, namespace)
@@ -215,7 +234,7 @@ impl AvroSchemaParser {
 
     fn parse_union(&mut self, branches: &[Json], namespace: &str) -> Result<AvroType, String> {
         let mut kinds = Vec::with_capacity(branches.len());
-        let mut seen = Vec::new();
+        let mut seen = HashSet::new();
         for branch in branches {
             let kind = self.parse_type(branch, namespace)?;
             let name = match &kind {
@@ -226,10 +245,9 @@ impl AvroSchemaParser {
                 AvroType::Map(_) => "map".to_owned(),
                 simple => format!("{simple:?}").to_lowercase(),
             };
-            if seen.contains(&name) {
+            if let Some(name) = seen.replace(name) {
                 return Err(format!("Duplicate in union: {name}"));
             }
-            seen.push(name);
             kinds.push(kind);
         }
         Ok(AvroType::Union(kinds))
@@ -239,6 +257,7 @@ impl AvroSchemaParser {
     fn parse_named(&mut self, what: &str, json: &Json, enclosing: &str) -> Result<AvroType, String> {
         let short = json.get_str("name").ok_or_else(|| format!("No name in schema: {json}"))?;
         let name = full_name(short, json.get_str("namespace"), enclosing);
+        limits::NAME_LENGTH.check(name.len())?;
         if let Some(part) = name.split('.').find(|part| !is_valid_name(part)) {
             return Err(format!("Illegal character in: {part:?}"));
         }
@@ -250,14 +269,26 @@ impl AvroSchemaParser {
             return Err(format!("Can't redefine: {name}"));
         }
         let namespace = namespace_of(&name).to_owned();
+        self.add_work(aliases(json).count().saturating_mul(namespace.len()))?;
         let aliases = aliases(json).map(|alias| full_name(alias, None, &namespace)).collect();
         // A record may contain itself.
-        self.names.push(AvroNamedType { name, aliases, kind: AvroNamedKind::Record(Vec::new()) });
-        self.names[index].kind = match what {
+        let kind = AvroNamedKind::Record(Vec::new());
+        self.names.push(AvroNamedType { name, aliases, kind, positions: HashMap::new(), required_fields: 0 });
+        let kind = match what {
             "enum" => parse_enum(json)?,
             "fixed" => parse_fixed(json)?,
             _ => AvroNamedKind::Record(self.parse_fields(json, &namespace)?),
         };
+        let named = &mut self.names[index];
+        match &kind {
+            AvroNamedKind::Record(fields) => {
+                named.positions = fields.iter().map(|field| field.name.clone()).zip(0..).collect();
+                named.required_fields = fields.iter().filter(|field| field.default.is_none()).count();
+            }
+            AvroNamedKind::Enum { symbols, .. } => named.positions = symbols.iter().cloned().zip(0..).collect(),
+            AvroNamedKind::Fixed { .. } => {}
+        }
+        named.kind = kind;
         Ok(AvroType::Named(index))
     }
 
@@ -269,6 +300,7 @@ impl AvroSchemaParser {
         let mut names = BTreeMap::new();
         for field in fields {
             let name = field.get_str("name").ok_or_else(|| format!("No field name: {field}"))?;
+            limits::NAME_LENGTH.check(name.len())?;
             if !is_valid_name(name) {
                 return Err(format!("Illegal character in: {name:?}"));
             }
@@ -297,6 +329,7 @@ fn parse_enum(json: &Json) -> Result<AvroNamedKind, String> {
     for symbol in symbols {
         let symbol =
             symbol.as_str().filter(|text| is_valid_name(text)).ok_or_else(|| format!("Illegal symbol: {symbol}"))?;
+        limits::NAME_LENGTH.check(symbol.len())?;
         if seen.insert(symbol, ()).is_some() {
             return Err(format!("Duplicate enum symbol: {symbol}"));
         }

@@ -1,8 +1,31 @@
 //! The files that every schema can import without a reference, as in Confluent's registry: `google/type` and
-//! `confluent`. `prost-reflect` has those of `google/protobuf`.
+//! `confluent`. `prost-reflect` has most of `google/protobuf`.
+
+use super::parser;
+use prost_reflect::prost_types::descriptor_proto::ExtensionRange;
+use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
+use prost_reflect::{DescriptorPool, MessageDescriptor};
+use std::sync::LazyLock;
+
+/// What Protobuf 35 has added to the files of `prost-reflect`, which are those of Protobuf 25.
+const WELL_KNOWN_ADDITIONS: &str = "
+    enum Edition { EDITION_LEGACY = 900; EDITION_2024 = 1001; EDITION_2026 = 1002; EDITION_UNSTABLE = 9999; EDITION_MAX = 0x7FFFFFFF; }
+    message FieldOptions {
+        message FeatureSupport { optional Edition edition_introduced = 1; optional Edition edition_deprecated = 2;
+            optional string deprecation_warning = 3; optional Edition edition_removed = 4; optional string removal_error = 5; }
+        optional FeatureSupport feature_support = 22;
+    }
+    message EnumValueOptions { optional FieldOptions.FeatureSupport feature_support = 4; }
+    message FeatureSet { extensions 1002 to 9994, 10000; }
+    message Api { optional string edition = 8; }
+    message Method { optional string edition = 8; }";
 
 /// The files by name: their imports and declarations.
-const BUILTIN_FILES: [(&str, &str, &str); 20] = [
+const BUILTIN_FILES: [(&str, &str, &str); 23] = [
+    // The features of single languages change no record, and the parser drops them.
+    ("google/protobuf/cpp_features.proto", "", ""),
+    ("google/protobuf/go_features.proto", "", ""),
+    ("google/protobuf/java_features.proto", "", ""),
     (
         "google/type/calendar_period.proto",
         "",
@@ -89,4 +112,50 @@ pub(super) fn builtin_proto_source(name: &str) -> Option<String> {
     let package = name.rsplit_once('/').map_or("", |(folder, _)| folder).replace('/', ".");
     let import = if imported.is_empty() { String::new() } else { format!("import \"{imported}\"; ") };
     Some(format!("syntax = \"proto3\"; package {package}; {import}{declared}"))
+}
+
+/// The files of `google/protobuf`.
+pub(super) fn well_known_pool() -> &'static DescriptorPool {
+    static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
+        let additions = parser::parse("", WELL_KNOWN_ADDITIONS).expect("a test parses it").proto;
+        let mut files: Vec<FileDescriptorProto> = DescriptorPool::global().file_descriptor_protos().cloned().collect();
+        for file in &mut files {
+            file.source_code_info = None;
+            file.message_type.iter_mut().for_each(|message| extend_message(message, &additions));
+            for declared in &mut file.enum_type {
+                let added = additions.enum_type.iter().filter(|it| it.name == declared.name).flat_map(|it| &it.value);
+                let added = added.filter(|it| declared.value.iter().all(|old| old.name != it.name));
+                declared.value.extend(added.cloned().collect::<Vec<_>>());
+            }
+        }
+        let mut pool = DescriptorPool::new();
+        pool.add_file_descriptor_protos(files).expect("a test resolves them");
+        pool
+    });
+    &POOL
+}
+
+fn extend_message(message: &mut DescriptorProto, additions: &FileDescriptorProto) {
+    if message.name().ends_with("Options") {
+        // Google's own options.
+        message.extension_range.push(ExtensionRange { start: Some(990), end: Some(999), options: None });
+    }
+    if let Some(added) = additions.message_type.iter().find(|added| added.name == message.name) {
+        message.field.extend_from_slice(&added.field);
+        message.nested_type.extend_from_slice(&added.nested_type);
+        message.extension_range.extend_from_slice(&added.extension_range);
+    }
+}
+
+/// The name of a message of `google.protobuf` without the package. `None`: it is another message, or a schema declares it with other fields.
+pub(super) fn well_known_name(message: &MessageDescriptor) -> Option<&str> {
+    let name = message.full_name().strip_prefix("google.protobuf.")?;
+    let known = well_known_pool().get_message_by_name(message.full_name())?;
+    let is_same = message.fields().len() == known.fields().len()
+        && message.fields().zip(known.fields()).all(|(one, other)| {
+            let (one, other) = (one.field_descriptor_proto(), other.field_descriptor_proto());
+            (&one.name, one.number, one.label, one.r#type, &one.type_name)
+                == (&other.name, other.number, other.label, other.r#type, &other.type_name)
+        });
+    is_same.then_some(name)
 }

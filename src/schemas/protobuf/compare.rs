@@ -1,18 +1,22 @@
 //! Checks whether a schema can read the records of another one. The rules and the names of incompatibilities are those
 //! of Confluent's registry: fields can be added and removed, as long as a field number keeps its type.
 //!
-//! Invariant: each pair of messages is compared once, also if they refer to each other.
+//! Invariant: each pair of messages is compared once, also if they refer to each other. The stack does not grow with a chain of messages.
 
+use super::super::limits;
 use super::super::{SchemaCompatibilityOptions, SchemaIncompatibility};
 use super::ProtobufSchema;
 use prost_reflect::prost_types::field_descriptor_proto::Label;
 use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
 struct ProtoCompatChecker<'a> {
     context: SchemaCompatibilityOptions<'a>,
     visited: HashSet<(String, String)>,
+    /// The writer's and the reader's messages that are not compared yet.
+    pending: VecDeque<(MessageDescriptor, MessageDescriptor)>,
     incompatibilities: Vec<SchemaIncompatibility>,
+    work: usize,
 }
 
 impl ProtobufSchema {
@@ -22,13 +26,25 @@ impl ProtobufSchema {
         writer: &ProtobufSchema,
         context: SchemaCompatibilityOptions<'_>,
     ) -> Vec<SchemaIncompatibility> {
-        let mut checker = ProtoCompatChecker { context, visited: HashSet::new(), incompatibilities: Vec::new() };
+        let mut checker = ProtoCompatChecker {
+            context,
+            visited: HashSet::new(),
+            pending: VecDeque::new(),
+            incompatibilities: Vec::new(),
+            work: 0,
+        };
         let (old, new) = (writer.file.package_name(), self.file.package_name());
         if old != new {
             let reason = format!("{} has the package {old:?}, and {} {new:?}", context.writer, context.reader);
             checker.add_incompatibility("PACKAGE_CHANGED", "/", reason);
         }
         checker.compare_messages(writer.file.messages().collect(), self.file.messages().collect(), "");
+        while let Some((old, new)) = checker.pending.pop_front() {
+            checker.compare_message(&old, &new, &format!("/{}", local_name(&old).replace('.', "/")));
+            if checker.work > limits::COMPARISON_WORK.max {
+                return vec![limits::COMPARISON_WORK.to_incompatibility()];
+            }
+        }
         checker.incompatibilities
     }
 }
@@ -84,14 +100,23 @@ fn local_name(message: &MessageDescriptor) -> &str {
 
 impl ProtoCompatChecker<'_> {
     fn add_incompatibility(&mut self, kind: &'static str, at: &str, reason: String) {
+        self.work += at.len() + reason.len();
         self.incompatibilities.push(SchemaIncompatibility { kind, path: at.to_owned(), reason });
     }
 
+    fn compare_later(&mut self, old: &MessageDescriptor, new: &MessageDescriptor) {
+        if self.visited.insert((old.full_name().to_owned(), new.full_name().to_owned())) {
+            self.pending.push_back((old.clone(), new.clone()));
+        }
+    }
+
     fn compare_messages(&mut self, old: Vec<MessageDescriptor>, new: Vec<MessageDescriptor>, at: &str) {
+        self.work += old.len() + new.len();
+        let new: HashMap<&str, &MessageDescriptor> = new.iter().map(|message| (message.name(), message)).collect();
         for message in old.iter().filter(|message| !message.is_map_entry()) {
             let at = format!("{at}/{}", message.name());
-            match new.iter().find(|other| other.name() == message.name()) {
-                Some(other) => self.compare_message(message, other, &at),
+            match new.get(message.name()) {
+                Some(other) => self.compare_later(message, other),
                 None => {
                     let reason = format!(
                         "{} lacks the message {} of {}",
@@ -106,14 +131,15 @@ impl ProtoCompatChecker<'_> {
     }
 
     fn compare_message(&mut self, old: &MessageDescriptor, new: &MessageDescriptor, at: &str) {
-        if !self.visited.insert((old.full_name().to_owned(), new.full_name().to_owned())) {
-            return;
-        }
         let by_number = |message: &MessageDescriptor| -> BTreeMap<u32, FieldDescriptor> {
             message.fields().map(|field| (field.number(), field)).collect()
         };
         let (before, after) = (by_number(old), by_number(new));
+        self.work += before.len() + after.len() + new.oneofs().len();
         self.compare_oneofs(&before, new, at);
+        // The removal of a complete `oneof` is compatible.
+        let kept = before.values().filter(|field| after.contains_key(&field.number())).filter_map(oneof_name);
+        let remaining_oneofs: HashSet<String> = kept.chain(new.oneofs().map(|it| it.name().to_owned())).collect();
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         for (number, field) in &before {
             let (at, name) = (format!("{at}/{number}"), field.name());
@@ -125,18 +151,9 @@ impl ProtoCompatChecker<'_> {
                     &at,
                     format!("{reader} lacks the required field {name} of {writer}"),
                 );
-            } else if let Some(choice) = oneof_name(field) {
-                // The removal of a complete `oneof` is compatible.
-                let mut others = before.values().filter(|other| oneof_name(other).as_ref() == Some(&choice));
-                let is_left = new.oneofs().any(|other| other.name() == choice)
-                    || others.any(|other| after.contains_key(&other.number()));
-                if is_left {
-                    self.add_incompatibility(
-                        "ONEOF_FIELD_REMOVED",
-                        &at,
-                        format!("{reader} lacks {name} in {choice}, which {writer} allows"),
-                    );
-                }
+            } else if let Some(choice) = oneof_name(field).filter(|choice| remaining_oneofs.contains(choice)) {
+                let reason = format!("{reader} lacks {name} in {choice}, which {writer} allows");
+                self.add_incompatibility("ONEOF_FIELD_REMOVED", &at, reason);
             }
         }
         for (number, field) in
@@ -192,7 +209,7 @@ impl ProtoCompatChecker<'_> {
                     &format!("{at}/value"),
                 );
             } else if local_name(one) == local_name(other) {
-                self.compare_message(one, other, at);
+                self.compare_later(one, other);
             } else {
                 let reason =
                     format!("{name} is a {} for {writer}, and a {} for {reader}", local_name(one), local_name(other));

@@ -4,6 +4,7 @@
 
 use super::super::SchemaMismatchError;
 use super::super::json::Json;
+use super::builtin::well_known_name;
 use super::{is_valid_duration, is_valid_timestamp, type_name_from_url};
 use base64::Engine;
 use base64::alphabet::{STANDARD, URL_SAFE};
@@ -25,7 +26,7 @@ fn mismatch_error<T>(reason: String) -> ParseResult<T> {
 /// # Errors
 /// What does not fit, and why.
 pub(super) fn parse_message(descriptor: &MessageDescriptor, json: &Json) -> ParseResult<DynamicMessage> {
-    let name = descriptor.full_name().strip_prefix("google.protobuf.").unwrap_or_default();
+    let name = well_known_name(descriptor).unwrap_or_default();
     let mut message = DynamicMessage::new(descriptor.clone());
     match (name, json) {
         ("Any", Json::Object(fields)) => parse_any(&mut message, fields)?,

@@ -9,20 +9,25 @@
 
 mod builtin;
 mod compare;
+mod descriptor;
 mod from_json;
 mod parser;
+mod pool;
 mod print;
 mod sample;
 mod to_json;
+mod validate;
+mod work;
 
 use super::{Json, SchemaMismatchError};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use descriptor::{DEPENDENCY_FIELD, SYNTAX_FIELD, UnresolvedFile, replace_fields};
 use kafkarium_protocol::varint;
+use pool::ProtoPoolBuilder;
 use prost_reflect::prost::Message;
-use prost_reflect::prost::encoding::{DecodeContext, decode_key, skip_field};
 use prost_reflect::prost_types::{Duration, FileDescriptorProto, Timestamp};
-use prost_reflect::{DescriptorPool, DynamicMessage, FileDescriptor, MessageDescriptor};
+use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor};
 use std::error::Error;
 
 /// The name of a schema's own file; others have their names in imports.
@@ -34,6 +39,11 @@ const DEPTH_MAX: u64 = 32;
 #[derive(Debug, Clone)]
 pub struct ProtobufSchema {
     file: FileDescriptor,
+    /// The imports and the syntax as they were written, which can differ from those in the [`pool`].
+    dependency: Vec<String>,
+    syntax: Option<String>,
+    /// The first rule of protoc or limit that it breaks.
+    violation: Option<String>,
 }
 
 /// An error with all its causes.
@@ -66,73 +76,51 @@ fn is_valid_duration(duration: &Duration) -> bool {
     duration.seconds.unsigned_abs() <= 315_576_000_000 && duration.nanos.unsigned_abs() < 1_000_000_000 && has_one_sign
 }
 
-/// A descriptor's bytes, if the text is one: no source is a single word.
-fn decode_base64_descriptor(text: &str) -> Option<Vec<u8>> {
-    (!text.contains([' ', '\n', ';'])).then(|| BASE64_STANDARD.decode(text.trim()).ok()).flatten()
-}
-
-/// A descriptor with another name, and without source positions.
-fn rename_descriptor(bytes: &[u8], name: &str) -> Result<Vec<u8>, String> {
-    const NAME_FIELD: u32 = 1;
-    const SOURCE_FIELD: u32 = 9;
-    let mut renamed =
-        FileDescriptorProto { name: Some(name.to_owned()), ..FileDescriptorProto::default() }.encode_to_vec();
-    let mut rest = bytes;
-    while !rest.is_empty() {
-        let before = rest;
-        let (field, kind) = decode_key(&mut rest).map_err(|error| format_error_chain(&error))?;
-        skip_field(kind, field, &mut rest, DecodeContext::default()).map_err(|error| format_error_chain(&error))?;
-        if field != NAME_FIELD && field != SOURCE_FIELD {
-            renamed.extend_from_slice(&before[..before.len() - rest.len()]);
-        }
-    }
-    Ok(renamed)
-}
-
-/// Adds a file to the pool, with its imports that need no reference.
-fn add_file_to_pool(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<(), String> {
-    let bytes = decode_base64_descriptor(text).map(|bytes| rename_descriptor(&bytes, name)).transpose()?;
-    let file = match &bytes {
-        Some(bytes) => FileDescriptorProto::decode(bytes.as_slice()).map_err(|error| format_error_chain(&error))?,
-        None => parser::parse(name, text)?,
-    };
-    for imported in &file.dependency {
-        if let Some(source) =
-            builtin::builtin_proto_source(imported).filter(|_| pool.get_file_by_name(imported).is_none())
-        {
-            add_file_to_pool(pool, imported, &source)?;
-        }
-    }
-    // The bytes contain options that other files declare; the parsed `file` does not.
-    let added = match bytes {
-        Some(bytes) => pool.decode_file_descriptor_proto(bytes.as_slice()),
-        None => pool.add_file_descriptor_proto(file),
-    };
-    added.map_err(|error| format_error_chain(&error))
-}
-
 impl ProtobufSchema {
     /// Parses a schema and returns its text. `others` are its imports, by their names there, each after its own imports.
     ///
     /// # Errors
     /// Why it is invalid.
     pub fn parse(text: &str, others: &[(&str, &str)]) -> Result<(ProtobufSchema, String), String> {
-        // The pool contains Google's own files.
-        let mut pool = DescriptorPool::global();
-        for (name, text) in others {
-            if pool.get_file_by_name(name).is_none() {
-                add_file_to_pool(&mut pool, name, text).map_err(|reason| format!("{name}: {reason}"))?;
+        let main = UnresolvedFile::parse(MAIN_FILE_NAME, text)?;
+        // Google's own files replace references with their names.
+        let others = others.iter().filter(|(name, _)| builtin::well_known_pool().get_file_by_name(name).is_none());
+        let others =
+            others.map(|(name, text)| UnresolvedFile::parse(name, text).map_err(|reason| format!("{name}: {reason}")));
+        let others = others.collect::<Result<Vec<UnresolvedFile>, String>>()?;
+        let schema = ProtobufSchema::resolve(&main, &others)?;
+        let source = (main.is_descriptor && !main.is_edition).then(|| schema.source_if_round_trips(&others)).flatten();
+        Ok((schema, source.unwrap_or_else(|| text.to_owned())))
+    }
+
+    fn resolve(main: &UnresolvedFile, others: &[UnresolvedFile]) -> Result<ProtobufSchema, String> {
+        let mut pool = ProtoPoolBuilder::for_files(others.iter().chain([main]));
+        for other in others {
+            let name = other.proto.name();
+            if !pool.contains(name) {
+                pool.add_file(other).map_err(|reason| format!("{name}: {reason}"))?;
             }
         }
-        let before = pool.clone();
-        add_file_to_pool(&mut pool, MAIN_FILE_NAME, text)?;
-        let file = pool.get_file_by_name(MAIN_FILE_NAME).ok_or("its file is not there")?;
-        let declared = file.messages().len() + file.enums().len() + file.extensions().len() + file.services().len();
-        if declared + file.public_dependencies().len() == 0 {
-            return Err("there is no message in it".to_owned());
-        }
-        let source = decode_base64_descriptor(text).and_then(|_| source_if_round_trips(&file, before));
-        Ok((ProtobufSchema { file }, source.unwrap_or_else(|| text.to_owned())))
+        let file = pool.add_file(main)?;
+        let violation = main.violation.clone().or_else(|| validate::validate(&file, main, &pool).err());
+        Ok(ProtobufSchema {
+            file,
+            dependency: main.proto.dependency.clone(),
+            syntax: main.proto.syntax.clone(),
+            violation,
+        })
+    }
+
+    /// Its source, if that gives the same file when parsed.
+    fn source_if_round_trips(&self, others: &[UnresolvedFile]) -> Option<String> {
+        let text = print::format_file(self);
+        let again = ProtobufSchema::resolve(&UnresolvedFile::parse(MAIN_FILE_NAME, &text).ok()?, others).ok()?;
+        (again.file.encode_to_vec() == self.file.encode_to_vec()).then_some(text)
+    }
+
+    /// Why a new schema is refused: protoc refuses it, or it exceeds a limit.
+    pub fn registration_error(&self) -> Option<String> {
+        self.violation.clone()
     }
 
     /// The tokens of a text, without comments and white space.
@@ -142,7 +130,14 @@ impl ProtobufSchema {
 
     /// The file's descriptor in Base64, for clients without a parser.
     pub fn descriptor_base64(&self) -> String {
-        BASE64_STANDARD.encode(self.file.encode_to_vec())
+        let (pooled, mut bytes) = (self.file.file_descriptor_proto(), self.file.encode_to_vec());
+        if pooled.dependency != self.dependency || pooled.syntax != self.syntax {
+            let (dependency, syntax) = (self.dependency.clone(), self.syntax.clone());
+            let written = FileDescriptorProto { dependency, syntax, ..FileDescriptorProto::default() };
+            bytes =
+                replace_fields(&bytes, &[DEPENDENCY_FIELD, SYNTAX_FIELD], &written).expect("the pool has encoded it");
+        }
+        BASE64_STANDARD.encode(bytes)
     }
 
     /// The file with the messages: the imported one if this one only has a public import.
@@ -193,7 +188,7 @@ impl ProtobufSchema {
         let message = message.map_err(|error| {
             SchemaMismatchError::new(format!("it is not a valid {name}: {}", format_error_chain(&error)))
         })?;
-        Ok(to_json::to_json(&message, bytes.len()))
+        to_json::to_json(&message, bytes.len()).map_err(SchemaMismatchError::new)
     }
 
     /// Encodes a value as the first message of the schema.
@@ -207,13 +202,6 @@ impl ProtobufSchema {
         // The first message is so common that its path is a single byte.
         Ok([vec![0], message.encode_to_vec()].concat())
     }
-}
-
-/// The source of a file, if it gives the same file when parsed.
-fn source_if_round_trips(file: &FileDescriptor, mut pool: DescriptorPool) -> Option<String> {
-    let text = print::format_file(file);
-    add_file_to_pool(&mut pool, MAIN_FILE_NAME, &text).ok()?;
-    (pool.get_file_by_name(MAIN_FILE_NAME)?.encode_to_vec() == file.encode_to_vec()).then_some(text)
 }
 
 /// An index in zigzag encoding. It is never negative.

@@ -3,11 +3,10 @@
 //! Clients compare the content of this source with that of another, so parts that do not change the content can be left
 //! out.
 
+use super::ProtobufSchema;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto};
-use prost_reflect::{
-    DynamicMessage, EnumDescriptor, FileDescriptor, Kind, MessageDescriptor, ServiceDescriptor, Value,
-};
+use prost_reflect::{DynamicMessage, EnumDescriptor, Kind, MessageDescriptor, ServiceDescriptor, Value};
 use std::fmt::Write;
 
 /// Writes lines with the indentation of their level.
@@ -35,15 +34,15 @@ impl ProtoSourceWriter {
     }
 }
 
-pub(super) fn format_file(descriptor: &FileDescriptor) -> String {
-    let file = descriptor.file_descriptor_proto();
-    let is_proto3 = file.syntax() == "proto3";
+pub(super) fn format_file(schema: &ProtobufSchema) -> String {
+    let (descriptor, file) = (&schema.file, schema.file.file_descriptor_proto());
+    let is_proto3 = schema.syntax.as_deref() == Some("proto3");
     let mut out = ProtoSourceWriter { text: String::new(), depth: 0, is_proto3 };
     out.write_line(&format!("syntax = \"{}\";", if is_proto3 { "proto3" } else { "proto2" }));
     if !file.package().is_empty() {
         out.write_line(&format!("package {};", file.package()));
     }
-    for (index, name) in file.dependency.iter().enumerate() {
+    for (index, name) in schema.dependency.iter().enumerate() {
         let has = |indexes: &[i32]| indexes.iter().any(|other| usize::try_from(*other) == Ok(index));
         let modifier = if has(&file.public_dependency) {
             "public "
@@ -114,10 +113,6 @@ fn collect_option(name: &str, value: &Value, kind: &Kind, found: &mut Vec<String
     found.push(format!("{name} = {written}"));
 }
 
-fn is_map_entry(message: &DescriptorProto) -> bool {
-    message.options.as_ref().is_some_and(|options| options.map_entry())
-}
-
 fn write_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
     let message = descriptor.descriptor_proto();
     out.write_block(&format!("message {}", message.name()), |out| {
@@ -139,21 +134,18 @@ fn write_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
         descriptor.child_enums().for_each(|inner| write_enum(&inner, out));
         let written = |one: &FieldDescriptorProto, outside_oneof: bool, out: &ProtoSourceWriter| {
             let known = u32::try_from(one.number()).ok().and_then(|number| descriptor.get_field(number));
-            let options = known.map_or_else(Vec::new, |known| format_options(&known.options()));
-            format_field(one, message, out.is_proto3 || !outside_oneof, options)
+            let options = known.as_ref().map_or_else(Vec::new, |known| format_options(&known.options()));
+            let kind = known.filter(|known| known.is_map()).map(|known| known.kind());
+            let entry = kind.as_ref().and_then(Kind::as_message).map(MessageDescriptor::descriptor_proto);
+            format_field(one, entry, out.is_proto3 || !outside_oneof, options)
         };
-        let mut last = None;
-        for one in &message.field {
-            let oneof = one.oneof_index.filter(|_| !one.proto3_optional());
-            match oneof.and_then(|index| usize::try_from(index).ok()) {
-                None => out.write_line(&written(one, true, out)),
-                Some(index) if last == Some(index) => {}
-                Some(index) => {
-                    last = Some(index);
-                    let inside = message.field.iter().filter(|other| other.oneof_index == one.oneof_index);
-                    let head = format!("oneof {}", message.oneof_decl.get(index).map_or("", |oneof| oneof.name()));
-                    out.write_block(&head, |out| inside.for_each(|one| out.write_line(&written(one, false, out))));
-                }
+        let oneof_of = |one: &FieldDescriptorProto| one.oneof_index.filter(|_| !one.proto3_optional());
+        for fields in message.field.chunk_by(|one, other| oneof_of(one) == oneof_of(other)) {
+            match oneof_of(&fields[0]).and_then(|index| message.oneof_decl.get(usize::try_from(index).ok()?)) {
+                None => fields.iter().for_each(|one| out.write_line(&written(one, true, out))),
+                Some(oneof) => out.write_block(&format!("oneof {}", oneof.name()), |out| {
+                    fields.iter().for_each(|one| out.write_line(&written(one, false, out)));
+                }),
             }
         }
         write_extensions(
@@ -165,7 +157,7 @@ fn write_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
 
 fn write_extensions(all: impl Iterator<Item = (FieldDescriptorProto, DynamicMessage)>, out: &mut ProtoSourceWriter) {
     for (one, of) in all {
-        let line = format_field(&one, &DescriptorProto::default(), out.is_proto3, format_options(&of));
+        let line = format_field(&one, None, out.is_proto3, format_options(&of));
         out.write_block(&format!("extend {}", one.extendee()), |out| out.write_line(&line));
     }
 }
@@ -192,16 +184,13 @@ fn field_type_name(field: &FieldDescriptorProto) -> &str {
     }
 }
 
-/// A field's line. `omits_label`: without a label.
+/// A field's line. `entry`: the type of its entries, if it is a map. `omits_label`: without a label.
 fn format_field(
     field: &FieldDescriptorProto,
-    message: &DescriptorProto,
+    entry: Option<&DescriptorProto>,
     omits_label: bool,
     mut options: Vec<String>,
 ) -> String {
-    let entry = message.nested_type.iter().find(|inner| {
-        is_map_entry(inner) && field.type_name().strip_suffix(inner.name()).is_some_and(|before| before.ends_with('.'))
-    });
     let (name, number) = (field.name(), field.number());
     if let Some(default) = &field.default_value {
         options.push(match field.r#type() {
@@ -236,7 +225,7 @@ fn write_enum(descriptor: &EnumDescriptor, out: &mut ProtoSourceWriter) {
             .iter()
             .for_each(|name| out.write_line(&format!("reserved {};", quote_string(name.as_bytes()))));
         for value in &found.value {
-            let known = descriptor.values().find(|known| known.name() == value.name());
+            let known = descriptor.get_value_by_name(value.name());
             let options = known.map_or_else(Vec::new, |known| format_options(&known.options())).join(", ");
             let options = if options.is_empty() { options } else { format!(" [{options}]") };
             out.write_line(&format!("{} = {}{options};", value.name(), value.number()));

@@ -189,3 +189,93 @@ fn options_and_extensions_are_written_as_source_too() {
     let (_, text) = ProtobufSchema::parse(&file.descriptor_base64(), &[]).expect("the same");
     assert_eq!(text, source);
 }
+
+/// Each text follows a `syntax` or `edition`. protoc 35 refuses all of them.
+#[test]
+fn what_protoc_refuses_cannot_be_registered_but_stays_usable() {
+    let (proto2, proto3, edition) = ("", "syntax = 'proto3';", "edition = '2024';");
+    for (head, body, rule) in [
+        (proto3, "reserved 'a'; int32 a = 1;", "the name a is reserved"),
+        (proto3, "reserved 1 to 5, 3;", "overlap"),
+        (proto3, "repeated map<int32, int32> a = 1;", "a map has no label"),
+        (proto3, "oneof o { map<int32, int32> a = 1; }", "a oneof has no maps"),
+        (proto3, "string a = 1 [packed = true];", "can be packed"),
+        (proto3, "int32 a = 1 [lazy = true];", "can be lazy"),
+        (proto3, "int32 a = 1 [jstype = JS_STRING];", "jstype"),
+        (proto3, "int32 a_b = 1; int32 aB = 2;", "the same name in JSON"),
+        (proto3, "enum E { E_A = 0; A = 1; }", "as a prefix"),
+        (proto3, "enum E { option allow_alias = true; A = 0; }", "allow_alias has no effect"),
+        (proto3, "int32 a = 1 [features.field_presence = IMPLICIT];", "only editions have features"),
+        (proto3, "/* a /* b */", "this comment contains"),
+        (proto2, "optional int32 a = 1 [default = '1'];", "does not fit"),
+        (proto2, "repeated int32 a = 1 [default = 1];", "has no default"),
+        (proto2, "optional group g = 1 {}", "capital letter"),
+        (proto2, "extensions 1; extend M { required int32 a = 1; }", "cannot be required"),
+        (proto2, "extensions 1; extend M { optional int32 a = 1; optional int32 b = 1; }", "has its number"),
+        (edition, "repeated int32 a = 1 [packed = true];", "editions have no option packed"),
+        (edition, "repeated int32 a = 1 [features.field_presence = EXPLICIT];", "cannot have features.field_presence"),
+        (edition, "int32 a = 1 [features.field_presence = IMPLICIT, default = 1];", "has no default"),
+        (edition, "enum E { A = 1; }", "open enum"),
+        (edition, "int32 BadName = 1;", "lower_snake_case"),
+    ] {
+        let reason = schema(&format!("{head} message M {{ {body} }}")).registration_error().unwrap_or_default();
+        assert!(reason.contains(rule), "{body}: {reason}");
+    }
+}
+
+#[test]
+fn what_protoc_accepts_is_accepted() {
+    for text in [
+        "syntax = 'proto3';",
+        "/*/ a */ message A { optional int32 a_b = 1; optional int32 aB = 2; }",
+        r"message A { optional string a = 1 [default = '\ud83d\ude00']; }",
+        "edition = '2023'; import 'google/protobuf/cpp_features.proto'; option features.(pb.cpp).string_type = VIEW;",
+        "import 'google/protobuf/descriptor.proto'; option (share) = inf;
+         extend google.protobuf.FileOptions { optional float share = 995 [feature_support.edition_introduced = EDITION_2024]; }",
+    ] {
+        assert_eq!(schema(text).registration_error(), None, "{text}");
+    }
+    let similar = "syntax = \"proto3\";\nmessage A {\n  string user_name = 1;\n  string username = 2;\n}\n";
+    assert_eq!(ProtobufSchema::parse(&schema(similar).descriptor_base64(), &[]).expect("a schema").1, similar);
+}
+
+#[test]
+fn a_schema_can_declare_a_well_known_type() {
+    let declared =
+        |fields| schema(&format!("syntax = 'proto3'; package google.protobuf; message Timestamp {{ {fields} }}"));
+    let text = r#""1970-01-01T00:00:01Z""#;
+    assert_eq!(declared("int64 seconds = 1; int32 nanos = 2;").decode_to_json(&[0, 8, 1]).as_deref(), Ok(text));
+    assert!(encoded(&declared("string seconds = 1;"), text).is_err(), "it has no special notation with other fields");
+}
+
+#[test]
+fn public_imports_are_followed_to_any_depth() {
+    let imports = |count: usize| (0..count).map(|n| format!("import public '{n}';")).collect::<String>();
+    // Each file imports all before it, so the paths double with each.
+    let mut files: Vec<_> = (0..60).map(|n| (n.to_string(), format!("{} message M{n} {{}}", imports(n)))).collect();
+    files.push(("all".to_owned(), "import public '59';".to_owned()));
+    let files: Vec<(&str, &str)> = files.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
+    let (found, _) = ProtobufSchema::parse("import 'all'; message A { optional M0 a = 1; }", &files).expect("a schema");
+    let bytes = BASE64_STANDARD.decode(found.descriptor_base64()).expect("Base64");
+    assert_eq!(FileDescriptorProto::decode(bytes.as_slice()).expect("a descriptor").dependency, ["all"]);
+}
+
+#[test]
+fn files_that_the_pool_cannot_handle_are_refused() {
+    let unknown = FileDescriptorProto { syntax: Some("proto4".to_owned()), ..FileDescriptorProto::default() };
+    for (text, reason) in [
+        ("import public 'schema.proto';", "imports itself"),
+        ("message A { repeated B b = 1; } message B { option map_entry = true; }", "no valid key and value"),
+        (&BASE64_STANDARD.encode(unknown.encode_to_vec()), "is unknown"),
+    ] {
+        assert!(ProtobufSchema::parse(text, &[]).expect_err(text).contains(reason), "{text}");
+    }
+}
+
+#[test]
+fn a_descriptor_can_have_an_edition() {
+    // `edition = "2023"; message A { int32 a = 1 [features.field_presence = IMPLICIT]; int32 b = 2; }`
+    let fields = "12100a01611801200128054205aa0102080212090a0162180220012805";
+    let bytes = from_hex(&format!("22200a0141{fields}620865646974696f6e7370e807"));
+    assert_eq!(schema(&BASE64_STANDARD.encode(bytes)).decode_to_json(&[0]).as_deref(), Ok(r#"{"a":0}"#));
+}

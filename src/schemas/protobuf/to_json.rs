@@ -1,10 +1,12 @@
 //! Converts a Protobuf message to JSON by the mapping of the specification, but with 64-bit integers as numbers and
 //! with the field names of the schema.
 //!
-//! Invariant: every message has a text. A value that the mapping cannot express, such as a time after the year 9999 or
+//! Invariant: every message has a text, up to a limit of its length. A value that the mapping cannot express, such as a time after the year 9999 or
 //! an `Any` of an unknown type, is written by its fields, and read as the same value.
 
 use super::super::json::write_quoted;
+use super::super::limits::{self, SchemaLimit};
+use super::builtin::well_known_name;
 use super::{is_valid_duration, is_valid_timestamp, type_name_from_url};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -14,27 +16,49 @@ use std::fmt::Write;
 
 /// The most levels of nested `Any` messages; the next one stays in bytes.
 const ANY_DEPTH_MAX: usize = 16;
+/// Below this many messages an `Any` stays in bytes, too: `prost` limits the depth only for each one alone.
+const DEPTH_MAX: usize = 100;
 
 /// The output.
 struct ProtoJsonWriter {
     text: String,
     /// How many `Any` messages enclose the next value.
     any_depth: usize,
+    /// How many messages enclose the next value.
+    depth: usize,
+    /// The fields of all messages so far. They count as text, because those that are not set take time too.
+    fields: usize,
+    limit: SchemaLimit,
+}
+
+impl ProtoJsonWriter {
+    fn size(&self) -> usize {
+        self.text.len() + self.fields
+    }
 }
 
 /// The text of a message with this many bytes.
-pub(super) fn to_json(message: &DynamicMessage, bytes: usize) -> String {
-    let mut out = ProtoJsonWriter { text: String::with_capacity(3 * bytes), any_depth: 0 };
+///
+/// # Errors
+/// If it is too long: an empty message takes two bytes, and its text has every field.
+pub(super) fn to_json(message: &DynamicMessage, bytes: usize) -> Result<String, String> {
+    let (text, limit) = (String::with_capacity(3 * bytes), limits::DECODED_SIZE.for_record(bytes));
+    let mut out = ProtoJsonWriter { text, any_depth: 0, depth: 0, fields: 0, limit };
     self::write_message(message, &mut out);
-    out.text
+    limit.check(out.size()).map(|()| out.text)
 }
 
 fn write_message(message: &DynamicMessage, out: &mut ProtoJsonWriter) {
+    if out.size() > out.limit.max {
+        return;
+    }
+    out.depth += 1;
     if !try_write_well_known(message, out) {
         out.text.push('{');
         write_fields(message, false, out);
         out.text.push('}');
     }
+    out.depth -= 1;
 }
 
 /// Adds fields: those that are set, and those that always have a value. `needs_comma`: others precede them.
@@ -46,6 +70,7 @@ fn write_fields(message: &DynamicMessage, mut needs_comma: bool, out: &mut Proto
         write_quoted(name, &mut out.text);
         out.text.push(':');
     };
+    out.fields += message.descriptor().fields().len();
     for field in message.descriptor().fields().filter(|field| !field.supports_presence() || message.has_field(field)) {
         name(field.name(), out);
         write_value(&message.get_field(&field), &field.kind(), out);
@@ -59,7 +84,7 @@ fn write_fields(message: &DynamicMessage, mut needs_comma: bool, out: &mut Proto
 /// Adds a message with a special notation. False: it has none, or none for this value.
 fn try_write_well_known(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
     let descriptor = message.descriptor();
-    let Some(name) = descriptor.full_name().strip_prefix("google.protobuf.") else { return false };
+    let Some(name) = well_known_name(&descriptor) else { return false };
     match name {
         "Any" => return write_any(message, out),
         "Timestamp" => match message.transcode_to::<Timestamp>() {
@@ -103,7 +128,7 @@ fn write_any(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
     let known = message.descriptor().parent_pool().get_message_by_name(type_name_from_url(url));
     out.any_depth += 1;
     match known
-        .filter(|_| out.any_depth <= ANY_DEPTH_MAX)
+        .filter(|_| out.any_depth <= ANY_DEPTH_MAX && out.depth <= DEPTH_MAX)
         .and_then(|known| DynamicMessage::decode(known, bytes.clone()).ok())
     {
         None => {
@@ -146,6 +171,9 @@ fn write_float(number: f64, shown: &str, out: &mut ProtoJsonWriter) {
 }
 
 fn write_value(found: &Value, kind: &Kind, out: &mut ProtoJsonWriter) {
+    if out.size() > out.limit.max {
+        return;
+    }
     let _ = match found {
         Value::Bool(value) => write!(out.text, "{value}"),
         Value::I32(value) => write!(out.text, "{value}"),

@@ -1,4 +1,4 @@
-//! The registry's errors, with Confluent's codes.
+//! The registry's errors, with Confluent's codes, and with the words of its messages that programs match.
 
 /// Why a request was refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -10,4 +10,9 @@ pub struct RegistryError {
 
 pub(super) fn registry_error(code: u32, message: impl Into<String>) -> RegistryError {
     RegistryError { code, message: message.into() }
+}
+
+/// Programs recognize this error by its first two words.
+pub(super) fn invalid_schema_error(reason: impl std::fmt::Display) -> RegistryError {
+    registry_error(42201, format!("Invalid schema: {reason}"))
 }

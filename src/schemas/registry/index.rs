@@ -11,7 +11,7 @@ use std::sync::Arc;
 type SubjectVersion = (String, i32);
 
 /// A schema, and the versions that have it.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct SchemaWithVersions {
     source: Arc<RawSchema>,
     fingerprint: SchemaFingerprint,
@@ -19,7 +19,7 @@ struct SchemaWithVersions {
 }
 
 /// The subjects, versions and schemas of a registry, indexed by name, id and fingerprint.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct RegistrySchemaIndex {
     subjects: BTreeMap<String, BTreeMap<i32, SchemaVersion>>,
     schemas: BTreeMap<i32, SchemaWithVersions>,

@@ -2,7 +2,7 @@
 //! another registry can continue with them.
 //!
 //! Invariants: readers see exactly what has been read back from the topic. A change is acknowledged when it has been read back. Changes are decided one
-//! at a time.
+//! at a time. A query works on a snapshot and holds no lock, so it delays no other request.
 //!
 //! Not here: authentication (`http`).
 
@@ -25,13 +25,16 @@ use std::time::{Duration, Instant};
 use topic_client::{SchemaTopicWrite, SchemasTopicThread};
 
 pub const SCHEMAS_TOPIC: &str = "_schemas";
+/// The largest request to the registry, in bytes: the largest schema with its escape sequences.
+pub const REQUEST_BYTES_MAX: usize = 8 << 20;
 /// How long a request waits until the topic is read, or a change is written.
 const STORE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The state that was read from the topic.
 #[derive(Default)]
 struct ReplayedRegistry {
-    state: RegistryState,
+    /// Queries share it. A record that arrives during a query changes a copy.
+    state: Arc<RegistryState>,
     /// The next record's offset.
     next_offset: i64,
     /// Whether all records from before the start were read.
@@ -105,7 +108,13 @@ impl SchemaRegistry {
     /// # Errors
     /// The error of the query, or that the topic cannot be read.
     pub fn query<T>(&self, query: impl FnOnce(&RegistryState) -> Result<T, RegistryError>) -> Result<T, RegistryError> {
-        query(&self.shared.wait_until(|replayed| replayed.is_caught_up)?.state)
+        query(&self.snapshot()?.0)
+    }
+
+    /// The current state, and the offset of the first record that it lacks.
+    fn snapshot(&self) -> Result<(Arc<RegistryState>, i64), RegistryError> {
+        let replayed = self.shared.wait_until(|replayed| replayed.is_caught_up)?;
+        Ok((Arc::clone(&replayed.state), replayed.next_offset))
     }
 
     /// Decides on a change, writes it, and waits until every reader can see it.
@@ -117,14 +126,40 @@ impl SchemaRegistry {
         decide: impl FnOnce(&RegistryState) -> Result<PlannedRegistryWrite<T>, RegistryError>,
     ) -> Result<T, RegistryError> {
         let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        let PlannedRegistryWrite { records, response } = self.query(decide)?;
+        self.write(self.query(decide)?)
+    }
+
+    /// Registers a subject's next schema, and returns its version. Serializers register known schemas to get their ids, so it compares before
+    /// it waits for other changes, and again only if one came in between.
+    ///
+    /// # Errors
+    /// Why the schema is refused, or that it may not be written.
+    pub fn register(
+        &self,
+        subject: &str,
+        request: RegisterSchemaRequest,
+    ) -> Result<(i32, SchemaVersion), RegistryError> {
+        let (state, offset) = self.snapshot()?;
+        let plan = state.plan_register(subject, request.clone())?;
+        drop(state);
+        if plan.records.is_empty() {
+            return Ok(plan.response);
+        }
+        self.update(|state| {
+            let is_current = self.shared.lock().next_offset == offset;
+            if is_current { Ok(plan) } else { state.plan_register(subject, request) }
+        })
+    }
+
+    fn write<T>(
+        &self,
+        PlannedRegistryWrite { records, response }: PlannedRegistryWrite<T>,
+    ) -> Result<T, RegistryError> {
         if !records.is_empty() {
             let (done, written) = std::sync::mpsc::channel();
             self.store.submit(SchemaTopicWrite { entries: records, done });
             let timeout_error = |_| registry_error(50002, format!("no write to {SCHEMAS_TOPIC} succeeded in time"));
-            let last = written.recv_timeout(STORE_TIMEOUT).map_err(timeout_error)?;
-            let last =
-                last.map_err(|reason| registry_error(50001, format!("{SCHEMAS_TOPIC} was not written: {reason}")))?;
+            let last = written.recv_timeout(STORE_TIMEOUT).map_err(timeout_error)??;
             drop(self.shared.wait_until(|replayed| replayed.next_offset > last)?);
         }
         Ok(response)

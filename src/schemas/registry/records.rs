@@ -1,7 +1,7 @@
 //! The records of `_schemas`, in the format of Confluent's registry: either registry can use the topic of the other.
 
 use super::super::{Json, RawSchema, SchemaReference, SchemaType};
-use super::error::registry_error;
+use super::error::{invalid_schema_error, registry_error};
 use std::sync::Arc;
 
 /// The key of a record in `_schemas`.
@@ -90,12 +90,13 @@ impl RawSchema {
     /// The same for a request, which may omit the schema to keep the last one: then it is empty.
     pub(super) fn from_partial_json(json: &Json) -> Result<RawSchema, super::RegistryError> {
         let name = json.get_str("schemaType").unwrap_or(SchemaType::Avro.name());
-        let kind = SchemaType::from_name(name)
-            .ok_or_else(|| registry_error(42201, format!("there are no schemas of type {name}")))?;
+        let kind = SchemaType::from_name(name).ok_or_else(|| {
+            registry_error(42201, format!("Invalid schema type {name}: write AVRO, JSON or PROTOBUF"))
+        })?;
         // Editors on Windows add a byte-order mark.
         let schema = json.get_str("schema").unwrap_or_default().trim_start_matches('\u{feff}');
         let schema = if schema.trim().is_empty() { String::new() } else { schema.to_owned() };
-        let wrong = || registry_error(42201, "a reference has a name, a subject and a version");
+        let wrong = || invalid_schema_error("a reference has a name, a subject and a version");
         let references = parse_references(json).ok_or_else(wrong)?;
         let optional = |name| json.get(name).filter(|json| **json != Json::Null).cloned();
         Ok(RawSchema { kind, schema, references, metadata: optional("metadata"), rule_set: optional("ruleSet") })

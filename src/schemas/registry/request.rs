@@ -1,7 +1,7 @@
 //! The requests of a registry.
 
-use super::super::{Json, RawSchema};
-use super::error::{RegistryError, registry_error};
+use super::super::{Json, RawSchema, SchemaType, limits};
+use super::error::{RegistryError, invalid_schema_error, registry_error};
 
 /// Which versions a request includes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -41,7 +41,7 @@ impl RegisterSchemaRequest {
     /// Reads a request's body.
     ///
     /// # Errors
-    /// If there is no schema in it.
+    /// If there is no schema in it, or one that is too large.
     pub fn from_json(body: &Json, normalize: bool) -> Result<RegisterSchemaRequest, RegistryError> {
         let number = |name: &str| match body.get(name).and_then(Json::as_i64) {
             None | Some(-1 | 0) => Ok(None),
@@ -51,12 +51,11 @@ impl RegisterSchemaRequest {
                 .map(Some)
                 .ok_or_else(|| registry_error(42201, format!("`{name}` is not a positive number"))),
         };
-        Ok(RegisterSchemaRequest {
-            source: RawSchema::from_partial_json(body)?,
-            id: number("id")?,
-            version: number("version")?,
-            normalize,
-        })
+        let source = RawSchema::from_partial_json(body)?;
+        let limit = if source.kind == SchemaType::Protobuf { limits::PROTOBUF_SIZE } else { limits::SCHEMA_SIZE };
+        let too_large = |reason| registry_error(413, format!("The schema is too large: {reason}"));
+        limit.check(source.size_bytes()).map_err(too_large)?;
+        Ok(RegisterSchemaRequest { source, id: number("id")?, version: number("version")?, normalize })
     }
 
     /// The same with missing parts from the last version: metadata, rules, and the schema itself.
@@ -66,7 +65,7 @@ impl RegisterSchemaRequest {
     pub fn inherit_from(mut self, last: Option<&RawSchema>) -> Result<RegisterSchemaRequest, RegistryError> {
         let text = &mut self.source;
         if text.schema.is_empty() {
-            let last = last.ok_or_else(|| registry_error(42201, "there is no schema in it"))?;
+            let last = last.ok_or_else(|| invalid_schema_error("there is no schema in it"))?;
             (text.kind, text.schema, text.references) = (last.kind, last.schema.clone(), last.references.clone());
         }
         text.metadata = text.metadata.take().or_else(|| last?.metadata.clone());

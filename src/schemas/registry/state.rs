@@ -6,7 +6,7 @@
 use super::super::{
     CompatibilityLevel, Json, ParsedSchema, RawSchema, ResolvedReferences, SchemaReference, SchemaType,
 };
-use super::error::{RegistryError, registry_error};
+use super::error::{RegistryError, invalid_schema_error, registry_error};
 use super::index::RegistrySchemaIndex;
 use super::records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord, new_json_field};
 use super::request::{RegisterSchemaRequest, SoftDeleteFilter};
@@ -70,6 +70,8 @@ pub struct EffectiveSubjectConfig {
 
 /// The version by which a reference names the latest one.
 const LATEST: i32 = -1;
+/// The most incompatibilities in a response.
+const INCOMPATIBILITIES_MAX: usize = 1_000;
 /// The policy that allows new fields in objects that accept additional ones.
 pub const LENIENT: &str = "LENIENT";
 
@@ -82,12 +84,16 @@ pub struct PlannedRegistryWrite<T> {
 }
 
 /// The schemas, configs and modes of a registry, as read from `_schemas`.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct RegistryState {
     index: RegistrySchemaIndex,
     /// The empty name stands for all subjects.
     configs: BTreeMap<String, SubjectConfig>,
     modes: BTreeMap<String, RegistryMode>,
+}
+
+fn invalid_format_error(kind: SchemaType, reason: &str) -> RegistryError {
+    invalid_schema_error(format!("this is not a valid {} schema: {reason}", kind.name()))
 }
 
 impl RegistryState {
@@ -119,7 +125,7 @@ impl RegistryState {
 
     /// The schema with an id.
     pub fn schema(&self, id: i32) -> Result<&Arc<RawSchema>, RegistryError> {
-        self.index.schema_by_id(id).ok_or_else(|| registry_error(40403, format!("there is no schema {id}")))
+        self.index.schema_by_id(id).ok_or_else(|| registry_error(40403, format!("Schema {id} not found")))
     }
 
     /// The highest id so far.
@@ -155,7 +161,7 @@ impl RegistryState {
             self.index.versions(subject).map(|(version, it)| (*version, it)).collect();
         let is_there = found.iter().any(|(_, it)| deleted != SoftDeleteFilter::Exclude || !it.is_deleted);
         if !is_there {
-            return Err(registry_error(40401, format!("there is no subject {subject}")));
+            return Err(registry_error(40401, format!("Subject '{subject}' not found.")));
         }
         Ok(found.into_iter().filter(|(_, it)| deleted.includes(it.is_deleted)).collect())
     }
@@ -173,8 +179,10 @@ impl RegistryState {
             Some(version) => versions.iter().find(|(other, _)| *other == version),
             None => versions.last(),
         };
-        let missing = || version.map_or_else(|| "no version".to_owned(), |version| format!("no version {version}"));
-        found.copied().ok_or_else(|| registry_error(40402, format!("{subject} has {}", missing())))
+        let missing = || version.map_or_else(|| "latest".to_owned(), |version| version.to_string());
+        found
+            .copied()
+            .ok_or_else(|| registry_error(40402, format!("Version {} not found. Subject: '{subject}'", missing())))
     }
 
     /// The latest version of a subject whose metadata has all of these properties.
@@ -191,7 +199,7 @@ impl RegistryState {
             requested.iter().all(|(key, value)| properties.and_then(|all| all.get_str(key)) == Some(value))
         };
         let found = versions.iter().rev().find(has_all).copied();
-        found.ok_or_else(|| registry_error(40403, format!("{subject} has no schema with such metadata")))
+        found.ok_or_else(|| registry_error(40403, format!("Schema not found: {subject} has none with such metadata")))
     }
 
     /// The ids of the schemas that reference a version.
@@ -239,9 +247,7 @@ impl RegistryState {
         normalize: bool,
     ) -> Result<ParsedSchema, RegistryError> {
         let others = self.resolve_references(schema)?;
-        ParsedSchema::parse(schema, &others, normalize).map_err(|reason| {
-            registry_error(42201, format!("this is not a valid {} schema: {reason}", schema.kind.name()))
-        })
+        ParsedSchema::parse(schema, &others, normalize).map_err(|reason| invalid_format_error(schema.kind, &reason))
     }
 
     fn resolve_references(&self, schema: &RawSchema) -> Result<ResolvedReferences, RegistryError> {
@@ -250,7 +256,7 @@ impl RegistryState {
             let found = self.version(&reference.subject, version, version.is_some());
             found.map(|(_, version)| Arc::clone(&version.source)).map_err(|error| error.message)
         };
-        schema.resolve_references(find).map_err(|reason| registry_error(42201, reason))
+        schema.resolve_references(find).map_err(invalid_schema_error)
     }
 
     /// A schema in the requested format. `serialized`: for clients without a parser; other formats change nothing.
@@ -278,6 +284,7 @@ impl RegistryState {
         let mut versions: Vec<(&i32, &SchemaVersion)> =
             self.index.versions(subject).filter(|(_, it)| !it.is_deleted).collect();
         match only {
+            _ if level == CompatibilityLevel::None => versions.clear(),
             Some(only) => versions.retain(|(version, _)| **version == only),
             None if !level.is_transitive() => drop(versions.drain(..versions.len().saturating_sub(1))),
             None => {}
@@ -286,7 +293,10 @@ impl RegistryState {
         for (version, old) in versions.into_iter().rev() {
             let old = self.parse_and_canonicalize(&mut RawSchema::clone(&old.source), false)?;
             let differences = level.find_incompatibilities(new, &old, &format!("version {version}"), is_lenient);
-            found.extend(differences.iter().map(ToString::to_string));
+            found.extend(differences.iter().take(INCOMPATIBILITIES_MAX - found.len()).map(ToString::to_string));
+            if found.len() == INCOMPATIBILITIES_MAX {
+                break;
+            }
         }
         if !found.is_empty() {
             found.push(format!("compatibility of {subject}: {}", level.name()));
@@ -338,7 +348,9 @@ impl RegistryState {
 
     fn check_writable(&self, subject: &str) -> Result<RegistryMode, RegistryError> {
         match self.effective_mode(subject) {
-            RegistryMode::ReadOnly => Err(registry_error(42205, format!("{subject} is read-only (mode READONLY)"))),
+            RegistryMode::ReadOnly => {
+                Err(registry_error(42205, format!("Subject {subject} is in read-only mode (READONLY)")))
+            }
             mode => Ok(mode),
         }
     }
@@ -351,25 +363,30 @@ impl RegistryState {
     ) -> Result<PlannedRegistryWrite<(i32, SchemaVersion)>, RegistryError> {
         let mode = self.check_writable(subject)?;
         if requested.id.is_some() && mode != RegistryMode::Import {
-            let reason = format!("{subject} gives its own numbers to schemas: others are taken in mode IMPORT alone");
+            let reason =
+                format!("Subject {subject} is not in import mode: only mode IMPORT accepts a schema with an id");
             return Err(registry_error(42205, reason));
         }
         let last = self.index.latest_undeleted(subject).map(|(_, it)| &*it.source);
         let RegisterSchemaRequest { mut source, id, version, normalize } = requested.inherit_from(last)?;
-        let schema = self.parse_and_canonicalize(&mut source, normalize || self.effective_config(subject).normalize)?;
+        let normalize = normalize || self.effective_config(subject).normalize;
+        let schema = self.parse_and_canonicalize(&mut source, normalize)?;
         if version.is_none()
             && let Some((version, known)) =
                 self.version_with_schema(subject, &source, false).filter(|(_, it)| id.is_none_or(|id| id == it.id))
         {
             return Ok(PlannedRegistryWrite { records: Vec::new(), response: (version, known.clone()) });
         }
-        if let Some(error) = schema.registration_error().filter(|_| id.is_none()) {
-            return Err(registry_error(42201, format!("this is not a valid {} schema: {error}", source.kind.name())));
+        if let Some(error) = schema.registration_error(normalize).filter(|_| id.is_none()) {
+            return Err(invalid_format_error(source.kind, &error));
         }
         if mode != RegistryMode::Import {
             let conflicts = self.find_incompatibilities(subject, &schema, None)?;
             if !conflicts.is_empty() {
-                let reason = format!("the schema is incompatible with {subject}: {}", conflicts.join("; "));
+                let reason = format!(
+                    "Schema being registered is incompatible with an earlier schema for subject \"{subject}\": {}",
+                    conflicts.join("; ")
+                );
                 return Err(registry_error(40901, reason));
             }
         }
@@ -387,7 +404,10 @@ impl RegistryState {
         let id = id.or_else(|| self.index.id_by_fingerprint(&fingerprint)).unwrap_or(self.max_schema_id() + 1);
         let source = match self.index.schema_by_id(id) {
             Some(_) if self.index.fingerprint(id) != Some(&fingerprint) => {
-                return Err(registry_error(42207, format!("another schema has the number {id}")));
+                return Err(registry_error(
+                    42207,
+                    format!("Overwrite new schema with id {id} is not permitted: another schema has it"),
+                ));
             }
             // The text of the first registration stays.
             Some(known) => Arc::clone(known),
@@ -410,7 +430,12 @@ impl RegistryState {
 
     fn check_unreferenced(&self, subject: &str, version: i32, deleted: bool) -> Result<(), RegistryError> {
         match self.referencing_schema_ids(subject, version, deleted).first() {
-            Some(id) => Err(registry_error(42206, format!("the schema {id} needs version {version} of {subject}"))),
+            Some(id) => Err(registry_error(
+                42206,
+                format!(
+                    "One or more references exist to the schema: the schema {id} needs version {version} of {subject}"
+                ),
+            )),
             None => Ok(()),
         }
     }
@@ -426,11 +451,13 @@ impl RegistryState {
         let (version, found) = self.version(subject, version, version.is_some())?;
         match (found.is_deleted, is_permanent) {
             (true, false) => {
-                let reason = format!("version {version} of {subject} is deleted already: permanent=true removes it");
+                let reason =
+                    format!("Subject '{subject}' Version {version} was soft deleted: permanent=true removes it");
                 return Err(registry_error(40406, reason));
             }
             (false, true) => {
-                let reason = format!("version {version} of {subject} has to be deleted before it is removed for good");
+                let reason =
+                    format!("Subject '{subject}' Version {version} was not deleted first: omit permanent=true");
                 return Err(registry_error(40407, reason));
             }
             _ => self.check_unreferenced(subject, version, is_permanent)?,
@@ -464,10 +491,16 @@ impl RegistryState {
         let all = self.versions(subject, SoftDeleteFilter::Include)?;
         let live: Vec<i32> = all.iter().filter(|(_, it)| !it.is_deleted).map(|(version, _)| *version).collect();
         if live.is_empty() && !is_permanent {
-            return Err(registry_error(40404, format!("{subject} is deleted already: permanent=true removes it")));
+            return Err(registry_error(
+                40404,
+                format!("Subject '{subject}' was soft deleted: permanent=true removes it"),
+            ));
         }
         if is_permanent && !live.is_empty() {
-            return Err(registry_error(40405, format!("{subject} has to be deleted before it is removed for good")));
+            return Err(registry_error(
+                40405,
+                format!("Subject '{subject}' was not deleted first: omit permanent=true"),
+            ));
         }
         let versions = if is_permanent { all.iter().map(|(version, _)| *version).collect() } else { live };
         let own = |id: &i32| self.versions_with_schema_id(*id, true).all(|(other, _)| other == subject);
@@ -513,7 +546,9 @@ impl RegistryState {
     /// Removes the settings of a subject, or of all. Returns the old ones.
     pub fn plan_delete_config(&self, subject: &str) -> Result<PlannedRegistryWrite<SubjectConfig>, RegistryError> {
         let old = match self.explicit_config(subject) {
-            None if !subject.is_empty() => return Err(registry_error(40401, format!("nothing is set for {subject}"))),
+            None if !subject.is_empty() => {
+                return Err(registry_error(40401, format!("Subject '{subject}' not found. It has no settings")));
+            }
             old => old.unwrap_or_default(),
         };
         Ok(PlannedRegistryWrite {
@@ -531,7 +566,7 @@ impl RegistryState {
     ) -> Result<PlannedRegistryWrite<RegistryMode>, RegistryError> {
         let names = RegistryMode::ALL.map(|(_, name)| name).join(", ");
         let mode = RegistryMode::from_name(name)
-            .ok_or_else(|| registry_error(42204, format!("{name} is not a mode: {names}")))?;
+            .ok_or_else(|| registry_error(42204, format!("Invalid mode: {name} is none of {names}")))?;
         let has_subjects = match subject {
             "" => self.subjects_with_prefix("", SoftDeleteFilter::Exclude).next().is_some(),
             subject => self.versions(subject, SoftDeleteFilter::Exclude).is_ok(),
@@ -553,7 +588,10 @@ impl RegistryState {
     pub fn plan_delete_mode(&self, subject: &str) -> Result<PlannedRegistryWrite<RegistryMode>, RegistryError> {
         let old = match self.explicit_mode(subject) {
             None if !subject.is_empty() => {
-                return Err(registry_error(40409, format!("{subject} has no mode of its own")));
+                return Err(registry_error(
+                    40409,
+                    format!("Subject '{subject}' does not have subject-level mode configured"),
+                ));
             }
             old => old.unwrap_or(RegistryMode::ReadWrite),
         };

@@ -269,16 +269,11 @@ fn metadata_and_rules_are_inherited_until_replaced() {
 }
 
 #[test]
-fn a_new_schema_has_right_defaults() {
+fn defaults_have_to_fit_only_with_normalize() {
     let state = &mut RegistryState::default();
     let wrong = order(&[r#"{"name":"id","type":"long","default":"none"}"#]);
-    assert_eq!(register(state, "a", &wrong), Err(42201));
-    // A schema that another registry has accepted stays.
-    let change = state.plan_set_mode("", "IMPORT", false);
-    apply_update(state, change).expect("it is empty");
-    let imported = with_fields(wrong.clone(), &[("id", 7.into())]);
-    assert_eq!(register(state, "a", &imported), Ok((1, 7)));
-    let change = state.plan_set_mode("", "READWRITE", false);
-    apply_update(state, change).expect("set");
-    assert_eq!(register(state, "a", &wrong), Ok((1, 7)));
+    let normalized = || RegisterSchemaRequest::from_json(&wrong, true).expect("a request");
+    assert_eq!(state.plan_register("a", normalized()).map(drop).map_err(|error| error.code), Err(42201));
+    assert_eq!(register(state, "a", &wrong), Ok((1, 1)));
+    assert!(state.plan_register("a", normalized()).is_ok(), "a stored schema stays");
 }

@@ -3,7 +3,8 @@
 //! Invariant: it ends when its value is dropped, whatever the state of the cluster is.
 
 use super::super::Json;
-use super::{SCHEMAS_TOPIC, SchemasTopicKey, SchemasTopicRecord, SharedSchemaRegistryState};
+use super::error::{RegistryError, registry_error};
+use super::{REQUEST_BYTES_MAX, SCHEMAS_TOPIC, SchemasTopicKey, SchemasTopicRecord, SharedSchemaRegistryState};
 use bytes::Bytes;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
@@ -11,7 +12,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::Transport;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
-use kafkarium_client::producer::{Producer, ProducerOptions, ProducerRecord};
+use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::{Request, Response};
@@ -37,7 +38,7 @@ const DELIVERY_TIMEOUT_MS: u64 = 12_000;
 pub(super) struct SchemaTopicWrite {
     pub(super) entries: Vec<SchemasTopicRecord>,
     /// Gets the offset of the last one, or why they may not be written.
-    pub(super) done: channel::Sender<Result<i64, String>>,
+    pub(super) done: channel::Sender<Result<i64, RegistryError>>,
 }
 
 /// The thread that writes to `_schemas` and reads it back.
@@ -90,14 +91,18 @@ impl Drop for SchemasTopicThread {
 /// Creates the topic if it does not exist.
 fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
     let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
-    let compacts = CreatableTopicConfig::default()
-        .with_name(StrBytes::from_static_str("cleanup.policy"))
-        .with_value(Some(StrBytes::from_static_str("compact")));
+    let config = |name, value: String| {
+        CreatableTopicConfig::default().with_name(StrBytes::from_static_str(name)).with_value(Some(value.into()))
+    };
+    let configs = vec![
+        config("cleanup.policy", "compact".to_owned()),
+        config("max.message.bytes", REQUEST_BYTES_MAX.to_string()),
+    ];
     let topic = CreatableTopic::default()
         .with_name(TopicName(StrBytes::from_static_str(SCHEMAS_TOPIC)))
         .with_num_partitions(1)
         .with_replication_factor(replicas)
-        .with_configs(vec![compacts]);
+        .with_configs(configs);
     let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(5_000);
     let Response::CreateTopics(response) = transport.send(DestinationBroker::Any, Request::CreateTopics(request))?
     else {
@@ -124,7 +129,7 @@ struct PendingRegistryWrite {
     /// The records that are not acknowledged yet.
     unacked: Vec<u64>,
     last_offset: i64,
-    failure: Option<String>,
+    failure: Option<RegistryError>,
 }
 
 /// Reads and writes until all senders of write requests are dropped.
@@ -151,7 +156,7 @@ async fn run_topic_client(
             },
             () = writer.step(POLL_TIMEOUT), if !in_flight.is_empty() => {
                 for delivery in writer.client.take_delivery_reports() {
-                    on_delivery(&mut in_flight, delivery.record, delivery.outcome.map_err(|reason| reason.to_string()));
+                    on_delivery(&mut in_flight, delivery.record, delivery.outcome.map_err(write_error));
                 }
             }
             () = reader.step(POLL_TIMEOUT) => apply_records(&mut reader, shared),
@@ -173,8 +178,19 @@ fn start_write(request: SchemaTopicWrite, writer: &mut TcpClientDriver<Producer>
     PendingRegistryWrite { request, unacked, last_offset: -1, failure: None }
 }
 
+fn write_error(error: DeliveryError) -> RegistryError {
+    match error.code() {
+        // The topic is older than its setting, or another program has created it.
+        Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge) => registry_error(
+            42209,
+            format!("The schema is too large: it exceeds the limit `max.message.bytes` of the topic {SCHEMAS_TOPIC}"),
+        ),
+        _ => registry_error(50001, format!("{SCHEMAS_TOPIC} was not written: {error}")),
+    }
+}
+
 /// Notes the result of a record.
-fn on_delivery(in_flight: &mut VecDeque<PendingRegistryWrite>, record: u64, outcome: Result<i64, String>) {
+fn on_delivery(in_flight: &mut VecDeque<PendingRegistryWrite>, record: u64, outcome: Result<i64, RegistryError>) {
     let Some(index) = in_flight.iter().position(|writing| writing.unacked.contains(&record)) else { return };
     let writing = &mut in_flight[index];
     writing.unacked.retain(|left| *left != record);
@@ -202,8 +218,8 @@ fn apply_records(reader: &mut TcpClientDriver<Consumer>, shared: &SharedSchemaRe
         let Some(key) = record.key.as_deref().and_then(SchemasTopicKey::parse) else { continue };
         let value = record.value.as_deref().map(|value| std::str::from_utf8(value).map(Json::parse));
         match value {
-            None => replayed.state.apply(key, None),
-            Some(Ok(Ok(value))) => replayed.state.apply(key, Some(&value)),
+            None => Arc::make_mut(&mut replayed.state).apply(key, None),
+            Some(Ok(Ok(value))) => Arc::make_mut(&mut replayed.state).apply(key, Some(&value)),
             // No registry wrote this record.
             Some(_) => {}
         }

@@ -4,11 +4,13 @@
 //! proto3 can express files that mix implicit and explicit presence, proto2 everything else. Features that change no
 //! record and no reader here (`utf8_validation`, `json_format`, those of single languages) are left out.
 
+use super::super::pool::default_json_name;
 use super::add_synthetic_oneofs;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, UninterpretedOption,
 };
+use std::collections::HashSet;
 
 /// The features of a field, inherited from the file on.
 #[derive(Debug, Clone, Copy)]
@@ -16,6 +18,11 @@ struct ProtoEditionFeatures {
     presence: ProtoFieldPresence,
     is_packed: bool,
     is_delimited: bool,
+    is_closed_enum: bool,
+    /// Whether names follow the style guide.
+    checks_names: bool,
+    /// Whether two fields can have the same name in JSON.
+    is_legacy_json: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,79 +32,122 @@ enum ProtoFieldPresence {
     Required,
 }
 
-/// The defaults of the editions 2023 and 2024.
-const DEFAULT_FEATURES: ProtoEditionFeatures =
-    ProtoEditionFeatures { presence: ProtoFieldPresence::Explicit, is_packed: true, is_delimited: false };
+/// The defaults of edition 2023. Edition 2024 also checks names.
+const DEFAULT_FEATURES: ProtoEditionFeatures = ProtoEditionFeatures {
+    presence: ProtoFieldPresence::Explicit,
+    is_packed: true,
+    is_delimited: false,
+    is_closed_enum: false,
+    checks_names: false,
+    is_legacy_json: false,
+};
 
-impl ProtoEditionFeatures {
-    /// Removes the features from some options, and applies them.
-    ///
-    /// # Errors
-    /// If a feature has an invalid value.
-    fn apply_options(mut self, options: Option<&mut Vec<UninterpretedOption>>) -> Result<ProtoEditionFeatures, String> {
-        let Some(options) = options else { return Ok(self) };
-        let is_feature = |option: &UninterpretedOption| {
-            option.name.first().is_some_and(|part| part.name_part == "features" && !part.is_extension)
-        };
-        for option in options.extract_if(.., |option| is_feature(option)) {
-            match (&option.aggregate_value, option.name.get(1)) {
-                (Some(all), None) => {
-                    let tokens: Vec<&str> = all
-                        .split(|ch: char| ch.is_whitespace() || ":,;".contains(ch))
-                        .filter(|token| !token.is_empty())
-                        .collect();
-                    for pair in tokens.chunks(2) {
-                        self.set(pair[0], pair.get(1).copied().unwrap_or_default())?;
-                    }
-                }
-                (_, Some(name)) if !name.is_extension => {
-                    self.set(&name.name_part, option.identifier_value.as_deref().unwrap_or_default())?;
-                }
-                _ => {}
-            }
+/// The features of `descriptor.proto`, with their values.
+const FEATURES: [(&str, &[&str]); 8] = [
+    ("field_presence", &["EXPLICIT", "IMPLICIT", "LEGACY_REQUIRED"]),
+    ("enum_type", &["OPEN", "CLOSED"]),
+    ("repeated_field_encoding", &["PACKED", "EXPANDED"]),
+    ("utf8_validation", &["VERIFY", "NONE"]),
+    ("message_encoding", &["LENGTH_PREFIXED", "DELIMITED"]),
+    ("json_format", &["ALLOW", "LEGACY_BEST_EFFORT"]),
+    ("enforce_naming_style", &["STYLE2024", "STYLE2026", "STYLE_LEGACY"]),
+    ("default_symbol_visibility", &["EXPORT_ALL", "EXPORT_TOP_LEVEL", "LOCAL_ALL", "STRICT"]),
+];
+
+/// The styles of names that edition 2024 enforces.
+#[derive(Clone, Copy)]
+enum NamingStyle {
+    Title,
+    LowerSnake,
+    UpperSnake,
+}
+
+impl NamingStyle {
+    fn name(self) -> &'static str {
+        match self {
+            NamingStyle::Title => "TitleCase",
+            NamingStyle::LowerSnake => "lower_snake_case",
+            NamingStyle::UpperSnake => "UPPER_SNAKE_CASE",
         }
-        Ok(self)
     }
 
-    fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
-        match (name, value) {
-            ("field_presence", "EXPLICIT") => self.presence = ProtoFieldPresence::Explicit,
-            ("field_presence", "IMPLICIT") => self.presence = ProtoFieldPresence::Implicit,
-            ("field_presence", "LEGACY_REQUIRED") => self.presence = ProtoFieldPresence::Required,
-            ("repeated_field_encoding", "PACKED" | "EXPANDED") => self.is_packed = value == "PACKED",
-            ("message_encoding", "DELIMITED" | "LENGTH_PREFIXED") => self.is_delimited = value == "DELIMITED",
-            ("field_presence" | "repeated_field_encoding" | "message_encoding", _) => {
-                return Err(format!("features.{name} cannot be {value}"));
-            }
-            _ => {}
+    fn matches(self, name: &str) -> bool {
+        let has_words = name.split('_').all(|word| word.starts_with(|first: char| first.is_ascii_alphabetic()));
+        match self {
+            NamingStyle::Title => name.starts_with(|first: char| first.is_ascii_uppercase()) && !name.contains('_'),
+            NamingStyle::LowerSnake => has_words && !name.contains(|ch: char| ch.is_ascii_uppercase()),
+            NamingStyle::UpperSnake => has_words && !name.contains(|ch: char| ch.is_ascii_lowercase()),
         }
-        Ok(())
     }
 }
 
-/// The same file in proto2 or proto3.
+/// The uninterpreted options of any declaration.
+macro_rules! options {
+    ($declaration:expr) => {
+        $declaration.options.as_mut().map(|options| &mut options.uninterpreted_option)
+    };
+}
+
+/// Removes the features from some options, and returns their names and values.
+fn take_features(options: Option<&mut Vec<UninterpretedOption>>) -> Vec<(String, String)> {
+    let is_feature = |option: &mut UninterpretedOption| {
+        option.name.first().is_some_and(|part| part.name_part == "features" && !part.is_extension)
+    };
+    let mut found = Vec::new();
+    for option in options.into_iter().flat_map(|options| options.extract_if(.., is_feature)) {
+        match (&option.aggregate_value, option.name.get(1)) {
+            (Some(all), None) => {
+                let tokens = all.split(|ch: char| ch.is_whitespace() || ":,;".contains(ch));
+                let tokens: Vec<&str> = tokens.filter(|token| !token.is_empty()).collect();
+                // Other pairs belong to the features of a language, or to comments.
+                let pairs = tokens.windows(2).filter(|pair| FEATURES.iter().any(|(name, _)| *name == pair[0]));
+                found.extend(pairs.map(|pair| (pair[0].to_owned(), pair[1].to_owned())));
+            }
+            (_, Some(name)) if !name.is_extension => {
+                found.push((name.name_part.clone(), option.identifier_value().to_owned()));
+            }
+            _ => {}
+        }
+    }
+    found
+}
+
+/// The same file in proto2 or proto3, and the first rule of protoc that its features break.
 ///
 /// # Errors
-/// If a feature has an invalid value.
-pub(super) fn convert_edition_file(file: FileDescriptorProto) -> Result<FileDescriptorProto, String> {
+/// If a feature that changes records has an invalid value.
+pub(in super::super) fn convert_edition_file(
+    file: FileDescriptorProto,
+    is_2024: bool,
+) -> Result<(FileDescriptorProto, Option<String>), String> {
     let lower = |mut file: FileDescriptorProto, is_proto3| {
-        let options = file.options.as_mut().map(|options| &mut options.uninterpreted_option);
-        let features = DEFAULT_FEATURES.apply_options(options)?;
-        let mut converter = ProtoEditionConverter { is_proto3, has_implicit: false, enums: Vec::new() };
-        file.enum_type.iter().for_each(|one| converter.enums.push(one.name().to_owned()));
-        file.message_type.iter().for_each(|one| converter.collect_enums(one));
-        file.enum_type.iter_mut().try_for_each(|one| convert_enum(one, features))?;
+        let mut converter = ProtoEditionConverter { is_proto3, ..ProtoEditionConverter::default() };
+        converter.collect_types(&file.enum_type, &file.message_type);
+        let features = converter.apply(
+            ProtoEditionFeatures { checks_names: is_2024, ..DEFAULT_FEATURES },
+            "the file",
+            options!(file),
+            &FEATURES.map(|(name, _)| name),
+        )?;
+        let is_required = features.presence == ProtoFieldPresence::Required;
+        converter.note_violation(is_required, "the file", "only a field can be LEGACY_REQUIRED");
+        file.enum_type.iter_mut().try_for_each(|one| converter.convert_enum(one, features))?;
         file.message_type.iter_mut().try_for_each(|one| converter.convert_message(one, features))?;
         file.extension.iter_mut().try_for_each(|one| converter.convert_field(one, features))?;
+        for service in &mut file.service {
+            let features = converter.apply(features, "a service", options!(service), &[])?;
+            converter.check_name(features, service.name(), NamingStyle::Title);
+            for method in &mut service.method {
+                let features = converter.apply(features, "a method", options!(method), &[])?;
+                converter.check_name(features, method.name(), NamingStyle::Title);
+            }
+        }
         file.syntax = is_proto3.then(|| "proto3".to_owned());
-        Ok::<_, String>((file, converter.has_implicit))
+        Ok::<_, String>((file, converter))
     };
-    let (as_proto2, has_implicit) = lower(file.clone(), false)?;
-    if has_implicit && enums_start_at_zero(&file.enum_type, &file.message_type) {
-        Ok(lower(file, true)?.0)
-    } else {
-        Ok(as_proto2)
-    }
+    let (as_proto2, converter) = lower(file.clone(), false)?;
+    let is_proto3 = converter.has_implicit && enums_start_at_zero(&file.enum_type, &file.message_type);
+    Ok((if is_proto3 { lower(file, true)?.0 } else { as_proto2 }, converter.violation))
 }
 
 /// Whether all enums begin with zero, as proto3 requires.
@@ -106,38 +156,120 @@ fn enums_start_at_zero(enums: &[EnumDescriptorProto], messages: &[DescriptorProt
         && messages.iter().all(|one| enums_start_at_zero(&one.enum_type, &one.nested_type))
 }
 
-fn convert_enum(one: &mut EnumDescriptorProto, features: ProtoEditionFeatures) -> Result<(), String> {
-    let features = features.apply_options(one.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
-    let mut values = one.value.iter_mut().filter_map(|value| value.options.as_mut());
-    values.try_for_each(|options| features.apply_options(Some(&mut options.uninterpreted_option)).map(drop))
+fn is_map_entry(message: &DescriptorProto) -> bool {
+    message.options.as_ref().is_some_and(|options| options.map_entry())
 }
 
+fn has_option(message: &DescriptorProto, name: &str) -> bool {
+    let mut options = message.options.iter().flat_map(|options| &options.uninterpreted_option);
+    options.any(|option| option.name.first().is_some_and(|part| part.name_part == name))
+}
+
+#[derive(Default)]
 struct ProtoEditionConverter {
     is_proto3: bool,
     has_implicit: bool,
-    /// The short names of the file's enums, which are never delimited.
-    enums: Vec<String>,
+    /// The short names of the file's enums and map entries, which are never delimited.
+    enums: HashSet<String>,
+    map_entries: HashSet<String>,
+    violation: Option<String>,
 }
 
 impl ProtoEditionConverter {
-    fn collect_enums(&mut self, message: &DescriptorProto) {
-        self.enums.extend(message.enum_type.iter().map(|one| one.name().to_owned()));
-        message.nested_type.iter().for_each(|one| self.collect_enums(one));
+    fn collect_types(&mut self, enums: &[EnumDescriptorProto], messages: &[DescriptorProto]) {
+        self.enums.extend(enums.iter().map(|one| one.name().to_owned()));
+        self.map_entries.extend(messages.iter().filter(|one| is_map_entry(one)).map(|one| one.name().to_owned()));
+        messages.iter().for_each(|one| self.collect_types(&one.enum_type, &one.nested_type));
+    }
+
+    fn note_violation(&mut self, is_broken: bool, owner: &str, rule: impl std::fmt::Display) {
+        if is_broken && self.violation.is_none() {
+            self.violation = Some(format!("{owner}: {rule}"));
+        }
+    }
+
+    /// Removes the features from the options of `owner`, and applies them to those that it inherits. It can have the `allowed` ones and the
+    /// naming style.
+    fn apply(
+        &mut self,
+        mut features: ProtoEditionFeatures,
+        owner: &str,
+        options: Option<&mut Vec<UninterpretedOption>>,
+        allowed: &[&str],
+    ) -> Result<ProtoEditionFeatures, String> {
+        for (name, value) in take_features(options) {
+            let is_known = FEATURES.iter().any(|(known, values)| *known == name && values.contains(&value.as_str()));
+            self.note_violation(!is_known, owner, format_args!("there is no feature {name} = {value}"));
+            let is_allowed = allowed.contains(&name.as_str()) || name == "enforce_naming_style";
+            self.note_violation(!is_allowed, owner, format_args!("it cannot have features.{name}"));
+            match (name.as_str(), value.as_str()) {
+                ("field_presence" | "repeated_field_encoding" | "message_encoding", _) if !is_known => {
+                    return Err(format!("features.{name} cannot be {value}"));
+                }
+                ("field_presence", "EXPLICIT") => features.presence = ProtoFieldPresence::Explicit,
+                ("field_presence", "IMPLICIT") => features.presence = ProtoFieldPresence::Implicit,
+                ("field_presence", _) => features.presence = ProtoFieldPresence::Required,
+                ("repeated_field_encoding", _) => features.is_packed = value == "PACKED",
+                ("message_encoding", _) => features.is_delimited = value == "DELIMITED",
+                ("enum_type", _) => features.is_closed_enum = value == "CLOSED",
+                ("enforce_naming_style", _) => features.checks_names = value != "STYLE_LEGACY",
+                ("json_format", _) => features.is_legacy_json = value != "ALLOW",
+                _ => {}
+            }
+        }
+        Ok(features)
+    }
+
+    fn check_name(&mut self, features: ProtoEditionFeatures, name: &str, style: NamingStyle) {
+        let rule = format_args!(
+            "edition 2024 needs a name in {}, or features.enforce_naming_style = STYLE_LEGACY",
+            style.name()
+        );
+        self.note_violation(features.checks_names && !style.matches(name), name, rule);
+    }
+
+    fn convert_enum(&mut self, one: &mut EnumDescriptorProto, features: ProtoEditionFeatures) -> Result<(), String> {
+        let name = one.name().to_owned();
+        let features = self.apply(features, &name, options!(one), &["enum_type", "json_format"])?;
+        let starts_at_zero = one.value.first().is_none_or(|first| first.number() == 0);
+        self.note_violation(!features.is_closed_enum && !starts_at_zero, &name, "the first value of an open enum is 0");
+        self.check_name(features, &name, NamingStyle::Title);
+        for value in &mut one.value {
+            let features = self.apply(features, &name, options!(value), &[])?;
+            self.check_name(features, value.name(), NamingStyle::UpperSnake);
+        }
+        Ok(())
     }
 
     fn convert_message(&mut self, message: &mut DescriptorProto, features: ProtoEditionFeatures) -> Result<(), String> {
-        let features =
-            features.apply_options(message.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
-        message.enum_type.iter_mut().try_for_each(|one| convert_enum(one, features))?;
+        let name = message.name().to_owned();
+        let features = self.apply(features, &name, options!(message), &["json_format"])?;
+        self.check_name(features, &name, NamingStyle::Title);
+        let json_names: HashSet<String> = message.field.iter().map(|field| default_json_name(field.name())).collect();
+        let is_legacy = features.is_legacy_json || has_option(message, "deprecated_legacy_json_field_conflicts");
+        self.note_violation(
+            json_names.len() < message.field.len() && !is_legacy,
+            &name,
+            "two fields have the same name in JSON",
+        );
+        message.enum_type.iter_mut().try_for_each(|one| self.convert_enum(one, features))?;
         for nested in &mut message.nested_type {
-            if !nested.options.as_ref().is_some_and(|options| options.map_entry()) {
+            if is_map_entry(nested) {
+                // protoc copies the features of a map to its key and value.
+                nested.field.iter_mut().for_each(|field| drop(take_features(options!(field))));
+            } else {
                 self.convert_message(nested, features)?;
             }
         }
         message.extension.iter_mut().try_for_each(|one| self.convert_field(one, features))?;
         for oneof in &mut message.oneof_decl {
-            features.apply_options(oneof.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
+            let features = self.apply(features, &name, options!(oneof), &[])?;
+            self.check_name(features, oneof.name(), NamingStyle::LowerSnake);
         }
+        message
+            .extension_range
+            .iter_mut()
+            .try_for_each(|it| self.apply(features, &name, options!(it), &[]).map(drop))?;
         message.field.iter_mut().try_for_each(|one| self.convert_field(one, features))?;
         add_synthetic_oneofs(message);
         Ok(())
@@ -148,33 +280,44 @@ impl ProtoEditionConverter {
         field: &mut FieldDescriptorProto,
         features: ProtoEditionFeatures,
     ) -> Result<(), String> {
-        let features =
-            features.apply_options(field.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
         let short = field.type_name().rsplit('.').next().unwrap_or_default();
-        let is_message = field.r#type.is_none() && !self.enums.iter().any(|name| name == short);
+        // A source file has types only for scalars and maps.
+        let kind = field.r#type.map(|_| field.r#type());
+        let is_map = kind == Some(Type::Message) && self.map_entries.contains(short);
+        let is_message = kind.map_or_else(|| !self.enums.contains(short), |kind| kind == Type::Message && !is_map);
+        let (name, is_repeated) = (field.name().to_owned(), field.label() == Label::Repeated);
+        let is_plain = field.oneof_index.is_none() && field.extendee.is_none();
+        let allowed = [
+            ("field_presence", is_plain && !is_repeated),
+            ("repeated_field_encoding", is_repeated),
+            ("utf8_validation", is_map || kind == Some(Type::String)),
+            ("message_encoding", is_message || kind.is_none()),
+        ];
+        let allowed: Vec<&str> =
+            allowed.into_iter().filter_map(|(name, is_allowed)| is_allowed.then_some(name)).collect();
+        let features = self.apply(features, &name, options!(field), &allowed)?;
+        self.check_name(features, &name, NamingStyle::LowerSnake);
         if is_message && features.is_delimited {
             field.r#type = Some(Type::Group.into());
         }
-        let is_text = field.r#type.is_some() && matches!(field.r#type(), Type::String | Type::Bytes);
-        if field.label() == Label::Repeated {
+        if is_repeated {
             // Readers accept both encodings, and only numbers can be packed.
             let is_number =
-                field.r#type.is_some() && !is_text && !matches!(field.r#type(), Type::Message | Type::Group);
+                kind.is_some_and(|kind| !matches!(kind, Type::String | Type::Bytes | Type::Message | Type::Group));
             if is_number && features.is_packed != self.is_proto3 {
                 field.options.get_or_insert_default().packed = Some(features.is_packed);
             }
             return Ok(());
         }
-        if features.presence == ProtoFieldPresence::Required && field.oneof_index.is_none() && field.extendee.is_none()
-        {
+        if features.presence == ProtoFieldPresence::Required && is_plain {
             field.label = Some(Label::Required.into());
         }
         let is_implicit =
             features.presence == ProtoFieldPresence::Implicit && !is_message && field.oneof_index.is_none();
         self.has_implicit |= is_implicit;
-        let is_explicit = features.presence == ProtoFieldPresence::Explicit
-            && field.oneof_index.is_none()
-            && field.extendee.is_none();
+        let has_default = is_implicit && is_plain && field.default_value.is_some();
+        self.note_violation(has_default, &name, "a field with implicit presence has no default");
+        let is_explicit = features.presence == ProtoFieldPresence::Explicit && is_plain;
         field.proto3_optional = (self.is_proto3 && is_explicit).then_some(true);
         Ok(())
     }

@@ -1,11 +1,12 @@
 //! Parses a Protobuf source file into its descriptor: proto2, proto3 and the editions 2023 and 2024, by the language's specification
 //! (<https://protobuf.dev/reference/protobuf/>).
 //!
-//! The crate `protox` does not fit, because it has no editions.
+//! The crate `protox` does not fit, because it has no editions, and refuses files that are stored already.
 //!
 //! Names of types and options stay as written; the caller, which knows the imported files, resolves them.
 //!
-//! Invariants: parsing ends for every input, without a stack overflow. An error has its line and column.
+//! Invariants: parsing ends for every input, without a stack overflow. An error has its line and column. A file that protoc refuses, but
+//! whose meaning is clear, is parsed with a *violation*: the registry does not accept it, and records with it can be read.
 //!
 //! Not here: comments, which stay in the registered source.
 
@@ -13,6 +14,7 @@ mod editions;
 mod options;
 mod tokens;
 
+use crate::limits;
 use prost_reflect::prost_types::descriptor_proto::{ExtensionRange, ReservedRange};
 use prost_reflect::prost_types::enum_descriptor_proto::EnumReservedRange;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
@@ -20,13 +22,18 @@ use prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, EnumValueDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
     MessageOptions, MethodDescriptorProto, OneofDescriptorProto, ServiceDescriptorProto,
 };
+use std::collections::HashSet;
 use std::fmt;
-use tokens::{ProtoToken, syntax_error, tokenize};
+use tokens::{ProtoToken, ProtoTokens, syntax_error, tokenize};
 
-/// The most levels of nested messages.
-const DEPTH_MAX: usize = 32;
+pub(super) use editions::convert_edition_file;
+
+/// The longest prefix that makes the name of a synthetic `oneof` unique.
+const SYNTHETIC_PREFIX_MAX: usize = 16;
 /// The highest field number.
 const FIELD_NUMBER_MAX: i32 = (1 << 29) - 1;
+/// The highest number in a range of a message. Message sets have higher numbers than fields.
+const RANGE_NUMBER_MAX: i32 = i32::MAX - 1;
 
 /// Types that need no declaration.
 const SCALARS: [(&str, Type); 15] = [
@@ -55,15 +62,28 @@ enum ProtoSyntax {
     Edition,
 }
 
+/// A source file as a descriptor.
+#[derive(Debug)]
+pub(super) struct ParsedProtoFile {
+    pub proto: FileDescriptorProto,
+    /// Whether it has an edition, and `proto` is its equivalent in proto2 or proto3.
+    pub is_edition: bool,
+    /// The first rule of protoc that it breaks.
+    pub violation: Option<String>,
+}
+
 /// Parses a file, and sets its name.
 ///
 /// # Errors
 /// What is wrong, with line and column.
-pub(super) fn parse(name: &str, source: &str) -> Result<FileDescriptorProto, String> {
-    let mut parser = ProtoParser { source, tokens: tokenize(source)?, next: 0, syntax: ProtoSyntax::Proto2, depth: 0 };
-    let mut file = parser.parse_file()?;
-    file.name = Some(name.to_owned());
-    if parser.syntax == ProtoSyntax::Edition { editions::convert_edition_file(file) } else { Ok(file) }
+pub(super) fn parse(name: &str, source: &str) -> Result<ParsedProtoFile, String> {
+    let ((tokens, violation), syntax) = (tokenize(source)?, ProtoSyntax::Proto2);
+    let mut parser =
+        ProtoParser { source, tokens, next: 0, syntax, is_2024: false, depth: 0, copied_bytes: 0, violation };
+    let proto = FileDescriptorProto { name: Some(name.to_owned()), ..parser.parse_file()? };
+    let is_edition = parser.syntax == ProtoSyntax::Edition;
+    let (proto, violation) = if is_edition { convert_edition_file(proto, parser.is_2024)? } else { (proto, None) };
+    Ok(ParsedProtoFile { proto, is_edition, violation: parser.violation.or(violation) })
 }
 
 /// The tokens of a file, without comments and white space: equal for files that differ only in these.
@@ -71,36 +91,37 @@ pub(super) fn parse(name: &str, source: &str) -> Result<FileDescriptorProto, Str
 /// # Errors
 /// The first invalid token.
 pub(super) fn normalize_source(source: &str) -> Result<String, String> {
-    let texts = tokenize(source)?.into_iter().map(|(token, _)| token.to_string());
+    let texts = tokenize(source)?.0.into_iter().map(|(token, _)| token.to_string());
     Ok(texts.collect::<Vec<_>>().join(" "))
 }
 
 /// Adds a `oneof` for each optional field of proto3, as descriptors require.
 fn add_synthetic_oneofs(message: &mut DescriptorProto) {
-    for index in 0..message.field.len() {
-        let field = &message.field[index];
-        if !field.proto3_optional() || field.oneof_index.is_some() {
-            continue;
-        }
-        let is_taken = |name: &str| {
-            message.field.iter().any(|field| field.name() == name)
-                || message.oneof_decl.iter().any(|oneof| oneof.name() == name)
-        };
+    let names = message.field.iter().map(FieldDescriptorProto::name);
+    let mut taken: HashSet<String> =
+        names.chain(message.oneof_decl.iter().map(|it| it.name())).map(str::to_owned).collect();
+    for field in message.field.iter_mut().filter(|field| field.proto3_optional() && field.oneof_index.is_none()) {
         let mut name = format!("_{}", field.name());
-        while is_taken(&name) {
+        // A field that is there twice is an error later.
+        while !taken.insert(name.clone()) && name.len() < field.name().len() + SYNTHETIC_PREFIX_MAX {
             name.insert(0, 'X');
         }
-        message.field[index].oneof_index = i32::try_from(message.oneof_decl.len()).ok();
+        field.oneof_index = i32::try_from(message.oneof_decl.len()).ok();
         message.oneof_decl.push(OneofDescriptorProto { name: Some(name), options: None });
     }
 }
 
 struct ProtoParser<'a> {
     source: &'a str,
-    tokens: Vec<(ProtoToken<'a>, usize)>,
+    tokens: ProtoTokens<'a>,
     next: usize,
     syntax: ProtoSyntax,
+    /// Whether its edition is 2024 or later.
+    is_2024: bool,
     depth: usize,
+    /// The size of names and options that a descriptor repeats, and a source file does not.
+    copied_bytes: usize,
+    violation: Option<String>,
 }
 
 type ParseResult<T> = Result<T, String>;
@@ -120,6 +141,24 @@ impl<'a> ProtoParser<'a> {
         Err(syntax_error(self.source, self.tokens[self.next].1, reason))
     }
 
+    /// Notes a violation at the next token, if a rule is broken.
+    fn note_violation(&mut self, is_broken: bool, rule: &str) {
+        if is_broken && self.violation.is_none() {
+            self.violation = self.error::<()>(rule).err();
+        }
+    }
+
+    fn add_copied_bytes(&mut self, bytes: usize) -> ParseResult<()> {
+        self.copied_bytes = self.copied_bytes.saturating_add(bytes);
+        limits::PARSING_WORK.check(self.copied_bytes)
+    }
+
+    /// Skips `export` or `local` before a type.
+    fn skip_visibility(&mut self) {
+        self.note_violation(!self.is_2024, "types have a visibility since edition 2024");
+        self.next += 1;
+    }
+
     fn unexpected_token_error<T>(&self, what: &str) -> ParseResult<T> {
         self.error(format!("{what} is expected, not {}", self.peek()))
     }
@@ -130,6 +169,10 @@ impl<'a> ProtoParser<'a> {
 
     fn next_is_keyword(&self, name: &str) -> bool {
         *self.peek() == ProtoToken::Ident(name)
+    }
+
+    fn next_is_map(&self) -> bool {
+        self.next_is_keyword("map") && *self.peek_second() == ProtoToken::Symbol('<')
     }
 
     fn consume_symbol(&mut self, symbol: char) -> bool {
@@ -159,8 +202,10 @@ impl<'a> ProtoParser<'a> {
         let mut path = if self.consume_symbol('.') { ".".to_owned() } else { String::new() };
         path += &self.parse_ident()?;
         while self.consume_symbol('.') {
-            path = format!("{path}.{}", self.parse_ident()?);
+            path.push('.');
+            path += &self.parse_ident()?;
         }
+        limits::NAME_LENGTH.check(path.len()).or_else(|reason| self.error(reason))?;
         Ok(path)
     }
 
@@ -216,6 +261,7 @@ impl<'a> ProtoParser<'a> {
                         return self.error("a file has one package");
                     }
                     self.next += 1;
+                    self.note_violation(self.next_is_symbol('.'), "a package does not start with a dot");
                     file.package = Some(self.parse_dotted_name()?);
                     self.expect_symbol(';')?;
                 }
@@ -225,8 +271,7 @@ impl<'a> ProtoParser<'a> {
                 }
                 "service" => file.service.push(self.parse_service()?),
                 "extend" => self.parse_extend(&mut file.extension, &mut file.message_type)?,
-                // Since edition 2024 types have a visibility.
-                "export" | "local" if self.syntax == ProtoSyntax::Edition => self.next += 1,
+                "export" | "local" if self.syntax == ProtoSyntax::Edition => self.skip_visibility(),
                 "message" => file.message_type.push(self.parse_message()?),
                 "enum" => file.enum_type.push(self.parse_enum()?),
                 _ => return self.unexpected_token_error("a declaration"),
@@ -254,6 +299,7 @@ impl<'a> ProtoParser<'a> {
                     .error(format!("{version} is unknown: proto2, proto3 and the editions 2023 and 2024 are known"));
             }
         };
+        self.is_2024 = is_edition && version != "2023";
         file.syntax = Some(version).filter(|_| self.syntax == ProtoSyntax::Proto3);
         self.expect_symbol(';')
     }
@@ -264,11 +310,12 @@ impl<'a> ProtoParser<'a> {
         if self.consume_keyword("public") {
             file.public_dependency.push(index);
         } else if self.consume_keyword("weak") {
+            self.note_violation(self.is_2024, "edition 2024 has no weak imports");
             file.weak_dependency.push(index);
-        } else if self.syntax == ProtoSyntax::Edition {
-            // An import only for options, since edition 2024.
-            self.consume_keyword("option");
+        } else if self.syntax == ProtoSyntax::Edition && self.consume_keyword("option") {
+            self.note_violation(!self.is_2024, "`import option` needs edition 2024");
         }
+        limits::REFERENCES.check(file.dependency.len() + 1)?;
         let name = self.parse_string()?;
         if file.dependency.contains(&name) {
             self.next -= 1;
@@ -288,9 +335,11 @@ impl<'a> ProtoParser<'a> {
     fn parse_message_body(&mut self, name: String) -> ParseResult<DescriptorProto> {
         let mut message = DescriptorProto { name: Some(name), ..DescriptorProto::default() };
         self.depth += 1;
-        if self.depth > DEPTH_MAX {
-            return self.error(format!("messages stand in each other deeper than {DEPTH_MAX} times"));
-        }
+        limits::DECLARATION_DEPTH.check(self.depth).or_else(|reason| self.error(reason))?;
+        self.note_violation(
+            self.depth == limits::DECLARATION_DEPTH.max,
+            "protoc limits the `declaration depth` to 31 levels",
+        );
         self.expect_symbol('{')?;
         while !self.consume_symbol('}') {
             self.parse_member(&mut message)?;
@@ -314,7 +363,7 @@ impl<'a> ProtoParser<'a> {
                 if self.syntax == ProtoSyntax::Edition
                     && matches!(self.peek_second(), ProtoToken::Ident("message" | "enum")) =>
             {
-                self.next += 1;
+                self.skip_visibility();
             }
             "extend" => self.parse_extend(&mut message.extension, &mut message.nested_type)?,
             "extensions" => self.parse_extensions(message)?,
@@ -323,7 +372,7 @@ impl<'a> ProtoParser<'a> {
                 match self.parse_reserved_names()? {
                     Some(names) => message.reserved_name.extend(names),
                     None => message.reserved_range.extend(
-                        self.parse_ranges(1, FIELD_NUMBER_MAX)?
+                        self.parse_ranges(1, FIELD_NUMBER_MAX, RANGE_NUMBER_MAX)?
                             .into_iter()
                             .map(|(start, end)| ReservedRange { start: Some(start), end: Some(end + 1) }),
                     ),
@@ -353,7 +402,9 @@ impl<'a> ProtoParser<'a> {
             if self.next_is_keyword("option") {
                 let option = self.parse_option_statement()?;
                 oneof.options.get_or_insert_default().uninterpreted_option.push(option);
-            } else if !self.consume_symbol(';') {
+            } else if self.consume_symbol(';') {
+                self.note_violation(true, "a oneof has no empty statements");
+            } else {
                 let field = self.parse_field(&mut message.nested_type, false)?;
                 message.field.push(FieldDescriptorProto { oneof_index: index, ..field });
             }
@@ -374,8 +425,12 @@ impl<'a> ProtoParser<'a> {
         self.next += 1;
         let extendee = self.parse_dotted_name()?;
         self.expect_symbol('{')?;
+        self.note_violation(self.next_is_symbol('}'), "`extend` needs a field");
         while !self.consume_symbol('}') {
+            self.note_violation(self.next_is_symbol(';'), "`extend` has no empty statements");
+            self.note_violation(self.next_is_map(), "a map cannot be an extension");
             if !self.consume_symbol(';') {
+                self.add_copied_bytes(extendee.len())?;
                 let field = self.parse_field(types, true)?;
                 extensions.push(FieldDescriptorProto { extendee: Some(extendee.clone()), ..field });
             }
@@ -389,8 +444,12 @@ impl<'a> ProtoParser<'a> {
             self.next -= 1;
             return self.error("proto3 has no extensions but options");
         }
-        let ranges = self.parse_ranges(1, FIELD_NUMBER_MAX)?;
-        let (options, _) = self.parse_bracket_options(Type::Bool)?;
+        let ranges = self.parse_ranges(1, FIELD_NUMBER_MAX, RANGE_NUMBER_MAX)?;
+        let start = self.tokens[self.next].1;
+        let (options, _) = self.parse_bracket_options(None)?;
+        // Each range gets the options, which take far more memory than their text.
+        let bytes = self.tokens[self.next].1 - start;
+        self.add_copied_bytes(ranges.len().saturating_mul(bytes * 32))?;
         let options = (!options.is_empty())
             .then_some(prost_reflect::prost_types::ExtensionRangeOptions { uninterpreted_option: options });
         message.extension_range.extend(ranges.into_iter().map(|(start, end)| ExtensionRange {
@@ -401,15 +460,15 @@ impl<'a> ProtoParser<'a> {
         self.expect_symbol(';')
     }
 
-    /// Ranges as their first and last numbers.
-    fn parse_ranges(&mut self, min: i32, max: i32) -> ParseResult<Vec<(i32, i32)>> {
+    /// Ranges as their first and last numbers, from `min` to `highest`. `max` is the value of that keyword.
+    fn parse_ranges(&mut self, min: i32, max: i32, highest: i32) -> ParseResult<Vec<(i32, i32)>> {
         let mut ranges = Vec::new();
         loop {
-            let first = self.parse_int(min, max)?;
+            let first = self.parse_int(min, highest)?;
             let last = match self.consume_keyword("to") {
                 false => first,
                 true if self.consume_keyword("max") => max,
-                true => self.parse_int(first, max)?,
+                true => self.parse_int(first, highest)?,
             };
             ranges.push((first, last));
             if !self.consume_symbol(',') {
@@ -440,7 +499,7 @@ impl<'a> ProtoParser<'a> {
         // A type can have this name.
         let found = found.filter(|_| matches!(self.peek_second(), ProtoToken::Ident(_) | ProtoToken::Symbol('.')));
         let Some((name, label)) = found else {
-            let is_map = self.next_is_keyword("map") && *self.peek_second() == ProtoToken::Symbol('<');
+            let is_map = self.next_is_map();
             if self.syntax == ProtoSyntax::Proto2 && outside_oneof && !is_map {
                 return self.unexpected_token_error("`optional`, `required` or `repeated`");
             }
@@ -464,8 +523,11 @@ impl<'a> ProtoParser<'a> {
         types: &mut Vec<DescriptorProto>,
         outside_oneof: bool,
     ) -> ParseResult<FieldDescriptorProto> {
+        let start = self.next;
         let (label, is_optional) = self.parse_label(outside_oneof)?;
-        if self.next_is_keyword("map") && *self.peek_second() == ProtoToken::Symbol('<') {
+        if self.next_is_map() {
+            self.note_violation(self.next > start, "a map has no label");
+            self.note_violation(!outside_oneof, "a oneof has no maps");
             return self.parse_map(types);
         }
         let is_group = self.next_is_keyword("group") && matches!(self.peek_second(), ProtoToken::Ident(_));
@@ -479,6 +541,8 @@ impl<'a> ProtoParser<'a> {
             self.parse_type()?
         };
         let name = self.parse_ident()?;
+        let is_capitalized = name.starts_with(|first: char| first.is_ascii_uppercase());
+        self.note_violation(is_group && !is_capitalized, "the name of a group starts with a capital letter");
         self.expect_symbol('=')?;
         let number = self.parse_int(1, FIELD_NUMBER_MAX)?;
         let mut field = FieldDescriptorProto {
@@ -523,11 +587,7 @@ impl<'a> ProtoParser<'a> {
         let name = self.parse_ident()?;
         self.expect_symbol('=')?;
         let number = self.parse_int(1, FIELD_NUMBER_MAX)?;
-        let entry = name.split('_').map(|word| {
-            let (first, rest) = word.split_at(word.len().min(1));
-            first.to_uppercase() + rest
-        });
-        let entry = entry.collect::<String>() + "Entry";
+        let entry = name.split('_').map(super::pool::capitalize).collect::<String>() + "Entry";
         let part = |name: &str, number: i32, (kind, type_name): (Option<Type>, Option<String>)| FieldDescriptorProto {
             name: Some(name.to_owned()),
             number: Some(number),
@@ -566,17 +626,19 @@ impl<'a> ProtoParser<'a> {
                 match self.parse_reserved_names()? {
                     Some(names) => found.reserved_name.extend(names),
                     None => found.reserved_range.extend(
-                        self.parse_ranges(i32::MIN, i32::MAX)?
+                        self.parse_ranges(i32::MIN, i32::MAX, i32::MAX)?
                             .into_iter()
                             .map(|(start, end)| EnumReservedRange { start: Some(start), end: Some(end) }),
                     ),
                 }
                 self.expect_symbol(';')?;
             } else {
+                let is_keyword = self.next_is_keyword("option") || self.next_is_keyword("reserved");
+                self.note_violation(is_keyword, "this keyword cannot be the name of a value");
                 let name = self.parse_ident()?;
                 self.expect_symbol('=')?;
                 let number = self.parse_int(i32::MIN, i32::MAX)?;
-                let (options, _) = self.parse_bracket_options(Type::Bool)?;
+                let (options, _) = self.parse_bracket_options(None)?;
                 let options = (!options.is_empty()).then(|| prost_reflect::prost_types::EnumValueOptions {
                     uninterpreted_option: options,
                     ..Default::default()

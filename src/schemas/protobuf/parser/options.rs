@@ -2,12 +2,10 @@
 
 use super::tokens::ProtoToken;
 use super::{ParseResult, ProtoParser, ProtoSyntax};
+use crate::limits;
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::prost_types::uninterpreted_option::NamePart;
 use prost_reflect::prost_types::{FieldDescriptorProto, UninterpretedOption};
-
-/// The most levels of nested values in braces.
-const DEPTH_MAX: usize = 64;
 
 impl ProtoParser<'_> {
     /// `option (shop.owner).team = "billing";`
@@ -31,6 +29,20 @@ impl ProtoParser<'_> {
                 break;
             }
         }
+        let (first, is_edition) = (&name[0], self.syntax == ProtoSyntax::Edition);
+        let is_named = |option: &str| !first.is_extension && first.name_part == option;
+        self.note_violation(is_named("features") && !is_edition, "only editions have features");
+        self.note_violation(
+            is_named("packed") && is_edition,
+            "editions have no option packed, but features.repeated_field_encoding",
+        );
+        self.note_violation(is_named("map_entry"), "write map<KEY, VALUE> instead of the option map_entry");
+        self.note_violation(
+            is_named("uninterpreted_option") || is_named("php_generic_services"),
+            "there is no such option",
+        );
+        let is_removed = is_named("ctype") || is_named("java_multiple_files");
+        self.note_violation(is_removed && self.is_2024, "edition 2024 has replaced this option by a feature");
         self.expect_symbol('=')?;
         self.parse_option_value(UninterpretedOption { name, ..UninterpretedOption::default() })
     }
@@ -45,18 +57,25 @@ impl ProtoParser<'_> {
             return Ok(option);
         }
         let is_negative = self.consume_symbol('-');
-        if !is_negative {
-            self.consume_symbol('+');
+        if !is_negative && self.consume_symbol('+') {
+            self.note_violation(true, "a number has no plus sign");
         }
         let sign = if is_negative { -1.0 } else { 1.0 };
         match *self.peek() {
             ProtoToken::Ident("inf") if is_negative => option.double_value = Some(f64::NEG_INFINITY),
             ProtoToken::Ident("nan") if is_negative => option.double_value = Some(f64::NAN),
-            ProtoToken::Ident(_) if !is_negative => {
+            ProtoToken::Ident(word) if !is_negative => {
+                // The type of the option decides whether these are numbers or names.
+                option.double_value = word.parse().ok().filter(|_| matches!(word, "inf" | "nan"));
                 option.identifier_value = Some(self.parse_dotted_name()?);
                 return Ok(option);
             }
-            ProtoToken::Float(number) => option.double_value = Some(sign * number),
+            ProtoToken::Float(number) => {
+                let rest = &self.source[self.tokens[self.next].1..];
+                let suffix = rest.trim_start_matches(|ch: char| ch.is_ascii_digit() || ".eE+-".contains(ch));
+                self.note_violation(suffix.starts_with(['f', 'F']), "a number has no suffix");
+                option.double_value = Some(sign * number);
+            }
             ProtoToken::Integer(number) if !is_negative => option.positive_int_value = Some(number),
             ProtoToken::Integer(number) => match 0_i64.checked_sub_unsigned(number) {
                 Some(number) => option.negative_int_value = Some(number),
@@ -80,9 +99,7 @@ impl ProtoParser<'_> {
                 _ => None,
             };
             open.extend(closes);
-            if open.len() > DEPTH_MAX {
-                return self.error("these braces stand in each other too often");
-            }
+            limits::OPTION_DEPTH.check(open.len()).or_else(|reason| self.error(reason))?;
             match *self.peek() {
                 ProtoToken::End => return self.unexpected_token_error("`}`"),
                 ProtoToken::Symbol(sign @ ('}' | ']' | '>')) if open.pop() != Some(sign) => {
@@ -97,10 +114,11 @@ impl ProtoParser<'_> {
         }
     }
 
-    /// Options in brackets, if any, and the default value and JSON name among them. `kind` is the type of the field.
+    /// Options in brackets, if any, and the default value and JSON name among them. `kind` is the type of the field; `None`: they follow
+    /// something else.
     pub(super) fn parse_bracket_options(
         &mut self,
-        kind: Type,
+        kind: Option<Type>,
     ) -> ParseResult<(Vec<UninterpretedOption>, [Option<String>; 2])> {
         let (mut options, mut default, mut json_name) = (Vec::new(), None, None);
         if !self.consume_symbol('[') {
@@ -113,13 +131,30 @@ impl ProtoParser<'_> {
                 [part] if !part.is_extension => part.name_part.as_str(),
                 _ => "",
             };
+            let is_repeated = name == "default" && default.is_some() || name == "json_name" && json_name.is_some();
+            self.note_violation(is_repeated, "this option is set twice");
+            self.note_violation(
+                matches!(name, "default" | "json_name") && kind.is_none(),
+                "only a field has this option",
+            );
             match name {
                 "default" => {
                     if self.syntax == ProtoSyntax::Proto3 {
                         self.next = at;
                         return self.error("proto3 has no defaults of one's own");
                     }
-                    default = Some(format_default(&option, kind));
+                    let is_text = matches!(kind, Some(Type::String | Type::Bytes));
+                    let is_word = option.identifier_value.as_deref().is_some_and(|word| !matches!(word, "inf" | "nan"));
+                    let fits = match kind {
+                        Some(Type::Float | Type::Double) => !is_word,
+                        Some(Type::Uint32 | Type::Uint64 | Type::Fixed32 | Type::Fixed64) => {
+                            option.positive_int_value.is_some()
+                        }
+                        _ => option.double_value.is_none() || option.identifier_value.is_some(),
+                    };
+                    let fits = fits && is_text == option.string_value.is_some() && option.aggregate_value.is_none();
+                    self.note_violation(!fits, "the default does not fit the type of its field");
+                    default = Some(format_default(&option, kind == Some(Type::Bytes)));
                 }
                 "json_name" => {
                     let text = option.string_value.and_then(|text| String::from_utf8(text).ok());
@@ -143,7 +178,7 @@ impl ProtoParser<'_> {
         field: &mut FieldDescriptorProto,
         kind: Option<Type>,
     ) -> ParseResult<()> {
-        let (options, [default, json_name]) = self.parse_bracket_options(kind.unwrap_or(Type::Enum))?;
+        let (options, [default, json_name]) = self.parse_bracket_options(kind.or(Some(Type::Enum)))?;
         (field.default_value, field.json_name) = (default, json_name);
         if !options.is_empty() {
             field.options.get_or_insert_default().uninterpreted_option = options;
@@ -153,9 +188,9 @@ impl ProtoParser<'_> {
 }
 
 /// A default value as in descriptors: bytes with escape sequences, everything else unchanged.
-fn format_default(option: &UninterpretedOption, kind: Type) -> String {
+fn format_default(option: &UninterpretedOption, is_bytes: bool) -> String {
     if let Some(text) = &option.string_value {
-        return if kind == Type::Bytes {
+        return if is_bytes {
             let octal = |byte: &u8| match byte {
                 b'"' | b'\'' | b'\\' => format!("\\{}", char::from(*byte)),
                 b' '..=b'~' => char::from(*byte).to_string(),

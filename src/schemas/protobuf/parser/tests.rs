@@ -4,7 +4,7 @@ use super::*;
 use prost_reflect::prost_types::FieldOptions;
 
 fn file(source: &str) -> FileDescriptorProto {
-    parse("a.proto", source).unwrap_or_else(|reason| panic!("{source}\n{reason}"))
+    parse("a.proto", source).unwrap_or_else(|reason| panic!("{source}\n{reason}")).proto
 }
 
 /// The fields of a file's first message: name, number, label, type or its name.
@@ -165,7 +165,7 @@ fn a_syntax_error_has_line_and_column() {
         assert_eq!(parse("a.proto", source).expect_err(source), expected, "{source}");
     }
     let deep = "message A {".repeat(10_000);
-    assert!(parse("a.proto", &deep).expect_err("too deep").contains("deeper than"));
+    assert!(parse("a.proto", &deep).expect_err("too deep").contains("declaration depth"));
     let open = format!("option a = {{{}", "[".repeat(100_000));
     assert!(parse("a.proto", &open).is_err());
 }

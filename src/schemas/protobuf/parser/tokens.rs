@@ -1,5 +1,6 @@
 //! Splits a source file into tokens with their positions, without comments and white space.
 
+use crate::limits;
 use std::fmt;
 
 /// The smallest unit of the syntax.
@@ -41,18 +42,21 @@ pub(super) fn syntax_error(source: &str, at: usize, reason: impl fmt::Display) -
     format!("line {line}, column {column}: {reason}")
 }
 
-/// All tokens with the positions of their first bytes; the last one is [`ProtoToken::End`].
+/// Tokens with the positions of their first bytes; the last one is [`ProtoToken::End`].
+pub(super) type ProtoTokens<'a> = Vec<(ProtoToken<'a>, usize)>;
+
+/// All tokens, and the first comment that protoc refuses.
 ///
 /// # Errors
 /// The first invalid token, with its position.
-pub(super) fn tokenize(source: &str) -> Result<Vec<(ProtoToken<'_>, usize)>, String> {
-    let (mut found, mut at) = (Vec::new(), 0);
+pub(super) fn tokenize(source: &str) -> Result<(ProtoTokens<'_>, Option<String>), String> {
+    let (mut found, mut at, mut violation) = (Vec::new(), 0, None);
     loop {
-        at = skip_trivia(source, at)?;
+        at = skip_trivia(source, at, &mut violation)?;
         let rest = &source[at..];
         let Some(first) = rest.chars().next() else {
             found.push((ProtoToken::End, at));
-            return Ok(found);
+            return Ok((found, violation));
         };
         let is_number =
             first.is_ascii_digit() || first == '.' && rest[1..].starts_with(|next: char| next.is_ascii_digit());
@@ -69,19 +73,24 @@ pub(super) fn tokenize(source: &str) -> Result<Vec<(ProtoToken<'_>, usize)>, Str
             (ProtoToken::Symbol(first), first.len_utf8())
         };
         found.push((token, at));
+        limits::TOKENS.check(found.len())?;
         at += length;
     }
 }
 
 /// The start of the next token, after white space and comments.
-fn skip_trivia(source: &str, mut at: usize) -> Result<usize, String> {
+fn skip_trivia(source: &str, mut at: usize, violation: &mut Option<String>) -> Result<usize, String> {
     loop {
         let rest = source[at..].trim_start_matches([' ', '\t', '\r', '\n', '\u{b}', '\u{c}', '\u{feff}']);
         at = source.len() - rest.len();
         at += if rest.starts_with("//") {
             rest.find('\n').unwrap_or(rest.len())
-        } else if rest.starts_with("/*") {
-            rest.find("*/").ok_or_else(|| syntax_error(source, at, "this comment has no end"))? + 2
+        } else if let Some(comment) = rest.strip_prefix("/*") {
+            let length = comment.find("*/").ok_or_else(|| syntax_error(source, at, "this comment has no end"))?;
+            if comment[..length].contains("/*") {
+                violation.get_or_insert_with(|| syntax_error(source, at, "this comment contains `/*`"));
+            }
+            length + 4
         } else {
             return Ok(at);
         };
@@ -139,12 +148,20 @@ fn lex_string(rest: &str, quote: char) -> Result<(Vec<u8>, usize), (usize, &'sta
             u32::from_str_radix(&digits[..length], radix).map(|code| (code, length)).map_err(|_| unknown)
         };
         match escaped {
-            '0'..='7' => text.push(u8::try_from(code(0, 3, 8)?.0).map_err(|_| unknown)?),
+            // protoc drops the ninth bit.
+            '0'..='7' => text.push(code(0, 3, 8)?.0.to_le_bytes()[0]),
             'x' | 'X' => text.push(u8::try_from(code(1, 2, 16)?.0).expect("two digits")),
             'u' | 'U' => {
                 let most = if escaped == 'u' { 4 } else { 8 };
                 let ch = code(1, most, 16).ok().filter(|(_, length)| *length == most);
-                let ch = ch.and_then(|(code, _)| char::from_u32(code)).ok_or(unknown)?;
+                let mut code = ch.ok_or(unknown)?.0;
+                // A pair of UTF-16.
+                let low = rest[at..].strip_prefix("\\u").and_then(|low| u32::from_str_radix(low.get(..4)?, 16).ok());
+                if let (0xD800..0xDC00, Some(low @ 0xDC00..0xE000)) = (code, low) {
+                    code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
+                    at += 6;
+                }
+                let ch = char::from_u32(code).ok_or(unknown)?;
                 text.extend_from_slice(ch.encode_utf8(&mut [0; 4]).as_bytes());
             }
             other => {

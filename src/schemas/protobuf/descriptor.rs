@@ -1,0 +1,110 @@
+//! A file on its way into a pool: from source, or from a descriptor in Base64 as Python's clients send it.
+//!
+//! Descriptors stay in bytes, because `prost-types` drops the options that other files declare.
+
+use super::{format_error_chain, parser};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use prost_reflect::prost::Message;
+use prost_reflect::prost::encoding::{DecodeContext, decode_key, skip_field};
+use prost_reflect::prost_types::uninterpreted_option::NamePart;
+use prost_reflect::prost_types::{FileDescriptorProto, UninterpretedOption};
+use prost_reflect::{DynamicMessage, ReflectMessage, Value};
+
+/// Field numbers of `FileDescriptorProto`.
+const NAME_FIELD: u32 = 1;
+pub(super) const DEPENDENCY_FIELD: u32 = 3;
+pub(super) const MESSAGE_FIELD: u32 = 4;
+const SOURCE_INFO_FIELD: u32 = 9;
+pub(super) const PUBLIC_DEPENDENCY_FIELD: u32 = 10;
+pub(super) const SYNTAX_FIELD: u32 = 12;
+
+/// A file whose names are not resolved yet.
+pub(super) struct UnresolvedFile {
+    pub proto: FileDescriptorProto,
+    /// The same in Protobuf's encoding, with all options.
+    pub bytes: Vec<u8>,
+    /// Whether it has an edition, and `proto` is its equivalent in proto2 or proto3.
+    pub is_edition: bool,
+    /// Whether its text is a descriptor.
+    pub is_descriptor: bool,
+    /// The first rule of protoc that its text breaks, if it can be used anyway.
+    pub violation: Option<String>,
+}
+
+impl UnresolvedFile {
+    /// # Errors
+    /// Why the text is neither a source file nor a descriptor.
+    pub fn parse(name: &str, text: &str) -> Result<UnresolvedFile, String> {
+        // No source is a single word.
+        let bytes = (!text.contains([' ', '\n', ';'])).then(|| BASE64_STANDARD.decode(text.trim()).ok()).flatten();
+        let Some(bytes) = bytes else {
+            let parser::ParsedProtoFile { proto, is_edition, violation } = parser::parse(name, text)?;
+            let bytes = proto.encode_to_vec();
+            return Ok(UnresolvedFile { proto, bytes, is_edition, is_descriptor: false, violation });
+        };
+        let named = FileDescriptorProto { name: Some(name.to_owned()), ..FileDescriptorProto::default() };
+        let mut bytes = replace_fields(&bytes, &[NAME_FIELD, SOURCE_INFO_FIELD], &named)?;
+        let mut proto = FileDescriptorProto::decode(bytes.as_slice()).map_err(|error| format_error_chain(&error))?;
+        if proto == named {
+            return Err("there is no message in it".to_owned());
+        }
+        let is_edition = proto.syntax() == "editions";
+        if is_edition {
+            proto = convert_edition_descriptor(&bytes)?;
+            bytes = proto.encode_to_vec();
+        } else if let Some(syntax) = proto.syntax.as_deref().filter(|it| !matches!(*it, "proto2" | "proto3")) {
+            return Err(format!("the syntax {syntax:?} is unknown: proto2, proto3 and editions are known"));
+        }
+        Ok(UnresolvedFile { proto, bytes, is_edition, is_descriptor: true, violation: None })
+    }
+}
+
+/// An encoded descriptor without the fields with these numbers, and with those of `new`.
+pub(super) fn replace_fields(bytes: &[u8], removed: &[u32], new: &FileDescriptorProto) -> Result<Vec<u8>, String> {
+    let mut replaced = new.encode_to_vec();
+    let mut rest = bytes;
+    while !rest.is_empty() {
+        let before = rest;
+        let (field, kind) = decode_key(&mut rest).map_err(|error| format_error_chain(&error))?;
+        skip_field(kind, field, &mut rest, DecodeContext::default()).map_err(|error| format_error_chain(&error))?;
+        if !removed.contains(&field) {
+            replaced.extend_from_slice(&before[..before.len() - rest.len()]);
+        }
+    }
+    Ok(replaced)
+}
+
+/// The equivalent of a descriptor with an edition, without custom options.
+fn convert_edition_descriptor(bytes: &[u8]) -> Result<FileDescriptorProto, String> {
+    let kind = FileDescriptorProto::default().descriptor();
+    let mut file = DynamicMessage::decode(kind, bytes).map_err(|error| format_error_chain(&error))?;
+    uninterpret_features(&mut file);
+    let file = file.transcode_to().map_err(|error| format_error_chain(&error))?;
+    parser::convert_edition_file(file, false).map(|(file, _)| file)
+}
+
+/// Writes the features in all options as the parser does, because `prost-types` has no field for them.
+fn uninterpret_features(message: &mut DynamicMessage) {
+    let Some(Value::Message(features)) = message.take_field_by_name("features") else {
+        for (_, value) in message.fields_mut() {
+            match value {
+                Value::Message(inner) => uninterpret_features(inner),
+                Value::List(items) => items.iter_mut().filter_map(Value::as_message_mut).for_each(uninterpret_features),
+                _ => {}
+            }
+        }
+        return;
+    };
+    let options = features.fields().filter_map(|(feature, value)| {
+        let value = feature.kind().as_enum()?.get_value(value.as_enum_number()?)?;
+        let part = |name: &str| NamePart { name_part: name.to_owned(), is_extension: false };
+        let option = UninterpretedOption {
+            name: vec![part("features"), part(feature.name())],
+            identifier_value: Some(value.name().to_owned()),
+            ..UninterpretedOption::default()
+        };
+        Some(Value::Message(option.transcode_to_dynamic()))
+    });
+    message.set_field_by_name("uninterpreted_option", Value::List(options.collect()));
+}
