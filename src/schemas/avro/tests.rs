@@ -241,7 +241,7 @@ fn decoding_hostile_records_terminates() {
     let nulls = schema(r#"{"type":"array","items":"null"}"#);
     assert!(nulls.decode_to_json(&[0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0]).is_err());
     let list = schema(&record(r#"{"name":"next","type":["null","Order"]}"#));
-    assert!(list.decode_to_json(&[2; 100_000]).expect_err("too deep").to_string().contains("deeper"));
+    assert!(list.decode_to_json(&[2; 100_000]).expect_err("too deep").to_string().contains("value depth"));
     let never = schema(&record(r#"{"name":"self","type":"Order"}"#));
     assert!(never.decode_to_json(&[]).is_err() && never.encode(&Json::Null).is_err());
 }

@@ -30,7 +30,7 @@ use prost_reflect::prost_types::{Duration, FileDescriptorProto, Timestamp};
 use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor};
 use std::error::Error;
 
-/// The name of a schema's own file; others have their names in imports.
+/// The name of a schema's own file, unless a reference has it. Other files have their names in imports.
 const MAIN_FILE_NAME: &str = "schema.proto";
 /// The most levels of nested messages.
 const DEPTH_MAX: u64 = 32;
@@ -39,7 +39,7 @@ const DEPTH_MAX: u64 = 32;
 #[derive(Debug, Clone)]
 pub struct ProtobufSchema {
     file: FileDescriptor,
-    /// The imports and the syntax as they were written, which can differ from those in the [`pool`].
+    /// The imports and the syntax as they were written, which can differ from those in the pool.
     dependency: Vec<String>,
     syntax: Option<String>,
     /// The first rule of protoc or limit that it breaks.
@@ -82,7 +82,11 @@ impl ProtobufSchema {
     /// # Errors
     /// Why it is invalid.
     pub fn parse(text: &str, others: &[(&str, &str)]) -> Result<(ProtobufSchema, String), String> {
-        let main = UnresolvedFile::parse(MAIN_FILE_NAME, text)?;
+        let mut name = MAIN_FILE_NAME.to_owned();
+        while others.iter().any(|(other, _)| *other == name) {
+            name.insert(0, '_');
+        }
+        let main = UnresolvedFile::parse(&name, text)?;
         // Google's own files replace references with their names.
         let others = others.iter().filter(|(name, _)| builtin::well_known_pool().get_file_by_name(name).is_none());
         let others =
@@ -98,10 +102,10 @@ impl ProtobufSchema {
         for other in others {
             let name = other.proto.name();
             if !pool.contains(name) {
-                pool.add_file(other).map_err(|reason| format!("{name}: {reason}"))?;
+                pool.add_file(other, false).map_err(|reason| format!("{name}: {reason}"))?;
             }
         }
-        let file = pool.add_file(main)?;
+        let file = pool.add_file(main, true)?;
         let violation = main.violation.clone().or_else(|| validate::validate(&file, main, &pool).err());
         Ok(ProtobufSchema {
             file,
@@ -114,7 +118,7 @@ impl ProtobufSchema {
     /// Its source, if that gives the same file when parsed.
     fn source_if_round_trips(&self, others: &[UnresolvedFile]) -> Option<String> {
         let text = print::format_file(self);
-        let again = ProtobufSchema::resolve(&UnresolvedFile::parse(MAIN_FILE_NAME, &text).ok()?, others).ok()?;
+        let again = ProtobufSchema::resolve(&UnresolvedFile::parse(self.file.name(), &text).ok()?, others).ok()?;
         (again.file.encode_to_vec() == self.file.encode_to_vec()).then_some(text)
     }
 

@@ -10,8 +10,8 @@ use super::builtin::{builtin_proto_source, well_known_pool};
 use super::descriptor::{
     DEPENDENCY_FIELD, MESSAGE_FIELD, PUBLIC_DEPENDENCY_FIELD, SYNTAX_FIELD, UnresolvedFile, replace_fields,
 };
+use super::format_error_chain;
 use super::work::{ParsingWork, STEPS_PER_LOOKUP};
-use super::{MAIN_FILE_NAME, format_error_chain};
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
 use prost_reflect::{DescriptorPool, FileDescriptor, Kind, MessageDescriptor, Syntax};
@@ -54,11 +54,12 @@ impl ProtoPoolBuilder {
         file.syntax() == Syntax::Proto2 && !self.converted.contains(file.name())
     }
 
-    /// Adds a file, with its imports that need no reference. Drop the result before the next call, which otherwise copies the pool.
+    /// Adds a file, with its imports that need no reference. `is_main`: it is the schema itself.
+    /// Drop the result before the next call, which otherwise copies the pool.
     ///
     /// # Errors
     /// Why it is invalid, or the limit that it exceeds.
-    pub fn add_file(&mut self, file: &UnresolvedFile) -> Result<FileDescriptor, String> {
+    pub fn add_file(&mut self, file: &UnresolvedFile, is_main: bool) -> Result<FileDescriptor, String> {
         let (proto, name) = (&file.proto, file.proto.name());
         self.work.add_file(proto)?;
         for imported in &proto.dependency {
@@ -69,7 +70,7 @@ impl ProtoPoolBuilder {
         }
         let mut head = FileDescriptorProto { dependency: self.visible_files(proto)?, ..Default::default() };
         let mut removed = vec![DEPENDENCY_FIELD];
-        if name != MAIN_FILE_NAME {
+        if !is_main {
             removed.push(PUBLIC_DEPENDENCY_FIELD);
         }
         let has_similar_names = proto.message_type.iter().any(has_similar_field_names);
@@ -81,7 +82,7 @@ impl ProtoPoolBuilder {
         }
         if has_similar_names {
             head.message_type = proto.message_type.clone();
-            if head.message_type.iter_mut().fold(false, |is_any, it| separate_json_names(it) | is_any) {
+            if head.message_type.iter_mut().map(separate_json_names).sum::<usize>() > 0 {
                 removed.push(MESSAGE_FIELD);
             } else {
                 head.message_type.clear();
@@ -103,9 +104,12 @@ impl ProtoPoolBuilder {
         if let Some(known) = well_known_pool().get_file_by_name(name) {
             let proto = known.file_descriptor_proto().clone();
             let bytes = proto.encode_to_vec();
-            self.add_file(&UnresolvedFile { proto, bytes, is_edition: false, is_descriptor: true, violation: None })?;
+            self.add_file(
+                &UnresolvedFile { proto, bytes, is_edition: false, is_descriptor: true, violation: None },
+                false,
+            )?;
         } else if let Some(source) = builtin_proto_source(name) {
-            self.add_file(&UnresolvedFile::parse(name, &source)?)?;
+            self.add_file(&UnresolvedFile::parse(name, &source)?, false)?;
         }
         Ok(())
     }
@@ -146,19 +150,19 @@ pub(super) fn capitalize(word: &str) -> String {
     chars.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(chars).collect()
 }
 
-/// Gives fields whose default names in JSON are equal their own names. False: there are none.
-fn separate_json_names(message: &mut DescriptorProto) -> bool {
+/// Gives fields whose default names in JSON are equal their own names. Returns how many there are.
+fn separate_json_names(message: &mut DescriptorProto) -> usize {
     let mut counts = HashMap::<String, usize>::new();
     message.field.iter().for_each(|field| *counts.entry(default_json_name(field.name())).or_default() += 1);
-    let mut is_any = false;
+    let mut changed = 0;
     for field in &mut message.field {
         let default = default_json_name(field.name());
         if counts[&default] > 1 && field.json_name.as_ref().is_none_or(|name| *name == default) {
             field.json_name = field.name.clone();
-            is_any = true;
+            changed += 1;
         }
     }
-    message.nested_type.iter_mut().fold(is_any, |is_any, nested| separate_json_names(nested) | is_any)
+    changed + message.nested_type.iter_mut().map(separate_json_names).sum::<usize>()
 }
 
 /// Checks that each message with the option `map_entry` has a key and a value: `prost-reflect` relies on it.

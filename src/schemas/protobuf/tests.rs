@@ -104,6 +104,8 @@ fn imports_resolve_to_the_references() {
     let (order, _) = ProtobufSchema::parse(order, &[("customer.proto", customer)]).expect("a schema");
     let text = r#"{"by":{"name":"Anna"}}"#;
     assert_eq!(encoded(&order, text).and_then(|bytes| order.decode_to_json(&bytes)).as_deref(), Ok(text));
+    let same_name = ProtobufSchema::parse("import 'schema.proto'; message A {}", &[(MAIN_FILE_NAME, customer)]);
+    assert!(same_name.expect("a schema").0.file.parent_pool().get_message_by_name("A").is_some());
     assert!(ProtobufSchema::parse("syntax = \"proto3\"; import \"none.proto\";", &[]).is_err());
     assert!(ProtobufSchema::parse("message", &[]).is_err() && ProtobufSchema::parse("", &[]).is_err());
 }
@@ -209,7 +211,7 @@ fn what_protoc_refuses_cannot_be_registered_but_stays_usable() {
         (proto3, "/* a /* b */", "this comment contains"),
         (proto2, "optional int32 a = 1 [default = '1'];", "does not fit"),
         (proto2, "repeated int32 a = 1 [default = 1];", "has no default"),
-        (proto2, "optional group g = 1 {}", "capital letter"),
+        (proto2, "optional group myGroup = 1 {}", "capital letter"),
         (proto2, "extensions 1; extend M { required int32 a = 1; }", "cannot be required"),
         (proto2, "extensions 1; extend M { optional int32 a = 1; optional int32 b = 1; }", "has its number"),
         (edition, "repeated int32 a = 1 [packed = true];", "editions have no option packed"),
