@@ -4,18 +4,16 @@
 
 use super::message::ProtobufMessageType;
 use super::{ProtobufSchema, builtin, parser};
+use crate::limits;
 use crate::local::{SchemaFileError, format_choices, read_schema_text};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use prost_reflect::prost::Message;
 use prost_reflect::prost::encoding::{self, DecodeContext, decode_key, skip_field};
 use prost_reflect::prost_types::FileDescriptorProto;
-use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
+use prost_reflect::{FileDescriptor, MessageDescriptor};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
-
-/// The most files that one message type may need, or one descriptor set may have.
-const FILES_MAX: usize = 1_000;
 
 /// A file as [`ProtobufSchema::parse`] takes it: source text or a descriptor in Base64.
 struct ProtoFile {
@@ -35,18 +33,18 @@ pub(crate) fn load_source(
     let folders: Vec<&Path> = folders.collect();
     // No import has such a name, since imports are relative.
     let root = absolute.to_string_lossy().into_owned();
-    let mut files = BTreeMap::new();
+    let (mut files, mut size_bytes) = (BTreeMap::new(), 0);
     let mut unread = vec![(root.clone(), path.to_owned())];
     while let Some((name, path)) = unread.pop() {
         if files.contains_key(&name) {
             continue;
         }
         let invalid = |reason| SchemaFileError::invalid(&path, reason);
-        if files.len() == FILES_MAX {
-            return Err(invalid(format!("a schema has at most {FILES_MAX} files")));
-        }
+        limits::REFERENCES.check(files.len()).map_err(invalid)?;
         let text = read_schema_text(&path)?;
-        let imports = parser::parse(&name, &text).map_err(invalid)?.dependency;
+        size_bytes += text.len();
+        limits::TOTAL_SIZE.check(size_bytes).map_err(invalid)?;
+        let imports = parser::parse(&name, &text).map_err(invalid)?.proto.dependency;
         for import in imports.iter().filter(|import| !is_google_protobuf_file(import)) {
             unread.extend(find_import(import, &folders).map_err(invalid)?.map(|found| (import.clone(), found)));
         }
@@ -57,7 +55,7 @@ pub(crate) fn load_source(
 }
 
 fn is_google_protobuf_file(name: &str) -> bool {
-    DescriptorPool::global().get_file_by_name(name).is_some()
+    builtin::well_known_pool().get_file_by_name(name).is_some()
 }
 
 /// The path of an import. `None`: it is built in.
@@ -79,9 +77,7 @@ pub(crate) fn load_descriptor_set(bytes: &[u8], message: Option<&str>) -> Result
     let set = split_descriptor_set(bytes).filter(|set| !set.is_empty());
     let set =
         set.ok_or("it is not a descriptor set of Protobuf, and its name does not end with .proto, .avsc or .json")?;
-    if set.len() > FILES_MAX {
-        return Err(format!("a schema has at most {FILES_MAX} files"));
-    }
+    limits::REFERENCES.check(set.len() - 1)?;
     let files: BTreeMap<String, ProtoFile> =
         set.into_iter().filter(|(name, _)| !is_google_protobuf_file(name)).collect();
     let imported: BTreeSet<&str> = files.values().flat_map(|file| &file.imports).map(String::as_str).collect();

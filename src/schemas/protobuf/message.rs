@@ -1,6 +1,6 @@
 //! [`ProtobufMessageType`]: one message type, for records that do not name theirs, with the [`ValueTypes`] of its fields.
 
-use super::{ProtobufSchema, format_error_chain, from_json, read_message_index, to_json};
+use super::{ProtobufSchema, builtin, format_error_chain, from_json, read_message_index, to_json};
 use crate::{FieldTypes, Json, SchemaMismatchError, ValueTypes};
 use prost_reflect::prost::Message;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, Value};
@@ -31,7 +31,7 @@ impl ProtobufMessageType {
         if !unknown.is_empty() && message.fields().next().is_none() && message.extensions().next().is_none() {
             return Err(invalid(format!("it has only unknown fields: {}", Vec::from_iter(unknown).join(", "))));
         }
-        let mut text = to_json::to_json(&message, bytes.len());
+        let mut text = to_json::to_json(&message, bytes.len()).map_err(SchemaMismatchError::new)?;
         if !unknown.is_empty() && text.ends_with('}') {
             text.pop();
             text.push_str(&format!(",\"{UNKNOWN_FIELDS_KEY}\":{}}}", Json::from_items(unknown)));
@@ -96,7 +96,7 @@ fn types_of(kind: &Kind) -> ValueTypes {
         Kind::Bool => ValueTypes::BOOLEAN,
         Kind::String | Kind::Bytes => ValueTypes::TEXT,
         Kind::Enum(_) => ValueTypes::FORMATTED_TEXT | ValueTypes::INTEGER,
-        Kind::Message(message) => match message.full_name().strip_prefix("google.protobuf.").unwrap_or_default() {
+        Kind::Message(message) => match builtin::well_known_name(message).unwrap_or_default() {
             "Value" => ValueTypes::ANY,
             "ListValue" => ValueTypes::LIST,
             "Timestamp" | "Duration" | "FieldMask" => ValueTypes::FORMATTED_TEXT | ValueTypes::OBJECT,
