@@ -170,10 +170,10 @@ impl SchemaGraph {
 
     /// The first subschema or pattern that no value can be checked against.
     pub fn first_error(&self) -> Option<String> {
-        self.nodes.iter().find_map(|node| {
-            let mut patterns = node.pattern.iter().chain(&node.name_patterns);
-            node.error.clone().or_else(|| patterns.find_map(|pattern| pattern.error()))
-        })
+        let patterns = || self.nodes.iter().flat_map(|node| node.pattern.iter().chain(&node.name_patterns));
+        (self.nodes.iter().find_map(|node| node.error.clone()))
+            .or_else(|| patterns().find_map(|pattern| pattern.early_error()))
+            .or_else(|| patterns().find_map(|pattern| pattern.error()))
     }
 
     /// Checks the subschemas that apply to the same value through each other.

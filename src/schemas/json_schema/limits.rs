@@ -18,14 +18,14 @@ pub(super) const DYNAMIC_COPIES: Limit =
     Limit { name: "copies for dynamic references", max: 4_000_000, unit: " bytes" };
 /// The subschemas and names that all `unevaluatedProperties` and `unevaluatedItems` depend on.
 pub(super) const UNEVALUATED_WORK: Limit =
-    Limit { name: "work for unevaluatedProperties and unevaluatedItems", max: 200_000, unit: " steps" };
+    Limit { name: "work for unevaluatedProperties and unevaluatedItems", max: 100_000, unit: " steps" };
 pub(super) const PATTERNS: Limit = Limit { name: "patterns", max: 2_000, unit: "" };
 pub(super) const PATTERN_LENGTH: Limit = Limit { name: "the length of a pattern", max: 20_000, unit: " bytes" };
 /// For all patterns together, by an estimate that needs no compilation.
 pub(super) const PATTERN_MEMORY: Limit = Limit { name: "memory for patterns", max: 100_000_000, unit: " bytes" };
 pub(super) const BACKTRACKING: Limit = Limit { name: "backtracking in a pattern", max: 1_000_000, unit: " steps" };
 pub(super) const COMPARISON_WORK: Limit = Limit { name: "work for a comparison", max: 10_000_000, unit: " steps" };
-pub(super) const COMPARISON_DEPTH: Limit = Limit { name: "the depth of a comparison", max: 30_000, unit: " levels" };
+pub(super) const COMPARISON_DEPTH: Limit = Limit { name: "the depth of a comparison", max: 20_000, unit: " levels" };
 /// Each byte of the record adds [`VALIDATION_STEPS_PER_BYTE`].
 pub(super) const VALIDATION_WORK: Limit =
     Limit { name: "work for a record", max: 5_000_000, unit: " steps, and 100 for each byte" };
@@ -51,7 +51,8 @@ impl Limit {
 /// # Errors
 /// If the thread does not start, or panics.
 pub(super) fn on_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, String> {
-    const STACK_BYTES: usize = 128 << 20;
+    // In a debug build a level of a comparison takes up to 8 KiB.
+    const STACK_BYTES: usize = 256 << 20;
     std::thread::scope(|scope| {
         let builder = std::thread::Builder::new().name("json-schema".to_owned()).stack_size(STACK_BYTES);
         let thread = builder.spawn_scoped(scope, work).map_err(|error| format!("a thread does not start: {error}"))?;

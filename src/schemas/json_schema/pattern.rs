@@ -78,8 +78,8 @@ impl PatternSet {
     fn prepare(&mut self, source: &str, copies: usize) -> Result<Matcher, String> {
         PATTERNS.check(self.patterns.len() + 1)?;
         PATTERN_LENGTH.check(source.len())?;
-        // The translation parses the pattern again for each of these escapes.
-        let passes: usize = [r"\c", r"\0", r"\b"].iter().map(|escape| source.matches(escape).count()).sum();
+        // The translation reads the pattern again for each of these escapes.
+        let passes: usize = [r"\c", r"\0", r"\b", r"\k"].iter().map(|escape| source.matches(escape).count()).sum();
         self.reserve(8 * passes * source.len())?;
         let mut text = jsonschema_regex::to_rust_regex(source).map_err(|()| not_understood(source))?.into_owned();
         let parse = |text: &str| Expr::parse_tree(text).map_err(|_| not_understood(source));
@@ -100,7 +100,12 @@ impl PatternSet {
 }
 
 impl Pattern {
-    /// Why it cannot match anything. It compiles the pattern.
+    /// Why it cannot be used, as far as that is known without a compilation.
+    pub fn early_error(&self) -> Option<String> {
+        self.matcher.as_ref().err().cloned()
+    }
+
+    /// Why it cannot be used. It compiles the pattern.
     pub fn error(&self) -> Option<String> {
         match self.is_match("", &mut { usize::MAX }) {
             Err(MatchError::Pattern(reason)) => Some(reason),

@@ -227,8 +227,7 @@ impl<'a> ReferenceResolver<'a> {
         let Resource { root, document, .. } = self.resources[resource];
         if !fragment.is_empty() && !fragment.starts_with('/') {
             let anchor = self.anchors_by_resource.get(&(resource, fragment));
-            let anchor = anchor.or_else(|| self.anchors_by_document.get(&(document, fragment)))?;
-            return Some(self.located[&std::ptr::from_ref(anchor.schema)]);
+            return anchor.or_else(|| self.anchors_by_document.get(&(document, fragment))).copied();
         }
         fragment.split('/').skip(1).try_fold(root, |at, segment| {
             // RFC 6901, in a URI.

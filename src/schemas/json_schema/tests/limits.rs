@@ -54,6 +54,15 @@ fn a_long_chain_of_types_is_validated_and_compared() {
     );
 }
 
+/// The path through `patternProperties` takes the most stack.
+#[test]
+fn a_comparison_ends_at_its_depth() {
+    let link = r#"{"patternProperties":{"a":"#.repeat(50) + "NEXT" + &"}}".repeat(50);
+    let deep = schema(&chain(250, &link, "false"));
+    let context = crate::SchemaCompatibilityOptions { reader: "new", writer: "old", is_lenient: false };
+    assert!(deep.incompatibilities(&deep, context)[0].reason.contains("the depth of a comparison"));
+}
+
 #[test]
 fn many_alternatives_are_compared_in_any_order() {
     let events = |name: fn(usize) -> usize| {

@@ -90,6 +90,7 @@ fn a_schema_error_names_the_field_path() {
         let error = order.decode(value.as_bytes()).map(|_| String::new()).unwrap_or_else(|failure| failure.to_string());
         assert_eq!(error, reason, "{value}");
     }
+    assert_eq!(error_of(&schema(r#"{"additionalProperties":false}"#), r#"{"a":{"b":1}}"#), "there is no field a");
     assert!(order.decode(b"{").is_err() && order.decode(b"\xff").is_err());
 }
 
