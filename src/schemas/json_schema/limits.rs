@@ -8,7 +8,7 @@ pub(super) struct Limit {
     unit: &'static str,
 }
 
-pub(super) const SUBSCHEMAS: Limit = Limit { name: "subschemas", max: 100_000, unit: "" };
+pub(super) const SUBSCHEMAS: Limit = Limit { name: "subschemas", max: 50_000, unit: "" };
 pub(super) const URI_LENGTH: Limit = Limit { name: "the length of a URI", max: 2_048, unit: " bytes" };
 /// Schemas that apply to the same value through each other, by `$ref`, `allOf` and the like.
 pub(super) const REFERENCE_DEPTH: Limit =

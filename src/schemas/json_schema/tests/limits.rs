@@ -27,7 +27,7 @@ fn a_schema_beyond_a_limit_parses_but_cannot_be_registered() {
         )
     });
     for (text, limit) in [
-        (format!(r#"{{"prefixItems":[{}]}}"#, join(100_000, |_| "true".to_owned())), "subschemas (100000)"),
+        (format!(r#"{{"prefixItems":[{}]}}"#, join(50_000, |_| "true".to_owned())), "subschemas (50000)"),
         (format!(r#"{{"$id":"{}"}}"#, "a".repeat(3_000)), "the length of a URI"),
         (chain(300, "NEXT", "true"), "the depth of references"),
         (chain(1, "NEXT", r##"{"not":{"$ref":"#"}}"##), "reference cycle"),
