@@ -27,7 +27,7 @@ fn a_schema_beyond_a_limit_parses_but_cannot_be_registered() {
         )
     });
     for (text, limit) in [
-        (format!(r#"{{"prefixItems":[{}]}}"#, join(100_000, |_| "true".to_owned())), "subschemas (100000)"),
+        (format!(r#"{{"prefixItems":[{}]}}"#, join(50_000, |_| "true".to_owned())), "subschemas (50000)"),
         (format!(r#"{{"$id":"{}"}}"#, "a".repeat(3_000)), "the length of a URI"),
         (chain(300, "NEXT", "true"), "the depth of references"),
         (chain(1, "NEXT", r##"{"not":{"$ref":"#"}}"##), "reference cycle"),
@@ -52,6 +52,15 @@ fn a_long_chain_of_types_is_validated_and_compared() {
         (first_incompatibility(&integers, &numbers), first_incompatibility(&numbers, &integers)),
         ("", "TYPE_NARROWED")
     );
+}
+
+/// The path through `patternProperties` takes the most stack.
+#[test]
+fn a_comparison_ends_at_its_depth() {
+    let link = r#"{"patternProperties":{"a":"#.repeat(50) + "NEXT" + &"}}".repeat(50);
+    let deep = schema(&chain(250, &link, "false"));
+    let context = crate::SchemaCompatibilityOptions { reader: "new", writer: "old", is_lenient: false };
+    assert!(deep.incompatibilities(&deep, context)[0].reason.contains("the depth of a comparison"));
 }
 
 #[test]
