@@ -5,7 +5,7 @@
 //! together.
 
 use super::statement::{quote_identifier, sqlite_error_message};
-use super::{QueryError, SqlContext, csv_table, system_tables, system_vtab};
+use super::{QueryError, SqlContext, csv_table, hints, system_tables, system_vtab};
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
 use kafkarium_net::tcp_transport::TcpTransport;
 use rusqlite::{Connection, Error};
@@ -65,7 +65,7 @@ impl TableCatalog {
     pub(crate) fn add_missing_table(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), QueryError> {
         let message = sqlite_error_message(error);
         let Some(name) = message.strip_prefix(NO_SUCH_TABLE) else {
-            return Err(self.error_with_quoting_hint(sql, message.clone()).into());
+            return Err(self.error_with_hint(db, sql, &message).into());
         };
         if system_tables::is_system_table(name) {
             self.get_or_fetch_topics()?;
@@ -123,30 +123,12 @@ impl TableCatalog {
         Ok(())
     }
 
-    /// The error for a missing column, with the JSON field that may be meant.
-    fn error_with_field_hint(&self, message: String) -> String {
-        let Some(name) = message.strip_prefix("no such column: ").filter(|_| !self.tables.is_empty()) else {
-            return message;
-        };
-        let (table, field) = name.rsplit_once('.').unwrap_or(("", name));
-        let before = if ["", "value", "key", "headers"].contains(&table) { String::new() } else { format!("{table}.") };
-        format!("{message}: a field of a record's JSON is {before}value->>'{}'", field.replace('\'', "''"))
-    }
-
-    /// An error, with the topic whose name has to be quoted, if there is one.
-    fn error_with_quoting_hint(&mut self, sql: &str, message: String) -> String {
-        let is_plain = |name: &str| name.chars().all(|character| character.is_ascii_alphanumeric() || character == '_');
-        let is_bare = |name: &&String| {
-            let mut positions = sql.match_indices(name.as_str());
-            !is_plain(name) && positions.any(|(at, _)| !sql[..at].ends_with(['"', '`', '[', '\'']))
-        };
-        let longest = self
-            .get_or_fetch_topics()
-            .ok()
-            .and_then(|topics| topics.keys().filter(is_bare).max_by_key(|name| name.len()));
-        match longest {
+    /// SQLite's message about a statement, with a correction if one is known.
+    fn error_with_hint(&mut self, db: &Connection, sql: &str, message: &str) -> String {
+        match self.get_or_fetch_topics().ok().and_then(|topics| hints::unquoted_topic(sql, topics.keys())) {
             Some(name) => format!("{message}: put a name with dots or dashes in double quotes: \"{name}\""),
-            None => self.error_with_field_hint(message),
+            None => hints::explain_unknown_column(db, sql, message, !self.tables.is_empty())
+                .unwrap_or_else(|| message.to_owned()),
         }
     }
 }

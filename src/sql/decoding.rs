@@ -1,11 +1,9 @@
 //! Decodes the bytes of records to text for SQL, also with schemas.
 
 use super::lock_unpoisoned;
-use super::monitor::SqlQueryProgressHandle;
 use bytes::Bytes;
 use kafkarium_protocol::records::Record;
 use kafkarium_schemas::cache::SchemaCache;
-use kafkarium_schemas::wire;
 use rusqlite::ToSql;
 use rusqlite::types::{Assign, ValueRef};
 use serde_json::json;
@@ -87,15 +85,13 @@ pub(super) struct SqlRecordRow {
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
     pub headers: Option<String>,
-    /// Whether its value was checked for JSON.
-    pub is_json_checked: std::cell::Cell<bool>,
 }
 
 impl SqlRecordRow {
     pub fn from_record(partition: i32, record: Record, needs_headers: bool) -> SqlRecordRow {
         let headers = if needs_headers { headers_to_json(&record.headers) } else { None };
         let Record { offset, timestamp, key, value, .. } = record;
-        SqlRecordRow { partition, offset, timestamp, key, value, headers, is_json_checked: std::cell::Cell::new(false) }
+        SqlRecordRow { partition, offset, timestamp, key, value, headers }
     }
 }
 
@@ -110,19 +106,6 @@ pub(super) fn headers_to_json(headers: &[(String, Option<Bytes>)]) -> Option<Str
         format!("{}:{value}", json!(name))
     };
     (!headers.is_empty()).then(|| format!("{{{}}}", headers.iter().map(entry).collect::<Vec<_>>().join(",")))
-}
-
-/// Counts a value for the monitor, as JSON or as one that `->` and `->>` cannot read.
-pub(super) fn count_value_format(cell: &DecodedSqlValue<'_>, monitor: &SqlQueryProgressHandle) {
-    let (is_json, bytes) = match cell {
-        DecodedSqlValue::Null => (true, &[][..]),
-        DecodedSqlValue::Text(text) => (serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(), text.as_bytes()),
-        DecodedSqlValue::Blob(bytes) => (false, *bytes),
-    };
-    if wire::split_schema_id(bytes).is_some() {
-        monitor.count_undecoded_value();
-    }
-    monitor.count_json_check(is_json);
 }
 
 #[cfg(test)]

@@ -115,9 +115,7 @@ fn copy_topic_into_table(db: &Connection, shared: &SqlContext, topic: &str) -> R
         let key = shared.decoder.decode(KeyOrValue::Key, record.key.as_deref());
         let value = shared.decoder.decode(KeyOrValue::Value, record.value.as_deref());
         shared.monitor.count_record();
-        if shared.reads_json_fields() {
-            decoding::count_value_format(&value, &shared.monitor);
-        }
+        shared.count_value_format(&value);
         let headers = decoding::headers_to_json(&record.headers);
         insert.execute(params![partition, record.offset, record.timestamp, key, value, headers, topic])
     };

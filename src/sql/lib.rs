@@ -17,10 +17,14 @@ mod csv_table;
 pub mod decoding;
 pub mod follow;
 mod functions;
+mod hints;
 mod joins;
 mod json_each;
+mod json_index;
+mod json_operators;
 mod math;
 mod monitor;
+mod projection;
 mod range;
 pub mod repeating_query;
 mod spool;
@@ -35,14 +39,16 @@ pub use monitor::{QueryProgress, SqlQueryProgressHandle};
 pub use rusqlite::types::ValueRef;
 
 use catalog::TableCatalog;
-use decoding::SqlValueDecoder;
+use decoding::{DecodedSqlValue, SqlValueDecoder};
 use joins::SqlTemporaryTopicTables;
+use json_index::JsonIndexCache;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::wall_ms;
 use kafkarium_protocol::records::Record;
+use kafkarium_schemas::wire;
 use range::TopicScanRange;
 use rusqlite::config::DbConfig;
 use rusqlite::fallible_iterator::FallibleIterator;
@@ -94,6 +100,8 @@ struct RunningSqlStatementState {
     spools: BTreeMap<String, Arc<Mutex<SqlJoinTopicCache>>>,
     /// Topics of which a query sees these records alone.
     overrides: BTreeMap<String, TopicRecordsOverride>,
+    /// The fields of `value` that the statement reads, if it does not need the rest.
+    projected_fields: Option<Vec<String>>,
     insert_target: SqlInsertDestination,
     /// Records that were inserted so far.
     inserted: u64,
@@ -107,6 +115,7 @@ struct SqlContext {
     decoder: Arc<SqlValueDecoder>,
     monitor: Arc<SqlQueryProgressHandle>,
     reads_json: AtomicBool,
+    json_indexes: Arc<Mutex<JsonIndexCache>>,
     now_ms: AtomicI64,
     state: Mutex<RunningSqlStatementState>,
 }
@@ -117,9 +126,20 @@ impl SqlContext {
         self.now_ms.load(Ordering::Relaxed)
     }
 
-    /// Whether the query reads fields of JSON.
-    fn reads_json_fields(&self) -> bool {
-        self.reads_json.load(Ordering::Relaxed)
+    /// Counts a value for the monitor, as JSON or as one that `->` and `->>` cannot read, if the query reads fields.
+    fn count_value_format(&self, value: &DecodedSqlValue<'_>) {
+        if !self.reads_json.load(Ordering::Relaxed) {
+            return;
+        }
+        let (is_json, bytes) = match value {
+            DecodedSqlValue::Null => (true, &[][..]),
+            DecodedSqlValue::Text(text) => (lock_unpoisoned(&self.json_indexes).is_json(text), text.as_bytes()),
+            DecodedSqlValue::Blob(bytes) => (false, *bytes),
+        };
+        if !is_json && wire::split_schema_id(bytes).is_some() {
+            self.monitor.count_undecoded_value();
+        }
+        self.monitor.count_json_check(is_json);
     }
 
     fn reset_query_start(&self) {
@@ -133,6 +153,7 @@ impl SqlContext {
         self.reads_json.store(reads_json, Ordering::Relaxed);
         let mut state = lock_unpoisoned(&self.state);
         state.spools.clear();
+        state.projected_fields = None;
         state.insert_target = SqlInsertDestination::Empty;
     }
 
@@ -295,6 +316,7 @@ impl SqlSession {
             decoder,
             monitor,
             reads_json: AtomicBool::new(false),
+            json_indexes: Arc::default(),
             now_ms: AtomicI64::new(0),
             state: Mutex::default(),
         });
@@ -306,6 +328,7 @@ impl SqlSession {
             math::register(&db)?;
             db.create_module(c"topic", &TOPIC_MODULE, Some(AssertUnwindSafe(Arc::clone(&shared))))?;
             functions::register(&db, &shared)?;
+            json_operators::register(&db, &shared.json_indexes)?;
             json_each::register(&db)?;
             system_vtab::register(&db, &system_tables)?;
             // Fails at once if it is no database.
@@ -364,6 +387,7 @@ impl SqlSession {
             self.shared.begin_statement(sql);
             self.catalog.refresh_offsets().map_err(QueryError::Query)?;
             let text = statement.expanded_sql().unwrap_or_default();
+            lock_unpoisoned(&self.shared.state).projected_fields = projection::projected_fields(&self.db, &text)?;
             let mut materialized = SqlTemporaryTopicTables::materialize_for_statement(
                 &self.db,
                 &self.shared,

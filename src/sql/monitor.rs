@@ -85,7 +85,9 @@ impl SqlQueryProgressHandle {
 
     pub(super) fn count_json_check(&self, is_json: bool) {
         self.values.fetch_add(1, Ordering::Relaxed);
-        self.not_json.fetch_add(u64::from(!is_json), Ordering::Relaxed);
+        if !is_json {
+            self.not_json.fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     pub(super) fn count_undecoded_value(&self) {

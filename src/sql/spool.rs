@@ -83,15 +83,7 @@ impl SqlJoinTopicCache {
             let bytes = |column| Ok::<_, rusqlite::Error>(row.get::<_, Option<Vec<u8>>>(column)?.map(Bytes::from));
             let (partition, offset, timestamp) = (row.get(1)?, row.get(2)?, row.get(3)?);
             let (key, value, headers) = (bytes(4)?, bytes(5)?, row.get(6)?);
-            page.push(SqlRecordRow {
-                partition,
-                offset,
-                timestamp,
-                key,
-                value,
-                headers,
-                is_json_checked: false.into(),
-            });
+            page.push(SqlRecordRow { partition, offset, timestamp, key, value, headers });
         }
         Ok(page)
     }

@@ -2,6 +2,7 @@
 
 use rusqlite::vtab::escape_double_quote;
 use rusqlite::{Connection, Error};
+use std::borrow::Cow;
 
 /// SQLite's own message for an error.
 pub(super) fn sqlite_error_message(error: &Error) -> String {
@@ -34,13 +35,16 @@ pub(super) fn query_plan(db: &Connection, sql: &str) -> rusqlite::Result<Vec<Que
 
 /// The tokens of a statement: words, quoted names, strings and operators, without comments.
 pub(super) fn tokenize(sql: &str) -> Vec<&str> {
-    let is_of_word = |character: char| character.is_alphanumeric() || character == '_';
-    let (mut tokens, mut rest) = (Vec::new(), sql.trim_start());
+    let is_of_word =
+        |character: char| character.is_ascii_alphanumeric() || !character.is_ascii() || matches!(character, '_' | '$');
+    let is_space = |character: char| character.is_whitespace() || character == '\u{feff}';
+    let (mut tokens, mut rest) = (Vec::new(), sql.trim_start_matches(is_space));
     while let Some(character) = rest.chars().next() {
         let end = match character {
-            '\'' | '"' | '`' => rest[1..].find(character).map_or(rest.len(), |end| end + 2),
+            '\'' | '"' | '`' => quoted_len(rest, character),
+            '[' => rest.find(']').map_or(rest.len(), |end| end + 1),
             '-' if rest.starts_with("--") => rest.find('\n').unwrap_or(rest.len()),
-            '/' if rest.starts_with("/*") => rest.find("*/").map_or(rest.len(), |end| end + 2),
+            '/' if rest.starts_with("/*") => rest[2..].find("*/").map_or(rest.len(), |end| end + 4),
             '-' if rest.starts_with("->>") => 3,
             '-' if rest.starts_with("->") => 2,
             _ if is_of_word(character) => rest.find(|character| !is_of_word(character)).unwrap_or(rest.len()),
@@ -50,7 +54,26 @@ pub(super) fn tokenize(sql: &str) -> Vec<&str> {
         if !token.starts_with("--") && !token.starts_with("/*") {
             tokens.push(token);
         }
-        rest = behind.trim_start();
+        rest = behind.trim_start_matches(is_space);
     }
     tokens
+}
+
+/// The length in bytes of the quoted token that a text begins with. A doubled quote does not end it.
+fn quoted_len(text: &str, quote: char) -> usize {
+    let mut end = 0;
+    while text[end..].starts_with(quote) {
+        end = text[end + 1..].find(quote).map_or(text.len(), |length| end + length + 2);
+    }
+    end
+}
+
+/// The name or string that a token stands for.
+pub(super) fn unquote(token: &str) -> Cow<'_, str> {
+    let between = |open, close| token.strip_prefix(open)?.strip_suffix(close);
+    let unescape = |quote: &'static str| Some(between(quote, quote)?.replace(&quote.repeat(2), quote));
+    match ["'", "\"", "`"].into_iter().find_map(unescape) {
+        Some(text) => text.into(),
+        None => between("[", "]").unwrap_or(token).into(),
+    }
 }

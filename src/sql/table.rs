@@ -4,7 +4,7 @@
 //! they are stored ([`spool`](super::spool)). Inserted rows are written as records ([`writer`](super::writer)).
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
-use super::decoding::{self, KeyOrValue, SqlRecordRow};
+use super::decoding::{DecodedSqlValue, KeyOrValue, SqlRecordRow};
 use super::range::{self, TopicScanRange};
 use super::spool::{SqlJoinTopicCache, SqlTopicCacheCursor};
 use super::topic_reader::TopicScanReader;
@@ -18,6 +18,7 @@ use rusqlite::vtab::{
 };
 use rusqlite::{Error, Result, ffi};
 use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::ffi::{CStr, c_int};
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex};
@@ -26,6 +27,7 @@ use std::sync::{Arc, Mutex};
 const DECLARATION: &CStr = c"create table topic (\"partition\" integer, \"offset\" integer, \"timestamp\" integer, \"key\" text, \"value\" text, \
     \"headers\" text, \"topic\" text)";
 const KEY_COLUMN: i32 = 3;
+const VALUE_COLUMN: i32 = 4;
 const HEADERS_COLUMN: i32 = 5;
 /// Marks a condition on the key, whose value another table of a join gives.
 const BY_KEY: [char; 2] = ['k', '='];
@@ -42,6 +44,8 @@ pub(super) struct TopicVirtualTable {
     base: ffi::sqlite3_vtab,
     topic: Arc<str>,
     shared: Arc<SqlContext>,
+    /// Whether it is in the schema `temp`. Only those tables apply a [`projection`](super::projection).
+    is_temporary: bool,
 }
 
 // SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on one thread at a time.
@@ -56,15 +60,13 @@ unsafe impl VTab for TopicVirtualTable {
         _db: &mut VTabConnection,
         shared: Option<&AssertUnwindSafe<Arc<SqlContext>>>,
         _module: &str,
-        _database: &str,
+        database: &str,
         table: &str,
         _arguments: &[&str],
     ) -> Result<(Cow<'static, CStr>, TopicVirtualTable)> {
         let shared = Arc::clone(shared.expect("the module is registered with it"));
-        Ok((
-            Cow::Borrowed(DECLARATION),
-            TopicVirtualTable { base: ffi::sqlite3_vtab::default(), topic: table.into(), shared },
-        ))
+        let (base, is_temporary) = (ffi::sqlite3_vtab::default(), database == "temp");
+        Ok((Cow::Borrowed(DECLARATION), TopicVirtualTable { base, topic: table.into(), shared, is_temporary }))
     }
 
     fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
@@ -114,15 +116,18 @@ unsafe impl VTab for TopicVirtualTable {
     }
 
     fn open(&self) -> Result<SqlTopicTableCursor> {
+        let projected_fields = lock_unpoisoned(&self.shared.state).projected_fields.clone();
         Ok(SqlTopicTableCursor {
             base: ffi::sqlite3_vtab_cursor::default(),
             topic: Arc::clone(&self.topic),
             shared: Arc::clone(&self.shared),
             source: SqlTopicRowSource::Empty,
             needs_headers: false,
+            projected_fields: projected_fields.filter(|_| self.is_temporary),
             scan_count: 0,
             rows: Vec::new(),
             row: None,
+            value_text: OnceCell::new(),
         })
     }
 }
@@ -169,11 +174,15 @@ pub(super) struct SqlTopicTableCursor {
     shared: Arc<SqlContext>,
     source: SqlTopicRowSource,
     needs_headers: bool,
+    /// The fields of `value` that the statement reads, if it does not need the rest.
+    projected_fields: Option<Vec<String>>,
     /// How many scans this cursor has started.
     scan_count: u32,
     /// Rows that were read and not returned yet, the last first.
     rows: Vec<SqlRecordRow>,
     row: Option<SqlRecordRow>,
+    /// The value of `row` if it is text. SQLite requests a column again for each expression that names it.
+    value_text: OnceCell<Option<String>>,
 }
 
 impl SqlTopicTableCursor {
@@ -205,6 +214,15 @@ impl SqlTopicTableCursor {
             }
         }
         Ok((range, key))
+    }
+
+    /// The value of a row as the statement needs it; `None` if it is null or stays in bytes.
+    fn decode_value(&self, row: &SqlRecordRow) -> Option<String> {
+        let value = self.shared.decoder.decode(KeyOrValue::Value, row.value.as_deref());
+        self.shared.count_value_format(&value);
+        let DecodedSqlValue::Text(text) = value else { return None };
+        let project = |fields| lock_unpoisoned(&self.shared.json_indexes).get(&text)?.project(fields);
+        Some(self.projected_fields.as_deref().and_then(project).unwrap_or_else(|| text.into_owned()))
     }
 
     fn load_next_rows(&mut self) -> std::result::Result<(), String> {
@@ -256,6 +274,7 @@ unsafe impl VTabCursor for SqlTopicTableCursor {
             self.load_next_rows().map_err(module_error)?;
         }
         self.row = self.rows.pop();
+        self.value_text.take();
         if self.row.is_some() {
             self.shared.monitor.count_record();
         }
@@ -273,13 +292,10 @@ unsafe impl VTabCursor for SqlTopicTableCursor {
             1 => context.set_result(row.offset),
             2 => context.set_result(row.timestamp),
             KEY_COLUMN => context.set_result(self.shared.decoder.decode(KeyOrValue::Key, row.key.as_deref())),
-            4 => {
-                let cell = self.shared.decoder.decode(KeyOrValue::Value, row.value.as_deref());
-                if self.shared.reads_json_fields() && !row.is_json_checked.replace(true) {
-                    decoding::count_value_format(&cell, &self.shared.monitor);
-                }
-                context.set_result(cell)
-            }
+            VALUE_COLUMN => match self.value_text.get_or_init(|| self.decode_value(row)) {
+                Some(text) => context.set_result(text),
+                None => context.set_result(row.value.as_deref()),
+            },
             HEADERS_COLUMN => context.set_result(row.headers.as_deref()),
             _ => context.set_result(&*self.topic),
         }

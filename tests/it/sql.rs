@@ -126,6 +126,8 @@ fn arb_query() -> impl Strategy<Value = String> {
         Just(("*", "order by partition, offset")),
         Just(("count(*), min(offset), max(timestamp)", "")),
         Just(("partition, @a, count(*), sum(@b)", "group by 1, 2 order by 1, 2")),
+        Just(("@a, count(*), max(@c), sum(length(value))", "group by 1 order by 1")),
+        Just(("partition, offset, sum(@b) over (partition by @a order by partition, offset)", "order by 1, 2")),
         Just(("distinct key, typeof(value)", "order by 1, 2")),
         Just((
             "partition, offset, rank() over (partition by key order by timestamp, partition, offset)",
@@ -160,7 +162,8 @@ fn a_topic_gives_the_results_of_an_sqlite_table_with_the_same_records() {
     let session = RefCell::new(open_session(&server));
     for round in 0..3 {
         let topic = format!("t{round}");
-        server.ctl(&format!("topic create {topic} --partitions 3 --replicas 3"));
+        // The timestamps are of 1970, so retention would delete the records during a slow run.
+        server.ctl(&format!("topic create {topic} --partitions 3 --replicas 3 --config retention.ms=-1"));
         let tree = proptest::collection::vec(arb_record(), 0..150).new_tree(&mut runner).expect("records");
         let records = proptest::strategy::ValueTree::current(&tree);
         let line = |(partition, timestamp, key, value): &GeneratedRecord| {
@@ -246,6 +249,8 @@ fn a_query_runs_on_the_command_line() {
             .1
             .contains("a field of a record's JSON is o.value->>'city'")
     );
+    let misspelt = sql_command(&server, &["select \"vaule\" from orders"]).1;
+    assert!(misspelt.ends_with("no such column: \"vaule\": did you mean value?\n"), "{misspelt}");
     assert!(sql_command(&server, &["select * from orders where timestamp > ago(5)"]).1.contains("ago('5 min')"));
     assert!(sql_command(&server, &[" "]).1.contains("no query"));
     assert!(sql_command(&server, &["--chart", "select key, value from orders"]).1.contains("is not a number"));
@@ -279,6 +284,21 @@ fn a_query_runs_on_the_command_line() {
         ],
     );
     assert_eq!((out.as_str(), err.as_str()), ("value\ndelete\n", ""));
+}
+
+#[test]
+fn a_projection_applies_only_to_its_own_statement_and_tables() {
+    let server = server_with_orders();
+    let mut session = open_session(&server);
+    let mut run = |sql: &str| run_query(&mut session, sql).expect("a result");
+    let whole = run("select sum(length(value)) from orders");
+    assert_eq!(run("select sum(value->>'total') from orders group by topic"), ["[Integer(4950)]"]);
+    assert_eq!(run("select sum(length(value)) from orders"), whole);
+    run("create virtual table main.orders using topic");
+    for schema in ["main", "temp"] {
+        run(&format!("create view {schema}.sizes as select topic, length(value) size from orders"));
+        assert_eq!(run(&format!("select sum(size) from {schema}.sizes group by topic")), whole, "{schema}");
+    }
 }
 
 #[test]
