@@ -151,7 +151,9 @@ fn parse_version(text: &str) -> HandlerResult<Option<i32>> {
             Ok(number) if number > 0 => Ok(Some(number)),
             _ => Err(registry_error(
                 42202,
-                format!("'{text}' is not a valid version id: write a number from 1 on, or latest"),
+                format!(
+                    "The specified version '{text}' is not a valid version id: write a number from 1 on, or latest"
+                ),
             )),
         },
     }

@@ -16,3 +16,13 @@ pub(super) fn registry_error(code: u32, message: impl Into<String>) -> RegistryE
 pub(super) fn invalid_schema_error(reason: impl std::fmt::Display) -> RegistryError {
     registry_error(42201, format!("Invalid schema: {reason}"))
 }
+
+pub(super) fn incompatible_schema_error(subject: &str, conflicts: &[String]) -> RegistryError {
+    let conflicts = conflicts.join("; ");
+    registry_error(
+        40901,
+        format!(
+            "Schema being registered is incompatible with an earlier schema for subject \"{subject}\": {conflicts}"
+        ),
+    )
+}

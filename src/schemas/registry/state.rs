@@ -6,7 +6,7 @@
 use super::super::{
     CompatibilityLevel, Json, ParsedSchema, RawSchema, ResolvedReferences, SchemaReference, SchemaType,
 };
-use super::error::{RegistryError, invalid_schema_error, registry_error};
+use super::error::{RegistryError, incompatible_schema_error, invalid_schema_error, registry_error};
 use super::index::RegistrySchemaIndex;
 use super::records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord, new_json_field};
 use super::request::{RegisterSchemaRequest, SoftDeleteFilter};
@@ -383,11 +383,7 @@ impl RegistryState {
         if mode != RegistryMode::Import {
             let conflicts = self.find_incompatibilities(subject, &schema, None)?;
             if !conflicts.is_empty() {
-                let reason = format!(
-                    "Schema being registered is incompatible with an earlier schema for subject \"{subject}\": {}",
-                    conflicts.join("; ")
-                );
-                return Err(registry_error(40901, reason));
+                return Err(incompatible_schema_error(subject, &conflicts));
             }
         }
         let last = self.index.versions(subject).next_back().map_or(0, |(last, _)| *last);

@@ -7,7 +7,9 @@ use super::error::{RegistryError, registry_error};
 use super::{REQUEST_BYTES_MAX, SCHEMAS_TOPIC, SchemasTopicKey, SchemasTopicRecord, SharedSchemaRegistryState};
 use bytes::Bytes;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::{CreateTopicsRequest, ListOffsetsRequest, MetadataRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::Transport;
 use kafkarium_client::DestinationBroker;
@@ -17,6 +19,7 @@ use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::VecDeque;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -61,7 +64,7 @@ impl SchemasTopicThread {
         let (servers, ending) = (servers.to_owned(), Arc::clone(&is_stopped));
         let thread = std::thread::Builder::new().name("schemas".to_owned()).spawn(move || {
             while !ending.load(Ordering::Acquire) {
-                match ensure_topic(&servers, replicas) {
+                match ensure_topic(&servers, replicas).and_then(|()| check_high_watermark(&servers)) {
                     Ok(()) => return runtime.block_on(run_topic_client(&servers, &shared, receiver)),
                     Err(reason) => shared.lock().error = Some(reason),
                 }
@@ -111,6 +114,35 @@ fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
     match response.topics.first().map(|topic| ErrorCode::from_code(topic.error_code)) {
         Some(ErrorCode::None | ErrorCode::TopicAlreadyExists) => Ok(()),
         error => Err(format!("{SCHEMAS_TOPIC} cannot be made: {}", error.unwrap_or(ErrorCode::UnknownServerError))),
+    }
+}
+
+/// Checks that the leader has every acknowledged record below its high watermark. After a restart that takes a moment, in which a consumer
+/// would reach the end too early, and in which the leader lists no latest offset (KIP-207).
+fn check_high_watermark(servers: &str) -> Result<(), String> {
+    const LATEST: i64 = -1;
+    let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
+    let name = || TopicName(StrBytes::from_static_str(SCHEMAS_TOPIC));
+    let request =
+        MetadataRequest::default().with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name()))]));
+    let Response::Metadata(metadata) = transport.send(DestinationBroker::Any, Request::Metadata(request))? else {
+        return Err("the answer to Metadata is of another kind".to_owned());
+    };
+    let partition = metadata.topics.iter().flat_map(|topic| &topic.partitions).find(|it| it.partition_index == 0);
+    let leader = partition.map(|it| it.leader_id.0).filter(|leader| *leader >= 0).ok_or("it has no leader")?;
+    let topic = ListOffsetsTopic::default()
+        .with_name(name())
+        .with_partitions(vec![ListOffsetsPartition::default().with_timestamp(LATEST)]);
+    let request = ListOffsetsRequest::default().with_replica_id((-1).into()).with_topics(vec![topic]);
+    let Response::ListOffsets(offsets) =
+        transport.send(DestinationBroker::Broker(BrokerId(leader)), Request::ListOffsets(request))?
+    else {
+        return Err("the answer to ListOffsets is of another kind".to_owned());
+    };
+    match offsets.topics.iter().flat_map(|topic| &topic.partitions).next().map(|it| ErrorCode::from_code(it.error_code))
+    {
+        Some(ErrorCode::None) => Ok(()),
+        error => Err(format!("its leader reports {}", error.unwrap_or(ErrorCode::UnknownServerError))),
     }
 }
 
