@@ -149,7 +149,7 @@ impl HttpArgs {
         {
             output::print_notice(&warning);
         }
-        match TcpListener::bind(address) {
+        match kafkarium_cluster::live::bind_port(address) {
             Ok(listener) => Ok(HttpListener { listener, token, is_https }),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
                 let owner = ports::describe_listening_process(address.port())

@@ -4,8 +4,9 @@
 //!
 //! Not here: what the user chooses then.
 
+use kafkarium_cluster::live::bind_port;
 use kafkarium_cluster::procfs;
-use std::net::{IpAddr, TcpListener};
+use std::net::IpAddr;
 
 /// The next range of `count` free ports after `first`: first and last. Another process can take one at any time.
 pub fn find_free_range(listen: IpAddr, first: u16, count: u8) -> Option<(u16, u16)> {
@@ -15,7 +16,7 @@ pub fn find_free_range(listen: IpAddr, first: u16, count: u8) -> Option<(u16, u1
     for _ in 0..200 {
         begin = begin.checked_add(count.max(10))?;
         let end = begin.checked_add(count - 1)?;
-        if (begin..=end).all(|port| TcpListener::bind((listen, port)).is_ok()) {
+        if (begin..=end).all(|port| bind_port((listen, port).into()).is_ok()) {
             return Some((begin, end));
         }
     }
@@ -33,7 +34,7 @@ pub fn describe_listening_process(port: u16) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::net::Ipv4Addr;
+    use std::net::{Ipv4Addr, TcpListener};
 
     const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 

@@ -179,7 +179,7 @@ impl UpArgs {
     ) -> Result<Option<u16>, CliError> {
         let taken = (0..u16::from(options.brokers))
             .map(|offset| options.first_port + offset)
-            .find(|port| std::net::TcpListener::bind((options.listen, *port)).is_err());
+            .find(|port| kafkarium_cluster::live::bind_port((options.listen, *port).into()).is_err());
         // Another first port does not help if the settings name the listeners.
         let Some(port) = taken.filter(|_| options.first_port == self.host.port || !options.describes_listeners) else {
             return Err(failure);

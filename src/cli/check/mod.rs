@@ -30,7 +30,7 @@ use kafkarium_schemas::{ParsedSchema, SchemaType};
 use kafkarium_tui::terminal::run;
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -253,7 +253,7 @@ impl CheckArgs {
         cancel: &AtomicBool,
     ) -> Result<CheckReport, CliError> {
         let port = self.registry_port;
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+        let listener = kafkarium_cluster::live::bind_port((Ipv4Addr::LOCALHOST, port).into());
         let listener = listener
             .map_err(|error| CliError::new(ExitStatus::PortInUse, format!("--registry-port {port}: {error}")))?;
         let registry = cluster.open_schema_registry()?;

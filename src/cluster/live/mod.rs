@@ -53,6 +53,7 @@ pub use handle::{ClusterNotReadyError, LiveCluster};
 pub use history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, FaultCategory, HostHistoryEvent};
 pub use interceptor::{InterceptedRequest, RequestAction, RequestInterceptor};
 pub use lesson::{LiveLesson, LiveLessonHost};
+pub use ports::bind as bind_port;
 pub use security::HttpsConfig;
 pub use start_error::ClusterStartError;
 pub use status::BrokerThreadLifecycleState;
