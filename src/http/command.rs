@@ -6,13 +6,14 @@
 //! Not here: the commands, and access control (`guard`).
 
 use super::request::{HttpError, read_body};
+use super::routes::HttpApiState;
 use axum::extract::Request;
 use axum::http::{StatusCode, header};
 use kafkarium_command::{CommandReplyJson, execute_line};
 use kafkarium_observer::cluster_api::ClusterApi;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use std::sync::Arc;
-use tokio::sync::Semaphore;
 use utoipa::ToSchema;
 
 /// Commands that run at once, at most.
@@ -29,41 +30,50 @@ pub(super) struct CommandRequestBody {
     line: String,
 }
 
-/// Reads the line.
+/// Reads a body of JSON with up to `bytes_max` bytes. `form` shows in an error what is expected.
 ///
 /// # Errors
 /// What is wrong with the request.
-async fn read_command_line(request: Request) -> Result<String, HttpError> {
+pub(super) async fn read_json<T: DeserializeOwned>(
+    request: Request,
+    bytes_max: usize,
+    form: &str,
+) -> Result<T, HttpError> {
     let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim();
     if !kind.eq_ignore_ascii_case("application/json") {
-        let reason = "a command is JSON: `Content-Type: application/json` and {\"line\": \"status\"}";
-        return Err(HttpError(StatusCode::UNSUPPORTED_MEDIA_TYPE, reason.to_owned()));
+        let reason = format!("a command is JSON: `Content-Type: application/json` and {form}");
+        return Err(HttpError(StatusCode::UNSUPPORTED_MEDIA_TYPE, reason));
     }
-    let body = read_body(request, BODY_BYTES_MAX).await?;
-    let parsed = serde_json::from_slice::<CommandRequestBody>(&body);
-    let parsed =
-        parsed.map_err(|error| HttpError(StatusCode::BAD_REQUEST, format!("no {{\"line\": \"…\"}}: {error}")))?;
-    Ok(parsed.line)
+    let body = read_body(request, bytes_max).await?;
+    serde_json::from_slice(&body).map_err(|error| HttpError(StatusCode::BAD_REQUEST, format!("no {form}: {error}")))
+}
+
+/// Runs a call that may wait long, as one of the concurrent commands.
+///
+/// # Errors
+/// If too many commands run, or the call panics.
+pub(super) async fn run_blocking<T: Send + 'static>(
+    service: &HttpApiState,
+    call: impl FnOnce(&dyn ClusterApi) -> T + Send + 'static,
+) -> Result<T, HttpError> {
+    let busy = |_| {
+        HttpError(StatusCode::SERVICE_UNAVAILABLE, format!("{CONCURRENT_COMMANDS_MAX} commands are running already"))
+    };
+    let permit = Arc::clone(&service.commands).try_acquire_owned().map_err(busy)?;
+    let api = Arc::clone(&service.api);
+    let running = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        call(&*api)
+    });
+    running.await.map_err(|_| HttpError(StatusCode::INTERNAL_SERVER_ERROR, "the command panicked".to_owned()))
 }
 
 /// Runs the command of a request.
 ///
 /// # Errors
 /// If the command cannot be run. A command that fails still has a reply.
-pub(super) async fn run_command(
-    api: Arc<dyn ClusterApi>,
-    permits: &Arc<Semaphore>,
-    request: Request,
-) -> Result<CommandReplyJson, HttpError> {
-    let line = read_command_line(request).await?;
-    let busy = |_| {
-        HttpError(StatusCode::SERVICE_UNAVAILABLE, format!("{CONCURRENT_COMMANDS_MAX} commands are running already"))
-    };
-    let permit = Arc::clone(permits).try_acquire_owned().map_err(busy)?;
-    let running = tokio::task::spawn_blocking(move || {
-        let _permit = permit;
-        CommandReplyJson::from(execute_line(&line, |command| api.execute(command)))
-    });
-    running.await.map_err(|_| HttpError(StatusCode::INTERNAL_SERVER_ERROR, "the command panicked".to_owned()))
+pub(super) async fn run_command(service: &HttpApiState, request: Request) -> Result<CommandReplyJson, HttpError> {
+    let CommandRequestBody { line } = read_json(request, BODY_BYTES_MAX, r#"{"line": "…"}"#).await?;
+    run_blocking(service, move |api| CommandReplyJson::from(execute_line(&line, |command| api.execute(command)))).await
 }

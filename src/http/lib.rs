@@ -18,6 +18,7 @@ mod guard;
 mod lag;
 pub mod metrics;
 mod openapi;
+mod records;
 mod request;
 mod routes;
 mod schema_registry;

@@ -11,6 +11,7 @@ use super::guard::HttpAccessGuard;
 use super::lag::WatermarkHistory;
 use super::metrics;
 use super::openapi::{OpenApiAuthModifier, StatusSchema};
+use super::records;
 use super::request::{HttpError, HttpErrorBody, UrlQueryParams};
 use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -46,8 +47,8 @@ pub(super) struct HttpApiState {
     pub(super) watermarks: Mutex<WatermarkHistory>,
 }
 
-type HandlerResult<T = Response> = Result<T, HttpError>;
-type SharedApiState = State<Arc<HttpApiState>>;
+pub(super) type HandlerResult<T = Response> = Result<T, HttpError>;
+pub(super) type SharedApiState = State<Arc<HttpApiState>>;
 
 fn unavailable_error<E>(_: E) -> HttpError {
     HttpError(StatusCode::SERVICE_UNAVAILABLE, "the cluster's state is not available".to_owned())
@@ -81,7 +82,7 @@ impl HttpApiState {
     (status = 503, description = "Too many commands are running", body = HttpErrorBody),
 ))]
 async fn post_command(State(service): SharedApiState, request: Request) -> HandlerResult<Json<CommandReplyJson>> {
-    command::run_command(Arc::clone(&service.api), &service.commands, request).await.map(Json)
+    command::run_command(&service, request).await.map(Json)
 }
 
 /// The state of the cluster: brokers, partitions, faults and records.
@@ -267,7 +268,7 @@ async fn get_readyz(State(service): SharedApiState) -> HandlerResult<&'static st
     security((), ("token" = [])),
     paths(
         post_command, get_status, get_pipelines, get_brokers, get_topics, get_partitions, get_groups, get_ledger, get_events,
-        get_recording, get_metrics, get_healthz, get_readyz,
+        get_recording, get_metrics, get_healthz, get_readyz, records::post_produce, records::post_consume,
     ),
     modifiers(&OpenApiAuthModifier),
 )]
@@ -327,6 +328,8 @@ fn guarded_routes() -> Routes {
     vec![
         ("/", get(index)),
         ("/command", post(post_command).fallback(|| method_not_allowed("POST"))),
+        ("/produce", post(records::post_produce).fallback(|| method_not_allowed("POST"))),
+        ("/consume", post(records::post_consume).fallback(|| method_not_allowed("POST"))),
         ("/status", get(get_status)),
         ("/pipelines", get(get_pipelines)),
         ("/brokers", get(get_brokers)),

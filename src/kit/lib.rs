@@ -5,10 +5,12 @@
 //!
 //! | to | call |
 //! |---|---|
+//! | create a topic | [`Cluster::topic`], [`Cluster::topic_with`] |
+//! | write records, read them, or wait for some | [`Cluster::produce`], [`Cluster::consume`], [`Cluster::wait_for_records`] |
 //! | inject a fault until its [`Fault`] is dropped | [`Cluster::killed`], [`Cluster::suspended`], [`Cluster::cut`], [`Cluster::delayed`] |
 //! | lose one message, or restart brokers | [`Cluster::drop_next`], [`Cluster::restart`] |
 //! | inject random faults | [`Cluster::chaos`] |
-//! | wait for a state, or count lost records | [`Cluster::wait`], [`Cluster::ledger`] |
+//! | wait for a state, or find lost records | [`Cluster::wait`], [`Cluster::ledger`], [`Cluster::losses`] |
 //! | run any command of `kafkarium ctl` | [`Cluster::run`] |
 //! | find out why a test has failed | [`Cluster::facts`], [`Cluster::keep`] |
 //!
@@ -24,20 +26,25 @@
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod records;
+
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::LiveCluster;
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
 use kafkarium_cluster::server_config;
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_command::{Reply, parse_line};
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReportScope, ReportItemSelection};
+use kafkarium_command::{Reply, parse_line, quote_word};
+use kafkarium_http::HttpServer;
+use kafkarium_net::config::SchemaRegistryClientConfig;
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReportScope, ReportItemSelection, TopicLedger};
 use kafkarium_text::escape;
 use serde_json::Value;
 use std::fmt::{self, Display};
 use std::fs::{self, OpenOptions};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
+use std::net::{Ipv4Addr, TcpListener};
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -49,6 +56,11 @@ use std::time::{Duration, Instant};
 pub use kafkarium_cluster::options::Durability;
 #[doc(inline)]
 pub use kafkarium_engine::config::Timing;
+#[doc(inline)]
+pub use kafkarium_observer::cluster_api::LostOffsetRange;
+#[doc(inline)]
+pub use kafkarium_observer::record_access::RecordPosition;
+pub use records::{NewRecord, Record};
 
 /// How long brokers may take to start; on an idle machine it is a tenth of a second.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -141,6 +153,7 @@ pub struct Ledger {
 #[must_use = "`start` starts it"]
 pub struct Builder {
     options: ClusterOptions,
+    has_schema_registry: bool,
 }
 
 /// A running cluster in this process, which stops when it is dropped.
@@ -152,6 +165,7 @@ pub struct Builder {
 /// Methods do their work on a thread of their own. They panic if the operating system refuses that thread, and pass on its panics.
 pub struct Cluster {
     bootstrap: String,
+    schema_registry_url: Option<String>,
     /// The id of the last event of its start.
     start_event: u64,
     has_error: AtomicBool,
@@ -165,6 +179,7 @@ pub struct Cluster {
 struct RunningCluster {
     /// Serves `kafkarium ctl` and `kafkarium attach`, for tests that are stopped in a debugger.
     control: Option<ControlSocketServer>,
+    schema_registry: Option<HttpServer>,
     api: Arc<dyn ClusterApi>,
     live: LiveCluster,
 }
@@ -220,6 +235,12 @@ impl Builder {
         self
     }
 
+    /// Starts a schema registry too, on a free port. [`Cluster::schema_registry`] returns its URL.
+    pub fn schema_registry(mut self) -> Builder {
+        self.has_schema_registry = true;
+        self
+    }
+
     /// Starts the cluster on free ports, and waits until it accepts records.
     ///
     /// # Errors
@@ -238,12 +259,21 @@ impl Builder {
         live.wait_ready(START_TIMEOUT)?;
         live.wait_for_leaders();
         live.create_users()?;
+        let schema_registry = self.has_schema_registry.then(|| start_schema_registry(&live)).transpose()?;
+        let schema_registry_url = schema_registry.as_ref().map(HttpServer::url);
         // The test needs none, and the path of its folder may be too long for one.
         let control = ControlSocketServer::bind(&socket, live.control_socket_api()).ok();
         let start_event = live.events_after(0).0.last().map_or(0, |event| event.number);
         let (bootstrap, api) = (live.bootstrap_servers(), live.api_with_recording());
-        let running = Some(RunningCluster { control, api, live });
-        Ok(Cluster { bootstrap, start_event, has_error: AtomicBool::new(false), seeds: Mutex::default(), running })
+        let running = Some(RunningCluster { control, schema_registry, api, live });
+        Ok(Cluster {
+            bootstrap,
+            schema_registry_url,
+            start_event,
+            has_error: AtomicBool::new(false),
+            seeds: Mutex::default(),
+            running,
+        })
     }
 }
 
@@ -259,7 +289,10 @@ impl Cluster {
     /// Returns the default options, to change them before the start.
     pub fn builder() -> Builder {
         let (data_location, durability) = (DataDirLocation::Ephemeral, Durability::Memory);
-        Builder { options: ClusterOptions { first_port: 0, data_location, durability, ..ClusterOptions::default() } }
+        Builder {
+            options: ClusterOptions { first_port: 0, data_location, durability, ..ClusterOptions::default() },
+            has_schema_registry: false,
+        }
     }
 
     /// The value of `bootstrap.servers` for clients: `HOST:PORT` of each broker, separated by commas.
@@ -273,12 +306,27 @@ impl Cluster {
         self.running_cluster().live.secure_bootstrap_and_config_dir()
     }
 
+    /// The value of `schema.registry.url` for serializers. `None` without [`Builder::schema_registry`].
+    pub fn schema_registry(&self) -> Option<&str> {
+        self.schema_registry_url.as_deref()
+    }
+
     /// Creates a topic. Each partition has a replica on every broker, up to three.
     ///
     /// # Errors
     /// [`Error::Refused`] if the topic exists, its name is invalid, or `partitions` is 0.
     pub fn topic(&self, name: &str, partitions: u32) -> Result<(), Error> {
-        self.run(&format!("topic create {name} --partitions {partitions}")).map(drop)
+        self.topic_with(name, partitions, &[])
+    }
+
+    /// Creates a topic with settings: `&[("cleanup.policy", "compact")]`.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] as for [`Cluster::topic`], and if a setting is invalid.
+    pub fn topic_with(&self, name: &str, partitions: u32, settings: &[(&str, &str)]) -> Result<(), Error> {
+        let option = |(key, value): &(&str, &str)| format!(" --config {}", quote_word(&format!("{key}={value}")));
+        let options: String = settings.iter().map(option).collect();
+        self.run(&format!("topic create {name} --partitions {partitions}{options}")).map(drop)
     }
 
     /// Kills brokers, like `kill -9`, and starts them again when the fault ends.
@@ -370,7 +418,15 @@ impl Cluster {
     /// # Errors
     /// [`Error::NoTopic`], or [`Error::Unchecked`] if a partition still has no leader.
     pub fn ledger(&self, topic: &str) -> Result<Ledger, Error> {
-        self.flag_if_error(on_own_thread(|| self.count_acked_records(topic, Instant::now() + LEDGER_TIMEOUT)))
+        self.topic_ledger(topic).map(|TopicLedger { acked, lost, .. }| Ledger { acked, lost })
+    }
+
+    /// The offsets of the records that [`Cluster::ledger`] counts as lost: the first 100 ranges, ordered by partition and offset.
+    ///
+    /// # Errors
+    /// As for [`Cluster::ledger`].
+    pub fn losses(&self, topic: &str) -> Result<Vec<LostOffsetRange>, Error> {
+        self.topic_ledger(topic).map(|ledger| ledger.losses)
     }
 
     /// Runs a line of the command language: `"link lose 1 2 20%"`. `kafkarium ctl --help` lists the commands.
@@ -431,7 +487,11 @@ impl Cluster {
         Fault { cluster: self, end: Some(end) }
     }
 
-    fn count_acked_records(&self, topic: &str, until: Instant) -> Result<Ledger, Error> {
+    fn topic_ledger(&self, topic: &str) -> Result<TopicLedger, Error> {
+        self.flag_if_error(on_own_thread(|| self.count_acked_records(topic, Instant::now() + LEDGER_TIMEOUT)))
+    }
+
+    fn count_acked_records(&self, topic: &str, until: Instant) -> Result<TopicLedger, Error> {
         let RunningCluster { live, api, .. } = self.running_cluster();
         let scope = ClusterReportScope {
             partitions: ReportItemSelection::One(topic.to_owned()),
@@ -444,9 +504,9 @@ impl Cluster {
         loop {
             let counts = api.topic_ledgers().unwrap_or_default().into_iter().find(|one| one.topic == topic);
             // No producer has written to it yet.
-            let Some(counts) = counts else { return Ok(Ledger::default()) };
+            let Some(counts) = counts else { return Ok(TopicLedger::default()) };
             if counts.unchecked == 0 {
-                return Ok(Ledger { acked: counts.acked, lost: counts.lost });
+                return Ok(counts);
             }
             if Instant::now() >= until {
                 return Err(Error::Unchecked { topic: counts.topic, acked: counts.acked, unchecked: counts.unchecked });
@@ -483,8 +543,8 @@ impl Drop for Cluster {
         }
         let running = self.running.take();
         on_own_thread(|| {
-            if let Some(RunningCluster { control, api, live }) = running {
-                drop(control);
+            if let Some(RunningCluster { control, schema_registry, api, live }) = running {
+                drop((control, schema_registry));
                 live.shut_down();
                 drop((api, live));
             }
@@ -539,6 +599,15 @@ impl Drop for Chaos<'_> {
             let _ = on_own_thread(|| self.heal_and_join());
         }
     }
+}
+
+/// Serves a schema registry on a free port, and has the cluster decode records with it.
+fn start_schema_registry(live: &LiveCluster) -> io::Result<HttpServer> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let server = HttpServer::start_registry(listener, None, None, live.open_schema_registry()?)?;
+    let config = SchemaRegistryClientConfig::from_url(&server.url());
+    config.and_then(|config| live.use_schema_registry(config)).map_err(io::Error::other)?;
+    Ok(server)
 }
 
 fn reply_to_result(line: &str, reply: Reply) -> Result<Answer, Error> {

@@ -9,8 +9,9 @@
 //! Units: offsets count records, `_ms` are milliseconds of the cluster's clock, `bytes` are bytes.
 
 use crate::partition_name::is_internal;
+use crate::record_access::{RecordAccessError, RecordPosition, RecordQuery, RecordToProduce};
 use crate::view::{GroupState, LedgerView, PartitionRow, PartitionSeverity, TimelineEvent};
-use kafkarium_command::{Command, Reply};
+use kafkarium_command::{Command, DisplayRecord, Reply};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -48,6 +49,26 @@ pub trait ClusterApi: Send + Sync {
     /// started. `None`: acknowledgements are not observed. Takes some seconds if there is much to check.
     fn topic_ledgers(&self) -> Option<Vec<TopicLedger>> {
         None
+    }
+
+    /// Writes records with `acks=all`, and returns their positions in the same order.
+    ///
+    /// # Errors
+    /// Why the first record failed. Others may be written.
+    fn produce_records(
+        &self,
+        _topic: &str,
+        _records: Vec<RecordToProduce>,
+    ) -> Result<Vec<RecordPosition>, RecordAccessError> {
+        Err(RecordAccessError::Unsupported)
+    }
+
+    /// Reads the records that a query selects, ordered by partition and offset.
+    ///
+    /// # Errors
+    /// If the query is invalid, the result is too large, or the time is over.
+    fn consume_records(&self, _query: RecordQuery) -> Result<Vec<DisplayRecord>, RecordAccessError> {
+        Err(RecordAccessError::Unsupported)
     }
 
     /// The events after the one with this number; 0: all that are retained. If there are none, it may wait for one
@@ -315,7 +336,9 @@ pub struct TopicLedger {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = LostStretch)]
 pub struct LostOffsetRange {
+    /// The number of the partition.
     pub partition: i32,
+    /// The offset of the first lost record.
     pub first_offset: i64,
     /// The offset of the last lost record, inclusive.
     pub last_offset: i64,

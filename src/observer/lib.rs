@@ -17,5 +17,6 @@ pub mod observation;
 mod once;
 mod partition_name;
 pub mod pipelines;
+pub mod record_access;
 pub mod rules;
 pub mod view;

@@ -1,8 +1,9 @@
 //! The kit for tests in Rust, as such tests use it: with a real client, on plain threads and in tokio's runtimes.
 
+use crate::http::http_request;
 use crate::support::TIMEOUT;
 use kafkarium::Cluster;
-use kafkarium::kit::{Error, Ledger};
+use kafkarium::kit::{Error, Ledger, LostOffsetRange, NewRecord, RecordPosition};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::producer::{FutureProducer, FutureRecord};
@@ -61,6 +62,61 @@ fn the_ledger_reports_a_loss() -> Result<(), Error> {
     kafka.run("start killed")?;
     kafka.wait("leader orders-0 != none", TIMEOUT)?;
     assert_eq!(kafka.ledger("orders")?, Ledger { acked: 3, lost: 3 });
+    assert_eq!(kafka.losses("orders")?, [LostOffsetRange { partition: 0, first_offset: 0, last_offset: 2 }]);
+    Ok(())
+}
+
+#[test]
+fn records_are_read_as_they_were_written() -> Result<(), Error> {
+    let kafka = Cluster::start()?;
+    kafka.topic_with("orders", 2, &[("cleanup.policy", "compact, delete")])?;
+    let order = NewRecord::new(r#"{"total": 120}"#).key("zoë %n").header("source", "web").partition(1);
+    let others = [NewRecord::new([255, 0]).key("bob"), NewRecord::tombstone("eve")].map(|record| record.partition(0));
+    let earlier_ms = kafkarium_net::wall_ms() - 60_000;
+    let positions = kafka.produce("orders", [order.timestamp_ms(earlier_ms)].into_iter().chain(others))?;
+    assert_eq!(positions, [(1, 0), (0, 0), (0, 1)].map(|(partition, offset)| RecordPosition { partition, offset }));
+    let all = kafka.consume("orders", "")?;
+    assert_eq!((all[0].value_bytes.as_deref(), &all[1].value), (Some(&[255, 0][..]), &None));
+    assert_eq!((all[2].key.as_deref(), all[2].timestamp_ms), (Some("zoë %n"), earlier_ms));
+    assert_eq!(all[2].headers, [("source".to_owned(), "web".to_owned())]);
+    assert_eq!(kafka.consume("orders", "value.total > 100")?, all[2..]);
+    assert!(matches!(kafka.produce("orders", ["a compacted topic needs a key"]), Err(Error::Refused { .. })));
+    Ok(())
+}
+
+#[test]
+fn a_read_returns_all_committed_records_or_fails() -> Result<(), Error> {
+    let kafka = Cluster::start()?;
+    let failure = |topic, condition, count, within| {
+        kafka.wait_for_records(topic, condition, count, within).expect_err("it fails").to_string()
+    };
+    kafka.run("topic create orders --assignment 1,2")?;
+    kafka.produce("orders", ["tea", "coffee"])?;
+    kafka.run("produce orders --value tea --open-transaction shop")?;
+    assert_eq!(kafka.wait_for_records("orders", "", 1, TIMEOUT)?.len(), 2);
+    assert!(failure("orders", "value = tea", 2, Duration::ZERO).contains("1 of 2 records match `value = tea`"));
+    assert!(failure("odrers", "", 0, TIMEOUT).ends_with("there is no topic odrers"));
+    assert!(failure("orders", "value >", 0, TIMEOUT).contains("`value >`: "));
+    assert!(failure("orders", "", 1, Duration::MAX).contains("for up to 1h"));
+    kafka.run("kill 2")?;
+    // Each takes the time of a first read.
+    std::thread::scope(|scope| {
+        scope.spawn(|| assert!(failure("odrers", "", 1, Duration::ZERO).ends_with("there is still no topic odrers")));
+        assert!(failure("orders", "", 0, Duration::ZERO).contains("orders is not read"));
+    });
+    Ok(())
+}
+
+#[test]
+fn records_are_decoded_with_the_schemas_of_the_registry() -> Result<(), Error> {
+    let kafka = Cluster::builder().brokers(1).schema_registry().start()?;
+    let url = kafka.schema_registry().expect("it has one");
+    let schema = r#"{"type": "record", "name": "Order", "fields": [{"name": "total", "type": "int"}]}"#;
+    let (body, json) = (serde_json::json!({ "schema": schema }).to_string(), ("content-type", "application/json"));
+    assert_eq!(http_request(url, "POST /subjects/orders-value/versions", &[json], &body).0, 200);
+    // The first schema has the id 1, and Avro writes 7 as 14.
+    kafka.produce("orders", [NewRecord::new([0, 0, 0, 0, 1, 14])])?;
+    assert_eq!(kafka.consume("orders", "value.total = 7")?[0].value_bytes, Some(vec![0, 0, 0, 0, 1, 14]));
     Ok(())
 }
 

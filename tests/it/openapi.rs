@@ -260,12 +260,34 @@ fn check_responses(url: &str) {
     );
 }
 
+/// Writes and reads a record, and sends requests that are refused.
+fn check_record_responses(url: &str) {
+    let all = openapi_spec();
+    let record = json!({ "value_base64": "/w==", "headers": [{ "key": "source", "value": "web" }] });
+    for (path, request, expected) in [
+        ("/produce", json!({ "topic": "orders", "records": [record] }), "200"),
+        ("/produce", json!({ "topic": "orders", "records": [{ "value_base64": "no base64" }] }), "4XX"),
+        ("/produce", json!({ "topic": "orders", "records": [{ "partition": -1 }] }), "4XX"),
+        ("/produce", json!({ "topic": "no name", "records": [{}] }), "4XX"),
+        ("/consume", json!({ "topic": "orders" }), "200"),
+        ("/consume", json!({ "topic": "orders", "wher": "" }), "4XX"),
+        ("/consume", json!({ "topic": "orders", "count": 1_000, "within_ms": 0 }), "504"),
+    ] {
+        let json = ("content-type", "application/json");
+        let (status, body) = http_request(url, &format!("POST {path}"), &[json], &request.to_string());
+        assert_eq!(status.to_string(), expected.replace('X', "0"), "{request}: {body}");
+        let schema = &all["paths"][path]["post"]["responses"][expected]["content"]["application/json"]["schema"];
+        assert_eq!(schema_error(&all, schema, &serde_json::from_str(&body).expect("JSON"), path), None);
+    }
+}
+
 #[test]
 fn responses_match_their_schemas() {
     let server = ServerProcess::start(&["--ephemeral", "--http", "127.0.0.1:0"]);
     check_responses(&server.http());
     server.ctl("topic create orders --partitions 2 --replicas 3");
     server.ctl("produce orders --count 20");
+    check_record_responses(&server.http());
     server.ctl("consume orders --group orders --max 10");
     server.ctl("demo");
     let is_read = |url: &str| {

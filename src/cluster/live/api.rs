@@ -1,6 +1,7 @@
 //! The HTTP API's access to a live cluster.
 //!
-//! Invariants: a response shows the cluster after the request arrived. The only request to the brokers is for a report.
+//! Invariants: a response shows the cluster after the request arrived. A report is its only request to the
+//! brokers, unless the caller writes or reads records.
 //!
 //! Not here: the data (`cluster_api`), and the format of events (`events.rs`).
 
@@ -8,11 +9,12 @@ use crate::live::ack_audit::AUDIT_TIMEOUT;
 use crate::live::backend::ObserverThread;
 use crate::live::events::JsonEventEncoder;
 use crate::live::handle::LiveCluster;
-use kafkarium_command::{Command, Reply};
+use kafkarium_command::{Command, DisplayRecord, Reply};
 use kafkarium_net::address::format_host_port;
 use kafkarium_observer::cluster_api::{
-    ClusterApi, ClusterEventJson, ClusterReport, ClusterReportScope, EventPage, TopicLedger,
+    ClusterApi, ClusterEventJson, ClusterReport, ClusterReportScope, EventPage, ReportItemSelection, TopicLedger,
 };
+use kafkarium_observer::record_access::{RecordAccessError, RecordPosition, RecordQuery, RecordToProduce};
 use serde_json::Value;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -46,6 +48,23 @@ impl LiveCluster {
         let max_connections = self.inner.host.connection_limit.reserve_for_api(CONNECTIONS_MAX);
         let _observer = self.ensure_observer_thread().ok();
         Arc::new(LiveClusterApi { cluster: self.clone(), max_connections, encoder: Mutex::default(), _observer })
+    }
+}
+
+impl LiveClusterApi {
+    fn has_topic(&self, topic: &str) -> bool {
+        let partitions = ReportItemSelection::One(topic.to_owned());
+        !self.report(&ClusterReportScope { partitions, groups: ReportItemSelection::None }).partitions.is_empty()
+    }
+
+    /// Clients wait for a topic that is missing, so their timeout does not have that cause.
+    fn name_missing_topic(&self, topic: &str, error: RecordAccessError) -> RecordAccessError {
+        match error {
+            RecordAccessError::TimedOut(_) if !self.has_topic(topic) => {
+                RecordAccessError::TimedOut(format!("there is still no topic {topic}"))
+            }
+            other => other,
+        }
     }
 }
 
@@ -87,6 +106,26 @@ impl ClusterApi for LiveClusterApi {
 
     fn topic_ledgers(&self) -> Option<Vec<TopicLedger>> {
         Some(self.cluster.inner.audit_acked_records(AUDIT_TIMEOUT))
+    }
+
+    fn produce_records(
+        &self,
+        topic: &str,
+        records: Vec<RecordToProduce>,
+    ) -> Result<Vec<RecordPosition>, RecordAccessError> {
+        self.cluster
+            .inner
+            .workload
+            .produce_records(topic, records)
+            .map_err(|error| self.name_missing_topic(topic, error))
+    }
+
+    fn consume_records(&self, query: RecordQuery) -> Result<Vec<DisplayRecord>, RecordAccessError> {
+        let topic = query.topic.clone();
+        if query.count == 0 && !self.has_topic(&topic) {
+            return Err(RecordAccessError::Refused(format!("there is no topic {topic}")));
+        }
+        self.cluster.inner.workload.consume_records(query).map_err(|error| self.name_missing_topic(&topic, error))
     }
 
     fn events_after(&self, after: u64, timeout: Duration) -> EventPage {

@@ -9,6 +9,7 @@ mod ledger_consumer;
 mod load;
 mod one_shot;
 mod reassigner;
+mod record_access;
 mod tail;
 
 pub use one_shot::to_decoded_record;
