@@ -13,10 +13,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -68,6 +70,20 @@ type Ledger struct {
 	Acked int64
 	// Lost is how many of them can no longer be read.
 	Lost int64
+}
+
+// LostOffsetRange has offsets of a partition whose acknowledged records are lost. LastOffset is included.
+type LostOffsetRange struct {
+	Partition   int32
+	FirstOffset int64 `json:"first_offset"`
+	LastOffset  int64 `json:"last_offset"`
+}
+
+// ledgerResponse is the response of GET /ledger.
+type ledgerResponse struct {
+	Ledger
+	Unchecked int64
+	Topics    []struct{ Losses []LostOffsetRange }
 }
 
 // Start starts a cluster of three brokers on free ports, which ends with the test. Options are those of `kafkarium serve`, as
@@ -129,10 +145,30 @@ func (c *Cluster) Settings(user string) Settings {
 	return Settings{strings.Split(told.Servers, ","), told.User, told.Password, &tls.Config{RootCAs: roots}}
 }
 
+// SchemaRegistry returns the URL of the schema registry, for a cluster that was started with "--schema-registry=0".
+func (c *Cluster) SchemaRegistry() string {
+	c.t.Helper()
+	if c.server.at.Registry == "" {
+		c.check(errors.New("the cluster has no schema registry: start it with --schema-registry=0"))
+	}
+	return c.server.at.Registry
+}
+
 // Topic makes a topic; each partition has a replica on every broker, up to three.
 func (c *Cluster) Topic(name string, partitions int) {
 	c.t.Helper()
-	c.Run(fmt.Sprintf("topic create %s --partitions %d", name, partitions))
+	c.TopicWith(name, partitions, nil)
+}
+
+// TopicWith is Topic with settings, such as {"cleanup.policy": "compact"}.
+func (c *Cluster) TopicWith(name string, partitions int, settings map[string]string) {
+	c.t.Helper()
+	line := fmt.Sprintf("topic create %s --partitions %d", name, partitions)
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		// The command language splits lines as a shell does.
+		line += " --config '" + strings.ReplaceAll(key+"="+settings[key], "'", `'\''`) + "'"
+	}
+	c.Run(line)
 }
 
 // Killed kills brokers ("2", "leader of orders-0", "controller"), and starts them again after what happens during it.
@@ -227,31 +263,42 @@ func (c *Cluster) Ledger(topic string) Ledger {
 	c.t.Helper()
 	ledger, err := c.ledger(topic, ledgerPatience)
 	c.check(err)
-	return ledger
+	return ledger.Ledger
 }
 
-func (c *Cluster) ledger(topic string, within time.Duration) (Ledger, error) {
+// Losses returns the offsets of the records that Ledger counts as lost: the first 100 ranges.
+func (c *Cluster) Losses(topic string) []LostOffsetRange {
+	c.t.Helper()
+	ledger, err := c.ledger(topic, ledgerPatience)
+	c.check(err)
+	if len(ledger.Topics) == 0 {
+		return nil
+	}
+	return ledger.Topics[0].Losses
+}
+
+func (c *Cluster) ledger(topic string, within time.Duration) (ledgerResponse, error) {
 	var topics []struct{ Name string }
 	if err := c.server.ask("/topics", nil, &topics); err != nil {
-		return Ledger{}, err
+		return ledgerResponse{}, err
 	}
 	isThere := false
 	for _, one := range topics {
 		isThere = isThere || one.Name == topic
 	}
 	if !isThere {
-		return Ledger{}, fmt.Errorf("there is no topic %s", topic)
+		return ledgerResponse{}, fmt.Errorf("there is no topic %s", topic)
 	}
 	for until := time.Now().Add(within); ; time.Sleep(lookEvery) {
-		var told struct{ Acked, Lost, Unchecked int64 }
+		var told ledgerResponse
 		if err := c.server.ask("/ledger?topic="+topic, nil, &told); err != nil {
-			return Ledger{}, err
+			return ledgerResponse{}, err
 		}
 		if told.Unchecked == 0 {
-			return Ledger{told.Acked, told.Lost}, nil
+			return told, nil
 		}
 		if time.Now().After(until) {
-			return Ledger{}, fmt.Errorf("%d of %d records of %s cannot be looked for", told.Unchecked, told.Acked, topic)
+			return ledgerResponse{}, fmt.Errorf("%d of %d records of %s cannot be looked for", told.Unchecked, told.Acked, topic)
 		}
 	}
 }

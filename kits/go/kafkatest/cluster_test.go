@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
+	"reflect"
 	"runtime"
 	"strings"
 	"testing"
@@ -53,6 +55,60 @@ func TestALossIsSeen(t *testing.T) {
 	kafka.Wait("leader orders-0 != none", 10*time.Second)
 	if ledger := kafka.Ledger("orders"); ledger != (Ledger{Acked: 3, Lost: 3}) {
 		t.Errorf("%+v", ledger)
+	}
+	equal(t, kafka.Losses("orders"), []LostOffsetRange{{Partition: 0, FirstOffset: 0, LastOffset: 2}})
+}
+
+func TestATopicHasItsSettings(t *testing.T) {
+	t.Parallel()
+	kafka := Start(t)
+	kafka.TopicWith("orders", 1, map[string]string{"cleanup.policy": "compact, delete"})
+	if text := kafka.Run("config describe topic orders").Text; !strings.Contains(text, "compact") {
+		t.Error(text)
+	}
+}
+
+func TestRecordsAreReadAsTheyWereWritten(t *testing.T) {
+	t.Parallel()
+	kafka := Start(t)
+	kafka.Topic("orders", 2)
+	first, second, at := int32(0), int32(1), time.UnixMilli(time.Now().UnixMilli()-60_000)
+	order := NewRecord{[]byte("zoë"), []byte(`{"total": 120}`), map[string]string{"source": "web"}, &second, at}
+	equal(t, kafka.ProduceRecords("orders", order), []RecordPosition{{1, 0}})
+	for offset, value := range [][]byte{{255, 0}, {}, nil} {
+		kafka.ProduceRecords("orders", NewRecord{Value: value, Partition: &first})
+		equal(t, kafka.Consume("orders", "")[offset].ValueBytes, value)
+	}
+	want := Record{RecordPosition{1, 0}, at, "zoë", `{"total": 120}`, order.Key, order.Value, order.Headers}
+	equal(t, kafka.Consume("orders", "value.total > 100"), []Record{want})
+}
+
+func TestAWaitEndsWithItsRecordsOrSaysHowManyMatch(t *testing.T) {
+	t.Parallel()
+	kafka := Start(t)
+	kafka.Topic("orders", 1)
+	kafka.Produce("orders", "tea", "")
+	kafka.Run("produce orders --rate 20/s")
+	equal(t, kafka.WaitForRecords("orders", "offset > 1", 3, time.Minute)[2].Offset, int64(4))
+	equal(t, kafka.Consume("orders", "offset = 1")[0].ValueBytes, []byte{})
+	_, err := kafka.consume("orders", "value = tea", 2, 100*time.Millisecond)
+	says(t, err, "1 of 2 records match `value = tea` after 100ms")
+}
+
+func TestTheSchemaRegistryAnswersAtItsAddress(t *testing.T) {
+	t.Parallel()
+	response, err := client.Get(Start(t, "--brokers=1", "--schema-registry=0").SchemaRegistry() + "/subjects")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	equal(t, response.StatusCode, http.StatusOK)
+}
+
+func equal[T any](t *testing.T, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("%#v, not %#v", got, want)
 	}
 }
 

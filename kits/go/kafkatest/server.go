@@ -36,6 +36,7 @@ type server struct {
 		Bootstrap string `json:"bootstrap_servers"`
 		HTTP      string
 		Secure    struct{ Folder string }
+		Registry  string `json:"schema_registry"`
 	}
 	input io.Closer
 	// Closed when the process has ended.

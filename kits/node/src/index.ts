@@ -16,6 +16,9 @@ import { delimiter, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { buffer, json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import { type ConsumedRecord, fromJson, type NewRecord, type RecordPosition, toJson } from "./records.js";
+
+export type { ConsumedRecord, NewRecord, RecordPosition };
 
 /** So many faults, and so many other events, are kept for the report of a failed test. */
 const FACTS_KEPT = 40;
@@ -42,6 +45,22 @@ export interface Answer {
 export interface Ledger {
   acked: number;
   lost: number;
+}
+
+/** Offsets of a partition whose acknowledged records are lost; `lastOffset` is included. */
+export interface LostOffsetRange {
+  partition: number;
+  firstOffset: number;
+  lastOffset: number;
+}
+
+/** The options of a new topic. */
+export interface TopicOptions {
+  partitions?: number;
+  /** By default each partition has a replica on every broker, up to three. */
+  replicas?: number;
+  /** Such as `{ "cleanup.policy": "compact" }`. */
+  settings?: Record<string, string | number | boolean>;
 }
 
 /** What a client needs to log in to a cluster that was started with `--secure`. */
@@ -77,6 +96,11 @@ export interface TestContext extends Reported {
 
 type Fact = Record<string, unknown> & { event: string };
 type Who = number | string;
+/** The response of `GET /ledger`. */
+type LedgerJson = Ledger & {
+  unchecked: number;
+  topics: { losses: { partition: number; first_offset: number; last_offset: number }[] }[];
+};
 
 /** A cluster that runs until `stop`. */
 export class Cluster {
@@ -88,6 +112,7 @@ export class Cluster {
   readonly #seeds: number[] = [];
   /** The folder with the settings of secured clients. */
   readonly #settings: string | undefined;
+  readonly #schemaRegistry: string | undefined;
 
   /** Use `start`. */
   constructor(process: ServerProcess, ready: Fact) {
@@ -95,6 +120,13 @@ export class Cluster {
     this.bootstrap = String(ready.bootstrap_servers);
     this.http = String(ready.http);
     this.#settings = (ready.secure as { folder: string } | undefined)?.folder;
+    this.#schemaRegistry = ready.schema_registry as string | undefined;
+  }
+
+  /** The URL of the schema registry, for a cluster that was started with `--schema-registry=0`. */
+  get schemaRegistry(): string {
+    if (this.#schemaRegistry !== undefined) return this.#schemaRegistry;
+    throw new KafkariumError("the cluster has no schema registry: start it with --schema-registry=0");
   }
 
   /** What a client needs to log in as `admin`, `app` or `reader` to a cluster that was started with `--secure`. */
@@ -109,10 +141,31 @@ export class Cluster {
     return { ...told, kafkajs: { brokers: told.bootstrap_servers.split(","), ssl: { ca: [ca] }, sasl } };
   }
 
-  /** Makes a topic; each partition has a replica on every broker, up to three, unless told otherwise. */
-  async topic(name: string, { partitions = 1, replicas }: { partitions?: number; replicas?: number } = {}) {
+  /** Creates a topic. */
+  async topic(name: string, { partitions = 1, replicas, settings = {} }: TopicOptions = {}) {
     const also = replicas === undefined ? "" : ` --replicas ${replicas}`;
-    await this.run(`topic create ${name} --partitions ${partitions}${also}`);
+    const configs = Object.entries(settings).map(([key, value]) => ` --config ${quoted(`${key}=${value}`)}`);
+    await this.run(`topic create ${name} --partitions ${partitions}${also}${configs.join("")}`);
+  }
+
+  /** Writes records, or values, with `acks=all`, and returns the position of each. */
+  async produce(topic: string, ...records: (NewRecord | string | Uint8Array)[]): Promise<RecordPosition[]> {
+    return this.#ask("POST", "/produce", { topic, records: records.map(toJson) });
+  }
+
+  /**
+   * Reads the committed records of a topic, ordered by partition and offset. `where` is a filter as for
+   * `kafkarium consume --where`: `"value.total > 100"`.
+   */
+  async consume(topic: string, { where = "" } = {}): Promise<ConsumedRecord[]> {
+    return this.waitForRecords(topic, { where, count: 0 });
+  }
+
+  /** Waits until at least `count` records match, and returns all that do, as `consume`. */
+  async waitForRecords(topic: string, { where = "", count = 1, withinMs = 10_000 } = {}): Promise<ConsumedRecord[]> {
+    return (await this.#ask("POST", "/consume", { topic, where, count, within_ms: Math.round(withinMs) })).map(
+      fromJson,
+    );
   }
 
   /** Kills brokers (`2`, `"leader of orders-0"`, `"controller"`), and starts them again when `during` is over. */
@@ -188,12 +241,28 @@ export class Cluster {
    * has to wait, for so many milliseconds at most.
    */
   async ledger(topic: string, { withinMs = 10_000 } = {}): Promise<Ledger> {
+    const { acked, lost } = await this.#checkedLedger(topic, withinMs);
+    return { acked, lost };
+  }
+
+  /** The offsets of the records that `ledger` counts as lost: the first 100 ranges. */
+  async losses(topic: string, { withinMs = 10_000 } = {}): Promise<LostOffsetRange[]> {
+    const losses = (await this.#checkedLedger(topic, withinMs)).topics.flatMap((one) => one.losses);
+    return losses.map((lost) => ({
+      partition: lost.partition,
+      firstOffset: lost.first_offset,
+      lastOffset: lost.last_offset,
+    }));
+  }
+
+  async #checkedLedger(topic: string, withinMs: number): Promise<LedgerJson> {
     const topics: { name: string }[] = await this.#ask("GET", "/topics");
     if (!topics.some(({ name }) => name === topic)) throw new KafkariumError(`there is no topic ${topic}`);
     const until = Date.now() + withinMs;
     for (;;) {
-      const { acked, lost, unchecked } = await this.#ask("GET", `/ledger?topic=${topic}`);
-      if (unchecked === 0) return { acked, lost };
+      const ledger: LedgerJson = await this.#ask("GET", `/ledger?topic=${topic}`);
+      const { acked, unchecked } = ledger;
+      if (unchecked === 0) return ledger;
       if (Date.now() > until) {
         throw new KafkariumError(`${unchecked} of ${acked} records of ${topic} cannot be looked for`);
       }
@@ -367,6 +436,11 @@ function program(): string {
   throw new KafkariumError(
     "there is no kafkarium here: `cargo install --git https://github.com/kafkarium/kafkarium`, or name it in KAFKARIUM",
   );
+}
+
+/** One word of the command language, which splits lines as a shell does. */
+function quoted(word: string): string {
+  return `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 /** A fact as people read it: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`. */

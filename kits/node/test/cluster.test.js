@@ -45,6 +45,56 @@ test("a loss is seen", async (t) => {
   await kafka.run("start killed");
   await kafka.wait("leader orders-0 != none");
   assert.equal((await kafka.ledger("orders")).lost, 3);
+  assert.deepEqual(await kafka.losses("orders"), [{ partition: 0, firstOffset: 0, lastOffset: 2 }]);
+});
+
+test("a topic has its settings", async (t) => {
+  const kafka = await start(t);
+  await kafka.topic("orders", { settings: { "cleanup.policy": "compact, delete", "retention.ms": 60_000 } });
+  await assert.rejects(kafka.produce("orders", "a compacted topic needs a key"), /record 1 of 1 for orders/);
+  await assert.rejects(kafka.topic("other", { settings: { "retention.ms": "it's long" } }), /it's long/);
+});
+
+test("records are read as they were written", async (t) => {
+  const kafka = await start(t);
+  await kafka.topic("orders", { partitions: 2 });
+  const order = {
+    value: '{"total": 120}',
+    key: "zoë",
+    headers: { source: "web" },
+    partition: 1,
+    timestampMs: Date.now() - 60_000,
+  };
+  const values = [Buffer.from([255, 0]), Buffer.alloc(0), null];
+  const positions = await kafka.produce("orders", order, ...values.map((value) => ({ value, partition: 0 })));
+  assert.deepEqual(positions[0], { partition: 1, offset: 0 });
+  const all = await kafka.consume("orders");
+  assert.deepEqual(
+    all.map((record) => record.valueBytes),
+    [...values, Buffer.from(order.value)],
+  );
+  const bytes = { keyBytes: Buffer.from(order.key), valueBytes: Buffer.from(order.value) };
+  assert.deepEqual(await kafka.consume("orders", { where: "value.total > 100" }), [{ ...order, ...bytes, offset: 0 }]);
+  await assert.rejects(kafka.produce("orders", { total: 120 }), /needs a `value`/);
+});
+
+test("a wait ends with its records, or says how many match", async (t) => {
+  const kafka = await start(t);
+  const waiting = kafka.waitForRecords("orders", { where: "value ~ coffee", count: 2, withinMs: 60_000 });
+  await kafka.topic("orders");
+  await kafka.produce("orders", "one coffee", "tea", "two coffees");
+  assert.deepEqual(
+    (await waiting).map((record) => record.value),
+    ["one coffee", "two coffees"],
+  );
+  const late = kafka.waitForRecords("orders", { where: "value = tea", count: 2, withinMs: 100 });
+  await assert.rejects(late, /1 of 2 records match `value = tea` after 100ms/);
+  assert.throws(() => kafka.schemaRegistry, /start it with --schema-registry=0/);
+});
+
+test("the schema registry answers at its address", async (t) => {
+  const kafka = await start(t, "--brokers=1", "--schema-registry=0");
+  assert.deepEqual(await (await fetch(`${kafka.schemaRegistry}/subjects`)).json(), []);
 });
 
 test("a fault lasts as long as what happens during it", async (t) => {

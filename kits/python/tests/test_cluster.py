@@ -1,17 +1,20 @@
 """The kit against a real cluster."""
 
+import json
 import os
 import signal
 import socket
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
 from confluent_kafka import Producer
 
-from pytest_kafkarium import Cluster, KafkariumError, start
+from pytest_kafkarium import Cluster, KafkariumError, Ledger, LostOffsetRange, NewRecord, RecordPosition, start
 
 pytest_plugins = ["pytester"]
 
@@ -43,7 +46,50 @@ def test_a_loss_is_seen(kafka: Cluster) -> None:
         kafka.ledger("orders", within=0.1)
     kafka.run("start killed")
     kafka.wait("leader orders-0 != none")
-    assert kafka.ledger("orders").lost == 3
+    assert kafka.ledger("orders") == Ledger(acked=3, lost=3)
+    assert kafka.losses("orders") == [LostOffsetRange(partition=0, first_offset=0, last_offset=2)]
+
+
+def test_a_topic_has_its_settings(kafka: Cluster) -> None:
+    kafka.topic("orders", settings={"cleanup.policy": "compact, delete", "unclean.leader.election.enable": True})
+    assert "unclean.leader.election.enable" in kafka.run("config describe topic orders").text
+    with pytest.raises(KafkariumError, match="record 1 of 1 for orders"):
+        kafka.produce("orders", "a compacted topic needs a key")
+
+
+def test_records_are_read_as_they_were_written(kafka: Cluster) -> None:
+    kafka.topic("orders", partitions=2)
+    earlier_ms = round(time.time() - 60) * 1000
+    order = NewRecord('{"total": 120}', key="zoë", headers={"source": "web"}, partition=1, timestamp_ms=earlier_ms)
+    others = [NewRecord(value, partition=0) for value in (b"\xff\x00", "", None)]
+    assert kafka.produce("orders", order, *others)[:2] == [RecordPosition(1, 0), RecordPosition(0, 0)]
+    assert [record.value_bytes for record in kafka.consume("orders")] == [b"\xff\x00", b"", None, b'{"total": 120}']
+    (read,) = kafka.consume("orders", where="value.total > 100")
+    assert NewRecord(read.value, read.key, read.headers, read.partition, read.timestamp_ms) == order
+
+
+def test_a_wait_ends_with_its_records_or_says_how_many_match(kafka: Cluster) -> None:
+    with ThreadPoolExecutor(1) as beside:
+        waiting = beside.submit(kafka.wait_for_records, "orders", "value ~ coffee", count=2, within=60)
+        kafka.topic("orders")
+        kafka.produce("orders", "one coffee", "tea", "two coffees")
+        assert [record.value for record in waiting.result()] == ["one coffee", "two coffees"]
+    with pytest.raises(KafkariumError, match="1 of 2 records match `value = tea` after 100ms"):
+        kafka.wait_for_records("orders", "value = tea", count=2, within=0.1)
+
+
+def test_records_are_decoded_with_the_schemas_of_the_registry(kafka: Cluster) -> None:
+    with pytest.raises(KafkariumError, match="start it with --schema-registry=0"):
+        _ = kafka.schema_registry
+    with start("--brokers=1", "--schema-registry=0") as kafka:
+        schema = {"type": "record", "name": "Order", "fields": [{"name": "total", "type": "int"}]}
+        body, headers = json.dumps({"schema": json.dumps(schema)}).encode(), {"Content-Type": "application/json"}
+        request = Request(f"{kafka.schema_registry}/subjects/orders-value/versions", body, headers)
+        with build_opener(ProxyHandler({})).open(request) as response:
+            avro = b"\0" + json.load(response)["id"].to_bytes(4, "big") + b"\x0e"
+        kafka.produce("orders", avro)
+        (read,) = kafka.consume("orders", "value.total = 7")
+        assert read.value_bytes == avro
 
 
 def test_a_fault_lasts_as_long_as_its_block(kafka: Cluster) -> None:

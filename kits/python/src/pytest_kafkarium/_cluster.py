@@ -8,6 +8,7 @@ import json
 import os
 import random
 import re
+import shlex
 import shutil
 import subprocess
 import sysconfig
@@ -15,14 +16,16 @@ import tempfile
 import threading
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from pathlib import Path
 from types import TracebackType
 from typing import Any
+
+from ._records import NewRecord, Record, RecordPosition, from_json, to_json
 
 # A failed test shows its own lines, and not these.
 __tracebackhide__ = True
@@ -52,11 +55,22 @@ class Answer:
 
 
 @dataclass(frozen=True)
+class LostOffsetRange:
+    """Offsets of a partition whose acknowledged records are lost; `last_offset` is included."""
+
+    partition: int
+    first_offset: int
+    last_offset: int
+
+
+@dataclass(frozen=True)
 class Ledger:
     """How many records were acknowledged to producers, whoever they are, and how many of those cannot be read now."""
 
     acked: int
     lost: int
+    losses: tuple[LostOffsetRange, ...] = field(default=(), compare=False)
+    """As `Cluster.losses`. pytest shows them when an assertion on the ledger fails."""
 
 
 class Cluster:
@@ -83,10 +97,18 @@ class Cluster:
         self.http: str = ready["http"]
         """Where everything else can be asked over HTTP."""
         self._secure: dict[str, str] | None = ready.get("secure")
+        self._schema_registry: str | None = ready.get("schema_registry")
         self._faults.clear()
         self._facts.clear()
         self._reader = threading.Thread(target=lambda: deque(self._events(), maxlen=0), daemon=True)
         self._reader.start()
+
+    @property
+    def schema_registry(self) -> str:
+        """The value of `schema.registry.url`, for a cluster that was started with `--schema-registry=0`."""
+        if self._schema_registry is None:
+            raise KafkariumError("the cluster has no schema registry: start it with --schema-registry=0")
+        return self._schema_registry
 
     def settings(self, user: str = "app") -> dict[str, Any]:
         """Give what a client needs to log in as a user of a cluster that was started with `--secure`.
@@ -102,9 +124,33 @@ class Cluster:
         settings: dict[str, Any] = json.loads(path.read_text())
         return settings
 
-    def topic(self, name: str, partitions: int = 1, replicas: int | None = None) -> None:
-        """Make a topic; each partition has a replica on every broker, up to three, unless told otherwise."""
-        self.run(f"topic create {name} --partitions {partitions}" + (f" --replicas {replicas}" if replicas else ""))
+    def topic(
+        self, name: str, partitions: int = 1, replicas: int | None = None, settings: Mapping[str, object] | None = None
+    ) -> None:
+        """Create a topic, with settings such as `{"cleanup.policy": "compact"}`.
+
+        By default each partition has a replica on every broker, up to three.
+        """
+        options = [f"--replicas={replicas}"] if replicas else []
+        options += [f"--config={key}={_plain(value)}" for key, value in (settings or {}).items()]
+        self.run(f"topic create {name} --partitions {partitions} {shlex.join(options)}".rstrip())
+
+    def produce(self, topic: str, *records: NewRecord | str | bytes) -> list[RecordPosition]:
+        """Write records, or values, with `acks=all`, and return the position of each."""
+        written = self._ask("POST", "/produce", {"topic": topic, "records": [to_json(record) for record in records]})
+        return [RecordPosition(one["partition"], one["offset"]) for one in written]
+
+    def consume(self, topic: str, where: str = "") -> list[Record]:
+        """Read the committed records of a topic, ordered by partition and offset.
+
+        `where` is a filter as for `kafkarium consume --where`: `"value.total > 100"`.
+        """
+        return self.wait_for_records(topic, where, count=0)
+
+    def wait_for_records(self, topic: str, where: str = "", count: int = 1, within: float = 10) -> list[Record]:
+        """Wait up to `within` seconds until at least `count` records match, and return all that do, as `consume`."""
+        query = {"topic": topic, "where": where, "count": count, "within_ms": round(within * 1000)}
+        return [from_json(record) for record in self._ask("POST", "/consume", query)]
 
     @contextmanager
     def killed(self, who: str | int) -> Iterator[None]:
@@ -190,7 +236,13 @@ class Cluster:
             if time.monotonic() > until:
                 raise KafkariumError(f"{told['unchecked']} of {told['acked']} records of {topic} cannot be looked for")
             time.sleep(0.05)
-        return Ledger(told["acked"], told["lost"])
+        ranges = [lost for one in told["topics"] for lost in one["losses"]]
+        losses = [LostOffsetRange(lost["partition"], lost["first_offset"], lost["last_offset"]) for lost in ranges]
+        return Ledger(told["acked"], told["lost"], tuple(losses))
+
+    def losses(self, topic: str, within: float = 10) -> list[LostOffsetRange]:
+        """Return the offsets of the records that `ledger` counts as lost: the first 100 ranges."""
+        return list(self.ledger(topic, within).losses)
 
     def run(self, line: str) -> Answer:
         """Carry out any line of the command language: `"link lose 1 2 20%"`."""

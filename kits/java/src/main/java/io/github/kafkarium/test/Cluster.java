@@ -1,5 +1,6 @@
 package io.github.kafkarium.test;
 
+import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
@@ -7,7 +8,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -55,6 +58,32 @@ public final class Cluster implements AutoCloseable {
     public record Ledger(long acked, long lost) {}
 
     /**
+     * Offsets whose acknowledged records are lost.
+     *
+     * @param partition the number of their partition
+     * @param firstOffset the first of them
+     * @param lastOffset the last of them
+     */
+    public record LostOffsetRange(int partition, long firstOffset, long lastOffset) {}
+
+    /**
+     * Where a record was written.
+     *
+     * @param partition the number of its partition
+     * @param offset its offset in that partition
+     */
+    public record RecordPosition(int partition, long offset) {}
+
+    /** What the cluster saw, where every runner shows it: below the reason of the failure. */
+    private static final class WhatTheClusterSaw extends Throwable {
+        private static final long serialVersionUID = 1;
+
+        WhatTheClusterSaw(List<String> facts) {
+            super("\n" + String.join("\n", facts), null, false, false);
+        }
+    }
+
+    /**
      * What happens while there is a fault.
      *
      * @param <E> how it may fail
@@ -82,6 +111,11 @@ public final class Cluster implements AutoCloseable {
     /** Where everything else can be asked over HTTP. */
     public String http() {
         return server.http();
+    }
+
+    /** The value of {@code schema.registry.url}, for a cluster that was started with {@code --schema-registry=0}. */
+    public String schemaRegistry() {
+        return server.schemaRegistry();
     }
 
     /**
@@ -112,6 +146,56 @@ public final class Cluster implements AutoCloseable {
     /** Makes a topic with so many replicas of each partition. */
     public void topic(String name, int partitions, int replicas) {
         run("topic create " + name + " --partitions " + partitions + " --replicas " + replicas);
+    }
+
+    /** Creates a topic with settings: {@code Map.of("cleanup.policy", "compact")}. */
+    public void topic(String name, int partitions, Map<String, ?> settings) {
+        // The command language splits lines as a shell does.
+        var options = settings.entrySet().stream()
+            .map(setting -> " --config '" + (setting.getKey() + "=" + setting.getValue()).replace("'", "'\\''") + "'");
+        run("topic create " + name + " --partitions " + partitions + options.collect(Collectors.joining()));
+    }
+
+    /** Writes a record for each value with {@code acks=all}, and returns their positions. */
+    public List<RecordPosition> produce(String topic, String... values) {
+        return produce(topic, Stream.of(values).map(NewRecord::of).toArray(NewRecord[]::new));
+    }
+
+    /** Writes records with {@code acks=all}, and returns their positions. */
+    public List<RecordPosition> produce(String topic, NewRecord... records) {
+        var list = new JsonArray();
+        Stream.of(records).forEach(record -> list.add(record.json));
+        var request = new JsonObject();
+        request.addProperty("topic", topic);
+        request.add("records", list);
+        return objects(server.ask("/produce", request))
+            .map(one -> new RecordPosition(one.get("partition").getAsInt(), one.get("offset").getAsLong()))
+            .toList();
+    }
+
+    /** Reads the committed records of a topic, ordered by partition and offset. */
+    public List<ConsumedRecord> consume(String topic) {
+        return consume(topic, "");
+    }
+
+    /** Reads those that match a filter as for {@code kafkarium consume --where}: {@code "value.total > 100"}. */
+    public List<ConsumedRecord> consume(String topic, String condition) {
+        return waitForRecords(topic, condition, 0);
+    }
+
+    /** The same as {@link #waitForRecords(String, String, int, Duration)} with ten seconds. */
+    public List<ConsumedRecord> waitForRecords(String topic, String condition, int count) {
+        return waitForRecords(topic, condition, count, PATIENCE);
+    }
+
+    /** Waits until at least {@code count} records match, and returns all that do, as {@link #consume(String, String)}. */
+    public List<ConsumedRecord> waitForRecords(String topic, String condition, int count, Duration within) {
+        var query = new JsonObject();
+        query.addProperty("topic", topic);
+        query.addProperty("where", condition);
+        query.addProperty("count", count);
+        query.addProperty("within_ms", within.toMillis());
+        return objects(server.ask("/consume", query)).map(ConsumedRecord::fromJson).toList();
     }
 
     /** Kills brokers ({@code "2"}, {@code "leader of orders-0"}, {@code "controller"}), and starts them again afterwards. */
@@ -212,6 +296,20 @@ public final class Cluster implements AutoCloseable {
      * this has to wait, for so long at most.
      */
     public Ledger ledger(String topic, Duration within) {
+        JsonObject ledger = checkedLedger(topic, within);
+        return new Ledger(ledger.get("acked").getAsLong(), ledger.get("lost").getAsLong());
+    }
+
+    /** The offsets of the records that {@link #ledger(String)} counts as lost: the first 100 ranges. */
+    public List<LostOffsetRange> losses(String topic) {
+        return objects(checkedLedger(topic, PATIENCE).get("topics"))
+            .flatMap(one -> objects(one.get("losses")))
+            .map(lost -> new LostOffsetRange(
+                lost.get("partition").getAsInt(), lost.get("first_offset").getAsLong(), lost.get("last_offset").getAsLong()))
+            .toList();
+    }
+
+    private JsonObject checkedLedger(String topic, Duration within) {
         var topics = server.ask("/topics", null).getAsJsonArray();
         if (stream(topics).noneMatch(one -> one.getAsJsonObject().get("name").getAsString().equals(topic))) {
             throw new KafkariumException("there is no topic " + topic);
@@ -222,7 +320,7 @@ public final class Cluster implements AutoCloseable {
             long acked = told.get("acked").getAsLong();
             long unchecked = told.get("unchecked").getAsLong();
             if (unchecked == 0) {
-                return new Ledger(acked, told.get("lost").getAsLong());
+                return told;
             }
             if (System.nanoTime() - until > 0) {
                 String reason = unchecked + " of " + acked + " records of " + topic + " cannot be looked for";
@@ -271,6 +369,17 @@ public final class Cluster implements AutoCloseable {
         }
     }
 
+    /** Adds the facts and the path of a recording to the failure of a test. */
+    void addReport(Throwable failure, String test) {
+        var lines = new ArrayList<>(facts());
+        try {
+            lines.add("kafkarium open " + keep(test));
+        } catch (KafkariumException error) {
+            lines.add("no recording: " + error.getMessage());
+        }
+        failure.addSuppressed(new WhatTheClusterSaw(lines));
+    }
+
     /** Ends the cluster, and waits until nothing is left of it. */
     @Override
     public void close() {
@@ -313,6 +422,10 @@ public final class Cluster implements AutoCloseable {
 
     private static String plain(JsonElement value) {
         return value.isJsonPrimitive() ? value.getAsString() : value.toString();
+    }
+
+    private static Stream<JsonObject> objects(JsonElement array) {
+        return stream(array.getAsJsonArray()).map(JsonElement::getAsJsonObject);
     }
 
     private static Stream<JsonElement> stream(Iterable<JsonElement> elements) {

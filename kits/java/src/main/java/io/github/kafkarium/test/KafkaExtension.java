@@ -1,6 +1,5 @@
 package io.github.kafkarium.test;
 
-import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
@@ -22,15 +21,6 @@ final class KafkaExtension implements ParameterResolver, AfterEachCallback {
         }
     }
 
-    /** What the cluster saw, where every runner shows it: below the reason of the failure. */
-    private static final class WhatTheClusterSaw extends Throwable {
-        private static final long serialVersionUID = 1;
-
-        WhatTheClusterSaw(List<String> facts) {
-            super("\n" + String.join("\n", facts), null, false, false);
-        }
-    }
-
     @Override
     public boolean supportsParameter(ParameterContext parameter, ExtensionContext context) {
         return parameter.getParameter().getType() == Cluster.class;
@@ -49,19 +39,8 @@ final class KafkaExtension implements ParameterResolver, AfterEachCallback {
         Held held = context.getStore(NAMESPACE).get(List.of(wanted(context).value()), Held.class);
         if (held != null) {
             String test = context.getRequiredTestMethod().getName();
-            context.getExecutionException()
-                .ifPresent(error -> error.addSuppressed(new WhatTheClusterSaw(report(held.cluster(), test))));
+            context.getExecutionException().ifPresent(error -> held.cluster().addReport(error, test));
         }
-    }
-
-    private static List<String> report(Cluster cluster, String test) {
-        var lines = new ArrayList<>(cluster.facts());
-        try {
-            lines.add("kafkarium open " + cluster.keep(test));
-        } catch (KafkariumException error) {
-            lines.add("no recording: " + error.getMessage());
-        }
-        return lines;
     }
 
     private static WithKafka wanted(ExtensionContext context) {

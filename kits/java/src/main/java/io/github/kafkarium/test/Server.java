@@ -89,6 +89,14 @@ final class Server {
         return ready.join().get("http").getAsString();
     }
 
+    String schemaRegistry() {
+        JsonElement url = ready.join().get("schema_registry");
+        if (url == null) {
+            throw new KafkariumException("the cluster has no schema registry: start it with --schema-registry=0");
+        }
+        return url.getAsString();
+    }
+
     /** The folder with the settings of secured clients. */
     Path settings() {
         JsonElement secure = ready.join().get("secure");

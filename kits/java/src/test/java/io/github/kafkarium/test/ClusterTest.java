@@ -1,15 +1,26 @@
 package io.github.kafkarium.test;
 
+import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.kafkarium.test.Cluster.Ledger;
+import io.github.kafkarium.test.Cluster.LostOffsetRange;
+import io.github.kafkarium.test.Cluster.RecordPosition;
+import java.io.File;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.Socket;
+import java.net.URI;
 import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringSerializer;
@@ -64,6 +75,47 @@ class ClusterTest {
         kafka.run("start killed");
         kafka.wait("leader orders-0 != none");
         assertEquals(3, kafka.ledger("orders").lost());
+        assertEquals(List.of(new LostOffsetRange(0, 0, 2)), kafka.losses("orders"));
+    }
+
+    @Test
+    void aTopicHasItsSettings(Cluster kafka) {
+        kafka.topic("orders", 1, Map.of("cleanup.policy", "compact, delete", "retention.ms", 60_000));
+        fails("record 1 of 1 for orders", () -> kafka.produce("orders", "a compacted topic needs a key"));
+        fails("it's long", () -> kafka.topic("other", 1, Map.of("retention.ms", "it's long")));
+    }
+
+    @Test
+    void recordsAreReadAsTheyWereWritten(Cluster kafka) {
+        kafka.topic("orders", 2);
+        var at = Instant.ofEpochMilli(System.currentTimeMillis() - 60_000);
+        var order = NewRecord.of("{\"total\": 120}").key("zoë").header("source", "web").partition(1).timestamp(at);
+        byte[] bytes = {-1, 0};
+        var positions = kafka.produce("orders", order, NewRecord.of(bytes).partition(0), NewRecord.tombstone("bob").partition(0));
+        assertEquals(List.of(new RecordPosition(1, 0), new RecordPosition(0, 0), new RecordPosition(0, 1)), positions);
+        var all = kafka.consume("orders");
+        assertArrayEquals(bytes, all.get(0).valueBytes());
+        assertNull(all.get(1).value());
+        var read = kafka.consume("orders", "value.total > 100").get(0);
+        assertEquals(List.of("zoë", Map.of("source", "web"), at), List.of(read.key(), read.headers(), read.timestamp()));
+    }
+
+    @Test
+    void aWaitEndsWithItsRecordsOrSaysHowManyMatch(Cluster kafka) {
+        var waiting = CompletableFuture.supplyAsync(() -> kafka.waitForRecords("orders", "value ~ coffee", 2, Duration.ofMinutes(1)));
+        kafka.topic("orders");
+        kafka.produce("orders", "one coffee", "tea", "two coffees");
+        assertEquals(List.of("one coffee", "two coffees"), waiting.join().stream().map(ConsumedRecord::value).toList());
+        fails("1 of 2 records match `value = tea`", () -> kafka.waitForRecords("orders", "value = tea", 2, Duration.ofMillis(100)));
+        fails("start it with --schema-registry=0", kafka::schemaRegistry);
+    }
+
+    @Test
+    void theSchemaRegistryAnswersAtItsAddress() throws Exception {
+        try (var kafka = Cluster.start("--brokers=1", "--schema-registry=0");
+            var subjects = URI.create(kafka.schemaRegistry() + "/subjects").toURL().openStream()) {
+            assertEquals("[]", new String(subjects.readAllBytes()));
+        }
     }
 
     @Test
@@ -118,7 +170,11 @@ class ClusterTest {
     @Test
     void aKilledTestProcessLeavesNothingRunning() throws Exception {
         String java = ProcessHandle.current().info().command().orElseThrow();
-        var child = new ProcessBuilder(java, "-cp", System.getProperty("java.class.path"), Crashing.class.getName())
+        // The kit also has to work without Spring.
+        String classPath = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
+            .filter(jar -> !jar.contains("springframework"))
+            .collect(Collectors.joining(File.pathSeparator));
+        var child = new ProcessBuilder(java, "-cp", classPath, Crashing.class.getName())
             .redirectError(ProcessBuilder.Redirect.INHERIT)
             .start();
         String bootstrap = child.inputReader().readLine();
