@@ -140,7 +140,7 @@ class Mirror:
             # Each raises the error that has ended its thread.
             self.shop.count()
             self.billing.count()
-            return all(offset > max(old, 0) for old, offset in zip(before, self.translated()))
+            return all(offset > max(old, 0) for old, offset in zip(before, self.translated(), strict=True))
 
         until(f"translated offsets above {before}", has_risen, PATIENCE_S)
 
