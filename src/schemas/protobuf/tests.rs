@@ -214,7 +214,7 @@ fn what_protoc_refuses_cannot_be_registered_but_stays_usable() {
         (proto2, "optional group myGroup = 1 {}", "capital letter"),
         (proto2, "extensions 1; extend M { required int32 a = 1; }", "cannot be required"),
         (proto2, "extensions 1; extend M { optional int32 a = 1; optional int32 b = 1; }", "has its number"),
-        (edition, "repeated int32 a = 1 [packed = true];", "editions have no option packed"),
+        (edition, "repeated string a = 1 [packed = false];", "editions have no option packed"),
         (edition, "repeated int32 a = 1 [features.field_presence = EXPLICIT];", "cannot have features.field_presence"),
         (edition, "int32 a = 1 [features.field_presence = IMPLICIT, default = 1];", "has no default"),
         (edition, "enum E { A = 1; }", "open enum"),
