@@ -144,11 +144,17 @@ fn only_the_described_paths_are_served() {
     assert_eq!(body, serde_json::from_str::<Value>(&OPENAPI_JSON).expect("JSON"));
     let paths = body["paths"].as_object().expect("paths");
     assert!(paths.len() >= 11, "{:?}", paths.keys());
+    server.ctl("topic create orders");
     for (path, methods) in paths {
+        let request = match path.as_str() {
+            "/produce" => r#"{"topic":"orders","records":[]}"#,
+            "/consume" => r#"{"topic":"orders"}"#,
+            _ => r#"{"line":"status"}"#,
+        };
         for method in methods.as_object().expect("methods").keys() {
             let mut head = String::new();
             let line = format!("{} {path}", method.to_uppercase());
-            send(&url, &line, &[JSON], r#"{"line":"status"}"#).read_line(&mut head).expect("answered");
+            send(&url, &line, &[JSON], request).read_line(&mut head).expect("answered");
             assert!(head.starts_with("HTTP/1.1 200"), "{line}: {head}");
         }
     }
