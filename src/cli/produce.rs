@@ -151,7 +151,7 @@ enum ProduceInputSource {
     /// Lines of an input, read by a thread of their own.
     Lines(mpsc::Receiver<Result<ProducerRecord, CliError>>),
     /// Generated records, with the number that remain; `None`: unlimited.
-    Generated { left: Option<u64>, parser: InputRecordParser },
+    Generated { left: Option<u64>, parser: Box<InputRecordParser> },
 }
 
 /// The counters and in-flight records of a `produce` command.
@@ -306,7 +306,7 @@ impl ProduceArgs {
             || self.records.count.is_some()
         {
             let left = self.records.count.or(if self.records.rate.is_some() { None } else { Some(1) });
-            return Ok(ProduceInputSource::Generated { left, parser });
+            return Ok(ProduceInputSource::Generated { left, parser: Box::new(parser) });
         }
         let input: Box<dyn Read + Send> = match file {
             Some(file) => Box::new(file),

@@ -20,7 +20,7 @@ use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_observer::record_access::RecordAccessError::{self, Refused, TimedOut};
 use kafkarium_observer::record_access::{RecordPosition, RecordQuery, RecordToProduce};
 use kafkarium_protocol::topic_names;
-use kafkarium_schemas::cache::SchemaCache;
+use kafkarium_schemas::TopicSchemas;
 use std::collections::BTreeMap;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -124,7 +124,7 @@ async fn produce(
 async fn consume(
     config: ConnectionConfig,
     query: RecordQuery,
-    schemas: Option<Arc<SchemaCache>>,
+    schemas: Option<Arc<TopicSchemas>>,
 ) -> Result<Vec<DisplayRecord>, RecordAccessError> {
     let RecordQuery { topic, condition, count, timeout } = &query;
     let filter =
