@@ -62,7 +62,7 @@ pub struct UpArgs {
     /// The seed of the simulation [default: a new one each time]
     #[arg(long, value_name = "S", requires = "sim", help_heading = "Simulation")]
     seed: Option<u64>,
-    /// Start without the demo workload
+    /// Start without the demo workload, as with --init
     #[arg(long, help_heading = "Console")]
     empty: bool,
     #[command(flatten)]
@@ -132,7 +132,8 @@ impl UpArgs {
         }
         cluster.spawn_preferred_leader_restore();
         let mut backend = LiveBackend::open(cluster)?;
-        if !self.empty {
+        // The demo would write into the topics of `--init`.
+        if !self.empty && self.host.init.is_none() {
             cluster.start_demo_load();
         }
         let hosted = &hosted;

@@ -1,7 +1,7 @@
 """Apache Kafka's MirrorMaker 2 between two clusters: brokers of both die, then the first cluster is lost.
 
-The group `billing` continues on the second cluster from its translated offsets, and skips no record that was mirrored. MirrorMaker runs with the
-settings that docs/systems.md shows, which are read from there.
+The group `billing` continues on the second cluster from its translated offsets, and skips no record that was mirrored.
+MirrorMaker runs with the settings that docs/systems.md shows, which are read from there.
 """
 
 import os
@@ -12,7 +12,6 @@ from collections import Counter
 from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
-
 from contract import PARTITIONS, equal, until
 from systems_kit import PATIENCE_S, Process, Writer, run_cases
 
@@ -79,7 +78,9 @@ class Billing(Writer):
             self.written += 1
             offsets[message.partition()] = message.offset() + 1
         if offsets:
-            self.consumer.commit(offsets=[TopicPartition(TOPIC, *place) for place in offsets.items()], asynchronous=True)
+            self.consumer.commit(
+                offsets=[TopicPartition(TOPIC, *place) for place in offsets.items()], asynchronous=True
+            )
 
 
 def read_to_end(reader):
@@ -132,7 +133,7 @@ class Mirror:
         return [place.offset for place in self.observer.committed(places, PATIENCE_S)]
 
     def next_checkpoint(self):
-        """Waits until the translated offset of every partition has risen: the shop, billing and MirrorMaker all work."""
+        """Waits until every translated offset has risen: the shop, billing and MirrorMaker all work."""
         before = self.translated()
 
         def has_risen():
@@ -153,7 +154,7 @@ class Mirror:
 
 
 def failover(mirror):
-    """Each broker of both clusters dies once. Then the first cluster is lost, and billing reads the rest on the second."""
+    """Each broker of both clusters dies once. Then the first is lost, and billing reads the rest on the second."""
     mirror.next_checkpoint()
     for broker in ("1", "2", "3"):
         for cluster in (mirror.first, mirror.second):
@@ -173,15 +174,21 @@ def failover(mirror):
     mirrored = Counter(read_to_end(whole))
     written, missing = mirror.shop.acknowledged, sorted(mirrored.keys() - read.keys())
     counts = {
-        "written": len(written), "mirrored": len(mirrored), "not mirrored": len(written - mirrored.keys()),
-        "mirrored twice": mirrored.total() - len(mirrored), "read on the first": len(mirror.billing.read),
-        "read twice": sum(times > 1 for times in read.values()), "missing": len(missing),
+        "written": len(written),
+        "mirrored": len(mirrored),
+        "not mirrored": len(written - mirrored.keys()),
+        "mirrored twice": mirrored.total() - len(mirrored),
+        "read on the first": len(mirror.billing.read),
+        "read twice": sum(times > 1 for times in read.values()),
+        "missing": len(missing),
     }
     print(f"== {', '.join(f'{name} {count}' for name, count in counts.items())}", file=sys.stderr, flush=True)
     equal("mirrored orders that billing has skipped", [], missing[:10])
     equal("whether billing had orders left to skip", True, bool(mirrored.keys() - mirror.billing.read.keys()))
     # The second cluster lacks only the last orders of each partition.
-    gaps = sorted(number - PARTITIONS for number in mirrored if number >= PARTITIONS and number - PARTITIONS not in mirrored)
+    gaps = sorted(
+        number - PARTITIONS for number in mirrored if number >= PARTITIONS and number - PARTITIONS not in mirrored
+    )
     equal("orders that are not mirrored, before one that is", [], gaps[:10])
 
 

@@ -610,7 +610,8 @@ fn a_full_tail_applies_backpressure_and_notifies_of_free_capacity() {
     rig.options.flush_bytes = 4_000;
     drop(rig.store.take());
     rig.open(None);
-    rig.write(StorageOp::Append { log: LogId(0), batch: batch(20, 10, 2_500) });
+    // It exceeds the limit alone, since the store may have flushed what it has recovered.
+    rig.write(StorageOp::Append { log: LogId(0), batch: batch(20, 10, 4_500) });
     assert!(!rig.store().has_write_capacity());
     rig.persist(false);
     loop {
