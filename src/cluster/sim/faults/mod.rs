@@ -366,6 +366,18 @@ pub(in crate::sim) fn can_elect_without(world: &World, broker: BrokerId) -> bool
     image.voters.iter().filter(has_its_disk).count() > image.voters.len() / 2
 }
 
+/// Whether recovering voters and a broker that is down leave no majority. A voter that has voted despite its loss counts
+/// as back, but recovers again if it restarts before it has stored the end of its recovery.
+pub(in crate::sim) fn lacks_majority_for_recovery(world: &World, down: BrokerId) -> bool {
+    let running = || world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)));
+    let images = running().map(|(_, broker)| broker.metadata_image());
+    let Some(image) = images.max_by_key(|image| image.end_offset) else { return false };
+    let is_recovering = |id: BrokerId| running().any(|(other, broker)| other == id && broker.quorum().is_recovering());
+    let recovering = image.voters.iter().filter(|(id, _)| is_recovering(**id)).count();
+    let available = image.voters.iter().filter(|(id, _)| **id != down).count() - recovering;
+    recovering > 0 && available <= image.voters.len() / 2
+}
+
 fn has_unsynced_data(world: &World, broker: BrokerId) -> bool {
     world.nodes.get(&broker).is_some_and(|node| node.disk.has_unsynced_data())
 }

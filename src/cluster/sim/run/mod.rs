@@ -450,7 +450,8 @@ impl SimRun {
         down: BrokerId,
         deadline: Instant,
     ) -> Result<Option<SimStepOutcome>, InvariantViolation> {
-        match liveness::find_blocker_with_broker_down(&self.world, down) {
+        let is_excused = self.world.now >= deadline && faults::lacks_majority_for_recovery(&self.world, down);
+        match liveness::find_blocker_with_broker_down(&self.world, down).filter(|_| !is_excused) {
             None => {
                 self.start_brokers_except(None);
                 return self.check_recovery(self.world.now.plus_millis(LIVENESS_MS));
