@@ -36,7 +36,7 @@ use kafkarium_storage::{
 };
 use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
@@ -51,9 +51,43 @@ pub enum StoreLocation {
     Memory(Box<MemoryStore>),
 }
 
-impl StoreLocation {
-    fn directory(&self) -> Option<&Path> {
-        if let StoreLocation::Directory(directory) = self { Some(directory) } else { None }
+/// What limits the size of a broker's logs.
+enum StoreCapacity {
+    /// The disk that holds this folder.
+    Disk(PathBuf),
+    /// The limit of a store in memory, in bytes. Without one it is the machine's memory.
+    Memory(Option<u64>),
+}
+
+impl StoreCapacity {
+    fn of(location: &StoreLocation) -> StoreCapacity {
+        match location {
+            StoreLocation::Directory(directory) => StoreCapacity::Disk(directory.clone()),
+            StoreLocation::Memory(memory) => StoreCapacity::Memory(memory.max_bytes()),
+        }
+    }
+
+    /// Adds the total and the usable bytes (KIP-827), which the engine does not know. A broker's log directories share them.
+    fn add_to(&self, response: &mut DescribeLogDirsResponse, store: &BrokerStore) {
+        let sizes = match self {
+            StoreCapacity::Disk(directory) => rustix::fs::statvfs(directory)
+                .ok()
+                .map(|disk| [disk.f_blocks, disk.f_bavail].map(|blocks| blocks.saturating_mul(disk.f_frsize))),
+            StoreCapacity::Memory(Some(limit)) => {
+                Some([*limit, limit.saturating_sub(store.fault_control().store_size_bytes())])
+            }
+            #[cfg(target_os = "linux")]
+            StoreCapacity::Memory(None) => {
+                let machine = rustix::system::sysinfo();
+                Some([machine.totalram, machine.freeram].map(|units| units.saturating_mul(machine.mem_unit.into())))
+            }
+            #[cfg(not(target_os = "linux"))]
+            StoreCapacity::Memory(None) => None,
+        };
+        let Some(sizes) = sizes else { return };
+        for dir in &mut response.results {
+            [dir.total_bytes, dir.usable_bytes] = sizes.map(|bytes| i64::try_from(bytes).unwrap_or(i64::MAX));
+        }
     }
 }
 
@@ -94,16 +128,6 @@ pub struct BrokerThreadResult {
     pub logs: Vec<StoreLogSummary>,
 }
 
-/// Adds the size and the free space of the disk (KIP-827), which the engine does not know. All log directories of a broker
-/// are in one folder.
-fn set_disk_sizes(response: &mut DescribeLogDirsResponse, directory: &Path) {
-    let Ok(disk) = rustix::fs::statvfs(directory) else { return };
-    let bytes = |blocks: u64| i64::try_from(blocks.saturating_mul(disk.f_frsize)).unwrap_or(i64::MAX);
-    for dir in &mut response.results {
-        (dir.total_bytes, dir.usable_bytes) = (bytes(disk.f_blocks), bytes(disk.f_bavail));
-    }
-}
-
 /// Runs a broker. Call on a thread of its own; `ready` is called once it takes part.
 pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThreadResult {
     let BrokerThreadSetup {
@@ -120,7 +144,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         disk,
         cause,
     } = setup;
-    let directory = location.directory().map(Path::to_owned);
+    let capacity = StoreCapacity::of(&location);
     let store = match open_store(location, options, Arc::clone(&mailbox)) {
         Ok(store) => store,
         Err(error) => {
@@ -139,7 +163,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         id: config.broker,
         broker: None,
         store: Some(store),
-        directory,
+        capacity,
         seqs,
         rng,
         host,
@@ -209,8 +233,7 @@ struct BrokerThread {
     broker: Option<Broker>,
     /// `None` only after its end.
     store: Option<BrokerStore>,
-    /// The folder of its store; `None` if that is in memory.
-    directory: Option<PathBuf>,
+    capacity: StoreCapacity,
     seqs: WriteAndEventSequences,
     rng: Prng,
     host: Arc<LiveHostState>,
@@ -519,8 +542,8 @@ impl BrokerThread {
                     }
                 }
                 Effect::Respond { token, mut response } => {
-                    if let (Response::DescribeLogDirs(described), Some(directory)) = (&mut response, &self.directory) {
-                        set_disk_sizes(described, directory);
+                    if let (Response::DescribeLogDirs(described), Some(store)) = (&mut response, &self.store) {
+                        self.capacity.add_to(described, store);
                     }
                     self.respond(token, &response);
                 }

@@ -30,8 +30,16 @@ use std::sync::Arc;
 /// The first version with the lag.
 const LAG_FROM: i16 = 1;
 
+/// Kafka's tool prints it in place of the error's own description.
 fn error_message(error: ErrorCode) -> Option<StrBytes> {
-    (!error.is_none()).then(|| StrBytes::from_static_str(error.name()))
+    let message = match error {
+        ErrorCode::None => return None,
+        ErrorCode::NonEmptyGroup => "The group is not empty.",
+        ErrorCode::GroupIdNotFound => "The share group does not exist.",
+        ErrorCode::UnknownTopicOrPartition => "The topic or partition does not exist.",
+        other => other.name(),
+    };
+    Some(StrBytes::from_static_str(message))
 }
 
 /// Offsets of a group without a name can be described, but not changed (`GroupCoordinatorService.isGroupIdNotEmpty`).

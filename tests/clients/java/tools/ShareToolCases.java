@@ -9,8 +9,6 @@ final class ShareToolCases extends Tools {
     private static final String ALL_GROUPS = "org.apache.kafka.tools.GroupsCommand";
     /** How long a consumer waits for records that are not to come. */
     private static final String NOTHING_COMES_MS = "3000";
-    /** The lag of a partition that nobody has read since its offset was set. */
-    private static final String UNKNOWN = "-";
 
     private final Report report;
 
@@ -120,23 +118,23 @@ final class ShareToolCases extends Tools {
         has(tool(GROUPS, with(about, "--to-earliest", "--dry-run")), row + "0");
         at(group, topic, 20, "0");
         has(tool(GROUPS, with(about, "--to-earliest", "--execute")), row + "0");
-        at(group, topic, 0, UNKNOWN);
+        at(group, topic, 0, "20");
         Report.equal(lines(1, 0, 5), consume(group, topic, "--max-messages", "5"), "from the first on");
         has(tool(GROUPS, "--reset-offsets", "--group", group, "--all-topics", "--to-latest", "--execute"), row + "20");
-        at(group, topic, 20, UNKNOWN);
+        at(group, topic, 20, "0");
         has(tool(GROUPS, with(about, "--to-datetime", "2001-01-01T00:00:00.000", "--execute")), row + "0");
-        at(group, topic, 0, UNKNOWN);
+        at(group, topic, 0, "20");
         // A group that nobody has joined yet.
         String other = PREFIX + "-share-reset-new";
         has(tool(GROUPS, "--reset-offsets", "--group", other, "--topic", topic, "--to-latest", "--execute"), other + "\\s+" + topic + "\\s+0\\s+20");
-        at(other, topic, 20, UNKNOWN);
+        at(other, topic, 20, "0");
     }
 
     private void delete() throws Exception {
         String topic = numbered("share-deleted", 10);
         String group = done("share-deleted", topic, 10);
         has(tool(GROUPS, "--delete-offsets", "--group", group, "--topic", topic), "(?m)^" + topic + "\\s+Successful");
-        Report.check(!tool(GROUPS, "--describe", "--group", group, "--offsets").contains(topic), "its offset is gone");
+        has(tool(GROUPS, "--describe", "--group", group, "--offsets"), "has no offset information");
         has(tool(GROUPS, "--delete-offsets", "--group", group, "--topic", PREFIX + "-none"), "-none\\s+Error: ");
         has(tool(GROUPS, "--delete", "--group", group), "Deletion of requested share groups \\('" + group + "'\\) was successful");
         Report.check(all(tool(GROUPS, "--list"), "(?m)^" + group + "$").isEmpty(), "the group is gone");

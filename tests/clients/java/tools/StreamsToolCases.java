@@ -58,7 +58,9 @@ final class StreamsToolCases extends Tools {
         } finally {
             application.close(Duration.ofSeconds(60));
             application.cleanUp();
-            Files.deleteIfExists(folder);
+            try (var files = Files.walk(folder)) {
+                files.sorted(java.util.Comparator.reverseOrder()).forEach(file -> file.toFile().delete());
+            }
         }
         Report.eventually("it is empty", () -> !all(tool(GROUPS, "--list", "--state", "empty"), "(?m)^" + group + "\\s").isEmpty());
         return group;
@@ -72,7 +74,8 @@ final class StreamsToolCases extends Tools {
             Report.eventually("it is stable", () -> !all(tool(GROUPS, "--list", "--state"), "(?m)^" + group + "\\s+Stable\\s*$").isEmpty());
             has(tool(GROUPS, "--list"), "(?m)^" + group + "$");
             has(tool(ALL_GROUPS, "--list", "--streams"), "(?m)^" + group + "\\s+Streams\\s+streams\\s*$");
-            has(tool(GROUPS, about), "(?m)^" + group + "\\s+" + group + "-KSTREAM-\\S+-repartition\\s+0\\s+0\\s*$");
+            Report.eventually("the repartition topic is read",
+                    () -> !all(tool(GROUPS, about), "(?m)^" + group + "\\s+" + group + "-KSTREAM-\\S+-repartition\\s+0\\s+0\\s*$").isEmpty());
             String tasks = "0:\\[0\\]; 1:\\[0\\]; ";
             has(tool(GROUPS, with(about, "--members")), "(?m)^" + group + "\\s+\\S+\\s+\\S+\\s+the-client-\\S+\\s+ACTIVE: " + tasks + "$");
             has(tool(GROUPS, with(about, "--members", "--verbose")),
