@@ -56,6 +56,7 @@ impl OutputTail {
 
 /// A program with all processes that it starts.
 pub struct ProcessGroup {
+    id: Pid,
     child: Child,
     /// Kills the group when its standard input closes, which also happens if this process is killed.
     watchdog: Child,
@@ -69,25 +70,26 @@ impl ProcessGroup {
         let (output, writer) = io::pipe()?;
         let stdout = if is_piped { Stdio::piped() } else { writer.try_clone()?.into() };
         // An open input, because some services end with theirs.
-        command.stdin(Stdio::piped()).stdout(stdout).stderr(writer).process_group(0);
+        command.stdin(Stdio::piped()).stdout(stdout).stderr(writer);
         let tail = tail.clone();
         let tail_reader = thread::Builder::new().name("output".to_owned()).spawn(move || tail.read_to_end(output))?;
-        let mut watchdog = Command::new("/bin/sh");
-        watchdog.args(["-c", "read group && { read rest; kill -s KILL -- -$group; }"]).process_group(0);
-        let mut watchdog = watchdog.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
-        let child = command.spawn().map_err(|error| {
-            // It ends with its input.
+        // The group and its watchdog exist before the program, because this process may be killed at any moment.
+        let mut leader = spawn_shell("read rest")?;
+        let id = Pid::from_child(&leader);
+        let mut watchdog = spawn_shell(&format!("read rest; kill -s KILL -- -{}", leader.id()))?;
+        let spawned = command.process_group(id.as_raw_nonzero().get()).spawn();
+        // Both end with their input. The group lasts as long as it has a process.
+        let _ = leader.wait();
+        let child = spawned.map_err(|error| {
             let _ = watchdog.wait();
             CheckError::Spawn { program: command.get_program().to_string_lossy().into_owned(), error }
         })?;
-        let mut group = ProcessGroup { child, watchdog, tail_reader };
-        writeln!(group.watchdog.stdin.as_mut().expect("a pipe"), "{}", group.child.id())?;
-        Ok(group)
+        Ok(ProcessGroup { id, child, watchdog, tail_reader })
     }
 
     pub fn signal(&self, signal: Signal) {
         // The group may have ended.
-        let _ = kill_process_group(Pid::from_child(&self.child), signal);
+        let _ = kill_process_group(self.id, signal);
     }
 
     /// The status of the program, if it has ended.
@@ -107,6 +109,18 @@ impl Drop for ProcessGroup {
         // Errors mean that they have ended.
         let _ = (self.watchdog.kill(), self.watchdog.wait(), self.child.wait());
     }
+}
+
+/// Starts a script in a new process group, with a pipe as its input.
+fn spawn_shell(script: &str) -> io::Result<Child> {
+    let mut shell = Command::new("/bin/sh");
+    shell
+        .args(["-c", script])
+        .process_group(0)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
 }
 
 /// `exit code 1`, `signal 9`.

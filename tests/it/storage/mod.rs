@@ -615,12 +615,12 @@ fn a_full_tail_applies_backpressure_and_notifies_of_free_capacity() {
     assert!(!rig.store().has_write_capacity());
     rig.persist(false);
     loop {
-        // Other notes may come before.
-        if rig.notes.recv_timeout(TIMEOUT).expect("a note") == StorageThreadEvent::HasCapacity {
+        // Other notes may come before, also that of the recovered writes' flush.
+        let note = rig.notes.recv_timeout(TIMEOUT).expect("a note");
+        if note == StorageThreadEvent::HasCapacity && rig.store().has_write_capacity() {
             break;
         }
     }
-    assert!(rig.store().has_write_capacity());
 }
 
 #[test]
