@@ -128,7 +128,7 @@ pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<
     // The file can be read in another folder.
     data.record_lock_owner(Some(std::path::absolute(&socket)?)).map_err(CliError::from)?;
     data.register_running();
-    let cluster = LiveCluster::start(options, data).map_err(to_cli_error)?;
+    let cluster = start_brokers(options, data)?;
     cluster.set_initializing(needs_initialization);
     let control = bind_control_socket(&socket, cluster.control_socket_api()).inspect_err(|_| cluster.shut_down())?;
     let http_server = listener
@@ -159,8 +159,16 @@ pub fn bind_control_socket(socket: &Path, executor: Arc<dyn ClusterApi>) -> Resu
     ControlSocketServer::bind(socket, executor).map_err(failed)
 }
 
-/// The error of a start, with what the user can do.
-pub fn to_cli_error(error: ClusterStartError) -> CliError {
+/// Starts the brokers.
+///
+/// # Errors
+/// Why they cannot start, with what the user can do.
+pub fn start_brokers(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, CliError> {
+    let has_configured_listeners = options.has_configured_listeners;
+    LiveCluster::start(options, data).map_err(|error| to_cli_error(error, has_configured_listeners))
+}
+
+fn to_cli_error(error: ClusterStartError, has_configured_listeners: bool) -> CliError {
     match &error {
         ClusterStartError::PortInUse { address, free, port_count: needed, .. } => {
             let port = address.port();
@@ -169,7 +177,11 @@ pub fn to_cli_error(error: ClusterStartError) -> CliError {
             let free = ports::find_free_range(address.ip(), port, count).map_or(*free, |(first, _)| first);
             let owner =
                 ports::describe_listening_process(port).map(|process| format!(" by {process}")).unwrap_or_default();
-            let reason = format!("port {port} is in use{owner}; free ports begin at {free}: --port {free}");
+            let remedy = match has_configured_listeners {
+                true => "change the port in listeners and advertised.listeners".to_owned(),
+                false => format!("--port {free}"),
+            };
+            let reason = format!("port {port} is in use{owner}; free ports begin at {free}: {remedy}");
             CliError::new(ExitStatus::PortInUse, reason)
         }
         ClusterStartError::Listen { error: cause, .. } if cause.kind() == std::io::ErrorKind::AddrInUse => {

@@ -190,7 +190,7 @@ impl UpArgs {
             .map(|offset| options.first_port + offset)
             .find(|port| kafkarium_cluster::live::bind_port((options.listen, *port).into()).is_err());
         // Another first port does not help if the settings name the listeners.
-        let Some(port) = taken.filter(|_| options.first_port == self.host.port || !options.describes_listeners) else {
+        let Some(port) = taken.filter(|_| !options.has_configured_listeners) else {
             return Err(failure);
         };
         let free = ports::find_free_range(options.listen, options.first_port, options.brokers);

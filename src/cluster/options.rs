@@ -118,6 +118,8 @@ pub struct ClusterOptions {
     pub listen: IpAddr,
     /// Whether the plain listener is only for the cluster's own clients, because the settings have none that they can use.
     pub is_plain_listener_internal: bool,
+    /// Whether `listeners` or `advertised.listeners` decide the ports, so that `--port` does not.
+    pub has_configured_listeners: bool,
     /// Whether the start prints the listeners, because they follow from Kafka's settings.
     pub describes_listeners: bool,
     /// The host name or address that clients receive, without brackets; `None` is the address listened on.
@@ -160,6 +162,7 @@ impl Default for ClusterOptions {
             first_port: 9092,
             listen: IpAddr::V4(Ipv4Addr::LOCALHOST),
             is_plain_listener_internal: false,
+            has_configured_listeners: false,
             describes_listeners: false,
             advertise: None,
             advertised_listener: None,

@@ -58,6 +58,18 @@ fn a_server_properties_gives_mapped_ports_users_and_a_key_store() {
 }
 
 #[test]
+fn a_port_in_use_is_changed_where_it_was_set() {
+    let home = tempfile::tempdir().expect("a folder");
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let port = taken.local_addr().expect("its address").port();
+    let serve = |option: String| run(home.path(), &[], &format!("serve --ephemeral --brokers 1 {option}"));
+    let (code, printed) = serve(format!("--port {port}"));
+    assert!(code == 69 && printed.contains(": --port "), "{printed}");
+    let (code, printed) = serve(format!("--set listeners=PLAINTEXT://127.0.0.1:{port}"));
+    assert!(code == 69 && printed.contains("change the port in listeners") && !printed.contains("--port"), "{printed}");
+}
+
+#[test]
 fn variables_that_cannot_work_are_refused_in_one_message() {
     let home = tempfile::tempdir().expect("a folder");
     let variables = [

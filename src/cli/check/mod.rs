@@ -240,7 +240,7 @@ impl CheckArgs {
         };
         options.validate().map_err(CliError::usage)?;
         let data = DataDir::open(&options.data_location)?;
-        let cluster = LiveCluster::start(options, data).map_err(serve::to_cli_error)?;
+        let cluster = serve::start_brokers(options, data)?;
         cluster.wait_ready(READY_TIMEOUT).map_err(|error| CliError::new(ExitStatus::NotChecked, error.to_string()))?;
         cluster.wait_for_leaders();
         Ok(cluster)

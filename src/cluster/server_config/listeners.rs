@@ -60,6 +60,7 @@ pub(super) fn apply(options: &mut ClusterOptions, settings: &mut BrokerSettings)
             options.advertised_listener = None;
         }
         choose_plain_listener(options, first_own, is_imported);
+        options.has_configured_listeners = true;
         options.describes_listeners = is_imported || options.is_plain_listener_internal;
     }
 }
