@@ -58,10 +58,9 @@ fn commit_offsets(
     let (image, version) = (context.env.image, committer.version);
     let requested = request.topics.iter().map(|topic| (topic, resolve_offsets_topic(image, version, &topic.name)));
     let requested: Vec<(&OffsetCommitRequestTopic, Result<&TopicImage, ErrorCode>)> = requested.collect();
-    let partition_ids = requested.iter().filter_map(|(topic, found)| Some((&topic.partitions, found.ok()?.id)));
-    let partition_ids =
-        partition_ids.flat_map(|(partitions, id)| partitions.iter().map(move |one| (id, one.partition_index)));
-    let checked = validate_commit(shard, group, committer, false, partition_ids);
+    let topics = requested.iter().filter_map(|(topic, found)| Some((found.ok()?, &topic.partitions)));
+    let partitions = topics.flat_map(|(topic, of)| of.iter().map(move |one| (topic, one.partition_index)));
+    let checked = validate_commit(shard, group, committer, false, partitions);
     if !cx.has_mutant(Mutant::OldGenerationCommits) {
         checked?;
     }

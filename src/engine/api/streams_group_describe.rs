@@ -6,7 +6,7 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::streams::handlers::tasks_to_wire;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::{StreamsMember, TasksByRole};
-use crate::group::streams::topics::resolve_topology;
+use crate::group::streams::topics::{ConfiguredTopology, resolve_topology};
 use crate::group::{GroupCoordinators, ModernGroupKind};
 use crate::io::Ctx;
 use kafkarium_protocol::error::ErrorCode;
@@ -60,28 +60,26 @@ fn describe_group(context: &CoordinatorContext, group: &StreamsGroupImage) -> De
     }
 }
 
-/// The topology with the numbers of partitions that its topics have; without its parts while topics are missing.
+/// The topology. Its internal topics have their actual numbers of partitions once it is ready.
 fn describe_topology(context: &CoordinatorContext, group: &StreamsGroupImage) -> Option<DescribedTopology> {
     let topology = group.topology()?;
-    let configured = resolve_topology(topology, context.env.image).ok().filter(|found| !found.tasks.is_empty());
-    let subtopologies = configured.map(|configured| {
-        let sized = |infos: &[TopicInfo]| {
-            let size = |info: &TopicInfo| {
-                let partitions = configured.partitions.get(info.name.as_str()).copied().unwrap_or(info.partitions);
-                TopicInfo { partitions, ..info.clone() }
-            };
-            infos.iter().map(size).collect()
+    let configured = resolve_topology(topology, context.env.image).ok().filter(ConfiguredTopology::is_ready);
+    let counts = configured.map(|configured| configured.partitions).unwrap_or_default();
+    let sized = |infos: &[TopicInfo]| {
+        let size = |info: &TopicInfo| {
+            let partitions = counts.get(info.name.as_str()).copied().unwrap_or(info.partitions);
+            TopicInfo { partitions, ..info.clone() }
         };
-        let parts = topology.subtopologies.iter().map(|one| DescribedSubtopology {
-            subtopology_id: one.subtopology_id.clone(),
-            source_topics: one.source_topics.clone(),
-            repartition_sink_topics: one.repartition_sink_topics.clone(),
-            state_changelog_topics: sized(&one.state_changelog_topics),
-            repartition_source_topics: sized(&one.repartition_source_topics),
-        });
-        parts.collect()
+        infos.iter().map(size).collect()
+    };
+    let subtopologies = topology.subtopologies.iter().map(|one| DescribedSubtopology {
+        subtopology_id: one.subtopology_id.clone(),
+        source_topics: one.source_topics.clone(),
+        repartition_sink_topics: one.repartition_sink_topics.clone(),
+        state_changelog_topics: sized(&one.state_changelog_topics),
+        repartition_source_topics: sized(&one.repartition_source_topics),
     });
-    Some(DescribedTopology { epoch: topology.epoch, subtopologies })
+    Some(DescribedTopology { epoch: topology.epoch, subtopologies: Some(subtopologies.collect()) })
 }
 
 fn describe_member(group: &StreamsGroupImage, id: &Arc<str>, member: &StreamsMember) -> DescribedMember {

@@ -116,12 +116,10 @@ fn commit_offsets(
         generation: request.generation_id,
         version: caller.header.version,
     };
-    let ids = &context.env.image.topic_ids;
-    let partition_ids =
-        request.topics.iter().filter_map(|topic| Some((*ids.get(topic.name.as_str())?, &topic.partitions)));
-    let partition_ids = partition_ids
-        .flat_map(|(id, partitions)| partitions.iter().map(move |partition| (id, partition.partition_index)));
-    let checked = validate_commit(shard, group, &committer, true, partition_ids);
+    let image = context.env.image;
+    let topics = request.topics.iter().filter_map(|topic| Some((image.topic_by_name(&topic.name)?, &topic.partitions)));
+    let partitions = topics.flat_map(|(topic, of)| of.iter().map(move |one| (&**topic, one.partition_index)));
+    let checked = validate_commit(shard, group, &committer, true, partitions);
     if !cx.has_mutant(Mutant::OldGenerationCommitsInTransaction) {
         checked?;
     }

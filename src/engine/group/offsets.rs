@@ -175,24 +175,35 @@ pub(super) fn check_consumer_commit(
     Err(if is_stale { ErrorCode::StaleMemberEpoch } else { ErrorCode::IllegalGeneration })
 }
 
-/// The rules of a Streams group (`StreamsGroup.validateOffsetCommit`): a member commits with its current epoch.
+/// The rules of a Streams group (`StreamsGroup.validateOffsetCommit`). A member commits with its epoch. With an older
+/// one it may commit for tasks that it has had since then, also in a transaction: a commit can cross the heartbeat
+/// that raises the epoch, and Kafka Streams abandons all its tasks if a transactional commit fails.
 ///
 /// # Errors
-/// `UNKNOWN_MEMBER_ID`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
-pub(super) fn check_streams_commit(
+/// `UNKNOWN_MEMBER_ID`, `UNSUPPORTED_VERSION`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
+pub(super) fn check_streams_commit<'a>(
     group: &StreamsGroupImage,
     committer: &CommittingMember,
     is_transactional: bool,
+    mut partitions: impl Iterator<Item = (&'a str, i32)>,
 ) -> Result<(), ErrorCode> {
     let is_anonymous = committer.generation < 0 && committer.member.is_empty() && committer.instance.is_none();
     if committer.generation < 0 && (group.members().len() == 0 || (is_transactional && is_anonymous)) {
         return Ok(());
     }
     group.member(&committer.member).ok_or(ErrorCode::UnknownMemberId)?;
-    match committer.generation == group.current_assignment(&committer.member).epoch {
-        true => Ok(()),
-        false => Err(if is_transactional { ErrorCode::IllegalGeneration } else { ErrorCode::StaleMemberEpoch }),
+    if !is_transactional && committer.version < MEMBER_EPOCHS_FROM {
+        return Err(ErrorCode::UnsupportedVersion);
     }
+    let current = group.current_assignment(&committer.member);
+    let was_assigned = |(topic, number)| {
+        let assigned_in = |id| current.assignment_epochs.get(&(Arc::from(id), number));
+        group.subtopologies_reading(topic).filter_map(assigned_in).any(|epoch| *epoch <= committer.generation)
+    };
+    if committer.generation == current.epoch || (committer.generation < current.epoch && partitions.all(was_assigned)) {
+        return Ok(());
+    }
+    Err(if is_transactional { ErrorCode::IllegalGeneration } else { ErrorCode::StaleMemberEpoch })
 }
 
 /// Checks whether a member may fetch its group's committed offsets (OffsetFetch from version 9 on). A request without a

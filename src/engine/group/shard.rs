@@ -7,6 +7,7 @@
 //! - A write can be committed after its timeout. Then the images have it, as in every later coordinator.
 
 use crate::controller::configs::streams_group_settings;
+use crate::controller::image::TopicImage;
 use crate::coordinator::deferred_response::map_write_error;
 use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard, TimerQueue};
 use crate::group::classic::{ClassicGroup, ClassicGroupState};
@@ -36,7 +37,7 @@ use crate::txn::markers::TxnMarkerId;
 use crate::txn::metadata::NO_PRODUCER;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::peer::TxnMarker;
 use kafkarium_protocol::records::{self, BatchBuilder};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -682,17 +683,19 @@ impl CoordinatorShard for GroupShard {
 ///
 /// # Errors
 /// Those of the rules.
-pub fn validate_commit(
+pub fn validate_commit<'a>(
     shard: &GroupShard,
     group: &str,
     committer: &offsets::CommittingMember,
     is_transactional: bool,
-    partitions: impl Iterator<Item = (TopicId, i32)>,
+    partitions: impl Iterator<Item = (&'a TopicImage, i32)>,
 ) -> Result<(), ErrorCode> {
     if let Some(consumers) = shard.consumer_group(group) {
+        let partitions = partitions.map(|(topic, number)| (topic.id, number));
         offsets::check_consumer_commit(consumers, committer, is_transactional, partitions)
     } else if let Some(streams) = shard.streams_group(group) {
-        offsets::check_streams_commit(streams, committer, is_transactional)
+        let partitions = partitions.map(|(topic, number)| (topic.name.as_str(), number));
+        offsets::check_streams_commit(streams, committer, is_transactional, partitions)
     } else if shard.share_group(group).is_some() {
         Err(ErrorCode::GroupIdNotFound)
     } else if is_transactional {

@@ -171,11 +171,13 @@ impl GroupShard {
             group.record_shutdown_request(heartbeat);
             group.endpoint_epoch += i32::from(result.moves_endpoint);
             group.timers.set_timer(&heartbeat.member, MemberTimer::Session, session);
+            // Each new revocation restarts the rebalance timeout.
+            if result.has_new_revocation {
+                group.timers.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
+            }
             if result.current.state == MemberReconciliationState::UnrevokedPartitions {
                 let until = cx.now.plus_millis(revocation.unwrap_or(0));
                 group.timers.set_timer_if_absent(&heartbeat.member, MemberTimer::Revocation, until);
-            } else {
-                group.timers.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
             }
         }
         self.reschedule_group_timer(id);

@@ -103,14 +103,19 @@ impl StreamsGroupImage {
         self.current_assignments.iter().map(|(member, current)| (member, &**current))
     }
 
+    /// The ids of the subtopologies that read a topic.
+    pub fn subtopologies_reading<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
+        let subtopologies = self.topology.iter().flat_map(|topology| &topology.subtopologies);
+        let reading = subtopologies.filter(move |one| {
+            one.source_topics.iter().any(|name| name.as_str() == topic)
+                || one.repartition_source_topics.iter().any(|info| info.name.as_str() == topic)
+        });
+        reading.map(|one| one.subtopology_id.as_str())
+    }
+
     /// Whether the application reads a topic.
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
-        let subtopologies = self.topology.iter().flat_map(|topology| &topology.subtopologies);
-        !self.members.is_empty()
-            && subtopologies.into_iter().any(|one| {
-                one.source_topics.iter().any(|name| name.as_str() == topic)
-                    || one.repartition_source_topics.iter().any(|info| info.name.as_str() == topic)
-            })
+        !self.members.is_empty() && self.subtopologies_reading(topic).next().is_some()
     }
 
     /// The state of the group.

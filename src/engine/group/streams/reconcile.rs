@@ -100,9 +100,11 @@ pub fn reconcile_step(
         task_ids.map(|task| (task.clone(), had(&task).unwrap_or(target_epoch))).collect()
     };
     if !to_revoke.is_empty() && still_owns(owned, &to_revoke) {
+        // The new epoch confirms the previous revocation. The target has changed since then, so it stays below its epoch.
+        let has_revoked = current.state == MemberReconciliationState::UnrevokedPartitions;
         return StreamsAssignment {
             assignment_epochs: assignment_epochs(&[&retained, &to_revoke]),
-            epoch: current.epoch,
+            epoch: current.epoch + i32::from(has_revoked),
             previous_epoch: current.epoch,
             state: MemberReconciliationState::UnrevokedPartitions,
             assigned: retained,

@@ -133,10 +133,7 @@ pub fn resolve_topology(topology: &Topology, metadata: &MetadataImage) -> Result
             configured.stateful.insert(Arc::clone(&id));
         }
         for changelog in &one.state_changelog_topics {
-            // A source topic may serve as a changelog, and has the partitions that it has.
-            let own = one.source_topics.contains(&changelog.name);
-            decided
-                .insert(Arc::from(changelog.name.as_str()), existing(&changelog.name).filter(|_| own).unwrap_or(count));
+            decided.insert(Arc::from(changelog.name.as_str()), count);
         }
         configured.tasks.insert(id, count);
     }
@@ -240,22 +237,21 @@ fn enforce_copartitioning(
     for one in all {
         for group in &one.copartition_groups {
             let sources = group.source_topics.iter().filter_map(|index| one.source_topics.get(at(index)));
-            let sources: Vec<(&str, i32)> =
+            let sources: BTreeMap<&str, i32> =
                 sources.filter_map(|name| Some((name.as_str(), existing(name.as_str())?))).collect();
             let repartition = group.repartition_source_topics.iter();
             let repartition: Vec<&TopicInfo> =
                 repartition.filter_map(|index| one.repartition_source_topics.get(at(index))).collect();
-            let fixed = repartition
-                .iter()
-                .filter(|info| info.partitions != 0)
-                .map(|info| (info.name.as_str(), info.partitions));
-            let bound: Vec<(&str, i32)> = sources.iter().copied().chain(fixed).collect();
+            let fixed = repartition.iter().filter(|info| info.partitions != 0);
+            let fixed: BTreeMap<&str, i32> = fixed.map(|info| (info.name.as_str(), info.partitions)).collect();
             let flexible = repartition.iter().filter_map(|info| decided.get(info.name.as_str()).copied()).max();
-            let Some(count) = bound.first().map(|(_, count)| *count).or(flexible) else { continue };
-            if bound.iter().any(|(_, other)| *other != count) {
-                let listed: Vec<String> = bound.iter().map(|(name, count)| format!("{name}={count}")).collect();
-                let listed = listed.join(", ");
-                return Err(format!("Following topics do not have the same number of partitions: [{{{listed}}}]"));
+            let bound = common_partition_count(if sources.is_empty() { &fixed } else { &sources })?;
+            let Some(count) = bound.or(flexible) else { continue };
+            if let Some((name, own)) = fixed.iter().find(|(_, own)| **own != count) {
+                return Err(format!(
+                    "Number of partitions [{own}] of repartition topic [{name}] doesn't match number of partitions \
+                     [{count}] of the source topic."
+                ));
             }
             for info in repartition {
                 decided.insert(Arc::from(info.name.as_str()), count);
@@ -263,6 +259,16 @@ fn enforce_copartitioning(
         }
     }
     Ok(())
+}
+
+/// The number of partitions that all these topics have; `None` without topics.
+fn common_partition_count(topics: &BTreeMap<&str, i32>) -> Result<Option<i32>, String> {
+    let first = topics.values().next();
+    if topics.values().all(|count| Some(count) == first) {
+        return Ok(first.copied());
+    }
+    let listed: Vec<String> = topics.iter().map(|(name, count)| format!("{name}={count}")).collect();
+    Err(format!("Following topics do not have the same number of partitions: [{{{}}}]", listed.join(", ")))
 }
 
 /// A hash of the topology's topics that exist, and their numbers of partitions; never 0.

@@ -55,6 +55,8 @@ pub struct StreamsHeartbeatResult {
     pub current: StreamsAssignment,
     /// Whether the member has other tasks than before, or has just joined.
     pub has_new_tasks: bool,
+    /// Whether it has to revoke other tasks than before.
+    pub has_new_revocation: bool,
     /// Its tasks have changed, and its process answers interactive queries.
     pub moves_endpoint: bool,
     pub topology: Arc<ConfiguredTopology>,
@@ -150,7 +152,7 @@ impl<'a> StreamsGroupUpdater<'a> {
         rises |= is_new_topology;
         self.raise_epoch_if_changed(rises, &topology);
         self.update_target_assignment(&topology);
-        let current = self.reconcile_member(&heartbeat.member, heartbeat.owned.as_ref());
+        let current = self.reconcile_member(heartbeat);
         let newest = self.image.topology().map_or(0, |topology| topology.epoch);
         let is_stale = self.image.member(&heartbeat.member).is_some_and(|member| member.topology_epoch < newest);
         let has_new_tasks = is_new || heartbeat.epoch == 0 || current.assigned != before.assigned;
@@ -163,6 +165,7 @@ impl<'a> StreamsGroupUpdater<'a> {
         let missing = topology.missing.iter().map(|topic| topic.name.as_str());
         let unauthorized_topics = missing.filter(|topic| !may_create(topic)).map(str::to_owned).collect();
         Ok(StreamsHeartbeatResult {
+            has_new_revocation: current.pending_revocation != before.pending_revocation,
             current,
             has_new_tasks,
             moves_endpoint,
@@ -235,7 +238,7 @@ impl<'a> StreamsGroupUpdater<'a> {
             }
             // An older version of the application: its response has the status for that.
             Some(known) if known.epoch > requested.epoch => Ok(false),
-            Some(known) if **known == *requested => Ok(false),
+            Some(known) if is_same_topology(known, requested) => Ok(false),
             Some(_) => {
                 Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, "Topology updates are not supported yet."))
             }
@@ -305,16 +308,22 @@ impl<'a> StreamsGroupUpdater<'a> {
     }
 
     /// Moves a member one step towards its target, if possible.
-    fn reconcile_member(&mut self, id: &Arc<str>, owned: Option<&TasksByRole>) -> StreamsAssignment {
+    fn reconcile_member(&mut self, heartbeat: &StreamsHeartbeat) -> StreamsAssignment {
+        let id = &heartbeat.member;
         let current = self.image.current_assignment(id);
         let process = self.image.member(id).map(|member| Arc::clone(&member.process)).unwrap_or_default();
         let target_epoch = self.image.target_epoch();
         let is_there = current.epoch == target_epoch && current.state == Default::default();
-        if is_there {
+        if is_there && heartbeat.epoch != 0 {
             return current;
         }
         let others = OtherMembersTasks::collect(&self.image, id, &process);
-        let next = reconcile_step(&current, target_epoch, &self.image.target_assignment(id), owned, &others);
+        let target = self.image.target_assignment(id);
+        let mut next = reconcile_step(&current, target_epoch, &target, heartbeat.owned.as_ref(), &others);
+        // A member that rejoins restarts at the committed offsets. A late commit from before would process records twice.
+        if heartbeat.epoch == 0 {
+            next.assignment_epochs.values_mut().for_each(|epoch| *epoch = next.epoch);
+        }
         if next != current {
             self.push_record(StreamsGroupRecord::Current(Arc::clone(id), Some(next.clone())));
         }
@@ -335,4 +344,13 @@ impl<'a> StreamsGroupUpdater<'a> {
             })));
         }
     }
+}
+
+/// Whether two topologies differ at most in the order of their subtopologies.
+fn is_same_topology(first: &Topology, second: &Topology) -> bool {
+    let [first, second] = [first, second].map(|topology| {
+        let by_id = topology.subtopologies.iter().map(|one| (one.subtopology_id.as_str(), one));
+        (topology.epoch, by_id.collect::<BTreeMap<_, _>>())
+    });
+    first == second
 }

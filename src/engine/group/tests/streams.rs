@@ -263,25 +263,87 @@ fn the_status_has_the_reason_why_internal_topics_are_not_created() {
     assert!(failed.contains("replication factor"), "{failed}");
 }
 
+fn commit(cluster: &mut Cluster, member: &str, epoch: i32, partition: i32) -> ErrorCode {
+    let partition = m::offset_commit_request::OffsetCommitRequestPartition::default().with_partition_index(partition);
+    let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
+        .with_name(m::TopicName(to_str_bytes(TOPIC)))
+        .with_partitions(vec![partition.with_committed_offset(5)]);
+    let commit = m::OffsetCommitRequest::default()
+        .with_group_id(super::group())
+        .with_member_id(to_str_bytes(member))
+        .with_generation_id_or_member_epoch(epoch)
+        .with_topics(vec![topic]);
+    ErrorCode::from_code(call!(cluster, OffsetCommit, 9, commit).topics[0].partitions[0].error_code)
+}
+
+#[test]
+fn an_older_epoch_commits_for_the_tasks_that_the_member_has_had_since_then() {
+    let mut cluster = cluster();
+    let mut first = start_member(&mut cluster);
+    let old = first.epoch;
+    StreamsMember::new("b").heartbeat(&mut cluster);
+    first.heartbeat(&mut cluster);
+    first.heartbeat(&mut cluster);
+    assert_eq!((first.epoch, first.tasks()), (old + 1, vec!["0_0".to_owned(), "1_0".to_owned()]));
+    assert_eq!(commit(&mut cluster, "a", old, 0), ErrorCode::None);
+    assert_eq!(commit(&mut cluster, "a", old, 1), ErrorCode::StaleMemberEpoch, "it has revoked that task");
+    assert_eq!(commit(&mut cluster, "a", old + 2, 0), ErrorCode::StaleMemberEpoch);
+    let mut cluster = cluster.assert_replay_equals_live();
+    assert_eq!(commit(&mut cluster, "a", old, 0), ErrorCode::None);
+    StreamsMember::new("a").heartbeat(&mut cluster);
+    assert_eq!(commit(&mut cluster, "a", old, 0), ErrorCode::StaleMemberEpoch, "it has rejoined");
+}
+
+#[test]
+fn each_revocation_has_its_own_epoch_and_the_whole_rebalance_timeout() {
+    let mut cluster = cluster();
+    let mut first = start_member(&mut cluster);
+    let (old, all) = (first.epoch, first.request());
+    let mut others = ["b", "c", "d"].map(StreamsMember::new);
+    others[0].heartbeat(&mut cluster);
+    first.heartbeat(&mut cluster);
+    // The members heartbeat for 8 s of the rebalance timeout of 10 s, while the first one still owns its tasks.
+    let mut wait = |request: &StreamsGroupHeartbeatRequest, cluster: &mut Cluster| {
+        for _ in 0..8 {
+            cluster.advance(1_000);
+            others.iter_mut().for_each(|other| assert_eq!(other.heartbeat(cluster).error_code, 0));
+            send_heartbeat(cluster, request.clone());
+        }
+    };
+    wait(&all, &mut cluster);
+    let two = first.request();
+    first.heartbeat(&mut cluster);
+    assert_eq!((first.epoch, first.tasks().len()), (old + 1, 1));
+    let slow = StreamsGroupHeartbeatRequest { member_epoch: first.epoch, ..two };
+    wait(&slow, &mut cluster);
+    assert_eq!(error(&send_heartbeat(&mut cluster, slow.clone())), ErrorCode::None);
+    wait(&slow, &mut cluster);
+    assert_eq!(error(&send_heartbeat(&mut cluster, slow)), ErrorCode::UnknownMemberId);
+}
+
+#[test]
+fn a_topology_that_is_not_ready_is_described_and_its_subtopologies_have_no_order() {
+    let mut cluster = cluster();
+    let mut members = ["a", "b"].map(StreamsMember::new);
+    for member in &mut members {
+        member.topology.subtopologies[0].source_topics = vec![to_str_bytes("nothing")];
+    }
+    members[1].topology.subtopologies.reverse();
+    assert_eq!(members.map(|mut member| error(&member.heartbeat(&mut cluster))), [ErrorCode::None; 2]);
+    let describe =
+        StreamsGroupDescribeRequest { group_ids: vec![to_str_bytes(GROUP)], include_authorized_operations: false };
+    let described = call!(cluster, StreamsGroupDescribe, 0, describe).groups[0].topology.clone();
+    let subtopologies = described.and_then(|topology| topology.subtopologies).expect("its subtopologies");
+    assert_eq!(subtopologies[0].source_topics, [to_str_bytes("nothing")]);
+}
+
 #[test]
 fn only_members_commit_and_the_group_is_listed_by_its_type() {
     let mut cluster = cluster();
     let first = start_member(&mut cluster);
-    let commit = |member: &str, epoch: i32, cluster: &mut Cluster| {
-        let partition = m::offset_commit_request::OffsetCommitRequestPartition::default().with_committed_offset(5);
-        let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
-            .with_name(m::TopicName(to_str_bytes(TOPIC)))
-            .with_partitions(vec![partition]);
-        let commit = m::OffsetCommitRequest::default()
-            .with_group_id(super::group())
-            .with_member_id(to_str_bytes(member))
-            .with_generation_id_or_member_epoch(epoch)
-            .with_topics(vec![topic]);
-        ErrorCode::from_code(call!(cluster, OffsetCommit, 9, commit).topics[0].partitions[0].error_code)
-    };
-    assert_eq!(commit("a", first.epoch, &mut cluster), ErrorCode::None);
-    assert_eq!(commit("a", first.epoch - 1, &mut cluster), ErrorCode::StaleMemberEpoch);
-    assert_eq!(commit("b", first.epoch, &mut cluster), ErrorCode::UnknownMemberId);
+    assert_eq!(commit(&mut cluster, "a", first.epoch, 0), ErrorCode::None);
+    assert_eq!(commit(&mut cluster, "a", first.epoch - 1, 0), ErrorCode::StaleMemberEpoch);
+    assert_eq!(commit(&mut cluster, "b", first.epoch, 0), ErrorCode::UnknownMemberId);
     let list = m::ListGroupsRequest::default().with_types_filter(vec![to_str_bytes("streams")]);
     let listed = call!(cluster, ListGroups, 5, list);
     assert_eq!((listed.groups.len(), listed.groups[0].group_state.as_str()), (1, "Stable"));

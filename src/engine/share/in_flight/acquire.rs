@@ -19,7 +19,7 @@ pub struct ShareAcquireParams {
     pub max_locks: i64,
     /// The maximum number of deliveries of a record.
     pub delivery_limit: i16,
-    /// How many records one entry in the response covers.
+    /// How many new records form a batch, which is one entry in the response. A strict request gets one batch.
     pub batch_size: i64,
 }
 
@@ -45,7 +45,11 @@ impl ShareInFlightRecords {
         let (mut at, first_new) = (self.next_available_offset(), self.end_offset);
         let mut acquired: Vec<AcquiredRecords> = Vec::new();
         for batch in batches {
-            if left <= 0 {
+            // Records that were first delivered together are delivered together again.
+            let continues = |before: &AcquiredRecords| {
+                self.batches.range(..=before.last).next_back().is_some_and(|(_, last)| *last >= batch.first)
+            };
+            if left <= 0 && (request.is_strict || !acquired.last().is_some_and(continues)) {
                 break;
             }
             // The records between were compacted away.
@@ -59,12 +63,13 @@ impl ShareInFlightRecords {
                 break;
             }
             if batch.last >= self.end_offset {
-                self.add_batch(batch.last, first_new, request.batch_size);
+                self.add_batch(batch.last, first_new, if request.is_strict { i64::MAX } else { request.batch_size });
             }
             let mut last = batch.last.min(until);
             if request.is_strict {
                 last = self.last_acquirable_offset(batch.first, last, left);
             }
+            let starts_batch = self.batches.contains_key(&batch.first);
             let available =
                 self.split_ranges_within(batch.first, last).filter(|(_, of)| of.state == InFlightState::Available);
             for (first, range) in available {
@@ -75,7 +80,7 @@ impl ShareInFlightRecords {
                     Some(before)
                         if before.last + 1 == first
                             && before.delivery_count == range.delivery_count
-                            && range.last - before.first < request.batch_size =>
+                            && !(starts_batch && first == batch.first) =>
                     {
                         before.last = range.last;
                     }

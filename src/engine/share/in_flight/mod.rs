@@ -156,6 +156,9 @@ impl ShareInFlightRecords {
         let mut records = ShareInFlightRecords::new(start.min(log_end));
         for batch in batches.iter().filter(|batch| batch.last >= start && batch.first < log_end) {
             let first = batch.first.max(records.end_offset);
+            if first > records.end_offset {
+                records.batches.insert(records.end_offset, first - 1);
+            }
             records.extend_to_offset(first - 1, InFlightState::Available, 0);
             records.batches.insert(first, batch.last.min(log_end - 1));
             // A delivery count of 0 means that these offsets were never visible to members.

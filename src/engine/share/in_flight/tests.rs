@@ -124,6 +124,19 @@ fn the_limit_of_locks_counts_from_the_first_unfinished_record() {
     assert_eq!(records.acquire(&log[2..], &few), [acquired(10, 14, 1)]);
 }
 
+#[test]
+fn records_that_were_first_delivered_together_are_delivered_together_again() {
+    let mut records = ShareInFlightRecords::new(0);
+    let log: Vec<ShareLogBatchOffsets> = (0..6).map(|number| batch(number * 2, number * 2 + 1)).collect();
+    let by_four = ShareAcquireParams { batch_size: 4, ..request("a", 8) };
+    assert_eq!(records.acquire(&log, &by_four), [acquired(0, 3, 1), acquired(4, 7, 1)]);
+    let strict = ShareAcquireParams { is_strict: true, batch_size: 1, ..request("a", 4) };
+    assert_eq!(records.acquire(&log[4..], &strict), [acquired(8, 11, 1)]);
+    records.release_member_records("a", 3);
+    assert_eq!(records.acquire(&log, &request("b", 1)), [acquired(0, 3, 2)]);
+    assert_eq!(records.acquire(&log[2..], &request("b", 100)), [acquired(4, 7, 2), acquired(8, 11, 2)]);
+}
+
 /// The deliveries to a member that releases all that it gets together with a bad record, and accepts the rest.
 fn deliveries_around(bad: i64, log: &[ShareLogBatchOffsets], delivery_limit: i16) -> (Vec<i64>, ShareInFlightRecords) {
     let (mut records, mut sizes) = (ShareInFlightRecords::new(0), Vec::new());
