@@ -466,14 +466,15 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         let mut lines: Vec<String> = vec![String::new()];
         for (event, range) in self.events.by_ref() {
             match event {
-                Event::End(TagEnd::BlockQuote(_)) => break,
+                // A quote in a choice is part of its text.
+                Event::End(TagEnd::BlockQuote(_)) if range == *outer => break,
                 Event::Start(Tag::Item) => {
                     lines = vec![String::new()];
                     is_right = None;
                 }
                 Event::TaskListMarker(is_checked) => is_right = Some(is_checked),
                 Event::Text(text) | Event::Code(text) => lines.last_mut().expect("a line").push_str(&text),
-                Event::SoftBreak | Event::HardBreak => lines.push(String::new()),
+                Event::SoftBreak | Event::HardBreak | Event::Start(Tag::BlockQuote(_)) => lines.push(String::new()),
                 Event::End(TagEnd::Paragraph) if question.text.is_empty() => question.text = lines.join(" "),
                 Event::End(TagEnd::Item) => {
                     let Some(is_right) = is_right else {
@@ -626,6 +627,19 @@ mod tests {
         assert_eq!(question.choices[0].text, "They are lost.");
         assert_eq!(question.choices[0].explanation, "No: they are on both.");
         assert_eq!(question.choices.iter().map(|choice| choice.is_right).collect::<Vec<_>>(), [false, true]);
+    }
+
+    #[test]
+    fn a_quote_in_a_choice_does_not_end_the_question() {
+        let lesson = lesson(
+            "> [!PREDICT] Why?\n> - [x] A\n> - [ ] B\n>   No.\n> - [ ] C\n>   Never.\n>   > Quoted.\n\nText.\n\n\
+             ```kafkarium\nrun 1s\n```\n",
+        );
+        let [LessonSceneElement::Question(question), LessonSceneElement::Text(after), _] = &lesson.scenes[0].parts[..]
+        else {
+            panic!("a question, a text and commands");
+        };
+        assert_eq!((question.choices[2].explanation.as_str(), after.is_item), ("Never. Quoted.", false));
     }
 
     #[test]
