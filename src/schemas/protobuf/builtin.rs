@@ -16,7 +16,18 @@ const WELL_KNOWN_ADDITIONS: &str = "
         optional FeatureSupport feature_support = 22;
     }
     message EnumValueOptions { optional FieldOptions.FeatureSupport feature_support = 4; }
-    message FeatureSet { extensions 1002 to 9994, 10000; }
+    message FeatureSet {
+        enum EnforceNamingStyle { ENFORCE_NAMING_STYLE_UNKNOWN = 0; STYLE2024 = 1; STYLE_LEGACY = 2; STYLE2026 = 3; }
+        message VisibilityFeature { enum DefaultSymbolVisibility {
+            DEFAULT_SYMBOL_VISIBILITY_UNKNOWN = 0; EXPORT_ALL = 1; EXPORT_TOP_LEVEL = 2; LOCAL_ALL = 3; STRICT = 4; } }
+        optional EnforceNamingStyle enforce_naming_style = 7;
+        optional VisibilityFeature.DefaultSymbolVisibility default_symbol_visibility = 8;
+        extensions 1002 to 9994, 10000;
+    }
+    enum SymbolVisibility { VISIBILITY_UNSET = 0; VISIBILITY_LOCAL = 1; VISIBILITY_EXPORT = 2; }
+    message FileDescriptorProto { repeated string option_dependency = 15; }
+    message DescriptorProto { optional SymbolVisibility visibility = 11; }
+    message EnumDescriptorProto { optional SymbolVisibility visibility = 6; }
     message Api { optional string edition = 8; }
     message Method { optional string edition = 8; }";
 
@@ -122,6 +133,9 @@ pub(super) fn well_known_pool() -> &'static DescriptorPool {
         for file in &mut files {
             file.source_code_info = None;
             file.message_type.iter_mut().for_each(|message| extend_message(message, &additions));
+            if file.name() == "google/protobuf/descriptor.proto" {
+                file.enum_type.extend(additions.enum_type.iter().find(|it| it.name() == "SymbolVisibility").cloned());
+            }
             for declared in &mut file.enum_type {
                 let added = additions.enum_type.iter().filter(|it| it.name == declared.name).flat_map(|it| &it.value);
                 let added = added.filter(|it| declared.value.iter().all(|old| old.name != it.name));
@@ -143,6 +157,7 @@ fn extend_message(message: &mut DescriptorProto, additions: &FileDescriptorProto
     if let Some(added) = additions.message_type.iter().find(|added| added.name == message.name) {
         message.field.extend_from_slice(&added.field);
         message.nested_type.extend_from_slice(&added.nested_type);
+        message.enum_type.extend_from_slice(&added.enum_type);
         message.extension_range.extend_from_slice(&added.extension_range);
     }
 }

@@ -8,13 +8,12 @@ use base64::prelude::BASE64_STANDARD;
 use prost_reflect::prost::Message;
 use prost_reflect::prost::encoding::{DecodeContext, decode_key, skip_field};
 use prost_reflect::prost_types::uninterpreted_option::NamePart;
-use prost_reflect::prost_types::{FileDescriptorProto, UninterpretedOption};
+use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto, UninterpretedOption};
 use prost_reflect::{DynamicMessage, ReflectMessage, Value};
 
 /// Field numbers of `FileDescriptorProto`.
 const NAME_FIELD: u32 = 1;
 pub(super) const DEPENDENCY_FIELD: u32 = 3;
-pub(super) const MESSAGE_FIELD: u32 = 4;
 const SOURCE_INFO_FIELD: u32 = 9;
 pub(super) const PUBLIC_DEPENDENCY_FIELD: u32 = 10;
 pub(super) const SYNTAX_FIELD: u32 = 12;
@@ -24,8 +23,8 @@ pub(super) struct UnresolvedFile {
     pub proto: FileDescriptorProto,
     /// The same in Protobuf's encoding, with all options.
     pub bytes: Vec<u8>,
-    /// Whether it has an edition, and `proto` is its equivalent in proto2 or proto3.
-    pub is_edition: bool,
+    /// The file as it was written, if it has an edition. `proto` is then its equivalent in proto2 or proto3.
+    pub edition_source: Option<FileDescriptorProto>,
     /// Whether its text is a descriptor.
     pub is_descriptor: bool,
     /// The first rule of protoc that its text breaks, if it can be used anyway.
@@ -39,9 +38,9 @@ impl UnresolvedFile {
         // No source is a single word.
         let bytes = (!text.contains([' ', '\n', ';'])).then(|| BASE64_STANDARD.decode(text.trim()).ok()).flatten();
         let Some(bytes) = bytes else {
-            let parser::ParsedProtoFile { proto, is_edition, violation } = parser::parse(name, text)?;
+            let parser::ParsedProtoFile { proto, edition_source, violation } = parser::parse(name, text)?;
             let bytes = proto.encode_to_vec();
-            return Ok(UnresolvedFile { proto, bytes, is_edition, is_descriptor: false, violation });
+            return Ok(UnresolvedFile { proto, bytes, edition_source, is_descriptor: false, violation });
         };
         let named = FileDescriptorProto { name: Some(name.to_owned()), ..FileDescriptorProto::default() };
         let mut bytes = replace_fields(&bytes, &[NAME_FIELD, SOURCE_INFO_FIELD], &named)?;
@@ -49,14 +48,14 @@ impl UnresolvedFile {
         if proto == named {
             return Err("there is no message in it".to_owned());
         }
-        let is_edition = proto.syntax() == "editions";
-        if is_edition {
-            proto = convert_edition_descriptor(&bytes)?;
+        let edition_source = (proto.syntax() == "editions").then(|| decode_edition_descriptor(&bytes)).transpose()?;
+        if let Some(source) = &edition_source {
+            proto = parser::convert_edition_file(source, false)?.0;
             bytes = proto.encode_to_vec();
         } else if let Some(syntax) = proto.syntax.as_deref().filter(|it| !matches!(*it, "proto2" | "proto3")) {
             return Err(format!("the syntax {syntax:?} is unknown: proto2, proto3 and editions are known"));
         }
-        Ok(UnresolvedFile { proto, bytes, is_edition, is_descriptor: true, violation: None })
+        Ok(UnresolvedFile { proto, bytes, edition_source, is_descriptor: true, violation: None })
     }
 }
 
@@ -75,13 +74,34 @@ pub(super) fn replace_fields(bytes: &[u8], removed: &[u32], new: &FileDescriptor
     Ok(replaced)
 }
 
-/// The equivalent of a descriptor with an edition, without custom options.
-fn convert_edition_descriptor(bytes: &[u8]) -> Result<FileDescriptorProto, String> {
+/// An encoded descriptor whose fields have the names in JSON of those in `messages`, which are otherwise its own.
+pub(super) fn replace_json_names(bytes: &[u8], messages: &[DescriptorProto]) -> Result<Vec<u8>, String> {
+    fn items<'a>(message: &'a mut DynamicMessage, list: &str) -> impl Iterator<Item = &'a mut DynamicMessage> {
+        let items = message.get_field_by_name_mut(list).and_then(Value::as_list_mut);
+        items.into_iter().flatten().filter_map(Value::as_message_mut)
+    }
+    fn copy(parent: &mut DynamicMessage, list: &str, messages: &[DescriptorProto]) {
+        for (to, from) in items(parent, list).zip(messages) {
+            for (to, from) in items(to, "field").zip(&from.field) {
+                if let Some(name) = &from.json_name {
+                    to.set_field_by_name("json_name", Value::String(name.clone()));
+                }
+            }
+            copy(to, "nested_type", &from.nested_type);
+        }
+    }
+    let kind = FileDescriptorProto::default().descriptor();
+    let mut file = DynamicMessage::decode(kind, bytes).map_err(|error| format_error_chain(&error))?;
+    copy(&mut file, "message_type", messages);
+    Ok(file.encode_to_vec())
+}
+
+/// A descriptor with an edition as the parser writes it, without custom options.
+fn decode_edition_descriptor(bytes: &[u8]) -> Result<FileDescriptorProto, String> {
     let kind = FileDescriptorProto::default().descriptor();
     let mut file = DynamicMessage::decode(kind, bytes).map_err(|error| format_error_chain(&error))?;
     uninterpret_features(&mut file);
-    let file = file.transcode_to().map_err(|error| format_error_chain(&error))?;
-    parser::convert_edition_file(file, false).map(|(file, _)| file)
+    file.transcode_to().map_err(|error| format_error_chain(&error))
 }
 
 /// Writes the features in all options as the parser does, because `prost-types` has no field for them.

@@ -74,12 +74,17 @@ pub(super) fn parse_message(descriptor: &MessageDescriptor, json: &Json) -> Pars
     Ok(message)
 }
 
+/// The field with a key of an object. A `json_name` can be another field's name, and then it counts, as in Protobuf's own parsers.
+pub(super) fn field_for_key(message: &MessageDescriptor, key: &str) -> Option<FieldDescriptor> {
+    message.get_field_by_json_name(key).or_else(|| message.get_field_by_name(key))
+}
+
 fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseResult<()> {
     use prost_reflect::ReflectMessage;
     let descriptor = message.descriptor();
     let mut seen = HashSet::new();
     for (name, json) in members {
-        let found = descriptor.get_field_by_name(name).or_else(|| descriptor.get_field_by_json_name(name));
+        let found = field_for_key(&descriptor, name);
         let Some(found) = found else {
             let Some(extension) = descriptor.get_extension_by_json_name(name) else {
                 return mismatch_error(format!("{} has no field {name}", descriptor.full_name()));

@@ -61,7 +61,7 @@ impl ProtobufMessageType {
     }
 
     pub(crate) fn field_types(&self, name: &str) -> Option<FieldTypes> {
-        let field = self.0.get_field_by_name(name).or_else(|| self.0.get_field_by_json_name(name))?;
+        let field = from_json::field_for_key(&self.0, name)?;
         let types = match (field.is_list(), field.is_map()) {
             (true, _) => ValueTypes::LIST,
             (_, true) => ValueTypes::OBJECT,

@@ -5,7 +5,7 @@
 //!
 //! Invariant: a schema keeps its original text, with comments. Python's clients send descriptors: these become source text if that is equivalent.
 //!
-//! Deviation: options in braces are checked by name only, and have no values in descriptors.
+//! Deviation: options in braces are checked, but have no values in descriptors.
 
 mod builtin;
 mod compare;
@@ -39,6 +39,14 @@ use std::error::Error;
 const MAIN_FILE_NAME: &str = "schema.proto";
 /// The most levels of nested messages.
 const DEPTH_MAX: u64 = 32;
+
+/// The uninterpreted options of any declaration.
+macro_rules! uninterpreted_options {
+    ($declaration:expr) => {
+        $declaration.options.as_ref().map_or(&[][..], |options| &options.uninterpreted_option)
+    };
+}
+use uninterpreted_options;
 
 /// A schema.
 #[derive(Debug, Clone)]
@@ -98,7 +106,9 @@ impl ProtobufSchema {
             others.map(|(name, text)| UnresolvedFile::parse(name, text).map_err(|reason| format!("{name}: {reason}")));
         let others = others.collect::<Result<Vec<UnresolvedFile>, String>>()?;
         let schema = ProtobufSchema::resolve(&main, &others)?;
-        let source = (main.is_descriptor && !main.is_edition).then(|| schema.source_if_round_trips(&others)).flatten();
+        let source = (main.is_descriptor && main.edition_source.is_none())
+            .then(|| schema.source_if_round_trips(&others))
+            .flatten();
         Ok((schema, source.unwrap_or_else(|| text.to_owned())))
     }
 

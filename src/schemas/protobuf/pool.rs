@@ -5,16 +5,18 @@
 //! | follows one level of `import public`, or without end if files repeat | each file imports all that it sees, and only the schema's own imports are public |
 //! | refuses `user_name` beside `username` in proto3 | the file counts as proto2 |
 //! | refuses `user_name` beside `userName` in proto2 | these fields have their own names in JSON |
+//! | refuses a `json_name` that is another field's name there | all fields of the message have their own names in JSON |
 
 use super::builtin::{builtin_proto_source, well_known_pool};
 use super::descriptor::{
-    DEPENDENCY_FIELD, MESSAGE_FIELD, PUBLIC_DEPENDENCY_FIELD, SYNTAX_FIELD, UnresolvedFile, replace_fields,
+    DEPENDENCY_FIELD, PUBLIC_DEPENDENCY_FIELD, SYNTAX_FIELD, UnresolvedFile, replace_fields, replace_json_names,
 };
-use super::format_error_chain;
+use super::parser::declared_feature;
 use super::work::{ParsingWork, STEPS_PER_LOOKUP};
+use super::{format_error_chain, uninterpreted_options as options};
 use prost_reflect::prost::Message;
-use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
-use prost_reflect::{DescriptorPool, FileDescriptor, Kind, MessageDescriptor, Syntax};
+use prost_reflect::prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto, UninterpretedOption};
+use prost_reflect::{DescriptorPool, EnumDescriptor, FileDescriptor, Kind, MessageDescriptor, Syntax};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -25,6 +27,8 @@ pub(super) struct ProtoPoolBuilder {
     exports: HashMap<String, BTreeSet<String>>,
     /// The files that are proto2 only in the pool.
     converted: HashSet<String>,
+    /// The full names of the closed enums of files with an edition.
+    closed_enums: HashSet<String>,
     work: ParsingWork,
 }
 
@@ -49,9 +53,26 @@ impl ProtoPoolBuilder {
         self.pool.get_file_by_name(name).is_some()
     }
 
-    /// Whether a file was written in proto2, whose enums are closed.
-    pub fn is_proto2(&self, file: &FileDescriptor) -> bool {
-        file.syntax() == Syntax::Proto2 && !self.converted.contains(file.name())
+    pub fn pool(&self) -> &DescriptorPool {
+        &self.pool
+    }
+
+    /// Whether an enum refuses unknown numbers: it was written in proto2, or has that feature.
+    pub fn is_closed_enum(&self, declared: &EnumDescriptor) -> bool {
+        let file = declared.parent_file();
+        let is_proto2 = file.syntax() == Syntax::Proto2 && !self.converted.contains(file.name());
+        is_proto2 || self.closed_enums.contains(declared.full_name())
+    }
+
+    /// Notes the closed enums in a scope of a file with an edition. `is_closed` is the file's default.
+    fn add_closed_enums(&mut self, scope: &str, types: (&[EnumDescriptorProto], &[DescriptorProto]), is_closed: bool) {
+        let (enums, messages) = types;
+        let closed = enums.iter().filter(|declared| declares_closed_enums(options!(declared)).unwrap_or(is_closed));
+        self.closed_enums.extend(closed.map(|declared| qualified_name(scope, declared.name())));
+        for message in messages {
+            let scope = qualified_name(scope, message.name());
+            self.add_closed_enums(&scope, (&message.enum_type, &message.nested_type), is_closed);
+        }
     }
 
     /// Adds a file, with its imports that need no reference. `is_main`: it is the schema itself.
@@ -68,27 +89,27 @@ impl ProtoPoolBuilder {
             }
             self.add_builtin(imported)?;
         }
-        let mut head = FileDescriptorProto { dependency: self.visible_files(proto)?, ..Default::default() };
+        let head = FileDescriptorProto { dependency: self.visible_files(proto)?, ..Default::default() };
         let mut removed = vec![DEPENDENCY_FIELD];
         if !is_main {
             removed.push(PUBLIC_DEPENDENCY_FIELD);
         }
-        let has_similar_names = proto.message_type.iter().any(has_similar_field_names);
-        if has_similar_names && proto.syntax() == "proto3" {
+        if proto.syntax() == "proto3" && proto.message_type.iter().any(has_similar_field_names) {
             removed.push(SYNTAX_FIELD);
         }
-        if file.is_edition || removed.contains(&SYNTAX_FIELD) {
+        if file.edition_source.is_some() || removed.contains(&SYNTAX_FIELD) {
             self.converted.insert(name.to_owned());
         }
-        if has_similar_names {
-            head.message_type = proto.message_type.clone();
-            if head.message_type.iter_mut().map(separate_json_names).sum::<usize>() > 0 {
-                removed.push(MESSAGE_FIELD);
-            } else {
-                head.message_type.clear();
-            }
+        if let Some(source) = &file.edition_source {
+            let is_closed = declares_closed_enums(options!(source)).unwrap_or(false);
+            self.add_closed_enums(source.package(), (&source.enum_type, &source.message_type), is_closed);
         }
-        let bytes = replace_fields(&file.bytes, &removed, &head)?;
+        let mut bytes = replace_fields(&file.bytes, &removed, &head)?;
+        if proto.message_type.iter().any(has_nested_json_conflict) {
+            let mut messages = proto.message_type.clone();
+            messages.iter_mut().for_each(separate_json_names);
+            bytes = replace_json_names(&bytes, &messages)?;
+        }
         // It panics over a `descriptor.proto` whose options have other types than Google's.
         let added = catch_unwind(AssertUnwindSafe(|| self.pool.decode_file_descriptor_proto(bytes.as_slice())));
         added.map_err(|_| "its declarations contradict each other")?.map_err(|error| format_error_chain(&error))?;
@@ -105,7 +126,7 @@ impl ProtoPoolBuilder {
             let proto = known.file_descriptor_proto().clone();
             let bytes = proto.encode_to_vec();
             self.add_file(
-                &UnresolvedFile { proto, bytes, is_edition: false, is_descriptor: true, violation: None },
+                &UnresolvedFile { proto, bytes, edition_source: None, is_descriptor: true, violation: None },
                 false,
             )?;
         } else if let Some(source) = builtin_proto_source(name) {
@@ -150,19 +171,44 @@ pub(super) fn capitalize(word: &str) -> String {
     chars.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(chars).collect()
 }
 
-/// Gives fields whose default names in JSON are equal their own names. Returns how many there are.
-fn separate_json_names(message: &mut DescriptorProto) -> usize {
+/// The full name of a declaration in a package or message. A file may have no package.
+pub(super) fn qualified_name(scope: &str, name: &str) -> String {
+    if scope.is_empty() { name.to_owned() } else { format!("{scope}.{name}") }
+}
+
+fn declares_closed_enums(options: &[UninterpretedOption]) -> Option<bool> {
+    declared_feature(options, "enum_type").map(|value| value == "CLOSED")
+}
+
+/// Whether two fields of a message have the same name in JSON, or the same default for it.
+fn has_json_conflict(message: &DescriptorProto, by_default: bool) -> bool {
+    let mut seen = HashSet::new();
+    !message.field.iter().all(|field| {
+        let custom = field.json_name.clone().filter(|_| !by_default);
+        seen.insert(custom.unwrap_or_else(|| default_json_name(field.name())))
+    })
+}
+
+fn has_nested_json_conflict(message: &DescriptorProto) -> bool {
+    has_json_conflict(message, false)
+        || has_json_conflict(message, true)
+        || message.nested_type.iter().any(has_nested_json_conflict)
+}
+
+/// Gives fields whose default names in JSON are equal their own names, and all fields if that is not enough.
+fn separate_json_names(message: &mut DescriptorProto) {
     let mut counts = HashMap::<String, usize>::new();
     message.field.iter().for_each(|field| *counts.entry(default_json_name(field.name())).or_default() += 1);
-    let mut changed = 0;
     for field in &mut message.field {
         let default = default_json_name(field.name());
         if counts[&default] > 1 && field.json_name.as_ref().is_none_or(|name| *name == default) {
             field.json_name = field.name.clone();
-            changed += 1;
         }
     }
-    changed + message.nested_type.iter_mut().map(separate_json_names).sum::<usize>()
+    if has_json_conflict(message, false) {
+        message.field.iter_mut().for_each(|field| field.json_name = field.name.clone());
+    }
+    message.nested_type.iter_mut().for_each(separate_json_names);
 }
 
 /// Checks that each message with the option `map_entry` has a key and a value: `prost-reflect` relies on it.

@@ -218,6 +218,16 @@ fn what_protoc_refuses_cannot_be_registered_but_stays_usable() {
         (edition, "repeated int32 a = 1 [features.field_presence = EXPLICIT];", "cannot have features.field_presence"),
         (edition, "int32 a = 1 [features.field_presence = IMPLICIT, default = 1];", "has no default"),
         (edition, "enum E { A = 1; }", "open enum"),
+        (edition, "M a = 1 [features.field_presence = IMPLICIT];", "a message has no implicit presence"),
+        (edition, "repeated string a = 1 [features.repeated_field_encoding = PACKED];", "can be PACKED"),
+        (edition, "map<int32, int32> a = 1 [features.utf8_validation = NONE];", "only strings"),
+        (
+            edition,
+            "enum E { option features.enum_type = CLOSED; A = 0; } E a = 1 [features.field_presence = IMPLICIT];",
+            "a closed enum has no implicit presence",
+        ),
+        (proto3, "int32 a = 1 [json_name = 'b']; int32 b = 2;", "the same name in JSON"),
+        (proto2, "optional int32 a = 1 [json_name = 'c']; optional int32 b = 2 [json_name = 'c'];", "name in JSON"),
         (edition, "int32 BadName = 1;", "lower_snake_case"),
     ] {
         let reason = schema(&format!("{head} message M {{ {body} }}")).registration_error().unwrap_or_default();
@@ -229,6 +239,7 @@ fn what_protoc_refuses_cannot_be_registered_but_stays_usable() {
 fn what_protoc_accepts_is_accepted() {
     for text in [
         "syntax = 'proto3';",
+        "message A { optional int32 a = 1 [json_name = 'b']; optional int32 b = 2; }",
         "/*/ a */ message A { optional int32 a_b = 1; optional int32 aB = 2; }",
         r"message A { optional string a = 1 [default = '\ud83d\ude00']; }",
         "edition = '2023'; import 'google/protobuf/cpp_features.proto'; option features.(pb.cpp).string_type = VIEW;",
@@ -239,6 +250,65 @@ fn what_protoc_accepts_is_accepted() {
     }
     let similar = "syntax = \"proto3\";\nmessage A {\n  string user_name = 1;\n  string username = 2;\n}\n";
     assert_eq!(ProtobufSchema::parse(&schema(similar).descriptor_base64(), &[]).expect("a schema").1, similar);
+}
+
+/// protoc 35 gives the same verdicts.
+#[test]
+fn options_fit_their_types_and_targets() {
+    let declared = "package shop; import 'google/protobuf/descriptor.proto'; import 'google/protobuf/any.proto';
+        enum Level { LOW = 0; } message Id { required int32 id = 1; }
+        message Rule { optional uint32 count = 1; optional string text = 2; repeated Rule all = 3; optional Level level = 4;
+            oneof bound { float min = 5; bool open = 6; } optional Id id = 7; optional google.protobuf.Any any = 8;
+            optional int32 width = 9 [targets = TARGET_TYPE_FIELD]; reserved 'old'; extensions 100; }
+        extend Rule { optional int32 more = 100; }
+        extend google.protobuf.MessageOptions { optional Rule rule = 5000; optional int32 tag = 5001 [targets = TARGET_TYPE_ENUM]; }";
+    let error = |option: &str| schema(&format!("{declared} message M {{ option {option}; }}")).registration_error();
+    let valid =
+        "(rule) = { count: 1, text: 'a' /* b */ 'c'; all [{ min: -inf }, < open: t >] all {} level: 0 old { a: [1] }
+        id { id: -1 } any { [type.googleapis.com/shop.Id] { id: 1 } } [more]: 1 }";
+    assert_eq!(error(valid), None);
+    for (option, reason) in [
+        ("(rule) = { all { cuont: 1 } }", "the option rule of shop.M: shop.Rule has no field cuont"),
+        ("(rule) = { [less]: 1 }", "has no field less"),
+        ("(rule) = { count: -1 }", "does not fit"),
+        ("(rule) = { level: 1 }", "does not fit"),
+        ("(rule) = { text: ['a'] }", "does not fit"),
+        ("(rule) = { count 1 }", "expected `:`"),
+        ("(rule) = { count: 1 count: 1 }", "count is set twice"),
+        ("(rule) = { min: 1 open: true }", "bound is set twice"),
+        ("(rule).id = {}", "required field shop.Id.id"),
+        ("(rule) = { width: 1 }", "the targets of width"),
+        ("(rule).width = 1", "the targets of width"),
+        ("(tag) = 1", "the targets of shop.tag"),
+    ] {
+        let found = error(option).unwrap_or_default();
+        assert!(found.contains(reason), "{option}: {found}");
+    }
+}
+
+#[test]
+fn a_descriptor_keeps_the_option_that_allows_equal_names_in_json() {
+    let legacy = "syntax = 'proto3'; message A { option deprecated_legacy_json_field_conflicts = true; int32 a_b = 1; int32 aB = 2; }";
+    assert_eq!(schema(&schema(legacy).descriptor_base64()).registration_error(), None);
+}
+
+#[test]
+fn a_json_name_that_is_another_fields_name_keeps_both_values() {
+    let swapped = schema(
+        "message A { optional int32 value = 1 [json_name = 'old']; optional int32 new = 2 [json_name = 'value']; }",
+    );
+    let record = encoded(&swapped, r#"{"old": 1, "value": 2}"#).expect("it fits");
+    assert_eq!(record, [0, 8, 1, 16, 2]);
+    assert_eq!(swapped.decode_to_json(&record).expect("it fits"), r#"{"old":1,"new":2}"#);
+}
+
+#[test]
+fn a_required_zero_is_written_beside_fields_without_presence() {
+    let mixed = schema(
+        "edition = '2023'; option features.field_presence = IMPLICIT;
+         message A { int32 a = 1; int32 b = 2 [features.field_presence = LEGACY_REQUIRED]; }",
+    );
+    assert_eq!(encoded(&mixed, r#"{"a": 0, "b": 0}"#).expect("it fits"), [0, 16, 0]);
 }
 
 #[test]

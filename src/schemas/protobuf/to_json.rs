@@ -70,9 +70,12 @@ fn write_fields(message: &DynamicMessage, mut needs_comma: bool, out: &mut Proto
         write_quoted(name, &mut out.text);
         out.text.push(':');
     };
-    out.fields += message.descriptor().fields().len();
-    for field in message.descriptor().fields().filter(|field| !field.supports_presence() || message.has_field(field)) {
-        name(field.name(), out);
+    let descriptor = message.descriptor();
+    out.fields += descriptor.fields().len();
+    for field in descriptor.fields().filter(|field| !field.supports_presence() || message.has_field(field)) {
+        // Parsers would take its name for the other field's.
+        let is_taken = field.name() != field.json_name() && descriptor.get_field_by_json_name(field.name()).is_some();
+        name(if is_taken { field.json_name() } else { field.name() }, out);
         write_value(&message.get_field(&field), &field.kind(), out);
     }
     for (extension, found) in message.extensions() {

@@ -2,6 +2,7 @@
 //! member, and compares each field with each range.
 
 use super::super::limits;
+use super::uninterpreted_options as options;
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, UninterpretedOption,
@@ -30,13 +31,6 @@ pub(super) struct ParsingWork {
 struct NameSize {
     bytes: usize,
     parts: usize,
-}
-
-/// The uninterpreted options of any declaration.
-macro_rules! options {
-    ($declaration:expr) => {
-        $declaration.options.as_ref().map_or(&[][..], |options| &options.uninterpreted_option)
-    };
 }
 
 impl ParsingWork {

@@ -69,7 +69,7 @@ impl<'a> SchemaView<'a> {
         self.node.children(keyword).map(move |(name, id)| (name, self.at(id)))
     }
 
-    /// What tells it from all other views.
+    /// A key that is equal only for views of the same part of the same subschema.
     pub fn identity(self) -> (*const Subschema, Part) {
         (self.node, self.part)
     }

@@ -4,7 +4,6 @@
 //! proto3 can express files that mix implicit and explicit presence, proto2 everything else. Features that change no
 //! record and no reader here (`utf8_validation`, `json_format`, those of single languages) are left out.
 
-use super::super::pool::default_json_name;
 use super::add_synthetic_oneofs;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{
@@ -21,8 +20,6 @@ struct ProtoEditionFeatures {
     is_closed_enum: bool,
     /// Whether names follow the style guide.
     checks_names: bool,
-    /// Whether two fields can have the same name in JSON.
-    is_legacy_json: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,7 +36,6 @@ const DEFAULT_FEATURES: ProtoEditionFeatures = ProtoEditionFeatures {
     is_delimited: false,
     is_closed_enum: false,
     checks_names: false,
-    is_legacy_json: false,
 };
 
 /// The features of `descriptor.proto`, with their values.
@@ -88,13 +84,27 @@ macro_rules! options {
     };
 }
 
+fn is_feature(option: &UninterpretedOption) -> bool {
+    option.name.first().is_some_and(|part| part.name_part == "features" && !part.is_extension)
+}
+
 /// Removes the features from some options, and returns their names and values.
 fn take_features(options: Option<&mut Vec<UninterpretedOption>>) -> Vec<(String, String)> {
-    let is_feature = |option: &mut UninterpretedOption| {
-        option.name.first().is_some_and(|part| part.name_part == "features" && !part.is_extension)
-    };
+    let Some(options) = options else { return Vec::new() };
+    let found = features(options);
+    options.retain(|option| !is_feature(option));
+    found
+}
+
+/// The value of a feature among the options of a declaration.
+pub(in super::super) fn declared_feature(options: &[UninterpretedOption], name: &str) -> Option<String> {
+    features(options).into_iter().find_map(|(feature, value)| (feature == name).then_some(value))
+}
+
+/// The names and values of the features among the options of a declaration.
+pub(in super::super) fn features(options: &[UninterpretedOption]) -> Vec<(String, String)> {
     let mut found = Vec::new();
-    for option in options.into_iter().flat_map(|options| options.extract_if(.., is_feature)) {
+    for option in options.iter().filter(|option| is_feature(option)) {
         match (&option.aggregate_value, option.name.get(1)) {
             (Some(all), None) => {
                 let tokens = all.split(|ch: char| ch.is_whitespace() || ":,;".contains(ch));
@@ -117,7 +127,7 @@ fn take_features(options: Option<&mut Vec<UninterpretedOption>>) -> Vec<(String,
 /// # Errors
 /// If a feature that changes records has an invalid value.
 pub(in super::super) fn convert_edition_file(
-    file: FileDescriptorProto,
+    file: &FileDescriptorProto,
     is_2024: bool,
 ) -> Result<(FileDescriptorProto, Option<String>), String> {
     let lower = |mut file: FileDescriptorProto, is_proto3| {
@@ -147,7 +157,7 @@ pub(in super::super) fn convert_edition_file(
     };
     let (as_proto2, converter) = lower(file.clone(), false)?;
     let is_proto3 = converter.has_implicit && enums_start_at_zero(&file.enum_type, &file.message_type);
-    Ok((if is_proto3 { lower(file, true)?.0 } else { as_proto2 }, converter.violation))
+    Ok((if is_proto3 { lower(file.clone(), true)?.0 } else { as_proto2 }, converter.violation))
 }
 
 /// Whether all enums begin with zero, as proto3 requires.
@@ -158,11 +168,6 @@ fn enums_start_at_zero(enums: &[EnumDescriptorProto], messages: &[DescriptorProt
 
 fn is_map_entry(message: &DescriptorProto) -> bool {
     message.options.as_ref().is_some_and(|options| options.map_entry())
-}
-
-fn has_option(message: &DescriptorProto, name: &str) -> bool {
-    let mut options = message.options.iter().flat_map(|options| &options.uninterpreted_option);
-    options.any(|option| option.name.first().is_some_and(|part| part.name_part == name))
 }
 
 #[derive(Default)]
@@ -213,7 +218,6 @@ impl ProtoEditionConverter {
                 ("message_encoding", _) => features.is_delimited = value == "DELIMITED",
                 ("enum_type", _) => features.is_closed_enum = value == "CLOSED",
                 ("enforce_naming_style", _) => features.checks_names = value != "STYLE_LEGACY",
-                ("json_format", _) => features.is_legacy_json = value != "ALLOW",
                 _ => {}
             }
         }
@@ -245,13 +249,6 @@ impl ProtoEditionConverter {
         let name = message.name().to_owned();
         let features = self.apply(features, &name, options!(message), &["json_format"])?;
         self.check_name(features, &name, NamingStyle::Title);
-        let json_names: HashSet<String> = message.field.iter().map(|field| default_json_name(field.name())).collect();
-        let is_legacy = features.is_legacy_json || has_option(message, "deprecated_legacy_json_field_conflicts");
-        self.note_violation(
-            json_names.len() < message.field.len() && !is_legacy,
-            &name,
-            "two fields have the same name in JSON",
-        );
         message.enum_type.iter_mut().try_for_each(|one| self.convert_enum(one, features))?;
         for nested in &mut message.nested_type {
             if is_map_entry(nested) {
@@ -317,8 +314,8 @@ impl ProtoEditionConverter {
         self.has_implicit |= is_implicit;
         let has_default = is_implicit && is_plain && field.default_value.is_some();
         self.note_violation(has_default, &name, "a field with implicit presence has no default");
-        let is_explicit = features.presence == ProtoFieldPresence::Explicit && is_plain;
-        field.proto3_optional = (self.is_proto3 && is_explicit).then_some(true);
+        let has_presence = features.presence != ProtoFieldPresence::Implicit && is_plain;
+        field.proto3_optional = (self.is_proto3 && has_presence).then_some(true);
         Ok(())
     }
 }

@@ -24,9 +24,10 @@ use prost_reflect::prost_types::{
 };
 use std::collections::HashSet;
 use std::fmt;
-use tokens::{ProtoToken, ProtoTokens, syntax_error, tokenize};
+use tokens::{ProtoTokens, syntax_error};
 
-pub(super) use editions::convert_edition_file;
+pub(super) use editions::{convert_edition_file, declared_feature, features};
+pub(super) use tokens::{ProtoToken, tokenize};
 
 /// The longest prefix that makes the name of a synthetic `oneof` unique.
 const SYNTHETIC_PREFIX_MAX: usize = 16;
@@ -66,8 +67,8 @@ enum ProtoSyntax {
 #[derive(Debug)]
 pub(super) struct ParsedProtoFile {
     pub proto: FileDescriptorProto,
-    /// Whether it has an edition, and `proto` is its equivalent in proto2 or proto3.
-    pub is_edition: bool,
+    /// The file as it was written, if it has an edition. `proto` is then its equivalent in proto2 or proto3.
+    pub edition_source: Option<FileDescriptorProto>,
     /// The first rule of protoc that it breaks.
     pub violation: Option<String>,
 }
@@ -81,9 +82,11 @@ pub(super) fn parse(name: &str, source: &str) -> Result<ParsedProtoFile, String>
     let mut parser =
         ProtoParser { source, tokens, next: 0, syntax, is_2024: false, depth: 0, copied_bytes: 0, violation };
     let proto = FileDescriptorProto { name: Some(name.to_owned()), ..parser.parse_file()? };
-    let is_edition = parser.syntax == ProtoSyntax::Edition;
-    let (proto, violation) = if is_edition { convert_edition_file(proto, parser.is_2024)? } else { (proto, None) };
-    Ok(ParsedProtoFile { proto, is_edition, violation: parser.violation.or(violation) })
+    if parser.syntax != ProtoSyntax::Edition {
+        return Ok(ParsedProtoFile { proto, edition_source: None, violation: parser.violation });
+    }
+    let (converted, violation) = convert_edition_file(&proto, parser.is_2024)?;
+    Ok(ParsedProtoFile { proto: converted, edition_source: Some(proto), violation: parser.violation.or(violation) })
 }
 
 /// The tokens of a file, without comments and white space: equal for files that differ only in these.
@@ -101,7 +104,7 @@ fn add_synthetic_oneofs(message: &mut DescriptorProto) {
     let mut taken: HashSet<String> =
         names.chain(message.oneof_decl.iter().map(|it| it.name())).map(str::to_owned).collect();
     for field in message.field.iter_mut().filter(|field| field.proto3_optional() && field.oneof_index.is_none()) {
-        let mut name = format!("_{}", field.name());
+        let mut name = format!("_{}", field.name().strip_prefix('_').unwrap_or(field.name()));
         // A field that is there twice is an error later.
         while !taken.insert(name.clone()) && name.len() < field.name().len() + SYNTHETIC_PREFIX_MAX {
             name.insert(0, 'X');

@@ -5,7 +5,7 @@ use std::fmt;
 
 /// The smallest unit of the syntax.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum ProtoToken<'a> {
+pub(in super::super) enum ProtoToken<'a> {
     /// A name or a keyword: any keyword can be a name, too.
     Ident(&'a str),
     /// An integer without its sign.
@@ -43,13 +43,13 @@ pub(super) fn syntax_error(source: &str, at: usize, reason: impl fmt::Display) -
 }
 
 /// Tokens with the positions of their first bytes; the last one is [`ProtoToken::End`].
-pub(super) type ProtoTokens<'a> = Vec<(ProtoToken<'a>, usize)>;
+pub(in super::super) type ProtoTokens<'a> = Vec<(ProtoToken<'a>, usize)>;
 
 /// All tokens, and the first comment that protoc refuses.
 ///
 /// # Errors
 /// The first invalid token, with its position.
-pub(super) fn tokenize(source: &str) -> Result<(ProtoTokens<'_>, Option<String>), String> {
+pub(in super::super) fn tokenize(source: &str) -> Result<(ProtoTokens<'_>, Option<String>), String> {
     let (mut found, mut at, mut violation) = (Vec::new(), 0, None);
     loop {
         at = skip_trivia(source, at, &mut violation)?;

@@ -2,6 +2,9 @@
 //!
 //! Not here: the rules that need the source text (`parser`).
 
+mod declarations;
+mod options;
+
 use super::super::limits;
 use super::descriptor::UnresolvedFile;
 use super::pool::{ProtoPoolBuilder, capitalize, default_json_name};
@@ -31,7 +34,7 @@ struct ProtoValidator<'a> {
 /// # Errors
 /// The first rule or limit that it breaks.
 pub(super) fn validate(file: &FileDescriptor, source: &UnresolvedFile, pool: &ProtoPoolBuilder) -> CheckResult {
-    let is_edition = source.is_edition;
+    let is_edition = source.edition_source.is_some();
     let is_proto3 = source.proto.syntax() == "proto3" && !is_edition;
     let mut validator = ProtoValidator { pool, is_proto3, is_edition, types: 0, extensions: HashSet::new() };
     let is_lite = |file: &FileDescriptor| {
@@ -43,7 +46,9 @@ pub(super) fn validate(file: &FileDescriptor, source: &UnresolvedFile, pool: &Pr
     }
     file.messages().try_for_each(|message| validator.check_message(&message))?;
     file.enums().try_for_each(|it| validator.check_enum(&it))?;
-    file.extensions().try_for_each(|extension| validator.check_extension(&extension))
+    file.extensions().try_for_each(|extension| validator.check_extension(&extension))?;
+    let written = source.edition_source.as_ref().unwrap_or(&source.proto);
+    declarations::check_file(written, !is_proto3 && !is_edition, pool)
 }
 
 /// Fails with the first rule that is broken.
@@ -111,26 +116,20 @@ impl ProtoValidator<'_> {
             ],
         )?;
         check_reserved_names(name, &proto.reserved_name, proto.field.iter().map(FieldDescriptorProto::name))?;
-        let checks_json_names = self.is_proto3 && !is_set(&message.options(), LEGACY_JSON_OPTION);
-        let mut json_names = HashSet::new();
         for field in message.fields() {
             let kind = field.kind();
             self.check_field(field.full_name(), field.field_descriptor_proto(), &kind)?;
-            let is_repeated_name = !json_names.insert(default_json_name(field.name()));
             let is_other_entry = kind.as_message().filter(|it| it.is_map_entry()).is_some_and(|entry| {
                 let name = field.name().split('_').map(capitalize).collect::<String>() + "Entry";
                 !field.is_map() || entry.name() != name
             });
             let is_lazy =
                 field.field_descriptor_proto().options.is_some() && is_set(&field.options(), "unverified_lazy");
-            let json_name = field.json_name();
             let is_map_of_enums =
                 message.is_map_entry() && kind.as_enum().is_some_and(|it| it.default_value().number() != 0);
             first_broken(
                 field.full_name(),
                 [
-                    (is_repeated_name && checks_json_names, "another field has the same name in JSON"),
-                    (json_name.starts_with('[') && json_name.ends_with(']'), "only extensions have brackets in JSON"),
                     (is_lazy && kind.as_message().is_none(), "only a message can be lazy"),
                     (is_map_of_enums, "the first value of an enum in a map is 0"),
                     (is_other_entry, "the entry of a map is not a type"),
@@ -148,7 +147,7 @@ impl ProtoValidator<'_> {
         let is_repeated = field.label() == Label::Repeated;
         let is_packable = is_repeated && !matches!(kind, Kind::String | Kind::Bytes | Kind::Message(_));
         let is_64_bits = matches!(kind, Kind::Int64 | Kind::Uint64 | Kind::Sint64 | Kind::Fixed64 | Kind::Sfixed64);
-        let is_closed_enum = kind.as_enum().is_some_and(|it| self.pool.is_proto2(&it.parent_file()));
+        let is_closed_enum = kind.as_enum().is_some_and(|it| self.pool.is_closed_enum(it));
         first_broken(
             name,
             [
@@ -158,7 +157,10 @@ impl ProtoValidator<'_> {
                 (is_repeated && field.default_value.is_some(), "a repeated field has no default"),
                 (self.is_proto3 && field.default_value.is_some(), "proto3 has no defaults"),
                 (self.is_proto3 && field.label() == Label::Required, "proto3 has no required fields"),
-                (self.is_proto3 && is_closed_enum && field.extendee.is_none(), "proto3 cannot use an enum of proto2"),
+                (
+                    self.is_proto3 && is_closed_enum && field.extendee.is_none(),
+                    "proto3 cannot use a closed enum, such as one of proto2",
+                ),
             ],
         )
     }
