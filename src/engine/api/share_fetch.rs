@@ -92,7 +92,7 @@ fn start_fetch(
     let limits = ShareFetchLimits {
         min_bytes: limit(request.min_bytes).min(limit(request.max_bytes)),
         max_bytes: limit(request.max_bytes),
-        max_records: i64::from(request.max_records.max(1)),
+        max_records: i64::from(request.max_records),
         is_strict: ACQUIRE_MODE.get(&request.unknown_tagged_fields) == 1,
         batch_size: i64::from(request.batch_size.max(1)),
     };
@@ -104,7 +104,7 @@ fn start_fetch(
         version: caller.header.version,
         group: member.0,
         member: member.1,
-        kind: ShareRequestKind::Fetch((!is_renew_ack && epoch != FINAL_EPOCH).then_some(limits)),
+        kind: ShareRequestKind::Fetch((request.max_records > 0 && epoch != FINAL_EPOCH).then_some(limits)),
         ends_session: epoch == FINAL_EPOCH,
         is_renew_ack,
         deadline: cx.now.plus_millis(wait_ms),

@@ -207,14 +207,11 @@ pub(super) fn check_streams_commit<'a>(
 }
 
 /// Checks whether a member may fetch its group's committed offsets (OffsetFetch from version 9 on). A request without a
-/// member id may. Share groups have no committed offsets (`ShareGroup.validateOffsetFetch`).
+/// member id may. A share group has no committed offsets, and responds as an unknown group does.
 ///
 /// # Errors
-/// `UNKNOWN_MEMBER_ID`, `STALE_MEMBER_EPOCH`, `ILLEGAL_GENERATION` or `GROUP_ID_NOT_FOUND`.
+/// `UNKNOWN_MEMBER_ID`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
 pub fn validate_fetch(group: &CoordinatorGroupImage, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
-    if group.share.exists() {
-        return Err(ErrorCode::GroupIdNotFound);
-    }
     let Some(member) = member.filter(|member| !member.is_empty() || epoch >= 0) else { return Ok(()) };
     let (own_epoch, is_classic) = if group.consumer.exists() {
         let found = group.consumer.member(member).ok_or(ErrorCode::UnknownMemberId)?;

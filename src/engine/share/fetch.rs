@@ -10,7 +10,7 @@ use crate::mutant::Mutant;
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
 use crate::share::SharePartitionKey;
 use crate::share::in_flight::{AcquiredRecords, AcquisitionLock, ShareAcquireParams, ShareLogBatchOffsets};
-use crate::share::leader::{ShareMemberKey, SharePartitionManager};
+use crate::share::leader::{ShareMemberKey, SharePartitionManager, served_leader_epoch};
 use crate::share::partition::SharePartitionPhase;
 use crate::share::request::{ShareFetchLimits, ShareFetchResult};
 use crate::share::settings::{ShareGroupConfig, share_group_config};
@@ -112,11 +112,10 @@ impl SharePartitionManager {
         max_bytes: usize,
         settings: &ShareGroupConfig,
     ) -> ShareLogReadOutcome {
-        let leader_epoch =
-            match context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader) {
-                Ok(replica) => replica.leader_epoch,
-                Err(error) => return ShareLogReadOutcome::Error(error),
-            };
+        let leader_epoch = match served_leader_epoch(context, key.partition) {
+            Ok(leader_epoch) => leader_epoch,
+            Err(error) => return ShareLogReadOutcome::Error(error),
+        };
         let partition = self.get_or_load(context.replicas, key, leader_epoch);
         partition.members.insert(Arc::clone(member));
         match partition.phase {

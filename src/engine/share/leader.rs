@@ -9,7 +9,7 @@
 use crate::coordinator::{CoordinatorContext, TimerQueue};
 use crate::io::{Ctx, Wake};
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
-use crate::share::in_flight::{AcknowledgementBatch, ShareGroupDeliveryConfig, ShareInFlightRecords};
+use crate::share::in_flight::{AcknowledgementBatch, ShareGroupDeliveryConfig, ShareInFlightRecords, parse_acks};
 use crate::share::partition::{ShareAckOrigin, SharePartition, SharePartitionPhase, to_client_error};
 use crate::share::request::{PendingShareRequest, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
@@ -140,18 +140,14 @@ impl SharePartitionManager {
         origin: ShareAckOrigin,
         settings: &ShareGroupConfig,
     ) -> Option<ErrorCode> {
-        if let Err(error) =
-            context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)
-        {
-            return Some(error);
-        }
-        let Some(partition) =
-            self.partitions.get_mut(key).filter(|partition| partition.phase == SharePartitionPhase::Active)
-        else {
-            return Some(ErrorCode::InvalidRecordState);
+        let is_renew_ack = self.requests[&origin.request].is_renew_ack;
+        let leader = served_leader_epoch(context, key.partition);
+        let active = self.partitions.get_mut(key).filter(|partition| partition.phase == SharePartitionPhase::Active);
+        let (Ok(_), Some(partition)) = (leader, active) else {
+            let error = parse_acks(acks, is_renew_ack).err().or(leader.err());
+            return Some(error.unwrap_or(ErrorCode::InvalidRecordState));
         };
         let renewed_until = settings.allows_renewal.then(|| cx.now.plus_millis(settings.lock_ms));
-        let is_renew_ack = self.requests[&origin.request].is_renew_ack;
         let params = ShareGroupDeliveryConfig { delivery_limit: settings.delivery_limit, renewed_until, is_renew_ack };
         let write = partition.next_write;
         let result = match partition.in_flight.acknowledge(member, acks, write, params) {
@@ -420,6 +416,18 @@ impl SharePartitionManager {
         }
         self.recheck_waiting_requests(cx, context);
     }
+}
+
+/// The leader epoch of a partition that this broker leads.
+///
+/// # Errors
+/// `UNKNOWN_TOPIC_ID`, or why this broker does not serve the partition.
+pub(super) fn served_leader_epoch(context: &CoordinatorContext, id: PartitionId) -> Result<i32, ErrorCode> {
+    if !context.env.image.topics.contains_key(&id.topic) {
+        return Err(ErrorCode::UnknownTopicId);
+    }
+    let replica = context.replicas.find_serving_replica(context.env, id, -1, RequiredReplicaRole::Leader)?;
+    Ok(replica.leader_epoch)
 }
 
 /// The stored state of a share partition, or the start offset of its group.

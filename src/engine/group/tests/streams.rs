@@ -389,7 +389,7 @@ fn members_of_other_group_types_are_rejected() {
         let request = m::OffsetFetchRequest::default().with_groups(vec![requested]);
         ErrorCode::from_code(call!(cluster, OffsetFetch, 9, request).groups[0].error_code)
     };
-    assert_eq!(fetch(&mut cluster, "shared", None, -1), ErrorCode::GroupIdNotFound);
+    assert_eq!(fetch(&mut cluster, "shared", None, -1), ErrorCode::None, "as for an unknown group");
     assert_eq!(fetch(&mut cluster, GROUP, None, -1), ErrorCode::None);
     assert_eq!(fetch(&mut cluster, GROUP, Some("a"), first.epoch), ErrorCode::None);
     assert_eq!(fetch(&mut cluster, GROUP, Some("a"), first.epoch + 1), ErrorCode::StaleMemberEpoch);

@@ -295,8 +295,8 @@ impl ShareInFlightRecords {
     /// Applies a member's acknowledgements, all or none. Returns whether there are changes to store.
     ///
     /// # Errors
-    /// `INVALID_RECORD_STATE` if it has not acquired a record, or may not renew its lock. `INVALID_REQUEST` if a type is
-    /// unknown, offsets overlap, or lie after the records in flight.
+    /// `INVALID_RECORD_STATE` if it has not acquired a record, acknowledges it twice, or may not renew its lock.
+    /// `INVALID_REQUEST` if offsets lie after the records in flight, or as for [`parse_acks`].
     pub fn acknowledge(
         &mut self,
         member: &str,
@@ -304,19 +304,16 @@ impl ShareInFlightRecords {
         write: u64,
         params: ShareGroupDeliveryConfig,
     ) -> Result<bool, ErrorCode> {
-        let mut runs: Vec<(i64, i64, i8)> = Vec::new();
-        for (index, one) in acks.iter().enumerate() {
-            if index > 0 && one.first < acks[index - 1].last {
-                return Err(ErrorCode::InvalidRequest);
-            }
-            parse_ack_types(one, params.is_renew_ack, &mut runs)?;
-        }
+        let mut runs = parse_acks(acks, params.is_renew_ack)?;
         // A repeated acknowledgement of dropped records is valid, because its response may have been lost.
         let start = self.start_offset;
         runs.retain_mut(|(first, last, _)| {
             *first = (*first).max(start);
             *first <= *last
         });
+        if runs.windows(2).any(|pair| pair[1].0 <= pair[0].1 && pair[0].2 != RENEW) {
+            return Err(ErrorCode::InvalidRecordState);
+        }
         let is_owned =
             |of: &ShareInFlightRange| matches!(&of.state, InFlightState::Acquired(lock) if *lock.member == *member);
         for (first, last, ack_type) in &runs {
@@ -438,6 +435,19 @@ impl ShareInFlightRecords {
         }
         (start, i32::try_from(complete).unwrap_or(i32::MAX), batches)
     }
+}
+
+/// The first offset, the last offset and the type of each run of acknowledgements (`KafkaApis.validateAcknowledgementBatches`).
+///
+/// # Errors
+/// `INVALID_REQUEST` if a type is unknown, or the batches are not in order.
+pub fn parse_acks(acks: &[AcknowledgementBatch], may_renew: bool) -> Result<Vec<(i64, i64, i8)>, ErrorCode> {
+    if acks.windows(2).any(|pair| pair[1].first < pair[0].last) {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    let mut runs = Vec::new();
+    acks.iter().try_for_each(|one| parse_ack_types(one, may_renew, &mut runs))?;
+    Ok(runs)
 }
 
 /// Reads the types of an acknowledgement, each with its offsets.

@@ -63,6 +63,8 @@ fn offsets_that_are_acknowledged_twice_in_a_request_are_refused() {
     records.acquire(&[batch(0, 9)], &request("a", 10));
     let twice = [acks(0, 4, &[1]), acks(3, 9, &[1])].concat();
     assert_eq!(records.acknowledge("a", &twice, 1, PARAMS), Err(ErrorCode::InvalidRequest));
+    let touching = [acks(0, 4, &[1]), acks(4, 9, &[1])].concat();
+    assert_eq!(records.acknowledge("a", &touching, 1, PARAMS), Err(ErrorCode::InvalidRecordState));
     let once = [acks(0, 4, &[1]), acks(5, 9, &[1])].concat();
     assert_eq!(records.acknowledge("a", &once, 1, PARAMS), Ok(true));
 }
