@@ -1,5 +1,5 @@
-//! The schemas that `produce`, `consume` and other readers and writers need. Each is requested once from the registry,
-//! ours or a remote one.
+//! The schemas that `produce`, `consume` and other readers and writers need. Each is requested from the registry, ours or
+//! a remote one, and the `CACHED_SCHEMAS_MAX` that were used last are kept.
 //!
 //! Invariants: if a registry does not respond, a stream of records waits once in `RETRY_BACKOFF`, not for each record. A
 //! record that does not fit its schema is returned with the reason. Credentials are sent only to the registry.
@@ -18,15 +18,43 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a missing schema is not requested again.
 const RETRY_BACKOFF: Duration = Duration::from_secs(10);
 
+/// The capacity of Confluent's clients. A parsed `.proto` file with its imports takes about 0.5 MB.
+const CACHED_SCHEMAS_MAX: usize = 1_000;
+
 /// A schema, or why there is none and since when.
 type CachedSchema = Result<Arc<ParsedSchema>, (String, Instant)>;
+
+/// Schemas by their ids, each with the number of its last lookup.
+#[derive(Debug, Default)]
+struct RecentSchemas {
+    by_id: BTreeMap<i32, (CachedSchema, u64)>,
+    lookups: u64,
+}
+
+impl RecentSchemas {
+    fn get(&mut self, id: i32) -> Option<&CachedSchema> {
+        self.lookups += 1;
+        let (schema, last_lookup) = self.by_id.get_mut(&id)?;
+        *last_lookup = self.lookups;
+        Some(schema)
+    }
+
+    fn insert(&mut self, id: i32, schema: CachedSchema) {
+        self.by_id.insert(id, (schema, self.lookups));
+        if self.by_id.len() > CACHED_SCHEMAS_MAX
+            && let Some((&oldest, _)) = self.by_id.iter().min_by_key(|(_, (_, last_lookup))| *last_lookup)
+        {
+            self.by_id.remove(&oldest);
+        }
+    }
+}
 
 /// Fetches schemas from a schema registry, caches them by id, and decodes records with them.
 #[derive(Debug)]
 pub struct SchemaCache {
     config: Arc<SchemaRegistryClientConfig>,
     agent: ureq::Agent,
-    entries: Mutex<BTreeMap<i32, CachedSchema>>,
+    entries: Mutex<RecentSchemas>,
 }
 
 impl SchemaCache {
@@ -48,7 +76,7 @@ impl SchemaCache {
         Ok(Arc::new(SchemaCache { config, agent, entries: Mutex::default() }))
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, CachedSchema>> {
+    fn lock(&self) -> MutexGuard<'_, RecentSchemas> {
         // Consistent after every operation, even after a panic.
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -96,7 +124,7 @@ impl SchemaCache {
 
     /// The schema with an id. Waits for the registry if it is not known yet.
     fn get_or_fetch(&self, id: i32) -> Result<Arc<ParsedSchema>, String> {
-        match self.lock().get(&id) {
+        match self.lock().get(id) {
             Some(Ok(schema)) => return Ok(Arc::clone(schema)),
             Some(Err((reason, since))) if since.elapsed() < RETRY_BACKOFF => return Err(reason.clone()),
             _ => {}
@@ -167,6 +195,19 @@ fn percent_encode(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_full_cache_drops_the_schema_that_was_unused_longest() {
+        let mut recent = RecentSchemas::default();
+        for id in 0..2_000 {
+            if recent.get(id).is_none() {
+                recent.insert(id, Err((String::new(), Instant::now())));
+            }
+            assert!(recent.get(0).is_some());
+        }
+        assert_eq!(recent.by_id.len(), CACHED_SCHEMAS_MAX);
+        assert_eq!([1_000, 1_001, 1_999].map(|id| recent.get(id).is_some()), [false, true, true]);
+    }
 
     #[test]
     fn a_subject_is_one_segment_of_a_path() {
