@@ -94,7 +94,8 @@ fn settings_that_describe_what_the_cluster_does_are_accepted_without_a_warning()
         "inter.broker.listener.name=PLAINTEXT",
         "group.coordinator.rebalance.protocols=classic,consumer,streams,share",
     ]);
-    assert_eq!(options, Ok(ClusterOptions { advertise: Some("localhost".to_owned()), ..ClusterOptions::default() }));
+    let advertise = Some("localhost".to_owned());
+    assert_eq!(options, Ok(ClusterOptions { advertise, has_configured_listeners: true, ..ClusterOptions::default() }));
 }
 
 #[test]
