@@ -8,7 +8,9 @@
 //	< {…}                # Kafka's answer, without defaults
 //	! PLACE=VALUE # why  # what kafkarium answers there instead, or `none`; a `*` stands for the rest, several times if need be
 //	keep NAME PLACE      # has `@NAME` stand for a field of the answer
-//	wait                 # until what was asked for is done
+//	wait                 # a pause for work that a coordinator does after its response
+//
+// After a change of metadata, the next step waits until every broker has the change.
 //
 // With ANSWERS_WRITE=FOLDER it writes into the files there what was answered: by Apache Kafka its answers, else the differences. New
 // ones are `open`.
@@ -75,6 +77,7 @@ func main() {
 	first := kmsg.NewPtrInitProducerIDRequest()
 	first.SetVersion(4)
 	cluster.ask(1, first)
+	cluster.createMarkerTopic()
 	names, err := files.ReadDir("cases")
 	must(err)
 	for _, name := range names {
@@ -177,6 +180,9 @@ func (c *caseRun) step(line, expected string, differences []string) {
 	}
 	found, raw := c.answer(broker, request)
 	c.last = leaves(raw)
+	if writesMetadata(request) {
+		c.awaitMetadata()
+	}
 	if expected == "" || writes && againstKafka {
 		c.lines = append(c.lines, wrapped("< "+text(found))...)
 		return
@@ -288,7 +294,7 @@ func requestOf(name string) kmsg.Request {
 	panic("no API " + name)
 }
 
-// create makes a topic whose partitions are all on broker 1, and waits until it leads them.
+// create makes a topic whose partitions are all on broker 1, and waits until every broker knows it and broker 1 leads them.
 func (c *caseRun) create(words []string) {
 	count, err := strconv.Atoi(words[1])
 	must(err)
@@ -309,6 +315,7 @@ func (c *caseRun) create(words []string) {
 	if code := response.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; code != 0 {
 		panic(fmt.Sprintf("%s cannot be created: error %d", topic.Topic, code))
 	}
+	c.awaitMetadata()
 	list := kmsg.NewPtrListOffsetsRequest()
 	list.SetVersion(6)
 	asked := kmsg.NewListOffsetsRequestTopic()
