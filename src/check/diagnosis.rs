@@ -140,8 +140,9 @@ impl<'a> Diagnosis<'a> {
                 format!("Their Produce failed with {error}. {service} did not send them again, and continued.");
             Explanation { cause: Cause::IgnoredError, at_ms, detail }
         };
+        let was_sent = commit.zip(last).is_some_and(|(commit, write)| commit.follows(write));
         match (commit.zip(end), failure) {
-            (Some((commit, _)), Some(failure)) if commit.at_ms > failure.0 && !is_retried => ignored(failure),
+            (Some(_), Some(failure)) if was_sent && !is_retried => ignored(failure),
             (Some((commit, (_, how))), _) => {
                 let committed = format!("committed offset {} of {partition}", commit.offset);
                 if interruptions().any(|(at_ms, how)| *how == Interruption::Terminated && *at_ms <= commit.at_ms) {
@@ -150,7 +151,6 @@ impl<'a> Diagnosis<'a> {
                     );
                     return Explanation { cause: Cause::ShutdownWithoutFlush, at_ms: commit.at_ms, detail };
                 }
-                let was_sent = last.is_some_and(|write| write.at_ms <= commit.at_ms);
                 let before =
                     if was_sent { "before their outputs were acknowledged" } else { "before it wrote their outputs" };
                 let then = match how {
@@ -315,7 +315,7 @@ impl<'a> Diagnosis<'a> {
                 continue;
             };
             let is_before = |later: &InputRecord| position(later).is_some_and(|it| it.0 == partition && it.1 < offset);
-            let later = self.attempts.range(index + 1..).filter(|(_, writes)| writes[0].at_ms >= first.at_ms);
+            let later = self.attempts.range(index + 1..).filter(|(_, writes)| writes[0].index > first.index);
             let is_same_process = attempts.last().is_some_and(|last| {
                 !self.run.interruptions.iter().any(|(at_ms, _)| (first.at_ms..=last.at_ms).contains(at_ms))
             });

@@ -85,6 +85,8 @@ pub enum WriteOutcome {
 /// A batch that the service has sent to a partition.
 #[derive(Debug, Clone)]
 pub struct WriteAttempt {
+    /// Its position in [`Traffic::writes`].
+    pub index: usize,
     pub at_ms: u64,
     pub broker: BrokerId,
     pub connection: ConnectionId,
@@ -103,6 +105,15 @@ pub struct Commit {
     pub at_ms: u64,
     pub partition: i32,
     pub offset: i64,
+    /// How many writes had arrived by then.
+    writes_before: usize,
+}
+
+impl Commit {
+    /// Whether a write arrived first. Their times do not show this, since both can be in one millisecond.
+    pub fn follows(&self, write: &WriteAttempt) -> bool {
+        write.index < self.writes_before
+    }
 }
 
 /// The last request of a member, or of a transactional producer.
@@ -251,6 +262,7 @@ impl Traffic {
                 let batch = data.records.as_ref().and_then(|records| Batch::parse_single(records).ok());
                 self.batch_bytes += data.records.as_ref().map_or(0, Bytes::len);
                 self.writes.push(WriteAttempt {
+                    index: self.writes.len(),
                     at_ms: intercepted.at_ms,
                     broker: intercepted.broker,
                     connection: intercepted.connection,
@@ -363,7 +375,9 @@ impl Traffic {
     }
 
     fn record_commits(&mut self, at_ms: u64, offsets: Vec<(i32, i64)>) {
-        self.commits.extend(offsets.into_iter().map(|(partition, offset)| Commit { at_ms, partition, offset }));
+        let writes_before = self.writes.len();
+        let commit = |(partition, offset)| Commit { at_ms, partition, offset, writes_before };
+        self.commits.extend(offsets.into_iter().map(commit));
     }
 }
 
@@ -472,5 +486,35 @@ impl RequestInterceptor for SharedTraffic {
 
     fn on_connection_closed(&self, at_ms: u64, connection: ConnectionId) {
         self.lock().closed.insert(connection, at_ms);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::api::ApiKey;
+    use kafkarium_protocol::codec::RequestHeader;
+    use kafkarium_protocol::messages::ProduceRequest;
+    use kafkarium_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+
+    #[test]
+    fn a_commit_keeps_its_order_among_writes_of_the_same_millisecond() {
+        let topic = TopicProduceData::default().with_partition_data(vec![PartitionProduceData::default()]);
+        let (api, version) = (ApiKey::Produce, 9);
+        let write = InterceptedRequest {
+            at_ms: 7,
+            broker: BrokerId(1),
+            connection: ConnectionId(1),
+            token: RequestToken(1),
+            header: &RequestHeader { api, version, correlation_id: 1, client_id: None, client_host: None },
+            request: &Request::Produce(ProduceRequest::default().with_topic_data(vec![topic])),
+            image: &Default::default(),
+        };
+        let mut traffic = Traffic::default();
+        traffic.record_writes(&write);
+        traffic.record_commits(write.at_ms, vec![(0, 1)]);
+        traffic.record_writes(&write);
+        let follows: Vec<_> = traffic.writes.iter().map(|write| traffic.commits[0].follows(write)).collect();
+        assert_eq!(follows, [true, false]);
     }
 }
