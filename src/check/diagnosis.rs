@@ -315,7 +315,7 @@ impl<'a> Diagnosis<'a> {
                 continue;
             };
             let is_before = |later: &InputRecord| position(later).is_some_and(|it| it.0 == partition && it.1 < offset);
-            let later = self.attempts.range(index + 1..).filter(|(_, writes)| writes[0].index > first.index);
+            let later = self.attempts.range(index + 1..).filter(|(_, writes)| writes[0].index >= first.index);
             let is_same_process = attempts.last().is_some_and(|last| {
                 !self.run.interruptions.iter().any(|(at_ms, _)| (first.at_ms..=last.at_ms).contains(at_ms))
             });
