@@ -6,10 +6,9 @@ mod fake;
 
 use divan::Bencher;
 use fake::{FakeCluster, Scenario};
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{DisplayRecord, parse_line};
-use kafkarium_observer::view::{ConsoleBackend, TailUpdate};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::commands;
 use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::model::{Model, Screen};
@@ -17,6 +16,7 @@ use kafkarium_tui::msg::Msg;
 use kafkarium_tui::screens::records::{MAX_RECORDS, RecordsScreen};
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
+use kafkarium_view::{ConsoleBackend, TailUpdate};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 

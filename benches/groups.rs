@@ -5,7 +5,12 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "only the core has neither clock nor threads")]
 
+#[path = "../tests/it/child_process.rs"]
+#[allow(dead_code, reason = "the tests use the rest")]
+mod child_process;
+
 use bytes::Bytes;
+use child_process::ChildProcess;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -21,7 +26,7 @@ use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
@@ -40,7 +45,7 @@ type Partitions = BTreeSet<i32>;
 
 fn main() {
     let home = tempfile::tempdir().expect("a folder");
-    let _server = Server(serve(home.path()));
+    let _server = serve(home.path());
     ctl(home.path(), &format!("topic create {TOPIC} --partitions {PARTITIONS}"));
     for (name, run) in
         [("classic", run_classic_member as fn(BenchMember)), ("consumer", run_consumer_member as fn(BenchMember))]
@@ -57,16 +62,6 @@ fn main() {
     }
 }
 
-struct Server(Child);
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 fn program(home: &Path) -> Command {
     let built = || env!("CARGO_BIN_EXE_kafkarium").into();
     let mut command = Command::new(std::env::var_os("KAFKARIUM").unwrap_or_else(built));
@@ -74,11 +69,11 @@ fn program(home: &Path) -> Command {
     command
 }
 
-fn serve(home: &Path) -> Child {
+fn serve(home: &Path) -> ChildProcess {
     let mut command = program(home);
     command.args(["serve", "--brokers=3", "--data=data", "--socket=control", "--ready-file=ready"]);
     command.args(["--durability=memory", &format!("--port={FIRST_PORT}")]).stdout(Stdio::null());
-    let child = command.spawn().expect("it starts");
+    let child = ChildProcess::spawn(&mut command);
     wait_until("it is ready", || home.join("ready").exists());
     child
 }

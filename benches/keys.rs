@@ -3,6 +3,9 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a benchmark has threads and a clock")]
 
+#[path = "../tests/it/child_process.rs"]
+#[allow(dead_code, reason = "the tests use the rest")]
+mod child_process;
 #[path = "../tests/it/console/fake.rs"]
 #[allow(dead_code, reason = "the terminal's tests use it")]
 mod fake;

@@ -6,19 +6,24 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "only the core has neither clock nor threads")]
 
+#[path = "../tests/it/child_process.rs"]
+#[allow(dead_code, reason = "the tests use the rest")]
+mod child_process;
+
 use bytes::Bytes;
+use child_process::ChildProcess;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::records::BatchBuilder;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -126,19 +131,9 @@ impl std::fmt::Display for Measurement {
 /// The program, in a folder of its own.
 struct Cluster<'a> {
     home: &'a Path,
-    process: Option<Child>,
+    process: Option<ChildProcess>,
     /// The brokers that became controller, in order.
     controllers: Arc<Mutex<Vec<i64>>>,
-}
-
-impl Drop for Cluster<'_> {
-    fn drop(&mut self) {
-        if let Some(mut process) = self.process.take() {
-            // It may have ended already.
-            let _ = process.kill();
-            let _ = process.wait();
-        }
-    }
 }
 
 impl<'a> Cluster<'a> {
@@ -162,8 +157,7 @@ impl<'a> Cluster<'a> {
         let started = Instant::now();
         let mut command = self.program();
         command.args(["serve", "--brokers=3", "--data=data", "--socket=control", "--ready-file=ready"]);
-        let mut process =
-            command.arg(format!("--port={FIRST_PORT}")).stdout(Stdio::piped()).spawn().expect("it starts");
+        let mut process = ChildProcess::spawn(command.arg(format!("--port={FIRST_PORT}")).stdout(Stdio::piped()));
         let events = BufReader::new(process.stdout.take().expect("a pipe"));
         let controllers = Arc::clone(&self.controllers);
         thread::spawn(move || {
@@ -183,10 +177,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn stop(&mut self, signal: Signal) {
-        let mut process = self.process.take().expect("it runs");
-        let id = Pid::from_child(&process);
-        kill_process(id, signal).expect("it runs");
-        process.wait().expect("it ends");
+        self.process.take().expect("it runs").stop(signal);
     }
 
     fn ctl(&self, line: &str) {

@@ -136,6 +136,7 @@ fn wait_for_note(notes: &Receiver<StorageThreadEvent>, persisted: &mut u64) {
         StorageThreadEvent::Persisted { seq } => *persisted = (*persisted).max(seq),
         StorageThreadEvent::HasCapacity => {}
         StorageThreadEvent::Failed { reason } => panic!("{reason}"),
+        StorageThreadEvent::DiskSpaceChanged => panic!("the disk is full"),
     }
 }
 

@@ -6,7 +6,7 @@ mod feed;
 
 use feed::SnapshotFeed;
 use kafkarium_observer::observation::recorder::{ClusterStateRecorder, FRAME_INTERVAL_MS};
-use kafkarium_observer::view::ViewRequest;
+use kafkarium_view::ViewRequest;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::time::{Duration, Instant};

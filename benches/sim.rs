@@ -2,10 +2,10 @@
 //! with 3 brokers and 100 records a second. `cargo bench --bench sim`.
 
 use divan::Bencher;
-use kafkarium_cluster::sim::run::SimRun;
-use kafkarium_cluster::sim::run::timeline::SimTimeline;
 use kafkarium_command::parse_line;
 use kafkarium_engine::time::Instant;
+use kafkarium_sim::run::SimRun;
+use kafkarium_sim::run::timeline::SimTimeline;
 
 const SEED: u64 = 4;
 const LENGTH_MS: u64 = 60_000;

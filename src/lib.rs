@@ -17,10 +17,12 @@
 //!
 //! The module [`kit`] has the options, the faults and the errors. These two are the whole library: the crates named
 //! `kafkarium-…` are internal to the program `kafkarium`, which shows such a cluster in the terminal.
+//! With `default-features = false` the library builds without that program, its console and SQL.
 #![forbid(unsafe_code)]
 // Banned in the pure core, whose modules deny them; everyone else may use clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
+#[cfg(feature = "cli")]
 #[doc(hidden)]
 pub mod cli;
 

@@ -69,7 +69,7 @@ const SERVED: [ApiKey; 17] = [
 
 /// How large it is.
 #[derive(Debug, Clone, Copy)]
-pub struct ClusterSize {
+pub(crate) struct ClusterSize {
     pub brokers: i32,
     /// Of the users' topics in total; a multiple of 50.
     pub partitions: i32,
@@ -77,7 +77,7 @@ pub struct ClusterSize {
 }
 
 /// A fake large cluster that serves generated metadata, offsets and groups.
-pub struct SyntheticCluster {
+pub(crate) struct SyntheticCluster {
     size: ClusterSize,
     ports: Vec<u16>,
     started: Instant,
@@ -106,7 +106,7 @@ fn wall_ms() -> i64 {
 }
 
 /// Opens a port for each broker and answers until the process ends.
-pub async fn open(size: ClusterSize) -> io::Result<Arc<SyntheticCluster>> {
+pub(crate) async fn open(size: ClusterSize) -> io::Result<Arc<SyntheticCluster>> {
     let mut listeners = Vec::new();
     for _ in 0..size.brokers {
         listeners.push(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?);
@@ -149,7 +149,7 @@ impl SyntheticCluster {
     }
 
     /// A few of its brokers, as bootstrap servers.
-    pub fn servers(&self) -> String {
+    pub(crate) fn servers(&self) -> String {
         self.ports.iter().take(3).map(|port| format!("127.0.0.1:{port}")).collect::<Vec<_>>().join(",")
     }
 

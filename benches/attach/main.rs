@@ -6,22 +6,26 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "only the core has neither clock nor threads")]
 
+#[path = "../../tests/it/child_process.rs"]
+#[allow(dead_code, reason = "the tests use the rest")]
+mod child_process;
 mod cluster;
 
+use child_process::ChildProcess;
 use cluster::ClusterSize;
-use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster};
+use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster};
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::view::{BrokerState, ClusterView, ConsoleBackend};
 use kafkarium_tui::commands;
 use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
+use kafkarium_view::{BrokerState, ClusterView, ConsoleBackend};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::io::{self, BufRead, BufReader, Write};
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
@@ -58,7 +62,7 @@ fn serve(size: ClusterSize) {
 
 /// The process that simulates the cluster.
 struct ClusterProcess {
-    process: Child,
+    _process: ChildProcess,
     stdin: ChildStdin,
     stdout: BufReader<ChildStdout>,
     servers: String,
@@ -70,12 +74,12 @@ impl ClusterProcess {
         let numbers = [size.brokers, size.partitions, size.groups].map(|number| number.to_string());
         let mut command = Command::new(program);
         command.arg("serve").args(numbers).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut process = command.spawn().expect("it starts");
+        let mut process = ChildProcess::spawn(&mut command);
         let stdin = process.stdin.take().expect("a pipe");
         let mut stdout = BufReader::new(process.stdout.take().expect("a pipe"));
         let mut servers = String::new();
         stdout.read_line(&mut servers).expect("its addresses");
-        ClusterProcess { process, stdin, stdout, servers: servers.trim().to_owned() }
+        ClusterProcess { _process: process, stdin, stdout, servers: servers.trim().to_owned() }
     }
 
     /// The number of requests that it has answered.
@@ -84,14 +88,6 @@ impl ClusterProcess {
         let mut line = String::new();
         self.stdout.read_line(&mut line).expect("it runs");
         line.trim().parse().expect("a number")
-    }
-}
-
-impl Drop for ClusterProcess {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 
@@ -170,6 +166,8 @@ fn measure(size: ClusterSize) {
     let backend = AttachedBackend::new(&watched);
     let commands = commands::palette_commands(backend.command_docs()).into();
     let mut console = BenchConsole { backend, model: Model::new(Theme::new(ThemeName::Dark), commands, TERMINAL) };
+    // A page full of partitions costs more than one of collapsed topics.
+    console.model.cluster.sort = kafkarium_view::PartitionRowOrder::WorstFirst;
     let named = console.open(Screen::Cluster, |view| !view.rows.rows.is_empty());
     console.open(Screen::Cluster, has_partitions);
     let opened = started.elapsed();

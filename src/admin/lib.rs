@@ -21,7 +21,7 @@ pub mod runner;
 mod tests;
 pub mod topic_copy;
 mod topics;
-pub mod transactions;
+mod transactions;
 
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::MetadataResponse;

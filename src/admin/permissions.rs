@@ -122,7 +122,7 @@ impl fmt::Display for RequiredAcl {
     }
 }
 
-pub fn required_acls(request: &Request) -> Vec<RequiredAcl> {
+pub(crate) fn required_acls(request: &Request) -> Vec<RequiredAcl> {
     let topic = |operation: &'static str| {
         move |name: &str| RequiredAcl::new(operation, RequiredAclResource::Topic(name.to_owned()))
     };

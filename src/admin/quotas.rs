@@ -16,7 +16,7 @@ fn to_quota_target(quota: &QuotaJson) -> QuotaTarget {
     QuotaTarget { user: quota.user.clone(), client: quota.client_id.clone(), ip: quota.ip.clone() }
 }
 
-pub fn run(command: &QuotaCommand, transport: &mut dyn Transport) -> Reply {
+pub(crate) fn run(command: &QuotaCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = with_retries(transport, |transport| match command {
         QuotaCommand::List => list(transport),
         QuotaCommand::Set { whose: target, quotas: describe_quotas } => {

@@ -33,7 +33,7 @@ const TRANSACTION_KEY_TYPE: i8 = 1;
 const LINE_CHARS: usize = 80;
 
 /// Runs a command about transactions.
-pub fn run(command: &TransactionCommand, transport: &mut dyn Transport) -> Reply {
+pub(crate) fn run(command: &TransactionCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = match command {
         TransactionCommand::List => with_retries(transport, list),
         TransactionCommand::Describe { name } => with_retries(transport, |transport| describe(name, transport)),

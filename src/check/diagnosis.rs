@@ -22,7 +22,7 @@ const COMMIT_INTERVAL_MS: u64 = 6_000;
 const STREAMS_COMMIT_INTERVAL_MS: u64 = 35_000;
 
 /// What happened in a scenario.
-pub struct ScenarioRecord {
+pub(crate) struct ScenarioRecord {
     pub scenario: Scenario,
     pub start_ms: u64,
     pub end_ms: u64,
@@ -34,7 +34,7 @@ pub struct ScenarioRecord {
 }
 
 impl ScenarioRecord {
-    pub fn new(scenario: Scenario, start_ms: u64) -> ScenarioRecord {
+    pub(crate) fn new(scenario: Scenario, start_ms: u64) -> ScenarioRecord {
         ScenarioRecord { scenario, start_ms, end_ms: start_ms, skipped: None, is_stuck: false, lost_so_far: 0 }
     }
 }
@@ -476,7 +476,7 @@ impl<'a> Diagnosis<'a> {
     }
 }
 
-pub fn build_report(run: &CheckRun, scenarios: &[ScenarioRecord]) -> CheckReport {
+pub(crate) fn build_report(run: &CheckRun, scenarios: &[ScenarioRecord]) -> CheckReport {
     // Decoding can ask the schema registry, which needs the brokers: they must not wait for this lock meanwhile.
     let traffic = run.take_traffic();
     let service = traffic.group.as_ref().or(traffic.client_id.as_ref()).unwrap_or(&run.options.command[0]).clone();
@@ -521,7 +521,7 @@ pub fn build_report(run: &CheckRun, scenarios: &[ScenarioRecord]) -> CheckReport
 }
 
 /// What was seen of a service that does not work without faults.
-pub fn describe_failed_start(run: &CheckRun) -> String {
+pub(crate) fn describe_failed_start(run: &CheckRun) -> String {
     let exit = run.interruptions.iter().rev().find_map(|(_, how)| match how {
         Interruption::Exited(status) => Some(format!("; it ended with {status}")),
         _ => None,

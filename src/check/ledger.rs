@@ -4,13 +4,13 @@ use crate::options::Scenario;
 use std::collections::BTreeMap;
 
 /// The partitions of each topic.
-pub const PARTITIONS: i32 = 3;
+pub(crate) const PARTITIONS: i32 = 3;
 /// The keys of one check are among this many consecutive numbers.
 const KEYS_MAX: u64 = 100_000;
 
 /// An output of the service.
 #[derive(Debug, Clone, Copy)]
-pub struct Output {
+pub(crate) struct Output {
     /// When the check saw it, in milliseconds of cluster time.
     pub at_ms: u64,
     /// Its partition and offset; `None` in a database.
@@ -19,7 +19,7 @@ pub struct Output {
 
 /// A record that the check has written.
 #[derive(Debug, Clone)]
-pub struct InputRecord {
+pub(crate) struct InputRecord {
     pub key: String,
     pub scenario: Scenario,
     pub partition: i32,
@@ -33,14 +33,14 @@ pub struct InputRecord {
 }
 
 impl InputRecord {
-    pub fn lacks_output(&self) -> bool {
+    pub(crate) fn lacks_output(&self) -> bool {
         self.outputs.is_empty() && !self.is_aborted && !self.is_dead_letter
     }
 }
 
 /// All input records, in the order in which they were sent.
 #[derive(Debug, Default)]
-pub struct RecordLedger {
+pub(crate) struct RecordLedger {
     first_key: u64,
     pub records: Vec<InputRecord>,
     /// The number of outputs that name no input, and the key of the first one.
@@ -49,13 +49,13 @@ pub struct RecordLedger {
 
 impl RecordLedger {
     /// The keys depend on the time, so that a database from an earlier check does not have them. They fit into 31 bits.
-    pub fn new(wall_ms: i64) -> RecordLedger {
+    pub(crate) fn new(wall_ms: i64) -> RecordLedger {
         let run = 1_000 + wall_ms.unsigned_abs() / 1_000 % 20_000;
         RecordLedger { first_key: run * KEYS_MAX, ..RecordLedger::default() }
     }
 
     /// Adds a record, and returns its index.
-    pub fn add(&mut self, scenario: Scenario, partition: i32) -> usize {
+    pub(crate) fn add(&mut self, scenario: Scenario, partition: i32) -> usize {
         let key = (self.first_key + self.records.len() as u64).to_string();
         let outputs = Vec::new();
         (self.records).push(InputRecord {
@@ -70,12 +70,12 @@ impl RecordLedger {
         self.records.len() - 1
     }
 
-    pub fn index_of(&self, key: &str) -> Option<usize> {
+    pub(crate) fn index_of(&self, key: &str) -> Option<usize> {
         let index = usize::try_from(key.parse::<u64>().ok()?.checked_sub(self.first_key)?).ok()?;
         (index < self.records.len()).then_some(index)
     }
 
-    pub fn add_output(&mut self, key: Option<String>, output: Output) {
+    pub(crate) fn add_output(&mut self, key: Option<String>, output: Output) {
         match key.as_deref().and_then(|key| self.index_of(key)) {
             Some(index) => self.records[index].outputs.push(output),
             None => self.unmatched.get_or_insert((0, key)).0 += 1,
@@ -83,7 +83,7 @@ impl RecordLedger {
     }
 
     /// Adds a list of finished keys. It may repeat earlier lists; a key that stands twice in one is a duplicate.
-    pub fn add_finished_keys(&mut self, lines: &str, at_ms: u64) {
+    pub(crate) fn add_finished_keys(&mut self, lines: &str, at_ms: u64) {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for line in lines.lines().map(|line| line.trim().trim_matches('"')).filter(|line| !line.is_empty()) {
             *counts.entry(line).or_default() += 1;
@@ -96,17 +96,17 @@ impl RecordLedger {
         }
     }
 
-    pub fn of_scenario(&self, scenario: Scenario) -> impl Iterator<Item = &InputRecord> {
+    pub(crate) fn of_scenario(&self, scenario: Scenario) -> impl Iterator<Item = &InputRecord> {
         self.records.iter().filter(move |record| record.scenario == scenario)
     }
 
     /// The records of a scenario that have no output.
-    pub fn missing(&self, scenario: Scenario) -> impl Iterator<Item = &InputRecord> {
+    pub(crate) fn missing(&self, scenario: Scenario) -> impl Iterator<Item = &InputRecord> {
         self.of_scenario(scenario).filter(|record| record.lacks_output())
     }
 
     /// The number of records that have an output.
-    pub fn finished_count(&self) -> usize {
+    pub(crate) fn finished_count(&self) -> usize {
         self.records.iter().filter(|record| !record.outputs.is_empty()).count()
     }
 }

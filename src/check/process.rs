@@ -22,7 +22,7 @@ const KEYS_BYTES_MAX: u64 = 16 << 20;
 const OVERLOAD_FACTOR_MAX: f64 = 5.0;
 
 /// How many processes run or wait for each processor, at least 1. It is 1 without Linux's `/proc`.
-pub fn overload_factor() -> f64 {
+pub(crate) fn overload_factor() -> f64 {
     // The load average is that of the whole machine, also in a container with fewer processors.
     static PROCESSORS: LazyLock<usize> = LazyLock::new(|| {
         let statistics = fs::read_to_string("/proc/stat").unwrap_or_default();
@@ -34,10 +34,10 @@ pub fn overload_factor() -> f64 {
 
 /// The last lines that processes have printed.
 #[derive(Clone, Default)]
-pub struct OutputTail(Arc<Mutex<VecDeque<String>>>);
+pub(crate) struct OutputTail(Arc<Mutex<VecDeque<String>>>);
 
 impl OutputTail {
-    pub fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
     }
 
@@ -55,7 +55,7 @@ impl OutputTail {
 }
 
 /// A program with all processes that it starts.
-pub struct ProcessGroup {
+pub(crate) struct ProcessGroup {
     id: Pid,
     child: Child,
     /// Kills the group when its standard input closes, which also happens if this process is killed.
@@ -66,7 +66,7 @@ pub struct ProcessGroup {
 
 impl ProcessGroup {
     /// Starts a program. Its errors go to the tail, and so does its output unless `is_piped`.
-    pub fn spawn(mut command: Command, tail: &OutputTail, is_piped: bool) -> Result<ProcessGroup, CheckError> {
+    pub(crate) fn spawn(mut command: Command, tail: &OutputTail, is_piped: bool) -> Result<ProcessGroup, CheckError> {
         let (output, writer) = io::pipe()?;
         let stdout = if is_piped { Stdio::piped() } else { writer.try_clone()?.into() };
         // An open input, because some services end with theirs.
@@ -87,18 +87,18 @@ impl ProcessGroup {
         Ok(ProcessGroup { id, child, watchdog, tail_reader })
     }
 
-    pub fn signal(&self, signal: Signal) {
+    pub(crate) fn signal(&self, signal: Signal) {
         // The group may have ended.
         let _ = kill_process_group(self.id, signal);
     }
 
     /// The status of the program, if it has ended.
-    pub fn exit_status(&mut self) -> Option<ExitStatus> {
+    pub(crate) fn exit_status(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
     /// Whether the processes that the program has started have ended too.
-    pub fn has_ended(&mut self) -> bool {
+    pub(crate) fn has_ended(&mut self) -> bool {
         self.exit_status().is_some() && self.tail_reader.is_finished()
     }
 }
@@ -124,7 +124,7 @@ fn spawn_shell(script: &str) -> io::Result<Child> {
 }
 
 /// `exit code 1`, `signal 9`.
-pub fn describe_exit(status: ExitStatus) -> String {
+pub(crate) fn describe_exit(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
         (Some(code), _) => format!("exit code {code}"),
         (_, signal) => format!("signal {}", signal.unwrap_or_default()),
@@ -132,14 +132,18 @@ pub fn describe_exit(status: ExitStatus) -> String {
 }
 
 /// One run of the command that prints finished keys.
-pub struct FinishedKeysQuery {
+pub(crate) struct FinishedKeysQuery {
     _process: ProcessGroup,
     reader: JoinHandle<String>,
 }
 
 impl FinishedKeysQuery {
     /// Starts the command, with the unfinished keys on its standard input.
-    pub fn spawn(command: Command, tail: &OutputTail, unfinished: String) -> Result<FinishedKeysQuery, CheckError> {
+    pub(crate) fn spawn(
+        command: Command,
+        tail: &OutputTail,
+        unfinished: String,
+    ) -> Result<FinishedKeysQuery, CheckError> {
         let mut process = ProcessGroup::spawn(command, tail, true)?;
         let (input, output) = (process.child.stdin.take(), process.child.stdout.take());
         let reader = thread::Builder::new().name("finished keys".to_owned()).spawn(move || {
@@ -152,12 +156,12 @@ impl FinishedKeysQuery {
         Ok(FinishedKeysQuery { _process: process, reader })
     }
 
-    pub fn is_done(&self) -> bool {
+    pub(crate) fn is_done(&self) -> bool {
         self.reader.is_finished()
     }
 
     /// What it has printed.
-    pub fn into_output(self) -> String {
+    pub(crate) fn into_output(self) -> String {
         self.reader.join().unwrap_or_default()
     }
 }

@@ -4,7 +4,7 @@ use crate::report::Cause;
 
 /// A client library that is recognised by its requests. A later variant is the more specific one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ClientLibrary {
+pub(crate) enum ClientLibrary {
     Librdkafka,
     Java,
     Streams,
@@ -16,7 +16,7 @@ pub enum ClientLibrary {
 
 impl ClientLibrary {
     /// From the name in ApiVersions.
-    pub fn from_software(name: &str) -> Option<ClientLibrary> {
+    pub(crate) fn from_software(name: &str) -> Option<ClientLibrary> {
         Some(match name {
             "apache-kafka-java" => ClientLibrary::Java,
             "kgo" => ClientLibrary::FranzGo,
@@ -28,7 +28,7 @@ impl ClientLibrary {
     }
 
     /// From the name of an assignor in JoinGroup.
-    pub fn from_assignor(name: &str) -> Option<ClientLibrary> {
+    pub(crate) fn from_assignor(name: &str) -> Option<ClientLibrary> {
         match name {
             "stream" => Some(ClientLibrary::Streams),
             "RoundRobinAssigner" => Some(ClientLibrary::KafkaJs),
@@ -37,11 +37,11 @@ impl ClientLibrary {
     }
 
     /// From the default client id of a library that does not report its name.
-    pub fn from_client_id(id: &str) -> Option<ClientLibrary> {
+    pub(crate) fn from_client_id(id: &str) -> Option<ClientLibrary> {
         (id == "kafkajs").then_some(ClientLibrary::KafkaJs)
     }
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             ClientLibrary::Librdkafka => "librdkafka",
             ClientLibrary::Java => "the Java client",
@@ -144,7 +144,7 @@ fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> 
     })
 }
 
-pub fn remedy(cause: Cause, library: Option<ClientLibrary>) -> String {
+pub(crate) fn remedy(cause: Cause, library: Option<ClientLibrary>) -> String {
     let general = general_remedy(cause);
     match library.and_then(|library| Some((library.name(), library_remedy(cause, library)?))) {
         Some((name, specific)) => format!("{general} With {name}, {specific}."),

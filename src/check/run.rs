@@ -10,8 +10,8 @@ use crate::traffic::{Action, LastRequest, OWN_CLIENT_PREFIX, ServiceRequest, Sha
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::producer::{Producer, ProducerOptions, ProducerRecord};
 use kafkarium_client::transaction::{TransactionRecordsAndOffsets, TransactionalProducer, TxnProducerOptions};
-use kafkarium_cluster::live::LiveCluster;
 use kafkarium_command::{Reply, parse_line, quote_word};
+use kafkarium_live::LiveCluster;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::records;
 use rustix::process::Signal;
@@ -44,7 +44,7 @@ const QUIET_MS: u64 = 1_000;
 
 /// Why the work of an instance was interrupted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Interruption {
+pub(crate) enum Interruption {
     Killed,
     Terminated,
     Suspended,
@@ -53,7 +53,7 @@ pub enum Interruption {
 }
 
 /// An instance of the service, through its restarts.
-pub struct Instance {
+pub(crate) struct Instance {
     /// `None` between an exit and the restart.
     pub process: Option<ProcessGroup>,
     pub restarts: bool,
@@ -64,7 +64,7 @@ pub struct Instance {
 }
 
 /// The state of a running check.
-pub struct CheckRun<'a> {
+pub(crate) struct CheckRun<'a> {
     pub cluster: &'a LiveCluster,
     pub options: &'a CheckOptions,
     cancel: &'a AtomicBool,
@@ -95,7 +95,7 @@ pub struct CheckRun<'a> {
 
 impl<'a> CheckRun<'a> {
     /// Creates the topics, and starts to watch the brokers' clients.
-    pub fn new(
+    pub(crate) fn new(
         cluster: &'a LiveCluster,
         options: &'a CheckOptions,
         cancel: &'a AtomicBool,
@@ -144,44 +144,48 @@ impl<'a> CheckRun<'a> {
         Ok(run)
     }
 
-    pub fn now_ms(&self) -> u64 {
+    pub(crate) fn now_ms(&self) -> u64 {
         self.cluster.now_ms()
     }
 
-    pub fn traffic(&self) -> MutexGuard<'_, Traffic> {
+    pub(crate) fn traffic(&self) -> MutexGuard<'_, Traffic> {
         self.traffic.lock()
     }
 
     /// Takes what is known of the service's requests, at the end of the check.
-    pub fn take_traffic(&self) -> Traffic {
+    pub(crate) fn take_traffic(&self) -> Traffic {
         std::mem::take(&mut self.traffic())
     }
 
     /// The time without progress after which the service is stuck. It may have to start first, and to wait for a processor.
-    pub fn stuck_ms(&self) -> u64 {
+    pub(crate) fn stuck_ms(&self) -> u64 {
         let timeout = self.options.stuck_after.mul_f64(overload_factor());
         u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX / 4) + self.startup_ms
     }
 
     /// Applies a rule to the held requests and to all later ones.
-    pub fn set_rule(&self, rule: impl FnMut(&ServiceRequest) -> Action + Send + 'static) {
+    pub(crate) fn set_rule(&self, rule: impl FnMut(&ServiceRequest) -> Action + Send + 'static) {
         self.traffic().set_rule(Some(Box::new(rule)));
         self.cluster.retry_held_requests();
     }
 
     /// Lets the held requests and all later ones pass.
-    pub fn clear_rule(&self) {
+    pub(crate) fn clear_rule(&self) {
         self.traffic().set_rule(None);
         self.cluster.retry_held_requests();
     }
 
     /// Starts the load, unless the service only produces.
-    pub fn start_load(&mut self) {
+    pub(crate) fn start_load(&mut self) {
         self.next_feed_ms = self.options.reads.as_ref().map(|_| 0);
     }
 
     /// Runs until a condition is true, or for `limit_ms`. Returns whether it is true.
-    pub fn wait(&mut self, limit_ms: u64, mut is_done: impl FnMut(&mut Self) -> bool) -> Result<bool, CheckError> {
+    pub(crate) fn wait(
+        &mut self,
+        limit_ms: u64,
+        mut is_done: impl FnMut(&mut Self) -> bool,
+    ) -> Result<bool, CheckError> {
         let until = self.now_ms() + limit_ms;
         while !is_done(self) {
             if self.now_ms() >= until {
@@ -193,18 +197,18 @@ impl<'a> CheckRun<'a> {
     }
 
     /// Lets a fault last.
-    pub fn run_for(&mut self, duration_ms: u64) -> Result<(), CheckError> {
+    pub(crate) fn run_for(&mut self, duration_ms: u64) -> Result<(), CheckError> {
         self.wait(duration_ms, |_| false).map(drop)
     }
 
     /// Waits for the first request that the rule does not let pass.
-    pub fn wait_for_trigger(&mut self, limit_ms: u64) -> Result<Option<ServiceRequest>, CheckError> {
+    pub(crate) fn wait_for_trigger(&mut self, limit_ms: u64) -> Result<Option<ServiceRequest>, CheckError> {
         self.wait(limit_ms, |run| run.traffic().trigger.is_some())?;
         Ok(self.traffic().trigger.clone())
     }
 
     /// Executes a line of the command language, while the load and the supervision continue.
-    pub fn execute(&mut self, line: &str) -> Result<(), CheckError> {
+    pub(crate) fn execute(&mut self, line: &str) -> Result<(), CheckError> {
         let (cluster, line) = (self.cluster.clone(), line.to_owned());
         let command =
             std::thread::Builder::new().name("command".to_owned()).spawn(move || execute_line(&cluster, &line))?;
@@ -261,7 +265,7 @@ impl<'a> CheckRun<'a> {
     }
 
     /// Writes one record to each partition.
-    pub fn feed(&mut self) -> Result<(), CheckError> {
+    pub(crate) fn feed(&mut self) -> Result<(), CheckError> {
         for partition in 0..PARTITIONS {
             let (index, record) = self.new_record(partition)?;
             let now_ms = self.producer.now_ms();
@@ -271,7 +275,7 @@ impl<'a> CheckRun<'a> {
     }
 
     /// Writes one record to each partition in a transaction, and aborts it.
-    pub fn feed_aborted(&mut self) -> Result<(), CheckError> {
+    pub(crate) fn feed_aborted(&mut self) -> Result<(), CheckError> {
         let mut records = Vec::new();
         for partition in 0..PARTITIONS {
             let (index, record) = self.new_record(partition)?;
@@ -319,7 +323,7 @@ impl<'a> CheckRun<'a> {
     }
 
     /// Starts a scenario.
-    pub fn begin(&mut self, scenario: Scenario) {
+    pub(crate) fn begin(&mut self, scenario: Scenario) {
         let times = || self.ledger.of_scenario(Scenario::NoFaults).filter_map(|it| Some(it.outputs.first()?.at_ms));
         let duration_ms = times().max().zip(times().min()).map_or(0, |(last, first)| last - first);
         let per_second = times().count() * 1_000 / usize::try_from(duration_ms).unwrap_or(usize::MAX).max(1);
@@ -359,7 +363,7 @@ impl<'a> CheckRun<'a> {
     }
 
     /// Starts another instance, which is started again after an exit if `restarts`.
-    pub fn start_instance(&mut self, restarts: bool) -> Result<(), CheckError> {
+    pub(crate) fn start_instance(&mut self, restarts: bool) -> Result<(), CheckError> {
         let command = self.build_command(&self.options.command, self.instances.len());
         let earlier_ids = self.traffic().fencing_ids.clone();
         let process = Some(ProcessGroup::spawn(command, &self.tail, false)?);
@@ -369,7 +373,7 @@ impl<'a> CheckRun<'a> {
     }
 
     /// Forgets the last instance, so that another one can have its ids.
-    pub fn remove_instance(&mut self) {
+    pub(crate) fn remove_instance(&mut self) {
         if let Some(instance) = self.instances.pop() {
             self.traffic().fencing_ids = instance.earlier_ids;
         }
@@ -386,7 +390,7 @@ impl<'a> CheckRun<'a> {
         self.interruptions.push((self.now_ms(), interruption));
     }
 
-    pub fn signal(&mut self, instance: usize, signal: Signal) {
+    pub(crate) fn signal(&mut self, instance: usize, signal: Signal) {
         self.instances[instance].process.iter().for_each(|process| process.signal(signal));
         if signal == Signal::STOP {
             self.record_interruption(instance, Interruption::Suspended);
@@ -397,7 +401,7 @@ impl<'a> CheckRun<'a> {
     }
 
     /// Kills an instance. Its requests in flight are lost.
-    pub fn kill(&mut self, instance: usize) {
+    pub(crate) fn kill(&mut self, instance: usize) {
         if self.instances[instance].process.is_some() {
             self.record_interruption(instance, Interruption::Killed);
             self.on_process_ended(instance);
@@ -405,14 +409,14 @@ impl<'a> CheckRun<'a> {
     }
 
     /// Waits for the end of an instance that has got SIGTERM, and kills it after a timeout.
-    pub fn wait_for_shutdown(&mut self, instance: usize) -> Result<(), CheckError> {
+    pub(crate) fn wait_for_shutdown(&mut self, instance: usize) -> Result<(), CheckError> {
         if !self.wait(SHUTDOWN_TIMEOUT_MS, |run| !run.instances[instance].is_stopping)? {
             self.kill(instance);
         }
         Ok(())
     }
 
-    pub fn is_stopping(&self, instance: usize) -> bool {
+    pub(crate) fn is_stopping(&self, instance: usize) -> bool {
         self.instances[instance].is_stopping
     }
 
@@ -459,7 +463,7 @@ impl<'a> CheckRun<'a> {
     }
 
     /// Ends the sessions of members, as their timeouts would.
-    pub fn evict_members(&self, is_gone: impl Fn(&Traffic, &LastRequest) -> bool) {
+    pub(crate) fn evict_members(&self, is_gone: impl Fn(&Traffic, &LastRequest) -> bool) {
         let traffic = self.traffic();
         let gone: Vec<_> =
             traffic.members.iter().filter(|(_, last)| is_gone(&traffic, last)).map(|(id, _)| id.clone()).collect();
@@ -488,7 +492,7 @@ impl<'a> CheckRun<'a> {
     /// Ends the load, and waits until the service has caught up. Returns false if it is stuck.
     ///
     /// Records may still lack their output then: the service has committed them, or has ignored them for the whole timeout.
-    pub fn settle(&mut self) -> Result<bool, CheckError> {
+    pub(crate) fn settle(&mut self) -> Result<bool, CheckError> {
         self.next_feed_ms = None;
         if self.options.reads.is_none() {
             return self.wait_for_write();

@@ -9,10 +9,10 @@ use crate::options::{CheckError, CheckOptions, Guarantee, Scenario};
 use crate::report::CheckReport;
 use crate::run::{CheckRun, Interruption};
 use crate::traffic::{Action, RequestKind, ServiceRequest, WriteOutcome};
-use kafkarium_cluster::live::LiveCluster;
-use kafkarium_observer::cluster_api::ClusterApi;
+use kafkarium_live::LiveCluster;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use kafkarium_view::cluster_api::ClusterApi;
 use rustix::process::Signal;
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
@@ -28,6 +28,8 @@ const FAULT_MS: u64 = 1_000;
 const TAKEOVER_MS: u64 = 12_000;
 /// A service that exits this often before its first output does not start.
 const EXITS_MAX: usize = 3;
+/// How often a leader is killed at most, if the service writes without `acks=all`.
+const LEADER_KILLS_MAX: usize = 3;
 /// How many records each partition gets in the run without faults.
 const BASELINE_ROUNDS: usize = 5;
 
@@ -141,7 +143,7 @@ fn inject(run: &mut CheckRun, scenario: Scenario) -> StepResult {
     }
     match scenario {
         Scenario::NoFaults => start_service(run),
-        Scenario::LeaderDies => kill_leader(run),
+        Scenario::LeaderDies => kill_leaders(run),
         Scenario::LostResponse => apply_to_next_output(run, Action::LoseResponse),
         Scenario::RetriableError => apply_to_next_output(run, Action::Fail(ErrorCode::NotEnoughReplicas)),
         Scenario::FinalError => apply_to_next_output(run, Action::Fail(ErrorCode::TopicAuthorizationFailed)),
@@ -222,6 +224,24 @@ fn wait_for_output(run: &mut CheckRun, limit_ms: u64) -> Result<bool, CheckError
 
 fn no_trigger() -> StepResult {
     Ok(Err("the service sent no request that triggers it".to_owned()))
+}
+
+/// Without `acks=all`, a service can keep its output by chance: it misses the acknowledgement, or reads the input again after a
+/// rebalance. Such an attempt shows nothing, so it is repeated.
+fn kill_leaders(run: &mut CheckRun) -> StepResult {
+    let applied = kill_leader(run)?;
+    let is_weak =
+        run.traffic().writes.iter().any(|write| write.acks >= 0 && Some(&*write.topic) == run.options.writes());
+    for _ in 1..LEADER_KILLS_MAX {
+        if applied.is_err() || !is_weak || run.options.reads.is_none() || !run.settle()? || !has_all_outputs(run) {
+            break;
+        }
+        run.execute("wait under-replicated = 0 --within 60s")?;
+        if kill_leader(run)?.is_err() {
+            break;
+        }
+    }
+    Ok(applied)
 }
 
 fn kill_leader(run: &mut CheckRun) -> StepResult {

@@ -4,10 +4,10 @@
 
 use crate::remedy::ClientLibrary;
 use bytes::Bytes;
-use kafkarium_cluster::live::{InterceptedRequest, RequestAction, RequestInterceptor};
 use kafkarium_engine::injection::{InjectedError, coordinated_transaction, group_and_member, resolve_topic_name};
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::telemetry::client_software;
+use kafkarium_live::{InterceptedRequest, RequestAction, RequestInterceptor};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -18,7 +18,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use uuid::Uuid;
 
 /// The client ids of the check's own clients start with this.
-pub const OWN_CLIENT_PREFIX: &str = "kafkarium";
+pub(crate) const OWN_CLIENT_PREFIX: &str = "kafkarium";
 /// The most bytes of the service's batches that are kept; further writes are recorded without their records.
 const BATCH_BYTES_MAX: usize = 256 << 20;
 
@@ -27,7 +27,7 @@ const TRANSACTIONAL_ID: &str = "transactional.id";
 
 /// The role of a request in a scenario.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum RequestKind {
+pub(crate) enum RequestKind {
     /// A Produce to the output topic, with its first partition.
     Output {
         partition: i32,
@@ -50,7 +50,7 @@ pub enum RequestKind {
 
 /// A request of the service, as a rule sees it.
 #[derive(Debug, Clone)]
-pub struct ServiceRequest {
+pub(crate) struct ServiceRequest {
     pub kind: RequestKind,
     pub at_ms: u64,
     pub broker: BrokerId,
@@ -59,7 +59,7 @@ pub struct ServiceRequest {
 
 /// What a rule does with a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Action {
+pub(crate) enum Action {
     Execute,
     Hold,
     /// The output topic gets an error.
@@ -68,11 +68,11 @@ pub enum Action {
     LoseResponse,
 }
 
-pub type Rule = Box<dyn FnMut(&ServiceRequest) -> Action + Send>;
+pub(crate) type Rule = Box<dyn FnMut(&ServiceRequest) -> Action + Send>;
 
 /// What the service knows of a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum WriteOutcome {
+pub(crate) enum WriteOutcome {
     /// No broker has executed it.
     Held,
     /// A broker has executed it, and the service has no response.
@@ -84,7 +84,7 @@ pub enum WriteOutcome {
 
 /// A batch that the service has sent to a partition.
 #[derive(Debug, Clone)]
-pub struct WriteAttempt {
+pub(crate) struct WriteAttempt {
     /// Its position in [`Traffic::writes`].
     pub index: usize,
     pub at_ms: u64,
@@ -101,7 +101,7 @@ pub struct WriteAttempt {
 
 /// An offset of the input topic that a coordinator has accepted.
 #[derive(Debug, Clone, Copy)]
-pub struct Commit {
+pub(crate) struct Commit {
     pub at_ms: u64,
     pub partition: i32,
     pub offset: i64,
@@ -111,14 +111,14 @@ pub struct Commit {
 
 impl Commit {
     /// Whether a write arrived first. Their times do not show this, since both can be in one millisecond.
-    pub fn follows(&self, write: &WriteAttempt) -> bool {
+    pub(crate) fn follows(&self, write: &WriteAttempt) -> bool {
         write.index < self.writes_before
     }
 }
 
 /// The last request of a member, or of a transactional producer.
 #[derive(Debug, Clone, Copy)]
-pub struct LastRequest {
+pub(crate) struct LastRequest {
     pub at_ms: u64,
     pub connection: ConnectionId,
 }
@@ -140,7 +140,7 @@ enum PendingRequest {
 
 /// Everything that is known of the service's requests.
 #[derive(Default)]
-pub struct Traffic {
+pub(crate) struct Traffic {
     reads: Option<String>,
     output_topic: Option<String>,
     rule: Option<Rule>,
@@ -184,26 +184,26 @@ pub struct Traffic {
 
 impl Traffic {
     /// Sets the rule for the next requests, and forgets the trigger.
-    pub fn set_rule(&mut self, rule: Option<Rule>) {
+    pub(crate) fn set_rule(&mut self, rule: Option<Rule>) {
         (self.rule, self.trigger) = (rule, None);
     }
 
     /// Loses the requests that are still in flight on all connections so far.
-    pub fn abandon_connections(&mut self) {
+    pub(crate) fn abandon_connections(&mut self) {
         self.abandoned.extend(&self.connections);
     }
 
     /// Whether the process of a connection has closed it, or has ended.
-    pub fn is_closed(&self, connection: ConnectionId) -> bool {
+    pub(crate) fn is_closed(&self, connection: ConnectionId) -> bool {
         self.closed.contains_key(&connection) || self.abandoned.contains(&connection)
     }
 
-    pub fn uses_transactions(&self) -> bool {
+    pub(crate) fn uses_transactions(&self) -> bool {
         !self.transactional_ids.is_empty()
     }
 
     /// The first commit that has passed a record.
-    pub fn commit_past(&self, partition: i32, offset: Option<i64>) -> Option<&Commit> {
+    pub(crate) fn commit_past(&self, partition: i32, offset: Option<i64>) -> Option<&Commit> {
         let offset = offset?;
         self.commits.iter().find(|commit| commit.partition == partition && commit.offset > offset)
     }
@@ -412,15 +412,15 @@ fn fetched_partitions<'a>(intercepted: &InterceptedRequest<'a>) -> Vec<(&'a str,
 }
 
 /// The [`Traffic`] that the brokers and the check share.
-pub struct SharedTraffic(Mutex<Traffic>);
+pub(crate) struct SharedTraffic(Mutex<Traffic>);
 
 impl SharedTraffic {
-    pub fn new(reads: Option<&str>, writes: Option<&str>) -> SharedTraffic {
+    pub(crate) fn new(reads: Option<&str>, writes: Option<&str>) -> SharedTraffic {
         let (reads, output_topic) = (reads.map(str::to_owned), writes.map(str::to_owned));
         SharedTraffic(Mutex::new(Traffic { reads, output_topic, ..Traffic::default() }))
     }
 
-    pub fn lock(&self) -> MutexGuard<'_, Traffic> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Traffic> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

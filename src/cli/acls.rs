@@ -15,11 +15,11 @@ use kafkarium_command::access::AclChangeArgs;
 use std::io::{self, IsTerminal};
 
 /// Arguments of `acls`.
-pub type AclsArgs = AdminCommandArgs<AclSubcommand>;
+pub(crate) type AclsArgs = AdminCommandArgs<AclSubcommand>;
 
 /// A command of the language, and whether it asks for confirmation.
 #[derive(Debug)]
-pub struct AclSubcommand {
+pub(crate) struct AclSubcommand {
     command: AclCommand,
     is_confirmed: bool,
 }
@@ -56,7 +56,7 @@ impl FromArgMatches for AclSubcommand {
 
 impl AclsArgs {
     /// Runs the subcommand.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let AclSubcommand { command, is_confirmed } = &self.verb;
         if let AclCommand::Remove(change) = command
             && !is_confirmed

@@ -1,27 +1,28 @@
 //! `kafkarium attach`: the console on an existing cluster.
 //!
-//! Not here: the requests to the cluster (`hosts::attached`) and the connection (`connection`).
+//! Not here: the requests to the cluster (`cluster::attached`) and the connection (`connection`).
 
 use super::buffered_output::BackgroundOutputWriter;
 use super::cluster_prompt;
 use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
 use super::http::HttpArgs;
 use super::output::{self, OutputFormat};
 use super::schema_files::SchemaFileArgs;
 use super::schemas::RegistryUrlArgs;
 use super::signals::register_shutdown_flag;
 use clap::Args;
-use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster};
-use kafkarium_cluster::player::LessonBackend;
+use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster};
 use kafkarium_command::Reply;
 use kafkarium_http::HttpServer;
 use kafkarium_net::client_config::clusters::ClustersFile;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::cluster_api::ClusterApi;
+use kafkarium_player::LessonBackend;
+use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_text::escape;
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
+use kafkarium_view::cluster_api::ClusterApi;
 use serde_json::{Value, json};
 use std::io::{Write, stdin};
 use std::sync::Arc;
@@ -35,7 +36,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Open the console on an existing cluster
 #[derive(Debug, Clone, Args)]
-pub struct AttachArgs {
+pub(crate) struct AttachArgs {
     /// The cluster: a name from `kafkarium clusters`, or bootstrap servers [default: choose one of the names]
     #[arg(value_name = "CLUSTER")]
     which: Option<String>,
@@ -64,7 +65,7 @@ pub struct AttachArgs {
 
 /// How much may be asked of a cluster.
 #[derive(Debug, Clone, Args)]
-pub struct AttachRateLimitArgs {
+pub(crate) struct AttachRateLimitArgs {
     /// The highest number of requests per second, on average, to observe the cluster
     #[arg(long, value_name = "N", default_value_t = 20, help_heading = "Connection")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]
@@ -72,7 +73,7 @@ pub struct AttachRateLimitArgs {
 }
 
 /// Starts to observe a cluster.
-pub fn attach_cluster(
+pub(crate) fn attach_cluster(
     cluster: &ConnectionArgs,
     name: Option<&str>,
     budget: u32,
@@ -127,7 +128,7 @@ impl AttachArgs {
     }
 
     /// Shows the cluster until the user quits.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let is_line_output = self.console.is_line_mode() || self.output == OutputFormat::Json;
         let shutdown = if is_line_output { register_shutdown_flag()? } else { Arc::default() };
         let schema_files = self.schema_files.load()?;
@@ -147,14 +148,14 @@ impl AttachArgs {
         if self.output == OutputFormat::Json {
             return follow_events(&cluster, url, &shutdown);
         }
-        let mut backend = AttachedBackend::new(&cluster);
+        let mut backend = AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start);
         if !is_line_output {
             let options = ConsoleOptions { schema_file_topics: self.schema_files.topics(), ..self.console.options() };
             return run::run_console(LessonBackend::new(backend), options).map(|_| ()).map_err(CliError::from);
         }
         if !has_responded {
             let (_, status) = cluster.status();
-            return Err(CliError::new(ExitStatus::Unreachable, reply_text(&status)));
+            return Err(which.no_answer_error(reply_text(&status)));
         }
         if let Some(url) = url {
             output::print_notice(&format!("kafkarium: HTTP at {url}"));
@@ -164,7 +165,7 @@ impl AttachArgs {
 }
 
 /// The text of a reply.
-pub fn reply_text(reply: &Reply) -> String {
+pub(crate) fn reply_text(reply: &Reply) -> String {
     match reply {
         Reply::Done { text, .. } => text.clone(),
         Reply::Failed { reason, .. } => reason.clone(),

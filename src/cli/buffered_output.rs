@@ -42,7 +42,7 @@ impl SharedOutputBuffer {
 }
 
 /// A writer with a buffer and a thread of its own, so that a full pipe cannot keep the process from ending.
-pub struct BackgroundOutputWriter {
+pub(crate) struct BackgroundOutputWriter {
     shared: Arc<SharedOutputBuffer>,
     shutdown: Arc<AtomicBool>,
 }
@@ -52,7 +52,10 @@ impl BackgroundOutputWriter {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn spawn(out: impl Write + Send + 'static, shutdown: Arc<AtomicBool>) -> io::Result<BackgroundOutputWriter> {
+    pub(crate) fn spawn(
+        out: impl Write + Send + 'static,
+        shutdown: Arc<AtomicBool>,
+    ) -> io::Result<BackgroundOutputWriter> {
         let shared = Arc::<SharedOutputBuffer>::default();
         let writing = Arc::clone(&shared);
         std::thread::Builder::new().name("output".to_owned()).spawn(move || write_loop(&writing, out))?;
@@ -60,14 +63,14 @@ impl BackgroundOutputWriter {
     }
 
     /// Whether something can be written at once. False when the pipe is closed.
-    pub fn has_capacity(&self) -> bool {
+    pub(crate) fn has_capacity(&self) -> bool {
         let state = self.shared.lock();
         state.error.is_none() && state.pending.len() < BUFFER_MAX
     }
 
     /// Writes without waiting, whether or not there is space: for callers that have checked it, and for single
     /// messages.
-    pub fn push(&self, bytes: &[u8]) {
+    pub(crate) fn push(&self, bytes: &[u8]) {
         let mut state = self.shared.lock();
         if state.error.is_none() {
             state.pending.extend_from_slice(bytes);

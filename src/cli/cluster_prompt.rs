@@ -11,7 +11,7 @@ use std::io::{self, BufRead, Write};
 ///
 /// # Errors
 /// If the input ends before.
-pub fn choose_cluster(
+pub(crate) fn choose_cluster(
     clusters: &ClustersFile,
     default_servers: &str,
     input: &mut impl BufRead,

@@ -14,7 +14,7 @@ use serde_json::json;
 
 /// Arguments of `clusters`.
 #[derive(Debug, Args)]
-pub struct ClustersArgs {
+pub(crate) struct ClustersArgs {
     /// The format of the result
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, global = true)]
     #[arg(help_heading = "Output")]
@@ -70,7 +70,7 @@ fn save_clusters(clusters: &clusters::ClustersFile) -> CliResult {
 }
 
 /// Each cluster in a line: its name, where it is, and whether it may be changed.
-pub fn format_cluster_lines(clusters: &clusters::ClustersFile) -> Vec<String> {
+pub(crate) fn format_cluster_lines(clusters: &clusters::ClustersFile) -> Vec<String> {
     let entries = clusters.entries();
     let width = entries.iter().map(|entry| entry.name.chars().count()).max().unwrap_or(0);
     let row = |ClustersFileEntry { name, is_read_only, .. }: &ClustersFileEntry| {
@@ -86,7 +86,7 @@ pub fn format_cluster_lines(clusters: &clusters::ClustersFile) -> Vec<String> {
 
 impl ClustersArgs {
     /// Runs the subcommand.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         match &self.verb {
             ClustersSubcommand::Add(add) => add.run(),
             ClustersSubcommand::List => self.list(),

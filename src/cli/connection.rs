@@ -5,7 +5,9 @@
 //! (`kafkarium_net::client_config`).
 
 use super::exit::{CliError, CliResult, ExitStatus};
+use super::name_hints::{self, UsedName};
 use super::output::{self, OutputFormat};
+use super::own_clusters;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches};
 use kafkarium_admin::Transport;
@@ -51,7 +53,7 @@ struct UnresolvedConnectionArgs {
 
 /// Which cluster, and how it is reached.
 #[derive(Debug, Clone)]
-pub struct ConnectionArgs {
+pub(crate) struct ConnectionArgs {
     options: UnresolvedConnectionArgs,
     /// The address was typed: it overrides a configuration, which overrides a variable and the default.
     is_explicit: bool,
@@ -100,7 +102,7 @@ impl ConnectionArgs {
     ///
     /// # Errors
     /// If it is a name and has a configuration as well.
-    pub fn from_name_or_address(
+    pub(crate) fn from_name_or_address(
         target: &str,
         command_config: Option<&PathBuf>,
         insecure: bool,
@@ -124,32 +126,32 @@ impl ConnectionArgs {
     }
 
     /// The default address, if no cluster is named.
-    pub fn default_servers(&self) -> Option<&str> {
+    pub(crate) fn default_servers(&self) -> Option<&str> {
         self.is_default.then_some(self.options.servers.as_str())
     }
 
     /// Its name in clusters.toml, if it was selected by name.
-    pub fn cluster_name(&self) -> Option<&str> {
+    pub(crate) fn cluster_name(&self) -> Option<&str> {
         self.options.cluster.as_deref()
     }
 
     /// The address, if it was typed.
-    pub fn explicit_servers(&self) -> Option<&str> {
+    pub(crate) fn explicit_servers(&self) -> Option<&str> {
         self.is_explicit.then_some(self.options.servers.as_str())
     }
 
     /// The configuration that was named.
-    pub fn command_config_path(&self) -> Option<&PathBuf> {
+    pub(crate) fn command_config_path(&self) -> Option<&PathBuf> {
         self.options.command_config.as_ref()
     }
 
     /// Whether certificates are not checked.
-    pub fn skips_certificate_check(&self) -> bool {
+    pub(crate) fn skips_certificate_check(&self) -> bool {
         self.options.insecure
     }
 
     /// Fails if the cluster's entry forbids changes.
-    pub fn check_writable(&self) -> Result<(), CliError> {
+    pub(crate) fn check_writable(&self) -> Result<(), CliError> {
         match self.connection_config()?.is_read_only {
             true => Err(CliError::new(
                 ExitStatus::Unavailable,
@@ -160,18 +162,18 @@ impl ConnectionArgs {
     }
 
     /// The same options for the cluster of a name.
-    pub fn with_cluster_name(&self, name: &str) -> ConnectionArgs {
+    pub(crate) fn with_cluster_name(&self, name: &str) -> ConnectionArgs {
         let options = UnresolvedConnectionArgs { cluster: Some(name.to_owned()), ..self.options.clone() };
         ConnectionArgs { options, is_explicit: self.is_explicit, is_default: false, resolved: OnceLock::new() }
     }
 
     /// Whether its entry allows changes, so that `--operate` is unnecessary.
-    pub fn allows_changes(&self) -> Result<bool, CliError> {
+    pub(crate) fn allows_changes(&self) -> Result<bool, CliError> {
         Ok(self.resolved_options()?.allows_changes)
     }
 
     /// How to connect. Warnings are printed to standard error, once.
-    pub fn connection_config(&self) -> Result<ConnectionConfig, CliError> {
+    pub(crate) fn connection_config(&self) -> Result<ConnectionConfig, CliError> {
         Ok(self.resolved_options()?.config.clone())
     }
 
@@ -183,7 +185,10 @@ impl ConnectionArgs {
         let (settings, wrong_exit) = match (cluster, command_config) {
             (Some(name), _) => {
                 let settings = ClustersFile::load_default().map_err(CliError::config)?.cluster_properties(name);
-                (settings.map_err(CliError::usage)?, ExitStatus::Config)
+                // kcat's -c is a count.
+                let hint = name.parse::<u64>().map(|count| format!("\nfor a number of records, write -n {count}"));
+                let hint = hint.unwrap_or_default();
+                (settings.map_err(|reason| CliError::usage(format!("{reason}{hint}")))?, ExitStatus::Config)
             }
             (None, Some(path)) if !path.exists() => {
                 return Err(CliError::new(ExitStatus::NoInput, format!("{}: there is no such file", path.display())));
@@ -191,9 +196,10 @@ impl ConnectionArgs {
             (None, Some(path)) => (ClientProperties::from_file(path).map_err(CliError::config)?, ExitStatus::Config),
             (None, None) => (ClientProperties::empty(), ExitStatus::Usage),
         };
+        let own_servers = self.is_default.then(own_clusters::find_servers).flatten();
         let overrides = ClientConfigOverrides {
             servers: self.explicit_servers(),
-            fallback_servers: Some(servers),
+            fallback_servers: Some(own_servers.as_ref().unwrap_or(servers)),
             client_id: CLIENT_ID,
             is_insecure: *insecure,
         };
@@ -210,19 +216,19 @@ impl ConnectionArgs {
     }
 
     /// A transport to the cluster. Nothing is sent yet.
-    pub fn open_transport(&self) -> Result<TcpTransport, CliError> {
+    pub(crate) fn open_transport(&self) -> Result<TcpTransport, CliError> {
         TcpTransport::from_config(self.connection_config()?).map_err(CliError::internal)
     }
 
     /// The same, but it waits until a dead broker is replaced, and prints that it waits.
-    pub fn open_retrying_transport(&self) -> Result<TcpTransport, CliError> {
+    pub(crate) fn open_retrying_transport(&self) -> Result<TcpTransport, CliError> {
         Ok(self
             .open_transport()?
             .with_endless_retries(|reason| output::print_notice(&format!("{reason}; still asking."))))
     }
 
     /// A connection to a cluster that answers, so that an unreachable cluster has its own exit code.
-    pub fn connect(&self) -> Result<TcpTransport, CliError> {
+    pub(crate) fn connect(&self) -> Result<TcpTransport, CliError> {
         let mut transport = self.open_transport()?;
         let response = transport.send(DestinationBroker::Any, ClientMetadataCache::build_request(Some(&[]), false));
         response.map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
@@ -230,7 +236,7 @@ impl ConnectionArgs {
     }
 
     /// Executes a command of the language on the cluster, and waits for the moves that it has started.
-    pub fn execute_command(&self, command: &Command, format: OutputFormat) -> CliResult {
+    pub(crate) fn execute_command(&self, command: &Command, format: OutputFormat) -> CliResult {
         if !command.is_query() {
             self.check_writable()?;
         }
@@ -241,7 +247,10 @@ impl ConnectionArgs {
         };
         let failure = match reply {
             Reply::Done { .. } => output::print_reply(reply, format).map(|()| None)?,
-            Reply::Failed { reason, exit_code, .. } => Some(CliError::new(ExitStatus::from_code(exit_code), reason)),
+            Reply::Failed { reason, exit_code, .. } => {
+                let failure = CliError::new(ExitStatus::from_code(exit_code), reason);
+                Some(self.explain_names(failure, &name_hints::names_in(command)))
+            }
         };
         let Some(reassigner) = rest else {
             if failure.is_none() && command.reassign_options().is_none() && !matches!(command, Command::Reassign(_)) {
@@ -257,8 +266,33 @@ impl ConnectionArgs {
         failure.map_or(Ok(()), |failure| Err(CliError::new(failure.status, "")))
     }
 
+    /// Adds the nearest name for a misspelt one, or that a group is a share group.
+    pub(super) fn explain_names(&self, failure: CliError, names: &[UsedName]) -> CliError {
+        name_hints::explain(failure, names, |command| {
+            match kafkarium_admin::run(command, &mut self.open_transport().ok()?)? {
+                Reply::Done { data, .. } => Some(data),
+                Reply::Failed { .. } => None,
+            }
+        })
+    }
+
+    /// The error if no broker answers. It names a running broker if the cluster is one of this user.
+    pub(super) fn no_answer_error(&self, reason: String) -> CliError {
+        let reason = own_clusters::with_running_brokers(reason, &self.resolved_servers(), self.is_default);
+        CliError::new(ExitStatus::Unreachable, reason)
+    }
+
+    fn resolved_servers(&self) -> String {
+        self.resolved.get().map(|resolved| resolved.config.bootstrap_servers()).unwrap_or_default()
+    }
+
     /// Adds the missing ACL to an authorization error of a client.
-    pub fn explain_missing_acl(&self, failure: CliError, topic_acl: RequiredAcl, group: Option<&str>) -> CliError {
+    pub(crate) fn explain_missing_acl(
+        &self,
+        failure: CliError,
+        topic_acl: RequiredAcl,
+        group: Option<&str>,
+    ) -> CliError {
         match self.connection_config() {
             Ok(config) => {
                 CliError { reason: config.explain_denial(failure.reason, failure.code, topic_acl, group), ..failure }
@@ -269,7 +303,7 @@ impl ConnectionArgs {
 
     /// Fails unless the cluster answers and has the topic. With `create`, a cluster that makes topics by itself does
     /// so, and a message says it.
-    pub fn require_topic(&self, topic: &str, create: bool) -> Result<(), CliError> {
+    pub(crate) fn require_topic(&self, topic: &str, create: bool) -> Result<(), CliError> {
         let mut transport = self.open_transport()?;
         let mut is_creating = false;
         loop {
@@ -293,7 +327,8 @@ impl ConnectionArgs {
                 ErrorCode::UnknownTopicOrPartition
                     if create && transport.wait_before_retry(Duration::from_millis(50)) => {}
                 ErrorCode::UnknownTopicOrPartition => {
-                    return Err(CliError::failed(format!("there is no topic {topic}")));
+                    let failure = CliError::failed(format!("there is no topic {topic}"));
+                    return Err(self.explain_names(failure, &[UsedName::Topic(topic)]));
                 }
                 error => return Err(CliError::failed(format!("{topic}: {error}")).with_code(Some(error))),
             }
@@ -301,7 +336,7 @@ impl ConnectionArgs {
     }
 
     /// Fails unless the cluster supports this read-only request.
-    pub fn check_request_supported(&self, request: Request) -> Result<(), CliError> {
+    pub(crate) fn check_request_supported(&self, request: Request) -> Result<(), CliError> {
         let response = self.open_transport()?.send(DestinationBroker::Any, request);
         response.map(drop).map_err(CliError::failed)
     }
@@ -311,8 +346,7 @@ impl ConnectionArgs {
         if transport.is_auth_failed() {
             return CliError::failed(reason);
         }
-        let servers = self.resolved.get().map(|resolved| resolved.config.bootstrap_servers()).unwrap_or_default();
-        CliError::new(ExitStatus::Unreachable, format!("no broker answers at {servers}: {reason}"))
+        self.no_answer_error(format!("no broker answers at {}: {reason}", self.resolved_servers()))
     }
 }
 

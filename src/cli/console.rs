@@ -4,12 +4,12 @@ use super::buffered_output::BackgroundOutputWriter;
 use super::exit::{CliError, CliResult};
 use super::input::BomDecodingReader;
 use clap::Args;
-use kafkarium_cluster::player::fill_in_outputs;
-use kafkarium_observer::view::ConsoleBackend;
+use kafkarium_player::fill_in_outputs;
 use kafkarium_text::escape;
 use kafkarium_tui::terminal::run::ConsoleOptions;
 use kafkarium_tui::terminal::{scores, session};
 use kafkarium_tui::theme::ThemeName;
+use kafkarium_view::ConsoleBackend;
 use std::io::{BufReader, BufWriter, IsTerminal, Read};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use std::sync::atomic::AtomicBool;
 /// The options of the console.
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Console")]
-pub struct ConsoleArgs {
+pub(crate) struct ConsoleArgs {
     /// The colours: dark, light, high-contrast or mono
     #[arg(long, value_name = "NAME", value_parser = parse_theme)]
     theme: Option<ThemeName>,
@@ -41,7 +41,7 @@ pub struct ConsoleArgs {
 
 impl ConsoleArgs {
     /// The console's options from these arguments.
-    pub fn options(&self) -> ConsoleOptions {
+    pub(crate) fn options(&self) -> ConsoleOptions {
         ConsoleOptions {
             theme: self.theme,
             ascii: self.ascii.then_some(true),
@@ -55,7 +55,7 @@ impl ConsoleArgs {
     }
 
     /// Whether there is no terminal for the screen or for the keys.
-    pub fn is_line_mode(&self) -> bool {
+    pub(crate) fn is_line_mode(&self) -> bool {
         self.plain || !std::io::stdout().is_terminal() || !std::io::stdin().is_terminal()
     }
 
@@ -64,7 +64,7 @@ impl ConsoleArgs {
     ///
     /// # Errors
     /// Also if a command from a script failed, so that the exit code shows it.
-    pub fn run_line_mode(
+    pub(crate) fn run_line_mode(
         &self,
         backend: &mut impl ConsoleBackend,
         shutdown: &Arc<AtomicBool>,

@@ -8,6 +8,7 @@
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
+use super::name_hints::UsedName;
 use super::new_runtime;
 use super::output::{self, OutputFormat};
 use super::progress::{CliProgressPrinter, CliStallNotifier, TERMINAL_INTERVAL, format_rate};
@@ -25,9 +26,9 @@ use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, Gr
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::Request;
 use kafkarium_schemas::{TopicSchemaFile, TopicSchemas};
+use kafkarium_tasks::to_decoded_record;
 use kafkarium_text::escape;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
-use kafkarium_workload::to_decoded_record;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
@@ -41,7 +42,7 @@ const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Arguments of `consume`.
 #[derive(Debug, Args)]
 #[group(skip)]
-pub struct ConsumeArgs {
+pub(crate) struct ConsumeArgs {
     #[command(flatten)]
     wanted: ConsumeOptions,
     #[command(flatten)]
@@ -62,7 +63,7 @@ pub struct ConsumeArgs {
 }
 
 /// The start position of a consumer.
-pub fn to_start_offset(from: ConsumeStartPosition) -> StartOffset {
+pub(crate) fn to_start_offset(from: ConsumeStartPosition) -> StartOffset {
     match from {
         ConsumeStartPosition::Earliest => StartOffset::Earliest,
         ConsumeStartPosition::Latest => StartOffset::Latest,
@@ -77,7 +78,7 @@ pub fn to_start_offset(from: ConsumeStartPosition) -> StartOffset {
 
 impl ConsumeArgs {
     /// Reads records until the end, the limit, or an interrupt.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let ConsumeOptions { topic, membership, .. } = &self.wanted;
         let explained = |failure| {
             self.cluster.explain_missing_acl(failure, RequiredAcl::topic_read(topic), membership.group.as_deref())
@@ -106,7 +107,10 @@ impl ConsumeArgs {
             _ => {}
         }
         let runtime = new_runtime().map_err(CliError::internal)?;
-        runtime.block_on(self.connect_and_consume(files))
+        let group = group.as_deref().filter(|_| *protocol != GroupProtocolArg::Share).map(UsedName::ConsumerGroup);
+        runtime
+            .block_on(self.connect_and_consume(files))
+            .map_err(|failure| self.cluster.explain_names(failure, group.as_slice()))
     }
 
     async fn connect_and_consume(&self, files: Vec<TopicSchemaFile>) -> CliResult {

@@ -3,28 +3,32 @@
 //! Invariants: the commands are those of the command language. They are parsed here first, so that a mistake is reported without a cluster. The exit
 //! code is that of the reply.
 //!
-//! Not here: the protocol of the control socket (`hosts::control_socket`).
+//! Not here: the protocol of the control socket (`cluster::control_socket`).
 
 use super::exit::{CliError, CliResult, ExitStatus};
+use super::name_hints;
 use super::output::{self, OutputFormat};
+use super::own_clusters::{self, BrokerPorts};
 use clap::Args;
 use kafkarium_cluster::control_socket::ControlSocketClient;
-use kafkarium_cluster::data_dir;
 use kafkarium_command::{Command, CommandReplyJson, ConsoleCommand, Reply};
-use kafkarium_observer::observation::file;
+use kafkarium_config::data_dir;
 use serde_json::json;
 use std::io;
 use std::path::{Path, PathBuf};
 
 /// Arguments of `ctl`.
 #[derive(Debug, Args)]
-pub struct CtlArgs {
+pub(crate) struct CtlArgs {
     /// The control socket of the cluster
     #[arg(long, value_name = "PATH", env = "KAFKARIUM_SOCKET", global = true, help_heading = "Connection")]
     socket: Option<PathBuf>,
     /// The data folder of the cluster [default: the only cluster that runs]
     #[arg(long, value_name = "DIR", env = "KAFKARIUM_DATA", global = true, help_heading = "Connection")]
     data: Option<PathBuf>,
+    /// A broker of the cluster
+    #[arg(long = "bootstrap-server", short = 'b', value_name = "HOST:PORT", global = true, hide = true)]
+    servers: Option<String>,
     /// The format of the result
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, global = true)]
     #[arg(help_heading = "Output")]
@@ -34,9 +38,14 @@ pub struct CtlArgs {
     command: Command,
 }
 
+/// Without the word `ctl`, a command goes to the same cluster as the program's other commands.
+pub(super) fn with_bootstrap_variable(ctl: clap::Command) -> clap::Command {
+    ctl.mut_arg("servers", |servers| servers.env("KAFKARIUM_BOOTSTRAP"))
+}
+
 impl CtlArgs {
     /// Sends the command and prints the reply.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         if let Command::Console(ConsoleCommand::Keep { file }) = &self.command {
             return self.save_recording(file);
         }
@@ -44,7 +53,9 @@ impl CtlArgs {
             return Err(CliError::new(ExitStatus::Unavailable, self.command.console_only_error()));
         }
         let response = self.connect()?.execute(&self.command.to_string());
+        let query = |command: &Command| own_clusters::query(&self.socket_path().ok()?, &command.to_string());
         self.print_response(&response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))?)
+            .map_err(|failure| name_hints::explain(failure, &name_hints::names_in(&self.command), query))
     }
 
     fn connect(&self) -> Result<ControlSocketClient, CliError> {
@@ -64,7 +75,7 @@ impl CtlArgs {
             Ok(recording) => recording,
             Err(refused) => return self.print_response(&refused),
         };
-        let saved = file::write_new_file(path, &recording);
+        let saved = kafkarium_view::write_recording_file(path, &recording);
         let data = json!({ "file": path.to_string_lossy(), "bytes": recording.len() });
         self.print_response(&CommandReplyJson::from(
             saved.map_or_else(Reply::failed, |text| Reply::success_with_data(text, data)),
@@ -85,6 +96,21 @@ impl CtlArgs {
     }
 
     fn socket_path(&self) -> Result<PathBuf, CliError> {
+        let Some(servers) = &self.servers else { return self.named_or_only_socket() };
+        let is_named = self.socket.is_some() || self.data.is_some();
+        let sockets = if is_named { vec![self.named_or_only_socket()?] } else { data_dir::running_control_sockets() };
+        let has_broker = |socket: &PathBuf| BrokerPorts::fetch(socket).is_some_and(|ports| ports.has_any(servers));
+        sockets.into_iter().find(has_broker).ok_or_else(|| {
+            let reason = format!(
+                "{servers} is not a broker of your kafkarium: `kafkarium status -b {servers}` shows that cluster, and \
+                 `kafkarium ctl {}` runs the command on yours",
+                self.command.clone().redacted()
+            );
+            CliError::new(ExitStatus::Unreachable, reason)
+        })
+    }
+
+    fn named_or_only_socket(&self) -> Result<PathBuf, CliError> {
         if let Some(path) = &self.socket {
             return Ok(path.clone());
         }

@@ -9,15 +9,16 @@ use super::exit::{CliError, CliResult, ExitStatus};
 use super::{input, output};
 use bytesize::ByteSize;
 use clap::{Args, Subcommand};
-use kafkarium_cluster::data_dir::{self, DataDir, DataDirError};
-use kafkarium_cluster::options::DataDirLocation;
+use kafkarium_config::data_dir::{self, DataDir, DataDirError};
+use kafkarium_config::options::DataDirLocation;
+use kafkarium_storage::{StoreOptions, compact_log_dir, files, used_log_dirs};
 use std::fs;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 /// Arguments of `data`.
 #[derive(Debug, Args)]
-pub struct DataDirCommandArgs {
+pub(crate) struct DataDirCommandArgs {
     /// The data folder [default: kafkarium in the user's data folder]
     #[arg(long, value_name = "DIR", env = "KAFKARIUM_DATA", global = true)]
     data: Option<PathBuf>,
@@ -55,14 +56,14 @@ impl From<DataDirError> for CliError {
 
 impl DataDirCommandArgs {
     /// Runs the subcommand.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let folder = match &self.data {
             Some(folder) => folder.clone(),
             None => data_dir::default_folder()?,
         };
         match self.verb {
             DataDirSubcommand::Path => output::print_text(&folder.to_string_lossy()),
-            DataDirSubcommand::Compact => compact_databases(&open_existing(&folder)?),
+            DataDirSubcommand::Compact => compact_stores(&open_existing(&folder)?),
             DataDirSubcommand::Reset { yes } => delete_all_data(&open_existing(&folder)?, yes),
         }
     }
@@ -80,7 +81,7 @@ fn open_existing(folder: &Path) -> Result<DataDir, CliError> {
 }
 
 fn delete_all_data(data_dir: &DataDir, yes: bool) -> CliResult {
-    let size = ByteSize(list_files(data_dir.folder()).iter().map(|(_, bytes)| bytes).sum());
+    let size = ByteSize(total_used_bytes(data_dir.folder()));
     let what = format!("everything in {} ({size})", data_dir.folder().display());
     if !yes {
         if !io::stdin().is_terminal() {
@@ -95,35 +96,33 @@ fn delete_all_data(data_dir: &DataDir, yes: bool) -> CliResult {
     Ok(())
 }
 
-fn compact_databases(data_dir: &DataDir) -> CliResult {
-    let databases =
-        list_files(data_dir.folder()).into_iter().filter(|(path, _)| path.extension().is_some_and(|end| end == "redb"));
-    let (mut before, mut after, mut count) = (0, 0, 0_u32);
-    for (path, bytes) in databases {
-        let failed = |error: &dyn std::fmt::Display| CliError::at_path(ExitStatus::Io, &path, error);
-        let mut database = redb::Database::open(&path).map_err(|error| failed(&error))?;
-        database.compact().map_err(|error| failed(&error))?;
-        drop(database);
-        let now = fs::metadata(&path).map_err(|error| failed(&error))?.len();
-        (before, after, count) = (before + bytes, after + now, count + 1);
-        output::print_notice(&format!("{}: {} to {}", path.display(), ByteSize(bytes), ByteSize(now)));
+fn compact_stores(data_dir: &DataDir) -> CliResult {
+    let (mut before, mut after, mut count, mut failure) = (0, 0, 0_u32, None);
+    for folder in data_dir.broker_directories().iter().flat_map(|broker| used_log_dirs(broker)) {
+        let old_bytes = used_bytes(&folder);
+        // The space of the other stores may be what this one lacks.
+        if let Err(error) = compact_log_dir(&folder, &StoreOptions::default()) {
+            output::print_notice(&error.to_string());
+            failure = Some(CliError::new(ExitStatus::Io, format!("{} is not compacted", folder.display())));
+            continue;
+        }
+        let new_bytes = used_bytes(&folder);
+        (before, after, count) = (before + old_bytes, after + new_bytes, count + 1);
+        output::print_notice(&format!("{}: {} to {}", folder.display(), ByteSize(old_bytes), ByteSize(new_bytes)));
     }
-    output::print_text(&format!("{count} files: {} before, {} after", ByteSize(before), ByteSize(after)))
+    output::print_text(&format!("{count} files: {} before, {} after", ByteSize(before), ByteSize(after)))?;
+    failure.map_or(Ok(()), Err)
 }
 
-/// Every file below a folder with its size; links are not followed.
-fn list_files(folder: &Path) -> Vec<(PathBuf, u64)> {
-    let mut files = Vec::new();
-    let mut folders = vec![folder.to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-            match entry.metadata() {
-                Ok(metadata) if metadata.is_dir() => folders.push(entry.path()),
-                Ok(metadata) if metadata.is_file() => files.push((entry.path(), metadata.len())),
-                _ => {}
-            }
-        }
-    }
-    files.sort();
-    files
+/// The space that the files of one folder take on the disk, without its subfolders.
+fn used_bytes(folder: &Path) -> u64 {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten().filter_map(|entry| entry.metadata().ok());
+    entries.filter(fs::Metadata::is_file).map(|file| files::allocated_bytes(&file)).sum()
+}
+
+/// The same with its subfolders; links are not followed.
+fn total_used_bytes(folder: &Path) -> u64 {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let subfolders = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    used_bytes(folder) + subfolders.map(|entry| total_used_bytes(&entry.path())).sum::<u64>()
 }

@@ -97,7 +97,7 @@ impl CliError {
 
     /// Adds a broker's error code.
     #[must_use]
-    pub fn with_code(self, code: Option<ErrorCode>) -> CliError {
+    pub(crate) fn with_code(self, code: Option<ErrorCode>) -> CliError {
         CliError { code, ..self }
     }
 
@@ -122,7 +122,7 @@ impl CliError {
     }
 
     /// A failure that concerns a file: `PATH: REASON`.
-    pub fn at_path(exit: ExitStatus, path: &Path, reason: impl Display) -> CliError {
+    pub(crate) fn at_path(exit: ExitStatus, path: &Path, reason: impl Display) -> CliError {
         CliError::new(exit, format!("{}: {reason}", path.display()))
     }
 }

@@ -6,11 +6,12 @@ use kafkarium_text::escape::is_csv_formula;
 use std::borrow::Cow;
 
 /// The help of `--exact-cells`.
-pub const EXACT_CELLS_HELP: &str = "Print CSV cells unchanged, without ' before text that a spreadsheet would run";
+pub(crate) const EXACT_CELLS_HELP: &str =
+    "Print CSV cells unchanged, without ' before text that a spreadsheet would run";
 
 /// Escapes CSV cells that a spreadsheet would run as formulas, and counts them.
 #[derive(Debug)]
-pub struct CsvFormulaEscaper {
+pub(crate) struct CsvFormulaEscaper {
     /// `--exact-cells`: no cell is changed.
     is_exact: bool,
     escaped: usize,
@@ -18,12 +19,12 @@ pub struct CsvFormulaEscaper {
 
 impl CsvFormulaEscaper {
     /// Starts with a count of zero.
-    pub fn new(is_exact: bool) -> CsvFormulaEscaper {
+    pub(crate) fn new(is_exact: bool) -> CsvFormulaEscaper {
         CsvFormulaEscaper { is_exact, escaped: 0 }
     }
 
     /// The text of a cell as it is printed.
-    pub fn escape<'a>(&mut self, cell: &'a [u8]) -> Cow<'a, [u8]> {
+    pub(crate) fn escape<'a>(&mut self, cell: &'a [u8]) -> Cow<'a, [u8]> {
         if self.is_exact || !is_csv_formula(cell) {
             return cell.into();
         }
@@ -32,7 +33,7 @@ impl CsvFormulaEscaper {
     }
 
     /// Prints the number of changed cells to standard error, if there are any.
-    pub fn print_escaped_count(&self) {
+    pub(crate) fn print_escaped_count(&self) {
         if self.escaped > 0 {
             output::print_notice(&format!(
                 "{} got a leading ', so that a spreadsheet runs no formula; --exact-cells prints cells unchanged.",

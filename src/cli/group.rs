@@ -7,6 +7,7 @@
 
 use super::exit::{CliError, CliResult};
 use super::formulas::{CsvFormulaEscaper, EXACT_CELLS_HELP};
+use super::name_hints::UsedName;
 use super::offsets_file;
 use super::output::{self, OutputFormat};
 use super::remote_args::AdminCommandArgs;
@@ -18,11 +19,11 @@ use serde_json::json;
 use std::path::PathBuf;
 
 /// Arguments of `group`.
-pub type GroupArgs = AdminCommandArgs<GroupSubcommand>;
+pub(crate) type GroupArgs = AdminCommandArgs<GroupSubcommand>;
 
 /// A command of the language, or one of those that only a command line has.
 #[derive(Debug)]
-pub enum GroupSubcommand {
+pub(crate) enum GroupSubcommand {
     /// One of the command language.
     Language(GroupCommand),
     /// `reset GROUP --from-file FILE`.
@@ -53,6 +54,9 @@ impl Subcommand for GroupSubcommand {
             .action(ArgAction::SetTrue)
             .conflicts_with_all(["topic", FILE])
             .help("Reset the group in every topic for which it has committed offsets");
+        // A reset without --execute is a preview already.
+        let dry_run =
+            Arg::new("dry_run").long("dry-run").action(ArgAction::SetTrue).conflicts_with("execute").hide(true);
         let name = Arg::new("name").value_name("GROUP").required(true).help("The group");
         let export = Command::new("export")
             .about("Print a group's committed offsets, for `reset --from-file` and for kafka-consumer-groups")
@@ -61,7 +65,7 @@ impl Subcommand for GroupSubcommand {
         let topic = |topic: Arg| topic.required(false).required_unless_present_any([FILE, ALL_TOPICS]);
         let to = |to: Arg| to.required(false).required_unless_present(FILE);
         GroupCommand::augment_subcommands(command)
-            .mut_subcommand("reset", |reset| reset.mut_arg("topic", topic).mut_arg("to", to).arg(file).arg(all))
+            .mut_subcommand("reset", |reset| reset.mut_arg("topic", topic).mut_arg("to", to).args([file, all, dry_run]))
             .subcommand(export)
     }
 
@@ -103,7 +107,7 @@ impl FromArgMatches for GroupSubcommand {
 
 impl GroupArgs {
     /// Runs the subcommand.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         if let GroupSubcommand::ResetFromFile { execute: true, .. } | GroupSubcommand::ResetAll { execute: true, .. } =
             self.verb
         {
@@ -119,10 +123,14 @@ impl GroupArgs {
                 offsets::reset_to_offsets(name, &requested, *execute, &mut self.cluster.connect()?)
             }
             GroupSubcommand::ResetAll { name, to, execute } => {
-                offsets::reset_all_topics(name, *to, *execute, &mut self.cluster.connect()?)
+                let reply = offsets::reset_all_topics(name, *to, *execute, &mut self.cluster.connect()?);
+                return output::print_reply(reply, self.output)
+                    .map_err(|failure| self.cluster.explain_names(failure, &[UsedName::Group(name)]));
             }
             GroupSubcommand::Export { name, exact_cells } => {
-                return self.export(name, CsvFormulaEscaper::new(*exact_cells));
+                return self
+                    .export(name, CsvFormulaEscaper::new(*exact_cells))
+                    .map_err(|failure| self.cluster.explain_names(failure, &[UsedName::ConsumerGroup(name)]));
             }
         };
         output::print_reply(reply, self.output)

@@ -12,7 +12,7 @@ use textwrap::{Options, WordSplitter};
 const WIDTH: usize = 90;
 
 /// The groups of the program's own commands.
-pub const SECTIONS: &[ManualSection] = &[
+pub(crate) const SECTIONS: &[ManualSection] = &[
     ManualSection { title: "Run a cluster", commands: &["up", "serve", "check", "ctl", "data"] },
     ManualSection { title: "Look at a cluster", commands: &["attach", "status", "open", "clusters"] },
     ManualSection { title: "Records", commands: &["produce", "consume", "sql", "copy", "resend", "schemas"] },
@@ -33,32 +33,33 @@ pub const SECTIONS: &[ManualSection] = &[
             "quotas",
         ],
     },
-    ManualSection { title: "Learn", commands: &["play", "demos", "handout", "sim", "replay"] },
+    ManualSection { title: "Learn", commands: &["play", "lessons", "handout", "sim", "replay"] },
     ManualSection { title: "This program", commands: &["completions", "man", "help"] },
 ];
 
 /// The notes below the groups of the program's commands.
-const NOTES: [&str; 2] = [
+const NOTES: [&str; 3] = [
+    "The commands of `ctl` also work without that word: `kafkarium kill 2`, `kafkarium heal`.",
     "`attach`, `status` and the commands for records and operations work on any Kafka cluster: name it with -b HOST:PORT. \
-     Without it they use localhost:9092.",
+     Without it they use localhost:9092, or else your running cluster.",
     concat!("The manual, and kits for tests in Python, JavaScript, Java, Go and Rust: ", env!("CARGO_PKG_REPOSITORY")),
 ];
 
 /// The program's help, in groups.
-pub fn with_program_help(command: Command) -> Command {
+pub(crate) fn with_program_help(command: Command) -> Command {
     let notes = NOTES.map(|note| format!("\n{}\n", textwrap::fill(note, wrapping_options(WIDTH)))).concat();
     with_grouped_help(command, SECTIONS, &notes)
 }
 
 /// The help of `ctl`, in groups, with the commands that it does not have.
-pub fn with_ctl_help(command: Command) -> Command {
+pub(crate) fn with_ctl_help(command: Command) -> Command {
     let console = manual::SECTIONS.last().map(|section| section.commands.join(", ")).unwrap_or_default();
     let note = format!("Only in the console, at its `:` prompt: {console}.");
     with_grouped_help(command, manual::SECTIONS, &format!("\n{}\n", textwrap::fill(&note, wrapping_options(WIDTH))))
 }
 
 /// Lines of so many columns. Words with hyphens stay whole.
-pub fn wrapping_options(width: usize) -> Options<'static> {
+pub(crate) fn wrapping_options(width: usize) -> Options<'static> {
     Options::new(width).word_splitter(WordSplitter::NoHyphenation)
 }
 

@@ -8,18 +8,18 @@
 use super::exit::{CliError, CliResult};
 use super::{incident, output, play};
 use clap::Args;
-use kafkarium_cluster::player::build_interactive_sim;
 use kafkarium_command::Command;
 use kafkarium_lessons::course::{COURSES, Course, CourseItemKind};
-use kafkarium_observer::lesson_model::{
-    Incident, Lesson, LessonCommandBlock, LessonScriptAction, LessonTextSpan, Paragraph, QuizQuestion, ShownLessonPart,
-};
-use kafkarium_observer::view::{LessonReaderAction, LessonState};
+use kafkarium_player::build_forward_only_sim;
 use kafkarium_tui::driver::ConsoleModelDriver;
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::screens::learn::lesson_picture;
 use kafkarium_tui::screenshot::{escape_xml, to_svg, without_blank_last_rows};
 use kafkarium_tui::theme::{Theme, ThemeName};
+use kafkarium_view::lesson_model::{
+    Incident, Lesson, LessonCommandBlock, LessonScriptAction, LessonTextSpan, Paragraph, QuizQuestion, ShownLessonPart,
+};
+use kafkarium_view::{LessonReaderAction, LessonState};
 use std::sync::Arc;
 
 /// The columns and the most rows of a picture.
@@ -44,7 +44,7 @@ svg { width: 100%; height: auto; border: 1px solid #ccc }
 /// Arguments of `handout`.
 #[derive(Debug, Args)]
 #[command(after_help = "Example: kafkarium handout leader-failover > handout.html")]
-pub struct HandoutArgs {
+pub(crate) struct HandoutArgs {
     /// Lessons or incidents, by name (see `kafkarium lessons`) or by file
     #[arg(value_name = "LESSON", required_unless_present = "course")]
     lessons: Vec<String>,
@@ -58,7 +58,7 @@ pub struct HandoutArgs {
 
 impl HandoutArgs {
     /// Plays the lessons, and prints the page.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let course = self.course.as_deref().and_then(Course::by_name).into_iter().flat_map(|course| course.items);
         let of_course = course.filter_map(|item| match item.content {
             CourseItemKind::Lesson { name, .. } => Some(name),
@@ -103,7 +103,7 @@ impl HandoutPage {
 
     /// Plays a lesson, with a picture after the commands of each step.
     fn add_lesson(&mut self, lesson: Arc<Lesson>) -> CliResult {
-        let mut sim = build_interactive_sim(lesson);
+        let mut sim = build_forward_only_sim(lesson);
         let mut console = ConsoleModelDriver::new(&sim, Theme::new(ThemeName::Light), PICTURE_SIZE.0, PICTURE_SIZE.1);
         (console.model.screen, console.model.is_presenting, console.model.theme.reduced_motion) =
             (Screen::Learn, true, true);
@@ -133,7 +133,7 @@ impl HandoutPage {
 
     /// Adds the picture of this moment, unless the last one is the same.
     fn add_picture(&mut self, model: &Model, last: &mut String) {
-        let picture = to_svg(&without_blank_last_rows(lesson_picture(model)));
+        let picture = to_svg(&without_blank_last_rows(lesson_picture(model)), &model.theme);
         if picture != *last {
             self.body.push(format!("<figure>{picture}</figure>"));
             *last = picture;

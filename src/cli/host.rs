@@ -10,12 +10,12 @@ use super::http::{HttpArgs, RegistryServerArgs};
 use super::input;
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
-use kafkarium_cluster::options::{
+use kafkarium_command::racks::Racks;
+use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
+use kafkarium_config::options::{
     ClusterOptions, DataDirLocation, Durability, ExtraAdvertisedListener, ExtraListenerOptions,
 };
-use kafkarium_cluster::racks::Racks;
-use kafkarium_cluster::server_config::{self, BrokerSettings, ImageFolders};
-use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
+use kafkarium_config::server_config::{self, BrokerSettings, ImageFolders};
 use kafkarium_engine::config::Timing;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -23,7 +23,7 @@ use std::path::PathBuf;
 
 /// `--timing`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum TimingArg {
+pub(crate) enum TimingArg {
     /// Short timeouts: a failover takes less than a second
     Lab,
     /// Kafka's defaults
@@ -32,7 +32,7 @@ pub enum TimingArg {
 
 /// `--durability`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum DurabilityArg {
+pub(crate) enum DurabilityArg {
     /// A record is acknowledged when the operating system has it: it survives kill -9 of kafkarium
     Process,
     /// A record is acknowledged when it is synced to the disk: it survives a power failure too
@@ -43,7 +43,7 @@ pub enum DurabilityArg {
 
 /// What a cluster is hosted with.
 #[derive(Debug, Clone, Args)]
-pub struct LiveClusterArgs {
+pub(crate) struct LiveClusterArgs {
     /// Number of brokers, 1 to 9 [default: 3, or the number of nodes in Kafka's settings]
     #[arg(long, value_name = "N", help_heading = "Cluster")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=9))]
@@ -161,7 +161,7 @@ fn process_variables() -> BTreeMap<String, String> {
 
 impl LiveClusterArgs {
     /// The number of brokers without an option or a setting.
-    pub const DEFAULT_BROKERS: u8 = 3;
+    pub(crate) const DEFAULT_BROKERS: u8 = 3;
 
     /// The settings of `--config` and `--from-env`.
     fn import_settings(&self, variables: &BTreeMap<String, String>) -> Result<BrokerSettings, CliError> {
@@ -178,7 +178,7 @@ impl LiveClusterArgs {
     }
 
     /// Builds the cluster options; fails if they contradict each other.
-    pub fn build_options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
+    pub(crate) fn build_options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
         let variables = process_variables();
         let imported = self.import_settings(&variables)?;
         // `--ephemeral` wins over a folder, which may come from the environment: it keeps nothing wherever it is.

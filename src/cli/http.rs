@@ -9,11 +9,11 @@ use super::exit::{CliError, ExitStatus};
 use super::{output, ports};
 use clap::Args;
 use kafkarium_client::secret::Secret;
-use kafkarium_cluster::live::{HttpsConfig, LiveCluster};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_http::HttpServer;
+use kafkarium_live::{HttpsConfig, LiveCluster};
 use kafkarium_net::config::SchemaRegistryClientConfig;
-use kafkarium_observer::cluster_api::ClusterApi;
+use kafkarium_view::cluster_api::ClusterApi;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -28,7 +28,7 @@ const REGISTRY_PORT: u16 = 8081;
 /// The options that start the HTTP servers.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "HTTP")]
-pub struct HttpArgs {
+pub(crate) struct HttpArgs {
     /// Serve the HTTP API: commands, state, events and metrics for Prometheus [default address: 127.0.0.1:9308; port 0
     /// takes a free port; https://ADDRESS with --secure]
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = parse_http_address)]
@@ -41,7 +41,7 @@ pub struct HttpArgs {
 /// A schema registry beside a cluster that is hosted.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "HTTP")]
-pub struct RegistryServerArgs {
+pub(crate) struct RegistryServerArgs {
     /// Serve a schema registry for Confluent's serializers; --http-token applies to it too [default address:
     /// 127.0.0.1:8081; port 0 takes a free port; https://ADDRESS with --secure]
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = parse_registry_address)]
@@ -114,7 +114,7 @@ fn short_token_warning(token: &Secret) -> Option<String> {
 }
 
 /// A bound HTTP socket that does not serve yet.
-pub struct HttpListener {
+pub(crate) struct HttpListener {
     listener: TcpListener,
     token: Option<Secret>,
     is_https: bool,
@@ -122,7 +122,7 @@ pub struct HttpListener {
 
 impl HttpArgs {
     /// Whether the option is used.
-    pub fn is_enabled(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.http.is_some()
     }
 
@@ -130,12 +130,12 @@ impl HttpArgs {
     ///
     /// # Errors
     /// If it is in use, is none of this machine's, or needs a token.
-    pub fn bind(&self) -> Result<Option<HttpListener>, CliError> {
+    pub(crate) fn bind(&self) -> Result<Option<HttpListener>, CliError> {
         self.http.map(|address| self.bind_listener(address, "--http")).transpose()
     }
 
     /// The token of all servers, if they have one.
-    pub fn token(&self) -> Option<Secret> {
+    pub(crate) fn token(&self) -> Option<Secret> {
         self.http_token.clone().filter(|token| !token.reveal().is_empty())
     }
 
@@ -149,7 +149,7 @@ impl HttpArgs {
         {
             output::print_notice(&warning);
         }
-        match kafkarium_cluster::live::bind_port(address) {
+        match kafkarium_live::bind_port(address) {
             Ok(listener) => Ok(HttpListener { listener, token, is_https }),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
                 let owner = ports::describe_listening_process(address.port())
@@ -166,7 +166,7 @@ impl HttpArgs {
 
 impl RegistryServerArgs {
     /// Whether the option is used.
-    pub fn is_enabled(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.schema_registry.is_some()
     }
 
@@ -174,7 +174,7 @@ impl RegistryServerArgs {
     ///
     /// # Errors
     /// If it is in use, is none of this machine's, or needs a token.
-    pub fn bind(&self, http: &HttpArgs) -> Result<Option<HttpListener>, CliError> {
+    pub(crate) fn bind(&self, http: &HttpArgs) -> Result<Option<HttpListener>, CliError> {
         self.schema_registry.map(|address| http.bind_listener(address, "--schema-registry")).transpose()
     }
 }
@@ -184,7 +184,7 @@ impl HttpListener {
     ///
     /// # Errors
     /// If the address begins with `https://`, or the operating system gives no thread.
-    pub fn serve_without_tls(self, api: Arc<dyn ClusterApi>) -> Result<HttpServer, CliError> {
+    pub(crate) fn serve_without_tls(self, api: Arc<dyn ClusterApi>) -> Result<HttpServer, CliError> {
         self.resolve_tls_config(None)?;
         HttpServer::start(self.listener, None, self.token.as_ref(), api).map_err(CliError::from)
     }
@@ -193,7 +193,7 @@ impl HttpListener {
     ///
     /// # Errors
     /// If the address begins with `https://` and the cluster has no CA, or the operating system gives no thread.
-    pub fn serve_live_cluster(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
+    pub(crate) fn serve_live_cluster(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
         let tls = self.resolve_tls_config(Some(cluster))?.map(|https| https.config);
         HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.api_with_recording()).map_err(CliError::from)
     }
@@ -212,7 +212,7 @@ impl HttpListener {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn serve_registry(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
+    pub(crate) fn serve_registry(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
         let registry = cluster.open_schema_registry()?;
         let https = self.resolve_tls_config(Some(cluster))?;
         let (tls, trusted_cas) = https.map(|https| (https.config, vec![https.trusted])).unzip();

@@ -3,17 +3,15 @@
 //! Not here: the rules of an incident (`cluster::player`).
 
 use super::exit::{CliError, CliResult};
-use super::output;
-use kafkarium_cluster::live::{LiveCluster, LiveLessonHost};
-use kafkarium_cluster::player::{IncidentPlayer, build_interactive_sim, new_incident_seed};
-use kafkarium_cluster::sim::interactive::InteractiveSim;
+use super::{input, output};
 use kafkarium_command::{Command, Reply, RunCommandDuration, parse_line};
-use kafkarium_observer::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
-use kafkarium_observer::view::{
-    ConsoleBackend, ExplanationSubject, LessonReaderAction, LessonState, LessonView, ViewRequest,
-};
+use kafkarium_live::LiveCluster;
+use kafkarium_player::LiveLessonHost;
+use kafkarium_player::{IncidentPlayer, build_interactive_sim, new_incident_seed};
+use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_tui::plain::lesson::{format_lesson_part, parse_choice};
-use std::io::{self, BufRead};
+use kafkarium_view::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
+use kafkarium_view::{ConsoleBackend, ExplanationSubject, LessonReaderAction, LessonState, LessonView, ViewRequest};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -28,7 +26,7 @@ const INSTRUCTIONS: &str = "Type a command such as `status`, `broker metrics` or
 ///
 /// # Errors
 /// If a lesson gets a seed, or the seed makes a line invalid.
-pub fn with_seed(lesson: Lesson, seed: Option<u64>) -> Result<Lesson, CliError> {
+pub(crate) fn with_seed(lesson: Lesson, seed: Option<u64>) -> Result<Lesson, CliError> {
     match (&lesson.incident, seed) {
         (Some(_), seed) => {
             kafkarium_lessons::reseed_incident(&lesson, seed.unwrap_or_else(new_incident_seed)).map_err(CliError::usage)
@@ -44,10 +42,10 @@ pub fn with_seed(lesson: Lesson, seed: Option<u64>) -> Result<Lesson, CliError> 
 ///
 /// # Errors
 /// If the input ends before it is solved.
-pub fn play_in_line_mode(incident: Lesson) -> CliResult {
+pub(crate) fn play_in_line_mode(incident: Lesson) -> CliResult {
     output::print_text(&format!("## {} (seed {})\n", incident.title, incident.seed))?;
     let mut sim = build_interactive_sim(Arc::new(incident));
-    let (mut lines, mut printed, mut has_checked) = (io::stdin().lock().lines(), Vec::new(), false);
+    let (mut printed, mut has_checked) = (Vec::new(), false);
     loop {
         let view = lesson_view(&mut sim);
         if let LessonState::Broken(reason) = view.state {
@@ -61,8 +59,8 @@ pub fn play_in_line_mode(incident: Lesson) -> CliResult {
         if printed.is_empty() {
             output::print_text(INSTRUCTIONS)?;
         }
-        let line =
-            lines.next().ok_or_else(|| CliError::failed("the input has ended, and the incident is not solved"))??;
+        let line = input::read_stdin_line()?
+            .ok_or_else(|| CliError::failed("the input has ended, and the incident is not solved"))?;
         let has_feedback = has_checked && view.state != LessonState::Asking;
         // A second check may have the same result as the first one, and prints it again.
         printed = texts[..texts.len() - usize::from(has_feedback && line.trim() == "check")].to_vec();
@@ -121,7 +119,7 @@ fn print_explanation(sim: &mut InteractiveSim, focus: &LessonFocus) -> CliResult
 ///
 /// # Errors
 /// If the cluster contradicts a line of it.
-pub fn start_on_live_cluster(incident: &Arc<Lesson>, cluster: &LiveCluster, shutdown: &AtomicBool) -> CliResult {
+pub(crate) fn start_on_live_cluster(incident: &Arc<Lesson>, cluster: &LiveCluster, shutdown: &AtomicBool) -> CliResult {
     let player = IncidentPlayer::new(incident).expect("the caller has an incident");
     if incident.is_secure {
         cluster.set_workload_user("app").map_err(CliError::failed)?;

@@ -10,8 +10,9 @@
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::{input, output};
 use kafkarium_client::secret::Secret;
-use kafkarium_cluster::security::client_files::CA_FILE;
+use kafkarium_config::security::client_files::CA_FILE;
 use kafkarium_storage::durable_file;
+use kafkarium_text::FileSizeLimit;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::io::{self, Read, Seek, Write};
@@ -31,7 +32,7 @@ const COMMANDS: [&str; 16] = [
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// How the commands reach the cluster.
-pub struct InitTarget {
+pub(crate) struct InitTarget {
     pub bootstrap_servers: String,
     /// The control socket, as an absolute path.
     pub socket: PathBuf,
@@ -58,7 +59,7 @@ struct InitCommand {
 }
 
 /// The commands of a file.
-pub struct InitFile {
+pub(crate) struct InitFile {
     path: PathBuf,
     commands: Vec<InitCommand>,
 }
@@ -68,8 +69,8 @@ impl InitFile {
     ///
     /// # Errors
     /// If it cannot be read, or the first line that is no command.
-    pub fn read(path: &Path) -> Result<InitFile, CliError> {
-        let commands = parse_commands(&input::read_text_file(path)?.text);
+    pub(crate) fn read(path: &Path) -> Result<InitFile, CliError> {
+        let commands = parse_commands(&input::read_text_file(path, FileSizeLimit::COMMANDS)?.text);
         let commands = commands.map_err(|reason| CliError::usage(format!("{}, {reason}", path.display())))?;
         Ok(InitFile { path: path.to_owned(), commands })
     }
@@ -78,7 +79,7 @@ impl InitFile {
     ///
     /// # Errors
     /// The line of the command that has failed, with its exit code and its message.
-    pub fn run(&self, target: &InitTarget, shutdown: &AtomicBool) -> CliResult {
+    pub(crate) fn run(&self, target: &InitTarget, shutdown: &AtomicBool) -> CliResult {
         let done_path = target.data_folder.join(DONE_FILE);
         let failed = |error| CliError::at_path(ExitStatus::Io, &done_path, error);
         let stored =

@@ -1,20 +1,25 @@
-//! Reads text files. Asks for confirmations.
+//! Reads text from files and standard input. Asks for confirmations.
 //!
 //! Not here: encodings (`kafkarium_text`) and the meaning of the text.
 
 use super::exit::{CliError, ExitStatus};
-pub use kafkarium_text::{BomDecodingReader, decode_utf8};
+pub(crate) use kafkarium_text::{BomDecodingReader, decode_utf8};
 
-use kafkarium_text::{TextFile, escape};
+use kafkarium_text::{FileSizeLimit, TextFile, escape, read_whole, read_whole_utf8};
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead, Read, Write};
 use std::path::Path;
+
+/// What errors call standard input.
+pub(crate) const STDIN_NAME: &str = "standard input";
+/// The longest answer or command on standard input, in bytes.
+const LINE_BYTES_MAX: usize = 16 << 20;
 
 /// Opens a file to be read.
 ///
 /// # Errors
 /// If it is not there, or cannot be read.
-pub fn open(path: &Path) -> Result<File, CliError> {
+pub(crate) fn open(path: &Path) -> Result<File, CliError> {
     File::open(path).map_err(|error| {
         let exit = if error.kind() == io::ErrorKind::NotFound { ExitStatus::NoInput } else { ExitStatus::Io };
         CliError::at_path(exit, path, error)
@@ -25,23 +30,47 @@ pub fn open(path: &Path) -> Result<File, CliError> {
 ///
 /// # Errors
 /// If one of the streams fails.
-pub fn confirm(question: &str) -> io::Result<bool> {
+pub(crate) fn confirm(question: &str) -> io::Result<bool> {
     escape::sanitized_stderr().write_all(question.as_bytes())?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    Ok(answer.trim() == "yes")
+    Ok(read_stdin_line()?.is_some_and(|answer| answer.trim() == "yes"))
+}
+
+/// Reads a line of standard input, with its end. `None`: the input has ended.
+///
+/// # Errors
+/// If the stream fails, or the line is too long.
+pub(crate) fn read_stdin_line() -> io::Result<Option<String>> {
+    let mut line = String::new();
+    if io::stdin().lock().take(LINE_BYTES_MAX as u64 + 1).read_line(&mut line)? > LINE_BYTES_MAX {
+        let reason = format!("{STDIN_NAME}: a line has at most {} MiB", LINE_BYTES_MAX >> 20);
+        return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+    }
+    Ok(Some(line).filter(|line| !line.is_empty()))
 }
 
 /// Reads a whole file of text.
 ///
 /// # Errors
-/// If there is none, or it holds no text: then with the line.
-pub fn read_text_file(path: &Path) -> Result<TextFile, CliError> {
+/// If there is none, it is too large, or it holds no text: then with the line.
+pub(crate) fn read_text_file(path: &Path, limit: FileSizeLimit) -> Result<TextFile, CliError> {
     let mut input = BomDecodingReader::new(open(path)?);
-    let mut bytes = Vec::new();
-    let failed = |exit, reason: String| CliError::at_path(exit, path, reason);
-    input.read_to_end(&mut bytes).map_err(|error| failed(ExitStatus::Io, error.to_string()))?;
-    TextFile::from_bytes(bytes, input.encoding()).map_err(|reason| failed(ExitStatus::Usage, reason))
+    let bytes = read_whole(&mut input, limit).map_err(|error| read_error(path, &error))?;
+    TextFile::from_bytes(bytes, input.encoding()).map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
+}
+
+/// Reads the text on standard input to its end.
+///
+/// # Errors
+/// If the stream fails, is too long, or holds no text.
+pub(crate) fn read_stdin_text(limit: FileSizeLimit) -> Result<String, CliError> {
+    read_whole_utf8(BomDecodingReader::new(io::stdin()), limit)
+        .map_err(|error| read_error(Path::new(STDIN_NAME), &error))
+}
+
+/// The error for an input that cannot be read to its end. One that is too large was probably named by mistake.
+pub(crate) fn read_error(path: &Path, error: &io::Error) -> CliError {
+    let exit = if error.kind() == io::ErrorKind::FileTooLarge { ExitStatus::Usage } else { ExitStatus::Io };
+    CliError::at_path(exit, path, error)
 }
 
 #[cfg(test)]
@@ -64,14 +93,15 @@ mod tests {
             utf16("\u{FEFF}a\r\nb\r\n", u16::to_le_bytes),
         ] {
             std::fs::write(&path, &saved).expect("written");
-            let file = read_text_file(&path).unwrap_or_else(|failure| panic!("{}", failure.reason));
+            let file =
+                read_text_file(&path, FileSizeLimit::COMMANDS).unwrap_or_else(|failure| panic!("{}", failure.reason));
             assert_eq!((file.text.as_str(), file.encode_text("a\nb\n")), ("a\nb\n", saved));
         }
         std::fs::write(&path, b"caf\xC3\xA9\ncaf\xE9\n").expect("written");
-        let failure = read_text_file(&path).expect_err("half of it is Latin-1");
+        let failure = read_text_file(&path, FileSizeLimit::COMMANDS).expect_err("half of it is Latin-1");
         assert!(failure.reason.ends_with("page: line 2 is not UTF-8 text: save the file as UTF-8"), "{failure:?}");
         assert_eq!(
-            read_text_file(&folder.path().join("none")).map_err(|failure| failure.status),
+            read_text_file(&folder.path().join("none"), FileSizeLimit::COMMANDS).map_err(|failure| failure.status),
             Err(ExitStatus::NoInput)
         );
     }

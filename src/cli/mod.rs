@@ -17,22 +17,25 @@ mod copy;
 mod csv_input;
 mod ctl;
 mod data;
-mod demos;
 pub mod exit;
 mod formulas;
 mod group;
 mod grouped_help;
+mod habits;
 mod handout;
 mod host;
 mod http;
 mod incident;
 mod init_file;
 mod input;
+mod lessons;
 pub mod manual;
 mod mutant_search;
+mod name_hints;
 mod offsets_file;
 mod open;
 mod output;
+mod own_clusters;
 mod play;
 mod ports;
 mod produce;
@@ -52,6 +55,7 @@ mod sim;
 mod sql;
 mod status;
 mod subjects;
+mod tips;
 mod up;
 mod users;
 mod version;
@@ -92,8 +96,8 @@ enum CliCommand {
     Check(Box<check::CheckArgs>),
     /// Open the console on any Kafka cluster
     Attach(Box<attach::AttachArgs>),
-    /// Open a recording in the console
-    Open(Box<open::OpenRecordingArgs>),
+    /// Open a recording, a lesson, a fault plan or a link in the console
+    Open(Box<open::OpenArgs>),
     /// Check a cluster's health (exit code 0 healthy, 1 degraded, 68 unreachable)
     Status(status::StatusArgs),
     /// Run a command on a running kafkarium cluster: faults, loads, conditions
@@ -108,9 +112,10 @@ enum CliCommand {
     /// Move partitions, show the moves in progress, cancel moves
     Reassign(AdminCommandArgs<ReassignCommand>),
     /// List, describe, reset, export and delete consumer groups
-    #[command(visible_alias = "groups")]
+    #[command(visible_alias = "groups", alias = "consumer-groups")]
     Group(group::GroupArgs),
     /// Show and change settings of topics, brokers and groups
+    #[command(alias = "configs")]
     Config(AdminCommandArgs<ConfigCommand>),
     /// Elect partition leaders: preferred or unclean
     Elect(AdminCommandArgs<ElectCommand>),
@@ -120,8 +125,10 @@ enum CliCommand {
     #[command(visible_alias = "acl")]
     Acls(acls::AclsArgs),
     /// List, add and remove SCRAM users
+    #[command(alias = "user")]
     Users(users::UsersArgs),
     /// List, set and remove quotas of users and clients
+    #[command(alias = "quota")]
     Quotas(AdminCommandArgs<QuotaCommand>),
     /// List, describe and abort transactions
     #[command(visible_alias = "transactions")]
@@ -146,8 +153,8 @@ enum CliCommand {
     /// Play a lesson or an incident, which runs on a cluster of its own
     Play(play::PlayLessonArgs),
     /// List the lessons and incidents, Kafka's terms, or a course for a class
-    #[command(visible_alias = "lessons")]
-    Demos(demos::DemosArgs),
+    #[command(alias = "demos", alias = "lesson")]
+    Lessons(lessons::LessonsArgs),
     /// Print lessons, incidents or a course as one HTML file for printing
     Handout(handout::HandoutArgs),
     /// Open a simulated run in the console, paused
@@ -190,7 +197,7 @@ impl CliCommand {
             CliCommand::Clusters(clusters) => clusters.run(),
             CliCommand::Sim(sim) => sim.run(),
             CliCommand::Play(play) => play.run(),
-            CliCommand::Demos(demos) => demos.run(),
+            CliCommand::Lessons(lessons) => lessons.run(),
             CliCommand::Handout(handout) => handout.run(),
             CliCommand::Replay(replay) => replay.run(),
             CliCommand::Open(open) => open.run(),
@@ -213,7 +220,7 @@ fn exit_codes_help() -> String {
 }
 
 /// The grammar of the whole command line, with the texts of the command language. The help of `ctl` names the commands that only a console has.
-pub fn build_clap_command() -> clap::Command {
+pub(crate) fn build_clap_command() -> clap::Command {
     let hide = |verb: clap::Command| {
         let name = verb.get_name();
         let is_local =
@@ -222,16 +229,43 @@ pub fn build_clap_command() -> clap::Command {
     };
     let ctl =
         |ctl: clap::Command| grouped_help::with_ctl_help(kafkarium_command::add_help_texts(ctl).mut_subcommands(hide));
-    grouped_help::with_program_help(Cli::command().mut_subcommand("ctl", ctl))
+    grouped_help::with_program_help(kafkarium_command::add_common_flags(Cli::command()).mut_subcommand("ctl", ctl))
 }
 
-/// Parses a command line, which starts with the program's name. Without a command it is `up`.
+/// Parses a command line, which starts with the program's name. Without a command it is `up`. A line that is not valid
+/// is tried in the forms of other tools, and then as a command of `ctl`.
 ///
 /// # Errors
 /// Clap's own: what is wrong with it, or the help that it asks for.
 pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
-    let args = with_default_command(args.to_vec());
-    build_clap_command().try_get_matches_from(args).and_then(|matches| Cli::from_arg_matches(&matches))
+    let error = match parse_with(&mut build_clap_command(), args.to_vec()) {
+        Err(error) if error.use_stderr() => error,
+        parsed => return parsed,
+    };
+    let words: Option<Vec<String>> = args.iter().skip(1).map(|arg| arg.to_str().map(str::to_owned)).collect();
+    let (Some(program), Some(words)) = (args.first(), words.map(habits::with_command_first)) else { return Err(error) };
+    let Some(verb) = words.first().filter(|verb| !verb.starts_with('-')) else { return Err(error) };
+    let mut grammar = build_clap_command();
+    if verb != "ctl" {
+        grammar = grammar.mut_subcommand("ctl", ctl::with_bootstrap_variable);
+    }
+    grammar.build();
+    let is_only_of_ctl = grammar.find_subcommand(verb).is_none()
+        && grammar.find_subcommand("ctl").is_some_and(|ctl| ctl.find_subcommand(verb).is_some());
+    let mut attempt = |words: Vec<String>| {
+        let words = habits::translate(&grammar, words);
+        let args = [program.clone()].into_iter().chain(words.iter().map(OsString::from)).collect();
+        parse_with(&mut grammar, args).map_err(|error| tips::with_tip(error, &words))
+    };
+    match attempt(words.clone()) {
+        Err(own) if own.use_stderr() => attempt([vec!["ctl".to_owned()], words].concat())
+            .map_err(|of_ctl| if is_only_of_ctl || !of_ctl.use_stderr() { of_ctl } else { own }),
+        parsed => parsed,
+    }
+}
+
+fn parse_with(grammar: &mut clap::Command, args: Vec<OsString>) -> Result<Cli, clap::Error> {
+    Cli::from_arg_matches(&grammar.try_get_matches_from_mut(with_default_command(args))?)
 }
 
 /// Runs the command line of this process.
@@ -240,7 +274,6 @@ pub fn run() -> ExitCode {
 }
 
 fn run_args(args: Vec<OsString>) -> ExitStatus {
-    let args = with_default_command(args);
     let cli = match parse(&args) {
         Ok(cli) => cli,
         Err(error) => return print_clap_error(&error.format(&mut build_clap_command()), &args),
@@ -273,22 +306,6 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
         _ => None,
     };
     let after_ctl = args.iter().position(|arg| arg == "ctl").map(|at| &args[at + 1..]);
-    let is_first = |verb: &&String| args.get(1).is_some_and(|first| first == verb.as_str());
-    if unknown
-        .as_ref()
-        .filter(is_first)
-        .is_some_and(|verb| kafkarium_command::build_grammar().find_subcommand(verb).is_some())
-    {
-        let words: Vec<String> = args[1..].iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
-        // Options may have secrets.
-        let words =
-            words.iter().take_while(|word| !word.starts_with('-')).map(|word| kafkarium_command::quote_word(word));
-        let line = kafkarium_command::redact_line(&words.collect::<Vec<_>>().join(" "));
-        output::print_notice(&format!(
-            "kafkarium: this is a command for a running cluster: did you mean `kafkarium ctl {line}`?"
-        ));
-        return ExitStatus::Usage;
-    }
     if let (Some(unknown), Some(rest)) = (unknown, after_ctl) {
         // The command language's own error suggests the nearest command. Options of `ctl` can come before it.
         let rest: Vec<String> = rest.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
@@ -322,5 +339,34 @@ mod tests {
     #[test]
     fn the_grammar_is_valid() {
         build_clap_command().debug_assert();
+    }
+
+    fn check_flags(command: &clap::Command) {
+        for option in command.get_arguments() {
+            let Some(long) = option.get_long() else { continue };
+            let place = format!("{} --{long}", command.get_name());
+            let value = option.get_value_names().and_then(<[_]>::first).map(|name| name.as_str());
+            let (letter, alias) = match long {
+                "topic" | "topics" => (Some('t'), None),
+                "max" | "count" => (Some('n'), Some("max-messages")),
+                "follow" => (Some('f'), None),
+                "output" => (Some('o'), None),
+                "dry-run" => (None, Some("plan")),
+                "within" => (None, Some("timeout")),
+                "set" if !["up", "serve"].contains(&command.get_name()) => (None, Some("config")),
+                "config" | "plan" if value == Some("FILE") => (None, None),
+                "config" | "plan" | "preview" | "limit" | "timeout" | "json" => panic!("{place} has a common name"),
+                _ => (None, None),
+            };
+            assert_eq!(option.get_short().filter(|short| "tnfo".contains(*short)), letter, "{place}");
+            assert!(alias.is_none_or(|alias| option.get_all_aliases().unwrap_or_default().contains(&alias)), "{place}");
+        }
+        command.get_subcommands().for_each(check_flags);
+    }
+
+    #[test]
+    fn one_idea_has_one_flag_in_all_commands() {
+        check_flags(&build_clap_command());
+        check_flags(&kafkarium_command::build_grammar());
     }
 }

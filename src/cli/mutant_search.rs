@@ -3,9 +3,9 @@
 
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::output;
-use kafkarium_cluster::sim::run::SimOptions;
-use kafkarium_cluster::sim::run::mutants::{self, MutantSearchResult};
 use kafkarium_engine::mutant::{MUTANTS, Mutant};
+use kafkarium_sim::run::SimOptions;
+use kafkarium_sim::run::mutants::{self, MutantSearchResult};
 use std::fmt::Write as _;
 use std::ops::Range;
 use std::path::Path;
@@ -17,12 +17,12 @@ use std::time::Instant;
 ///
 /// # Errors
 /// If there is none of that name.
-pub fn parse_mutant(name: &str) -> Result<Mutant, String> {
+pub(crate) fn parse_mutant(name: &str) -> Result<Mutant, String> {
     Mutant::by_name(name).ok_or_else(|| format!("there is no such mutant; kafkarium sim --mutants lists them: {name}"))
 }
 
 /// Every mutant with what it breaks.
-pub fn list_mutants() -> CliResult {
+pub(crate) fn list_mutants() -> CliResult {
     let width = MUTANTS.iter().map(|info| info.name.len()).max().unwrap_or(0);
     let mut text = String::new();
     for info in MUTANTS {
@@ -35,7 +35,7 @@ pub fn list_mutants() -> CliResult {
 ///
 /// # Errors
 /// If a mutant was not found, or the output is closed.
-pub fn search_mutants(
+pub(crate) fn search_mutants(
     selected: &[Mutant],
     template: SimOptions,
     seeds: &Range<u64>,
@@ -61,7 +61,7 @@ pub fn search_mutants(
 }
 
 /// Searches a failing seed for every mutant, and writes the table.
-pub fn search_all_mutants(template: SimOptions, seeds: &Range<u64>, jobs: usize, table: &Path) -> CliResult {
+pub(crate) fn search_all_mutants(template: SimOptions, seeds: &Range<u64>, jobs: usize, table: &Path) -> CliResult {
     let results = search_mutants(&Mutant::all().collect::<Vec<_>>(), template, seeds, jobs)?;
     std::fs::write(table, mutants::render_table(&results))
         .map_err(|error| CliError::new(ExitStatus::Io, format!("{} cannot be written: {error}", table.display())))?;
@@ -69,7 +69,7 @@ pub fn search_all_mutants(template: SimOptions, seeds: &Range<u64>, jobs: usize,
 }
 
 /// Fails if one was not found.
-pub fn check_all_found(results: &[MutantSearchResult]) -> CliResult {
+pub(crate) fn check_all_found(results: &[MutantSearchResult]) -> CliResult {
     let missed: Vec<&str> =
         results.iter().filter(|result| result.found.is_none()).map(|result| result.mutant.name()).collect();
     if missed.is_empty() {

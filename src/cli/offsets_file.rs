@@ -15,7 +15,7 @@ use super::exit::{CliError, ExitStatus};
 use super::formulas::CsvFormulaEscaper;
 use super::input;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_text::{ByteRecord, CsvRowReader, MixedCsvSeparatorPolicy};
+use kafkarium_text::{ByteRecord, CsvRowReader, FileSizeLimit, MixedCsvSeparatorPolicy, read_whole};
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::Path;
@@ -24,10 +24,12 @@ use std::path::Path;
 type Offsets = BTreeMap<TopicPartition, i64>;
 
 /// Reads the offsets of a group.
-pub fn read(path: &Path, group: &str) -> Result<Offsets, CliError> {
+pub(crate) fn read(path: &Path, group: &str) -> Result<Offsets, CliError> {
     let input: Box<dyn Read> =
         if path.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(input::open(path)?) };
-    parse(input, group).map_err(|reason| CliError::at_path(ExitStatus::Failed, path, reason))
+    let bytes = read_whole(input, FileSizeLimit::OFFSETS)
+        .map_err(|error| CliError::at_path(ExitStatus::Failed, path, error))?;
+    parse(io::Cursor::new(bytes), group).map_err(|reason| CliError::at_path(ExitStatus::Failed, path, reason))
 }
 
 /// The meaning of a column.
@@ -146,7 +148,7 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
 }
 
 /// The file of these offsets.
-pub fn to_csv(offsets: &Offsets, formulas: &mut CsvFormulaEscaper) -> String {
+pub(crate) fn to_csv(offsets: &Offsets, formulas: &mut CsvFormulaEscaper) -> String {
     // No name of a topic needs quotes.
     let line = |(at, offset): (&TopicPartition, &i64)| {
         format!("{},{},{offset}\n", String::from_utf8_lossy(&formulas.escape(at.topic.as_bytes())), at.partition)

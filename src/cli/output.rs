@@ -18,7 +18,7 @@ static PROGRESS_LINE: Mutex<Option<ProgressBar>> = Mutex::new(None);
 
 /// In which form data are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
-pub enum OutputFormat {
+pub(crate) enum OutputFormat {
     /// For people
     #[default]
     Text,
@@ -27,7 +27,7 @@ pub enum OutputFormat {
 }
 
 /// Writes text and a newline, unless there is nothing to write.
-pub fn print_text(text: &str) -> Result<(), CliError> {
+pub(crate) fn print_text(text: &str) -> Result<(), CliError> {
     if text.is_empty() {
         return Ok(());
     }
@@ -38,12 +38,12 @@ pub fn print_text(text: &str) -> Result<(), CliError> {
 }
 
 /// Writes one line of JSON.
-pub fn print_json(value: &impl Serialize) -> Result<(), CliError> {
+pub(crate) fn print_json(value: &impl Serialize) -> Result<(), CliError> {
     print_text(&serde_json::to_string(value).expect("plain data is always JSON"))
 }
 
 /// Prints a command's reply, or returns its error.
-pub fn print_reply(reply: Reply, format: OutputFormat) -> CliResult {
+pub(crate) fn print_reply(reply: Reply, format: OutputFormat) -> CliResult {
     match (reply, format) {
         (Reply::Done { text: message, .. }, OutputFormat::Text) => print_text(&message),
         (Reply::Done { data, .. }, OutputFormat::Json) => print_json(&data),
@@ -52,14 +52,14 @@ pub fn print_reply(reply: Reply, format: OutputFormat) -> CliResult {
 }
 
 /// Prints a message to standard error, in place of the progress line.
-pub fn print_notice(message: &str) {
+pub(crate) fn print_notice(message: &str) {
     clear_progress();
     // Standard error may be closed.
     let _ = escape::sanitized_stderr().write_all(format!("{message}\n").as_bytes());
 }
 
 /// Replaces the progress line if standard error is a terminal, and prints it as a message otherwise.
-pub fn print_progress(line: &str) {
+pub(crate) fn print_progress(line: &str) {
     if !io::stderr().is_terminal() {
         return print_notice(line);
     }
@@ -70,7 +70,7 @@ pub fn print_progress(line: &str) {
 }
 
 /// Removes the progress line, if a terminal shows one.
-pub fn clear_progress() {
+pub(crate) fn clear_progress() {
     if let Some(bar) = PROGRESS_LINE.lock().unwrap_or_else(PoisonError::into_inner).take() {
         bar.finish_and_clear();
     }

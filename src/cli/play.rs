@@ -9,25 +9,32 @@ use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::{HttpArgs, RegistryServerArgs};
-use super::input::read_text_file;
+use super::input::{read_stdin_line, read_text_file};
+use super::open::OpenTarget;
 use super::{attach, incident, output};
 use clap::Args;
-use kafkarium_cluster::attached::{AttachedLessonHost, ExternalBrokerControlScript, unplayable_reason};
-use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::{LiveBackend, LiveCluster, LiveLesson, LiveLessonHost};
-use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
-use kafkarium_cluster::player::{
-    self, IncidentPlayer, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, RunLinkReplay, initial_timeline,
-};
-use kafkarium_cluster::sim::backend::SimConsoleBackend;
-use kafkarium_cluster::sim::interactive::RunLink;
 use kafkarium_command::values::format_counted_noun;
+use kafkarium_config::data_dir::DataDir;
+use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
 use kafkarium_lessons::{LESSON_ALIASES, lessons_and_incidents, next_lesson, parse_builtin};
-use kafkarium_observer::lesson_model::{Lesson, ShownLessonPart};
+use kafkarium_live::{LiveBackend, LiveCluster};
+use kafkarium_player::AttachedLessonHost;
+use kafkarium_player::ExternalBrokerControlScript;
+use kafkarium_player::LiveLesson;
+use kafkarium_player::LiveLessonHost;
+use kafkarium_player::unplayable_reason;
+use kafkarium_player::{
+    IncidentPlayer, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, RunLinkReplay, initial_timeline,
+};
+use kafkarium_sim::backend::SimConsoleBackend;
+use kafkarium_sim::interactive::RunLink;
+use kafkarium_sql::repeating_query::RepeatingQuery;
+use kafkarium_text::FileSizeLimit;
 use kafkarium_tui::plain::lesson;
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
+use kafkarium_view::lesson_model::{Lesson, ShownLessonPart};
 use std::fs;
-use std::io::{self, BufRead, IsTerminal};
+use std::io::{self, IsTerminal};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -41,7 +48,7 @@ const REQUEST_BUDGET: u32 = 100;
 
 /// Arguments of `play`.
 #[derive(Debug, Args)]
-pub struct PlayLessonArgs {
+pub(crate) struct PlayLessonArgs {
     /// Lessons or incidents, by name (see `kafkarium lessons`) or by file [default with --check: all]
     #[arg(value_name = "LESSON", required_unless_present = "check")]
     lessons: Vec<String>,
@@ -79,12 +86,12 @@ pub struct PlayLessonArgs {
     #[command(flatten)]
     registry: RegistryServerArgs,
     #[command(flatten)]
-    console: ConsoleArgs,
+    pub(super) console: ConsoleArgs,
 }
 
 impl PlayLessonArgs {
     /// Plays the lessons.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let lessons = self.lessons.iter().map(|name| find_lesson(name)).collect::<Result<Vec<Lesson>, CliError>>()?;
         self.validate_http()?;
         if self.check {
@@ -133,7 +140,7 @@ impl PlayLessonArgs {
         }
         let options = ClusterOptions {
             brokers: lesson.brokers,
-            racks: Some(player::lesson_racks(lesson)),
+            racks: Some(kafkarium_player::lesson_racks(lesson)),
             timing: lesson.timing,
             first_port: 0,
             data_location: DataDirLocation::Ephemeral,
@@ -244,7 +251,9 @@ impl PlayLessonArgs {
             let _http = listener.map(|listener| listener.serve_live_cluster(cluster)).transpose()?;
             let _registry =
                 self.registry.bind(&self.http)?.map(|listener| listener.serve_registry(cluster)).transpose()?;
-            let backend = LiveBackend::open(cluster)?.with_lesson(LiveLesson::open(lesson, cluster.clone())?);
+            let backend = LiveBackend::open(cluster)?
+                .with_sql(RepeatingQuery::start)
+                .with_lesson(LiveLesson::open(lesson, cluster.clone())?);
             return run::run_console(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from);
         }
         // After the lesson its reader can use the cluster.
@@ -341,12 +350,19 @@ fn play_to_end(
 }
 
 /// Finds a lesson by its name or its file.
-pub fn find_lesson(name: &str) -> Result<Lesson, CliError> {
+pub(crate) fn find_lesson(name: &str) -> Result<Lesson, CliError> {
+    read_lesson(name).map_err(|failure| match OpenTarget::detect(Path::new(name)) {
+        Some(OpenTarget::Lesson) | None => failure,
+        Some(other) => CliError { reason: other.hint(name), ..failure },
+    })
+}
+
+fn read_lesson(name: &str) -> Result<Lesson, CliError> {
     let is_file = name.ends_with(".md") || name.contains('/');
     if let Some(lesson) = parse_builtin(name).filter(|_| !is_file) {
         return Ok(lesson);
     }
-    let page = read_text_file(Path::new(name)).map_err(|failure| match failure.status {
+    let page = read_text_file(Path::new(name), FileSizeLimit::COMMANDS).map_err(|failure| match failure.status {
         ExitStatus::NoInput if !is_file => {
             let hint =
                 kafkarium_lessons::nearest_lesson_name(name).map(|nearest| format!("did you mean `{nearest}`? "));
@@ -361,7 +377,7 @@ pub fn find_lesson(name: &str) -> Result<Lesson, CliError> {
         return parse_builtin(now)
             .ok_or_else(|| CliError::new(ExitStatus::NoInput, format!("there is no lesson `{now}`")));
     }
-    player::parse_lesson(name, &page.text).map_err(CliError::usage)
+    kafkarium_player::parse_lesson(name, &page.text).map_err(CliError::usage)
 }
 
 /// Whether a file has the old name of a lesson, and no lesson but a link to the new one.
@@ -385,8 +401,8 @@ fn update_lesson_outputs(lesson: Lesson) -> CliResult {
         return output::print_text(&format!("{file}: nothing to change"));
     }
     // As it was saved: an editor that wrote Windows line ends finds them again.
-    let saved =
-        read_text_file(Path::new(&file)).map_or_else(|_| after.clone().into_bytes(), |page| page.encode_text(&after));
+    let saved = read_text_file(Path::new(&file), FileSizeLimit::COMMANDS)
+        .map_or_else(|_| after.clone().into_bytes(), |page| page.encode_text(&after));
     fs::write(&file, saved).map_err(|error| CliError::new(ExitStatus::Io, format!("{file}: {error}")))?;
     output::print_text(&format!("{file}: answers written"))
 }
@@ -397,9 +413,7 @@ fn ask_question(passage: &ShownLessonPart) -> CliResult {
     let mut chosen = None;
     if io::stdin().is_terminal() {
         output::print_notice(&lesson::format_answer_prompt(question));
-        let mut line = String::new();
-        io::stdin().lock().read_line(&mut line)?;
-        chosen = lesson::parse_choice(&line, question);
+        chosen = read_stdin_line()?.and_then(|line| lesson::parse_choice(&line, question));
     }
     output::print_text(&lesson::format_correct_answer(question, chosen))
 }

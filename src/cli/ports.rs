@@ -4,12 +4,12 @@
 //!
 //! Not here: what the user chooses then.
 
-use kafkarium_cluster::live::bind_port;
-use kafkarium_cluster::procfs;
+use kafkarium_live::bind_port;
+use kafkarium_live::procfs;
 use std::net::IpAddr;
 
 /// The next range of `count` free ports after `first`: first and last. Another process can take one at any time.
-pub fn find_free_range(listen: IpAddr, first: u16, count: u8) -> Option<(u16, u16)> {
+pub(crate) fn find_free_range(listen: IpAddr, first: u16, count: u8) -> Option<(u16, u16)> {
     let count = u16::from(count.max(1));
     // In steps of ten, so that 9092 becomes 9102, which is easy to remember.
     let mut begin = first;
@@ -24,7 +24,7 @@ pub fn find_free_range(listen: IpAddr, first: u16, count: u8) -> Option<(u16, u1
 }
 
 /// The process that listens on a port, as far as this user can see it: `java (process 4121)`.
-pub fn describe_listening_process(port: u16) -> Option<String> {
+pub(crate) fn describe_listening_process(port: u16) -> Option<String> {
     let socket = procfs::tcp_sockets().into_iter().find(|socket| socket.is_listening && socket.local.port() == port)?;
     let is_owner = |pid: &u32| procfs::sockets_of_process(*pid).any(|inode| inode == socket.inode);
     let pid = procfs::process_ids().into_iter().rev().find(is_owner)?;

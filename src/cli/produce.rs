@@ -97,7 +97,7 @@ fn adapt_shared_option(option: Arg) -> Arg {
 #[derive(Debug, Args)]
 #[command(after_long_help = LONG_HELP)]
 #[command(mut_args = adapt_shared_option)]
-pub struct ProduceArgs {
+pub(crate) struct ProduceArgs {
     /// The topic
     topic: String,
     #[command(flatten)]
@@ -139,7 +139,8 @@ pub struct ProduceArgs {
     #[arg(long, value_enum, value_name = "CODEC", default_value_t = CompressionArg::None, help_heading = "Records")]
     compression: CompressionArg,
     /// The timeout for the acknowledgement of a record
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_duration, help_heading = "Records")]
+    #[arg(long = "within", value_name = "DURATION", default_value = "30s", value_parser = parse_duration)]
+    #[arg(help_heading = "Records")]
     timeout: Duration,
     /// json prints the partition and offset of each record
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
@@ -198,7 +199,10 @@ fn record_size(record: &ProducerRecord) -> usize {
 
 impl ProduceArgs {
     /// Writes everything, and prints the result.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
+        if self.topic == "stop" {
+            output::print_notice("This writes to the topic stop. `kafkarium ctl produce stop` stops all loads.");
+        }
         let explained =
             |failure| self.cluster.explain_missing_acl(failure, RequiredAcl::topic_write(&self.topic), None);
         self.produce_all().map_err(explained)
@@ -509,7 +513,7 @@ impl ProduceArgs {
         let cause = cause.map(|reason| format!(" ({reason})")).unwrap_or_default();
         let (waited, limit) = (STALL_TIMEOUT.as_secs(), humantime::format_duration(self.timeout));
         output::print_notice(&format!(
-            "Not acknowledged for {waited} s{cause}. A record is tried again for {limit}: --timeout"
+            "Not acknowledged for {waited} s{cause}. A record is tried again for {limit}: --within"
         ));
     }
 

@@ -13,13 +13,13 @@ use std::{fs, io};
 
 /// A ready file, removed when it is dropped.
 #[derive(Debug)]
-pub struct ReadyFile {
+pub(crate) struct ReadyFile {
     path: PathBuf,
 }
 
 impl ReadyFile {
     /// Removes an old file, and checks that a new one can be written.
-    pub fn prepare(path: &Path) -> Result<ReadyFile, CliError> {
+    pub(crate) fn prepare(path: &Path) -> Result<ReadyFile, CliError> {
         let file = ReadyFile { path: path.to_owned() };
         for old in [path.to_owned(), file.secure_file_path()] {
             match fs::remove_file(&old) {
@@ -35,7 +35,7 @@ impl ReadyFile {
 
     /// Writes the addresses, the bootstrap servers first, a line each. `secured`: the secured bootstrap servers, and the folder with the settings of
     /// clients.
-    pub fn write(&self, addresses: &[String], secured: Option<(String, PathBuf)>) -> Result<(), CliError> {
+    pub(crate) fn write(&self, addresses: &[String], secured: Option<(String, PathBuf)>) -> Result<(), CliError> {
         let put = |path: &Path, text: String| {
             fs::write(self.temp_path(), text)
                 .and_then(|()| fs::rename(self.temp_path(), path))

@@ -21,7 +21,7 @@ struct ReassignCommonArgs {
 
 /// Arguments of `drain`.
 #[derive(Debug, Args)]
-pub struct DrainArgs {
+pub(crate) struct DrainArgs {
     #[command(flatten)]
     place: ReassignCommonArgs,
     /// Which brokers.
@@ -37,7 +37,7 @@ pub struct DrainArgs {
 
 /// Arguments of `spread`.
 #[derive(Debug, Args)]
-pub struct ReassignSpreadArgs {
+pub(crate) struct ReassignSpreadArgs {
     #[command(flatten)]
     place: ReassignCommonArgs,
     /// Which topics; none means all
@@ -50,7 +50,7 @@ pub struct ReassignSpreadArgs {
 
 impl DrainArgs {
     /// Runs the command.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let DrainArgs { place, who, leaders, moving } = self;
         let command = Command::Drain { who: who.clone(), leaders: *leaders, moving: moving.clone() };
         place.cluster.execute_command(&command, place.output)
@@ -59,7 +59,7 @@ impl DrainArgs {
 
 impl ReassignSpreadArgs {
     /// Runs the command.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let command = Command::Spread { topics: self.topics.clone(), moving: self.moving.clone() };
         self.place.cluster.execute_command(&command, self.place.output)
     }

@@ -23,7 +23,7 @@ use std::time::Duration;
 
 /// How input is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
-pub enum ProduceInputFormat {
+pub(crate) enum ProduceInputFormat {
     /// Each line is a value
     #[default]
     Text,
@@ -35,7 +35,7 @@ pub enum ProduceInputFormat {
 
 /// Parses the lines of an input into records, with the defaults for every record.
 #[derive(Debug, Clone, Default)]
-pub struct InputRecordParser {
+pub(crate) struct InputRecordParser {
     pub topic: String,
     /// How a line is read.
     pub format: ProduceInputFormat,
@@ -65,7 +65,7 @@ pub struct InputRecordParser {
 
 /// Schemas for the keys and the values of records, where they have some.
 #[derive(Debug, Clone, Default)]
-pub struct KeyValueSerializers {
+pub(crate) struct KeyValueSerializers {
     /// For keys.
     pub key: Option<SchemaSerializer>,
     /// For values.
@@ -77,7 +77,7 @@ impl KeyValueSerializers {
     ///
     /// # Errors
     /// Which of them does not fit, and why.
-    pub fn encode(&self, record: &mut ProducerRecord) -> Result<(), String> {
+    pub(crate) fn encode(&self, record: &mut ProducerRecord) -> Result<(), String> {
         let parts =
             [(KeyOrValue::Key, &self.key, &mut record.key), (KeyOrValue::Value, &self.value, &mut record.value)];
         parts.into_iter().try_for_each(|(part, serializer, bytes)| {
@@ -87,13 +87,13 @@ impl KeyValueSerializers {
 }
 
 /// Replaces `%n` in a text by the number of its record.
-pub fn substitute_record_number(text: &str, number: u64) -> Bytes {
+pub(crate) fn substitute_record_number(text: &str, number: u64) -> Bytes {
     Bytes::from(text.replace("%n", &number.to_string()))
 }
 
 impl InputRecordParser {
     /// The defaults for the record with this number. `timestamp_ms` is the time of records without a timestamp.
-    pub fn default_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
+    pub(crate) fn default_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
         ProducerRecord {
             topic: self.topic.clone(),
             partition: self.partition,
@@ -108,7 +108,7 @@ impl InputRecordParser {
     ///
     /// # Errors
     /// Why it is none.
-    pub fn parse_line(&self, line: &[u8], number: u64, timestamp_ms: i64) -> Result<ProducerRecord, String> {
+    pub(crate) fn parse_line(&self, line: &[u8], number: u64, timestamp_ms: i64) -> Result<ProducerRecord, String> {
         let mut record = self.default_record(number, timestamp_ms);
         match self.format {
             ProduceInputFormat::Json => parse_json_line(line, &mut record)?,
@@ -123,7 +123,7 @@ impl InputRecordParser {
     ///
     /// # Errors
     /// If it is too large for any batch: with its size, the limit and the setting.
-    pub fn check_size(&self, record: &ProducerRecord) -> Result<(), String> {
+    pub(crate) fn check_size(&self, record: &ProducerRecord) -> Result<(), String> {
         let size = min_batch_size(record);
         match self.bytes_max.filter(|limit| size > *limit) {
             None => Ok(()),
@@ -148,7 +148,7 @@ impl InputRecordParser {
     }
 
     /// The bytes, unless they mean null.
-    pub fn bytes_unless_null(&self, bytes: &[u8]) -> Option<Bytes> {
+    pub(crate) fn bytes_unless_null(&self, bytes: &[u8]) -> Option<Bytes> {
         let is_null = self.null.as_ref().is_some_and(|null| null.as_bytes() == bytes);
         (!is_null).then(|| Bytes::copy_from_slice(bytes))
     }
@@ -236,7 +236,7 @@ fn parse_header(pair: &RawValue) -> Result<(String, Option<Bytes>), String> {
 }
 
 /// Headers in a cell of a table: as JSON, or as `consume --with headers` writes them.
-pub fn parse_headers_cell(cell: &str) -> Result<Vec<(String, Option<Bytes>)>, String> {
+pub(crate) fn parse_headers_cell(cell: &str) -> Result<Vec<(String, Option<Bytes>)>, String> {
     if cell.starts_with(['{', '[']) {
         return parse_headers(deserialize_json(cell)?);
     }
@@ -254,7 +254,7 @@ fn parse_hex(value: &RawValue) -> Result<Bytes, String> {
 
 /// A part of a record that `consume` shows beside the value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum PrintedRecordField {
+pub(crate) enum PrintedRecordField {
     /// The partition's number
     Partition,
     /// The offset
@@ -268,7 +268,7 @@ pub enum PrintedRecordField {
 }
 
 /// A record as a line of text: the parts asked for, in that order, and the value. Without its newline.
-pub fn record_to_text(record: &ConsumerRecord, parts: &[PrintedRecordField], separator: &str) -> Vec<u8> {
+pub(crate) fn record_to_text(record: &ConsumerRecord, parts: &[PrintedRecordField], separator: &str) -> Vec<u8> {
     let mut line = Vec::new();
     for part in parts {
         match part {
@@ -293,7 +293,7 @@ pub fn record_to_text(record: &ConsumerRecord, parts: &[PrintedRecordField], sep
 
 /// A record as a JSON object. With `schemas` key and value are decoded; bytes that do not fit stay, with the reason
 /// beside them.
-pub fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSchemas>) -> Value {
+pub(crate) fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSchemas>) -> Value {
     let mut object = json!({
         "topic": record.partition.topic, "partition": record.partition.partition, "offset": record.record.offset,
         "timestamp": record.record.timestamp, "leader_epoch": record.leader_epoch,

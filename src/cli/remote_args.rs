@@ -11,7 +11,7 @@ use kafkarium_command::Command;
 
 /// The arguments of such a noun.
 #[derive(Debug, Args)]
-pub struct AdminCommandArgs<V: Subcommand> {
+pub(crate) struct AdminCommandArgs<V: Subcommand> {
     #[command(flatten)]
     pub(super) cluster: ConnectionArgs,
     /// The format of the result
@@ -25,7 +25,7 @@ pub struct AdminCommandArgs<V: Subcommand> {
 
 impl<V: Subcommand + Clone> AdminCommandArgs<V> {
     /// Runs the subcommand, which `noun` makes a command of the language.
-    pub fn run_as_command(&self, noun: fn(V) -> Command) -> CliResult {
+    pub(crate) fn run_as_command(&self, noun: fn(V) -> Command) -> CliResult {
         self.cluster.execute_command(&noun(self.verb.clone()), self.output)
     }
 }

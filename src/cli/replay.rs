@@ -3,20 +3,21 @@
 //! Invariant: if the run panics, the panic is reported after the console has closed, with the command that repeats the
 //! run.
 //!
-//! Not here: the simulated cluster and its time (`kafkarium_cluster::sim`).
+//! Not here: the simulated cluster and its time (`kafkarium_sim`).
 
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult};
 use super::http::HttpListener;
+use super::open::OpenTarget;
 use super::output;
 use super::serve::bind_control_socket;
 use super::signals::register_shutdown_flag;
 use super::world::{SimWorldArgs, read_fault_plan};
 use clap::{Args, ValueEnum};
-use kafkarium_cluster::player::{LessonBackend, RunLinkReplay};
-use kafkarium_cluster::sim::backend::SimConsoleBackend;
-use kafkarium_cluster::sim::interactive::{InteractiveSim, RunLink, SimOrigin};
-use kafkarium_cluster::sim::run::{SimOptions, SimRun};
+use kafkarium_player::{LessonBackend, RunLinkReplay};
+use kafkarium_sim::backend::SimConsoleBackend;
+use kafkarium_sim::interactive::{InteractiveSim, RunLink, SimOrigin};
+use kafkarium_sim::run::{SimOptions, SimRun};
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::{Path, PathBuf};
@@ -41,17 +42,20 @@ enum SeedOrLink {
     Link(String),
 }
 
-fn parse_seed_or_link(text: &str) -> Result<SeedOrLink, &'static str> {
+fn parse_seed_or_link(text: &str) -> Result<SeedOrLink, String> {
     match text.parse() {
         Ok(seed) => Ok(SeedOrLink::Seed(seed)),
         Err(_) if text.contains('=') => Ok(SeedOrLink::Link(text.to_owned())),
-        Err(_) => Err("write a number, or a whole link with its part after #"),
+        Err(_) => Err(match OpenTarget::detect(Path::new(text)) {
+            Some(target) => target.hint(text),
+            None => "write a number, or a whole link with its part after #".to_owned(),
+        }),
     }
 }
 
 /// Open a simulated run in the console, paused.
 #[derive(Debug, Clone, Args)]
-pub struct SimReplayArgs {
+pub(crate) struct SimReplayArgs {
     /// The seed of the run, as `sim` prints it; or a link from `url` or the browser, in quotes
     #[arg(value_name = "SEED", required_unless_present = "plan", conflicts_with = "plan", value_parser = parse_seed_or_link)]
     run: Option<SeedOrLink>,
@@ -67,12 +71,12 @@ pub struct SimReplayArgs {
     #[arg(long, value_name = "PATH")]
     socket: Option<PathBuf>,
     #[command(flatten)]
-    console: ConsoleArgs,
+    pub(super) console: ConsoleArgs,
 }
 
 impl SimReplayArgs {
     /// Shows the run until the user quits.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let (options, plan, which) = match (&self.run, &self.plan) {
             (Some(SeedOrLink::Link(link)), _) => return self.open_link(link),
             (Some(SeedOrLink::Seed(seed)), _) => (SimOptions::for_seed(*seed), None, seed.to_string()),

@@ -3,10 +3,11 @@
 //! Invariant: the offsets of the sent records are committed for a group in the same transaction;
 //! `kafkarium group describe` shows how many are left.
 //!
-//! Not here: the headers (`client::dead_letter`) and sending (`cluster::workload::transfer`).
+//! Not here: the headers (`client::dead_letter`) and sending (`tasks::transfer`).
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
+use super::name_hints::{UsedName, unknown_name};
 use super::new_runtime;
 use super::output::{self, OutputFormat};
 use super::signals::register_shutdown_flag;
@@ -18,10 +19,10 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::record_filter;
 use kafkarium_net::topic_lock::{GroupBackedTopicLock, TopicLockAcquireError};
 use kafkarium_net::wall_ms;
-use kafkarium_workload::transfer::resend::{
+use kafkarium_tasks::transfer::resend::{
     self, DeadLetterResendOptions, DeadLetterResendProgress, DeadLetterResendStats, ResentDeadLetter,
 };
-use kafkarium_workload::transfer::{CopyOrResendOutcome, TRANSACTION_TIMEOUT_MS};
+use kafkarium_tasks::transfer::{CopyOrResendOutcome, TRANSACTION_TIMEOUT_MS};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -38,7 +39,7 @@ The command commits the sent records for a consumer group, so the next call send
 /// Arguments of `resend`.
 #[derive(Debug, Args)]
 #[command(after_long_help = LONG_HELP)]
-pub struct DeadLetterResendArgs {
+pub(crate) struct DeadLetterResendArgs {
     /// The dead letter topic
     #[arg(value_name = "TOPIC")]
     topic: String,
@@ -70,7 +71,7 @@ pub struct DeadLetterResendArgs {
 
 impl DeadLetterResendArgs {
     /// Resends the dead letters up to the current end offsets.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let filter = record_filter::parse_record_filter(self.condition.as_deref().unwrap_or_default(), wall_ms(), 0);
         let filter = filter.map_err(CliError::usage)?;
         if !self.dry_run {
@@ -79,7 +80,7 @@ impl DeadLetterResendArgs {
         let topics = topic_copy::describe_cluster(&mut self.cluster.connect()?).map_err(CliError::failed)?.topics;
         for name in [Some(&self.topic), self.to.as_ref()].into_iter().flatten() {
             if !topics.contains_key(name) {
-                return Err(CliError::failed(format!("there is no topic {name}")));
+                return Err(unknown_name("topic", name, topics.keys()));
             }
         }
         if self.to.as_ref() == Some(&self.topic) {
@@ -104,7 +105,9 @@ impl DeadLetterResendArgs {
                 .collect(),
         };
         let mut by_topic: BTreeMap<String, u64> = BTreeMap::new();
-        let stats = self.resend_dead_letters(&options, &mut by_topic)?;
+        let stats = self
+            .resend_dead_letters(&options, &mut by_topic)
+            .map_err(|failure| self.cluster.explain_names(failure, &[UsedName::ConsumerGroup(&self.group)]))?;
         self.print_summary(&stats, &by_topic)
     }
 

@@ -15,7 +15,7 @@ const VALUE_NAME: &str = "[TOPIC=]FILE[:MESSAGE]";
 /// The options that name schema files.
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
-pub struct SchemaFileArgs {
+pub(crate) struct SchemaFileArgs {
     /// Decode and encode values without a registry: with a .proto, a descriptor set, an .avsc or a JSON schema (.json).
     /// 'orders-*' matches a prefix; repeat the option for more topics [default topic: all]
     #[arg(long, value_name = VALUE_NAME, value_parser = parse_schema_file, help_heading = "Schema files")]
@@ -65,7 +65,7 @@ fn to_cli_error(error: &SchemaFileError) -> CliError {
 
 impl SchemaFileArgs {
     /// The topics that have files, for the hints of the console.
-    pub fn topics(&self) -> SchemaFileTopics {
+    pub(crate) fn topics(&self) -> SchemaFileTopics {
         let topics = |args: &[SchemaFileArg]| args.iter().map(|arg| arg.topics.clone()).collect();
         SchemaFileTopics { keys: topics(&self.key_schema_file), values: topics(&self.schema_file) }
     }
@@ -74,7 +74,7 @@ impl SchemaFileArgs {
     ///
     /// # Errors
     /// If one cannot be used, or two are for the same records.
-    pub fn load(&self) -> Result<Vec<TopicSchemaFile>, CliError> {
+    pub(crate) fn load(&self) -> Result<Vec<TopicSchemaFile>, CliError> {
         if let Some(path) = self.proto_path.iter().find(|path| !path.is_dir()) {
             return Err(CliError::at_path(ExitStatus::NoInput, path, "there is no such folder"));
         }
@@ -96,7 +96,7 @@ impl SchemaFileArgs {
     ///
     /// # Errors
     /// Also if an option names only other topics: its records would be written without their schema.
-    pub fn load_for_topic(&self, topic: &str) -> Result<Vec<TopicSchemaFile>, CliError> {
+    pub(crate) fn load_for_topic(&self, topic: &str) -> Result<Vec<TopicSchemaFile>, CliError> {
         let files = self.load()?;
         for (part, args) in [(KeyOrValue::Value, &self.schema_file), (KeyOrValue::Key, &self.key_schema_file)] {
             if let Some(first) = args.first().filter(|_| !files.iter().any(|file| file.applies_to(topic, part))) {

@@ -16,7 +16,7 @@ const DEFAULT_URL: &str = "http://localhost:8081";
 /// The option that names a schema registry.
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
-pub struct RegistryUrlArgs {
+pub(crate) struct RegistryUrlArgs {
     /// Decode and encode records with the schemas of this registry [default: schema.registry.url of the cluster's
     /// configuration; without URL: http://localhost:8081]
     #[arg(long, value_name = "URL", num_args = 0..=1, default_missing_value = DEFAULT_URL)]
@@ -29,7 +29,7 @@ impl RegistryUrlArgs {
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
-    pub fn config_with_registry(&self, cluster: &ConnectionArgs) -> Result<ConnectionConfig, CliError> {
+    pub(crate) fn config_with_registry(&self, cluster: &ConnectionArgs) -> Result<ConnectionConfig, CliError> {
         let mut config = cluster.connection_config()?;
         if let Some(url) = self.schema_registry.as_ref().filter(|url| !url.is_empty()) {
             let named = SchemaRegistryClientConfig::from_url(url).map_err(CliError::usage)?;
@@ -50,7 +50,7 @@ impl RegistryUrlArgs {
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
-    pub fn build_schema_cache(&self, cluster: &ConnectionArgs) -> Result<Option<Arc<SchemaCache>>, CliError> {
+    pub(crate) fn build_schema_cache(&self, cluster: &ConnectionArgs) -> Result<Option<Arc<SchemaCache>>, CliError> {
         SchemaCache::for_cluster(&self.config_with_registry(cluster)?).map_err(CliError::config)
     }
 
@@ -58,7 +58,7 @@ impl RegistryUrlArgs {
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
-    pub fn build_topic_schemas(
+    pub(crate) fn build_topic_schemas(
         &self,
         cluster: &ConnectionArgs,
         files: Vec<TopicSchemaFile>,
@@ -71,7 +71,7 @@ impl RegistryUrlArgs {
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
-    pub fn build_schema_cache_or_default(&self, cluster: &ConnectionArgs) -> Result<Arc<SchemaCache>, CliError> {
+    pub(crate) fn build_schema_cache_or_default(&self, cluster: &ConnectionArgs) -> Result<Arc<SchemaCache>, CliError> {
         let default = || SchemaRegistryClientConfig::from_url(DEFAULT_URL).map(Arc::new).and_then(SchemaCache::new);
         self.build_schema_cache(cluster)?.map_or_else(|| default().map_err(CliError::config), Ok)
     }

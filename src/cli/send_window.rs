@@ -19,7 +19,7 @@ const SLOW_ACK: Duration = Duration::from_secs(3);
 
 /// An adaptive limit for the bytes of records in flight.
 #[derive(Debug)]
-pub struct ProduceInFlightLimit {
+pub(crate) struct ProduceInFlightLimit {
     size: usize,
     in_flight: usize,
 }
@@ -32,17 +32,17 @@ impl Default for ProduceInFlightLimit {
 
 impl ProduceInFlightLimit {
     /// Whether another record may be taken, however large.
-    pub fn has_capacity(&self) -> bool {
+    pub(crate) fn has_capacity(&self) -> bool {
         self.in_flight < self.size
     }
 
     /// Counts the bytes of a sent record.
-    pub fn on_sent(&mut self, bytes: usize) {
+    pub(crate) fn on_sent(&mut self, bytes: usize) {
         self.in_flight += bytes;
     }
 
     /// Counts a completed record, and adapts the limit to its latency.
-    pub fn on_completed(&mut self, bytes: usize, latency: Duration) {
+    pub(crate) fn on_completed(&mut self, bytes: usize, latency: Duration) {
         self.in_flight -= bytes;
         if latency <= FAST_ACK {
             self.size = (self.size + bytes).min(MAX_BYTES);

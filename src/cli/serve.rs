@@ -2,7 +2,7 @@
 //! SIGINT and, with an option, the end of standard input stop the cluster cleanly within a second, whether or not a
 //! program reads the events.
 //!
-//! Not here: the format of events (`kafkarium_cluster::live::events`) and the console (`up`).
+//! Not here: the format of events (`kafkarium_live::events`) and the console (`up`).
 
 use super::buffered_output::BackgroundOutputWriter;
 use super::exit::{CliError, CliResult, ExitStatus};
@@ -13,15 +13,15 @@ use super::signals::register_shutdown_flag;
 use super::{incident, output, play, ports};
 use clap::Args;
 use kafkarium_cluster::control_socket::ControlSocketServer;
-use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::events::{self, JsonEventEncoder};
-use kafkarium_cluster::live::{BrokerOrHostEvent, ClusterStartError, HostHistoryEvent, LiveCluster};
-use kafkarium_cluster::options::{ClusterOptions, Durability};
-use kafkarium_cluster::player::lesson_racks;
+use kafkarium_config::data_dir::DataDir;
+use kafkarium_config::options::{ClusterOptions, Durability};
 use kafkarium_http::HttpServer;
-use kafkarium_observer::cluster_api::ClusterApi;
-use kafkarium_observer::lesson_model::Lesson;
+use kafkarium_live::events::{self, JsonEventEncoder};
+use kafkarium_live::{BrokerOrHostEvent, ClusterStartError, LiveCluster};
+use kafkarium_player::lesson_racks;
 use kafkarium_text::escape;
+use kafkarium_view::cluster_api::ClusterApi;
+use kafkarium_view::lesson_model::Lesson;
 use serde_json::{Value, json};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -30,7 +30,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// How long the cluster may make no progress towards being ready.
-pub const READY_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often an idle process checks for a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -41,7 +41,7 @@ const CHUNK_BYTES: usize = 1 << 16;
 #[derive(Debug, Clone, Args)]
 // Test kits have options of their own, and users add others: the last one counts.
 #[command(args_override_self = true)]
-pub struct ServeArgs {
+pub(crate) struct ServeArgs {
     #[command(flatten)]
     host: LiveClusterArgs,
     /// Stop when standard input closes, so that the cluster ends with the process that has started it
@@ -57,7 +57,7 @@ pub struct ServeArgs {
 }
 
 /// A running cluster and the socket for its commands.
-pub struct LiveClusterWithServers {
+pub(crate) struct LiveClusterWithServers {
     pub cluster: LiveCluster,
     http_server: Option<HttpServer>,
     registry: Option<HttpServer>,
@@ -73,7 +73,7 @@ impl LiveClusterWithServers {
     ///
     /// # Errors
     /// Why a user cannot be created, or which command has failed.
-    pub fn initialize(&self, shutdown: &AtomicBool) -> CliResult {
+    pub(crate) fn initialize(&self, shutdown: &AtomicBool) -> CliResult {
         self.cluster.wait_for_leaders();
         self.cluster.create_users().map_err(CliError::failed)?;
         if let Some((file, target)) = &self.init {
@@ -84,17 +84,17 @@ impl LiveClusterWithServers {
     }
 
     /// Where HTTP is answered, if it is.
-    pub fn http_url(&self) -> Option<String> {
+    pub(crate) fn http_url(&self) -> Option<String> {
         self.http_server.as_ref().map(HttpServer::url)
     }
 
     /// Where its schema registry is, if it has one.
-    pub fn registry_url(&self) -> Option<String> {
+    pub(crate) fn registry_url(&self) -> Option<String> {
         self.registry.as_ref().map(HttpServer::url)
     }
 
     /// The addresses besides the bootstrap servers, each after a comma.
-    pub fn format_extra_addresses(&self) -> String {
+    pub(crate) fn format_extra_addresses(&self) -> String {
         let http = self.http_url().map(|url| format!(", HTTP at {url}")).unwrap_or_default();
         let registry = self.registry_url().map(|url| format!(", schema registry at {url}")).unwrap_or_default();
         let secured = self
@@ -104,12 +104,12 @@ impl LiveClusterWithServers {
     }
 
     /// Where secured clients connect, and the folder with their settings, if there are any.
-    pub fn secure_endpoint(&self) -> Option<(String, PathBuf)> {
+    pub(crate) fn secure_endpoint(&self) -> Option<(String, PathBuf)> {
         self.cluster.secure_bootstrap_and_config_dir()
     }
 
     /// The lines of the ready file.
-    pub fn ready_file_lines(&self) -> Vec<String> {
+    pub(crate) fn ready_file_lines(&self) -> Vec<String> {
         [Some(self.cluster.bootstrap_servers()), self.http_url(), self.registry_url()].into_iter().flatten().collect()
     }
 }
@@ -118,7 +118,10 @@ impl LiveClusterWithServers {
 ///
 /// # Errors
 /// If a port or the data are taken, or a setting is wrong: each with what the user can do.
-pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<LiveClusterWithServers, CliError> {
+pub(crate) fn start_cluster(
+    args: &LiveClusterArgs,
+    options: ClusterOptions,
+) -> Result<LiveClusterWithServers, CliError> {
     let init_file = args.init.as_deref().map(InitFile::read).transpose()?;
     let needs_initialization = init_file.is_some() || options.is_secure || !options.users.is_empty();
     let (listener_lines, keeps_data) = (options.listener_lines(), options.durability != Durability::Memory);
@@ -154,7 +157,10 @@ pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<
 ///
 /// # Errors
 /// If there can be no socket, or another process has it.
-pub fn bind_control_socket(socket: &Path, executor: Arc<dyn ClusterApi>) -> Result<ControlSocketServer, CliError> {
+pub(crate) fn bind_control_socket(
+    socket: &Path,
+    executor: Arc<dyn ClusterApi>,
+) -> Result<ControlSocketServer, CliError> {
     let failed = |error| CliError::at_path(ExitStatus::Io, socket, error);
     ControlSocketServer::bind(socket, executor).map_err(failed)
 }
@@ -163,7 +169,7 @@ pub fn bind_control_socket(socket: &Path, executor: Arc<dyn ClusterApi>) -> Resu
 ///
 /// # Errors
 /// Why they cannot start, with what the user can do.
-pub fn start_brokers(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, CliError> {
+pub(crate) fn start_brokers(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, CliError> {
     let has_configured_listeners = options.has_configured_listeners;
     LiveCluster::start(options, data).map_err(|error| to_cli_error(error, has_configured_listeners))
 }
@@ -218,7 +224,7 @@ impl ServeArgs {
     }
 
     /// Runs until a signal comes.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let incident = self.load_incident()?;
         let options = self.cluster_options(incident.as_deref())?;
         let shutdown = register_shutdown_flag()?;
@@ -340,8 +346,10 @@ impl EventPrinter<'_> {
                 }
             }
             *last_event = event.number;
-            if let BrokerOrHostEvent::Host(HostHistoryEvent::Warning { text }) = &event.kind {
-                output::print_notice(&format!("kafkarium: warning: {text}"));
+            if let BrokerOrHostEvent::Host(event) = &event.kind
+                && let Some(notice) = events::format_host_notice(event)
+            {
+                output::print_notice(&format!("kafkarium: {notice}"));
             }
             if let Some(line) = line {
                 if let Some(loss) = events::format_data_loss(&line) {

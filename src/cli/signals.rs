@@ -19,7 +19,7 @@ const DUPLICATE_WINDOW: Duration = Duration::from_millis(300);
 ///
 /// # Errors
 /// If the operating system gives no thread or no signal handler.
-pub fn register_shutdown_flag() -> io::Result<Arc<AtomicBool>> {
+pub(crate) fn register_shutdown_flag() -> io::Result<Arc<AtomicBool>> {
     let shutdown = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&shutdown);
     let runtime = new_runtime()?;

@@ -6,11 +6,11 @@ use crate::cli::progress::CliProgressPrinter;
 use crate::cli::world::{SimWorldArgs, read_fault_plan};
 use crate::cli::{mutant_search, output};
 use clap::Args;
-use kafkarium_cluster::sim::run::mutants::SEEDS_MAX;
-use kafkarium_cluster::sim::run::plan_file::FaultPlanFile;
-use kafkarium_cluster::sim::run::{self, SimOptions, SimRunReport, shrink};
 use kafkarium_engine::mutant::Mutant;
-use kafkarium_observer::ledger;
+use kafkarium_sim::run::mutants::SEEDS_MAX;
+use kafkarium_sim::run::plan_file::FaultPlanFile;
+use kafkarium_sim::run::{self, SimOptions, SimRunReport, shrink};
+use kafkarium_view::ledger;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
@@ -33,7 +33,7 @@ const MUTANTS_CONFLICTS: [&str; 8] = ["mutant", "plan", "twice", "log", "hashes"
 
 /// Run simulated clusters with random faults, and check every rule after every step.
 #[derive(Debug, Clone, Args)]
-pub struct SimArgs {
+pub(crate) struct SimArgs {
     /// Number of seeds to run [default: 100; with --seed 1]
     #[arg(long, value_name = "N")]
     pub seeds: Option<u64>,
@@ -64,7 +64,7 @@ pub struct SimArgs {
     #[arg(long, value_name = "FILE")]
     pub emit_plan: Option<PathBuf>,
     /// Write the first failing run, or the only run, to this file as a lesson, for `play` and `play --check`
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "emit-lesson", alias = "emit-demo", value_name = "FILE")]
     pub emit_demo: Option<PathBuf>,
     /// List the planted bugs (mutants); with --write, find a failing seed for each
     #[arg(long, conflicts_with_all = MUTANTS_CONFLICTS)]
@@ -76,7 +76,7 @@ pub struct SimArgs {
 
 impl SimArgs {
     /// Runs the seeds; fails if a rule was broken.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let seed_range = self.seed.unwrap_or(1)..self.seed.unwrap_or(1).saturating_add(self.seeds.unwrap_or(SEEDS_MAX));
         match (&self.write, &self.plan, self.world.mutant) {
             (Some(table), ..) => {

@@ -7,13 +7,13 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use clap::Args;
-use kafkarium_cluster::attached::ClusterHealth;
+use kafkarium_attached::ClusterHealth;
 use kafkarium_command::Reply;
 use std::time::Duration;
 
 /// Arguments of `status`.
 #[derive(Debug, Args)]
-pub struct StatusArgs {
+pub(crate) struct StatusArgs {
     #[command(flatten)]
     cluster: ConnectionArgs,
     #[command(flatten)]
@@ -36,7 +36,7 @@ pub struct StatusArgs {
 
 impl StatusArgs {
     /// Checks the cluster once and prints the result.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let cluster = attach::attach_cluster(&self.cluster, None, self.looks.budget, false)?;
         cluster.wait_for_brokers(self.within);
         let (health, reply) = if self.why { cluster.status_with_diagnosis(self.observe_for) } else { cluster.status() };
@@ -47,12 +47,14 @@ impl StatusArgs {
             }
             _ => {}
         }
-        let reason = if self.output == OutputFormat::Json { String::new() } else { attach::reply_text(&reply) };
         match health {
             ClusterHealth::Healthy => Ok(()),
             // The result was printed already.
             ClusterHealth::Degraded => Err(CliError::failed("")),
-            ClusterHealth::Unreachable => Err(CliError::new(ExitStatus::Unreachable, reason)),
+            ClusterHealth::Unreachable if self.output == OutputFormat::Json => {
+                Err(CliError::new(ExitStatus::Unreachable, ""))
+            }
+            ClusterHealth::Unreachable => Err(self.cluster.no_answer_error(attach::reply_text(&reply))),
         }
     }
 }

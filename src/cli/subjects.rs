@@ -10,12 +10,12 @@ use super::schemas::RegistryUrlArgs;
 use clap::{Args, Subcommand, ValueEnum};
 use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_schemas::{Json, RawSchema, SchemaReference, SchemaType};
-use std::io;
+use kafkarium_text::FileSizeLimit;
 use std::path::{Path, PathBuf};
 
 /// Arguments of `schemas`.
 #[derive(Debug, Args)]
-pub struct SchemasArgs {
+pub(crate) struct SchemasArgs {
     #[command(flatten)]
     cluster: ConnectionArgs,
     #[command(flatten)]
@@ -97,7 +97,7 @@ fn describe_version(version: &Json) -> String {
 
 impl SchemasArgs {
     /// Sends the requests and prints the result.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let registry = self.registry.build_schema_cache_or_default(&self.cluster)?;
         match &self.command {
             SchemasCommand::List => {
@@ -144,9 +144,9 @@ fn read_schema(
         (None, _) => return Err(CliError::usage("the schema's format is unknown: use --type avro, json or protobuf")),
     };
     let schema = if file.as_os_str() == "-" {
-        io::read_to_string(input::BomDecodingReader::new(io::stdin()))?
+        input::read_stdin_text(FileSizeLimit::SCHEMA)?
     } else {
-        input::read_text_file(file)?.text
+        input::read_text_file(file, FileSizeLimit::SCHEMA)?.text
     };
     let resolve = |ReferenceArg { name, subject, version }: &ReferenceArg| {
         let found = registry.fetch_version(subject, *version).map_err(CliError::failed)?;

@@ -9,12 +9,13 @@ use super::serve::LiveClusterWithServers;
 use super::signals::register_shutdown_flag;
 use super::{output, ports, replay, serve};
 use clap::Args;
-use kafkarium_cluster::live::LiveBackend;
-use kafkarium_cluster::options::ClusterOptions;
-use kafkarium_cluster::player::LessonBackend;
-use kafkarium_cluster::player::RunLinkReplay;
-use kafkarium_cluster::sim::interactive::{RunLink, SimOrigin};
 use kafkarium_command::{Command, Reply};
+use kafkarium_config::options::ClusterOptions;
+use kafkarium_live::LiveBackend;
+use kafkarium_player::LessonBackend;
+use kafkarium_player::RunLinkReplay;
+use kafkarium_sim::interactive::{RunLink, SimOrigin};
+use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_tui::screens::error_pages::{PortInUseChoice, PortInUseErrorPage};
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use std::sync::Arc;
@@ -53,7 +54,7 @@ const SIM_CONFLICTS: [&str; 18] = [
 
 /// Host a cluster and show it (the default)
 #[derive(Debug, Clone, Args)]
-pub struct UpArgs {
+pub(crate) struct UpArgs {
     #[command(flatten)]
     host: LiveClusterArgs,
     /// Simulate the cluster: virtual time, network and disks, without ports and files. For `ctl` use --socket
@@ -88,7 +89,7 @@ fn announce_when_ready(hosted: &LiveClusterWithServers, ready: Option<&ReadyFile
 
 impl UpArgs {
     /// Shows the cluster until the user quits.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let console = ConsoleOptions { schema_file_topics: self.schema_files.topics(), ..self.console.options() };
         if self.sim {
             return self.run_simulated();
@@ -131,7 +132,7 @@ impl UpArgs {
             ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()))?;
         }
         cluster.spawn_preferred_leader_restore();
-        let mut backend = LiveBackend::open(cluster)?;
+        let mut backend = LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start);
         // The demo would write into the topics of `--init`.
         if !self.empty && self.host.init.is_none() {
             cluster.start_demo_load();
@@ -188,7 +189,7 @@ impl UpArgs {
     ) -> Result<Option<u16>, CliError> {
         let taken = (0..u16::from(options.brokers))
             .map(|offset| options.first_port + offset)
-            .find(|port| kafkarium_cluster::live::bind_port((options.listen, *port).into()).is_err());
+            .find(|port| kafkarium_live::bind_port((options.listen, *port).into()).is_err());
         // Another first port does not help if the settings name the listeners.
         let Some(port) = taken.filter(|_| !options.has_configured_listeners) else {
             return Err(failure);

@@ -6,24 +6,25 @@
 //! Not here: the requests (`kafkarium_net::scram_users`).
 
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::output;
 use super::remote_args::AdminCommandArgs;
+use super::{input, output};
 use clap::{Subcommand, ValueEnum};
+use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::{Command, ScramUserCommand, UserLoginFaultCommand};
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
-use kafkarium_observer::view::NewScramCredential;
-use std::io::{IsTerminal, Read};
+use kafkarium_text::{FileSizeLimit, read_utf8_file, read_whole_utf8};
+use std::io::{ErrorKind, IsTerminal};
 use std::num::NonZeroU32;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Arguments of `users`.
-pub type UsersArgs = AdminCommandArgs<UsersSubcommand>;
+pub(crate) type UsersArgs = AdminCommandArgs<UsersSubcommand>;
 
 /// A verb.
 #[derive(Debug, Subcommand)]
-pub enum UsersSubcommand {
+pub(crate) enum UsersSubcommand {
     /// One of the command language.
     #[command(flatten)]
     Spoken(ScramUserCommand),
@@ -45,7 +46,7 @@ pub enum UsersSubcommand {
 
 /// The SCRAM mechanisms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum ScramMechanismArg {
+pub(crate) enum ScramMechanismArg {
     /// SCRAM-SHA-256
     #[value(name = "SCRAM-SHA-256")]
     Sha256,
@@ -65,18 +66,18 @@ impl ScramMechanismArg {
 
 /// The password, without the end of its line.
 fn read_password(file: Option<&PathBuf>) -> Result<Secret, CliError> {
-    let mut text = String::new();
-    match file {
-        Some(path) => {
-            let read = std::fs::read_to_string(path);
-            text = read.map_err(|error| CliError::at_path(ExitStatus::NoInput, path, error))?;
-        }
+    let text = match file {
+        Some(path) => read_utf8_file(path, FileSizeLimit::SETTINGS).map_err(|error| match error.kind() {
+            ErrorKind::FileTooLarge => input::read_error(path, &error),
+            _ => CliError::at_path(ExitStatus::NoInput, path, error),
+        })?,
         None if std::io::stdin().is_terminal() => {
             let how = "the password is read from standard input or --password-file: `pass show app | kafkarium users add app`";
             return Err(CliError::usage(how));
         }
-        None => _ = std::io::stdin().read_to_string(&mut text)?,
-    }
+        None => read_whole_utf8(std::io::stdin(), FileSizeLimit::SETTINGS)
+            .map_err(|error| input::read_error(Path::new(input::STDIN_NAME), &error))?,
+    };
     match text.trim_end_matches(['\r', '\n']) {
         "" => Err(CliError::usage("the password is empty")),
         text => Ok(Secret::from(text)),
@@ -85,7 +86,7 @@ fn read_password(file: Option<&PathBuf>) -> Result<Secret, CliError> {
 
 impl UsersArgs {
     /// Runs the subcommand.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let (name, password_file, mechanism, iterations) = match &self.verb {
             UsersSubcommand::Spoken(verb) => {
                 return self

@@ -5,14 +5,14 @@
 //! Not here: the supported versions of each API (`protocol::api`).
 
 /// The version of Kafka whose rules the engine follows.
-pub const ENGINE_LEVEL: &str = "Apache Kafka 4.x";
+pub(crate) const ENGINE_LEVEL: &str = "Apache Kafka 4.x";
 /// The release of Kafka whose messages the codec supports.
-pub const PROTOCOL_VERSION: &str = "4.1.0";
+pub(crate) const PROTOCOL_VERSION: &str = "4.1.0";
 const KAFKA_PROTOCOL: &str = "0.18.0";
 const REDB: &str = "4.6.0";
 
 /// The text of `--version`, after the program's name.
-pub fn long_version() -> String {
+pub(crate) fn long_version() -> String {
     let build =
         if cfg!(debug_assertions) { "\nbuild: debug; `cargo run --release` is several times faster" } else { "" };
     format!(

@@ -7,14 +7,15 @@ use super::exit::{CliError, ExitStatus};
 use super::input::read_text_file;
 use super::mutant_search;
 use clap::Args;
-use kafkarium_cluster::sim::run::plan_file::FaultPlanFile;
-use kafkarium_cluster::sim::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions};
 use kafkarium_engine::mutant::Mutant;
+use kafkarium_sim::run::plan_file::FaultPlanFile;
+use kafkarium_sim::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions};
+use kafkarium_text::FileSizeLimit;
 use std::path::Path;
 
 /// The options of a simulated cluster besides the seed.
 #[derive(Debug, Clone, Copy, Args)]
-pub struct SimWorldArgs {
+pub(crate) struct SimWorldArgs {
     /// Number of brokers, 3 to 9 [default: chosen by the seed]
     #[arg(long, value_name = "N", value_parser = parse_broker_count, help_heading = "Simulated cluster")]
     pub brokers: Option<i32>,
@@ -40,7 +41,7 @@ pub struct SimWorldArgs {
 
 impl SimWorldArgs {
     /// The same simulated cluster with the options of the command line.
-    pub fn apply_to(&self, options: SimOptions) -> SimOptions {
+    pub(crate) fn apply_to(&self, options: SimOptions) -> SimOptions {
         SimOptions {
             brokers: self.brokers.or(options.brokers),
             seconds: self.seconds.or(options.seconds),
@@ -54,7 +55,7 @@ impl SimWorldArgs {
     }
 
     /// The command-line options that select this world, each after a space.
-    pub fn to_flags(self) -> String {
+    pub(crate) fn to_flags(self) -> String {
         let flags = [
             self.brokers.map(|brokers| format!(" --brokers {brokers}")),
             self.seconds.map(|seconds| format!(" --seconds {seconds}")),
@@ -72,8 +73,8 @@ impl SimWorldArgs {
 ///
 /// # Errors
 /// If there is no such file, or it is none.
-pub fn read_fault_plan(path: &Path) -> Result<FaultPlanFile, CliError> {
-    let page = read_text_file(path)?;
+pub(crate) fn read_fault_plan(path: &Path) -> Result<FaultPlanFile, CliError> {
+    let page = read_text_file(path, FileSizeLimit::COMMANDS)?;
     FaultPlanFile::parse(&page.text).map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
 }
 

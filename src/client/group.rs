@@ -75,11 +75,6 @@ impl GroupConsumer {
         }
     }
 
-    /// Commits processed offsets as soon as possible.
-    pub fn request_commit(&mut self) {
-        self.member.request_commit();
-    }
-
     /// The events of its membership since the last call, in order.
     pub fn take_events(&mut self) -> Vec<GroupMemberClientEvent> {
         std::mem::take(&mut self.events)
@@ -90,12 +85,6 @@ impl GroupConsumer {
         let mut errors = std::mem::take(&mut self.errors);
         errors.extend(self.consumer.take_errors());
         errors
-    }
-
-    /// Sets what to do without a valid committed offset.
-    pub fn set_reset_strategy(&mut self, reset: OffsetResetStrategy) {
-        self.reset = reset;
-        self.consumer.set_reset_strategy(reset);
     }
 
     /// Leaves the group; see [`GroupMember::leave`].

@@ -19,7 +19,7 @@ pub mod producer;
 pub mod sasl;
 pub mod secret;
 pub mod share;
-pub mod throttle;
+mod throttle;
 pub mod transaction;
 
 pub use error::{ClientRequestError, ClientRequestErrorKind, ConsumerError, ConsumerErrorKind};

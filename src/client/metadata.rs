@@ -94,7 +94,7 @@ impl ClientMetadataCache {
     }
 
     /// Applies a leader from an error response (KIP-951); true if it is newer than the known one.
-    pub fn apply_leader_hint(&mut self, partition: &TopicPartition, leader: BrokerId, epoch: i32) -> bool {
+    pub(crate) fn apply_leader_hint(&mut self, partition: &TopicPartition, leader: BrokerId, epoch: i32) -> bool {
         match self.leaders.get_mut(partition) {
             Some(known) if epoch > known.1 => {
                 *known = (Some(leader), epoch);
@@ -110,7 +110,7 @@ impl ClientMetadataCache {
     }
 
     /// The name of a topic that has an id.
-    pub fn topic_name_by_id(&self, id: uuid::Uuid) -> Option<&str> {
+    pub(crate) fn topic_name_by_id(&self, id: uuid::Uuid) -> Option<&str> {
         self.ids.iter().find(|(_, known)| **known == id && !id.is_nil()).map(|(name, _)| name.as_str())
     }
 
@@ -120,7 +120,7 @@ impl ClientMetadataCache {
     }
 
     /// The last error of a topic.
-    pub fn topic_error(&self, topic: &str) -> Option<ErrorCode> {
+    pub(crate) fn topic_error(&self, topic: &str) -> Option<ErrorCode> {
         self.errors.get(topic).copied()
     }
 }

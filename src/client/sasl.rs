@@ -148,7 +148,7 @@ impl SaslClient {
     ///
     /// # Errors
     /// Why the authentication failed.
-    pub fn evaluate_challenge(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, SaslError> {
+    pub(crate) fn evaluate_challenge(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, SaslError> {
         match std::mem::replace(&mut self.state, SaslClientState::Done) {
             SaslClientState::PasswordSent | SaslClientState::TokenSent if challenge.is_empty() => Ok(None),
             SaslClientState::TokenSent => {
@@ -178,7 +178,7 @@ impl SaslClient {
     }
 
     /// The server's reason for a refusal, if it was sent before that.
-    pub fn rejection_reason(&self) -> Option<&str> {
+    pub(crate) fn rejection_reason(&self) -> Option<&str> {
         if let SaslClientState::TokenRejected(reason) = &self.state { Some(reason) } else { None }
     }
 }
@@ -215,6 +215,15 @@ fn scram_client_final(
     let last = format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)).into_bytes();
     let server = hash.hmac_key(hash.hmac(&salted, b"Server Key").as_ref());
     Ok((last, SaslClientState::ProofSent { server, messages }))
+}
+
+/// A user's password, new or changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewScramCredential {
+    pub user: String,
+    /// How the user logs in: `SCRAM-SHA-256` or `SCRAM-SHA-512`.
+    pub mechanism: SaslMechanism,
+    pub password: Secret,
 }
 
 #[cfg(test)]

@@ -6,18 +6,18 @@ use std::collections::BTreeMap;
 
 /// The time until which each broker throttles this client.
 #[derive(Debug, Clone, Default)]
-pub struct ThrottleDeadlines(BTreeMap<BrokerId, u64>);
+pub(crate) struct ThrottleDeadlines(BTreeMap<BrokerId, u64>);
 
 impl ThrottleDeadlines {
     /// Records the throttle time in a broker's response.
-    pub fn on_response(&mut self, now_ms: u64, broker: BrokerId, response: &Response) {
+    pub(crate) fn on_response(&mut self, now_ms: u64, broker: BrokerId, response: &Response) {
         if let wait_ms @ 1.. = response.throttled_ms() {
             self.0.insert(broker, now_ms + wait_ms);
         }
     }
 
     /// When a broker can get the next request, in milliseconds; `None`: now.
-    pub fn throttled_until(&self, now_ms: u64, broker: BrokerId) -> Option<u64> {
+    pub(crate) fn throttled_until(&self, now_ms: u64, broker: BrokerId) -> Option<u64> {
         self.0.get(&broker).copied().filter(|until_ms| now_ms < *until_ms)
     }
 }

@@ -44,7 +44,7 @@ impl FromStr for BrokerSelector {
             ["coordinator", "of", group] => Ok(BrokerSelector::CoordinatorOf((*group).to_owned())),
             ["coordinator", ..] => Err("the group is missing: write coordinator of GROUP".to_owned()),
             ["leader", ..] => Err("the partition is missing: write leader of orders-0".to_owned()),
-            ids => {
+            ["broker" | "brokers", ids @ ..] | ids => {
                 let mut brokers = Vec::new();
                 for id in ids.iter().flat_map(|word| word.split(',')).filter(|id| !id.is_empty()) {
                     let id = parse_broker_id(id).map_err(|_| {

@@ -1,18 +1,15 @@
 //! Faults that are aimed at clients: errors in responses, closed connections, rebalances and evictions. The counts of
 //! clients' requests are here too.
 //!
-//! Not here: the state that an error leaves (`engine/injection.rs`).
+//! Not here: the state that an error leaves (`engine/injection`).
 
 use crate::display::CommandLine;
 use crate::documentation::{ExtendedCommandHelp, define_help};
 use crate::values::{Percentage, format_duration_arg, parse_broker_id, parse_duration};
 use clap::{Args, Subcommand};
-use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::injection::{InjectedError, TOPIC_APIS, injectable_apis};
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
+use kafkarium_engine::injection::{TOPIC_APIS, injectable_apis};
 use kafkarium_protocol::api::ApiKey;
-use kafkarium_protocol::codec::{Request, RequestHeader};
+use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -93,7 +90,7 @@ pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "fail",
         "The error leaves the state that it stands for in Kafka: records are written before REQUEST_TIMED_OUT and \
          NOT_ENOUGH_REPLICAS_AFTER_APPEND, a member is removed with UNKNOWN_MEMBER_ID, its group rebalances with REBALANCE_IN_PROGRESS, and a \
-         transaction is aborted with PRODUCER_FENCED. Other failed requests have no effect.",
+         transaction is aborted with PRODUCER_FENCED. docs/testing.md lists all such errors.",
         &[
             "fail Produce NOT_ENOUGH_REPLICAS --topic orders --count 3",
             "fail OffsetCommit COORDINATOR_NOT_AVAILABLE --client billing --for 10s",
@@ -180,22 +177,22 @@ impl ClientFaultCommand {
     /// The command that ends the errors which this one begins.
     pub(crate) fn undo_command(&self) -> Option<ClientFaultCommand> {
         let ClientFaultCommand::Fail(args) = self else { return None };
-        let (api, error) = (args.api, ErrorCode::None);
-        let end = FailRequestsArgs {
-            api,
-            error,
-            client: None,
-            topic: None,
-            broker: None,
-            count: None,
-            lasts: None,
-            share: None,
-        };
-        (!args.error.is_none()).then_some(ClientFaultCommand::Fail(end))
+        (!args.error.is_none()).then(|| ClientFaultCommand::Fail(FailRequestsArgs::none(args.api)))
     }
 }
 
 impl FailRequestsArgs {
+    /// `fail API NONE`, which ends the errors of an API.
+    pub fn none(api: ApiKey) -> FailRequestsArgs {
+        let error = ErrorCode::None;
+        FailRequestsArgs { api, error, client: None, topic: None, broker: None, count: None, lasts: None, share: None }
+    }
+
+    /// How many requests fail; `None`: no limit.
+    pub fn request_limit(&self) -> Option<u32> {
+        self.count.or((self.lasts.is_none() && self.share.is_none()).then_some(1))
+    }
+
     /// Checks that the options fit the API.
     ///
     /// # Errors
@@ -205,60 +202,6 @@ impl FailRequestsArgs {
             return Ok(());
         }
         Err(format!("--topic is for {}", TOPIC_APIS.map(ApiKey::name).join(", ")))
-    }
-}
-
-/// An active `fail` command.
-#[derive(Debug, Clone)]
-pub struct RequestErrorRule {
-    pub args: FailRequestsArgs,
-    /// How many more requests fail; `None`: no limit.
-    pub remaining: Option<u32>,
-    until: Option<Instant>,
-}
-
-impl RequestErrorRule {
-    fn is_active(&self, now: Instant) -> bool {
-        self.remaining != Some(0) && self.until.is_none_or(|until| now < until)
-    }
-}
-
-/// The active `fail` commands of a cluster, the oldest first.
-#[derive(Debug, Clone, Default)]
-pub struct RequestErrorRules(Vec<RequestErrorRule>);
-
-impl RequestErrorRules {
-    /// Adds a rule, or removes those of an API.
-    pub fn apply(&mut self, args: &FailRequestsArgs, now: Instant) {
-        self.0.retain(|rule| rule.is_active(now) && !(args.error.is_none() && rule.args.api == args.api));
-        if !args.error.is_none() {
-            let remaining = args.count.or((args.lasts.is_none() && args.share.is_none()).then_some(1));
-            self.0.push(RequestErrorRule { args: args.clone(), remaining, until: args.lasts.map(|lasts| now + lasts) });
-        }
-    }
-
-    pub fn active(&self, now: Instant) -> impl Iterator<Item = &RequestErrorRule> {
-        self.0.iter().filter(move |rule| rule.is_active(now))
-    }
-
-    /// The error for a request that has reached a broker, if there is one. This counts the request.
-    pub fn take_error(
-        &mut self,
-        (broker, image): (BrokerId, &MetadataImage),
-        (header, request): (&RequestHeader, &Request),
-        now: Instant,
-        rng: &mut Prng,
-    ) -> Option<InjectedError> {
-        self.0.iter_mut().filter(|rule| rule.args.api == header.api && rule.is_active(now)).find_map(|rule| {
-            let FailRequestsArgs { error, client, topic, share, .. } = &rule.args;
-            let injected = InjectedError { error: *error, topic: topic.clone() };
-            let fails = rule.args.broker.is_none_or(|id| id == broker)
-                && client.as_ref().is_none_or(|client| matches_id(client, header.client_id.as_deref().unwrap_or("")))
-                && injected.applies_to(request, image)
-                && share.is_none_or(|share| rng.next_below(1_000_000) < u64::from(share.per_million));
-            rule.remaining = rule.remaining.map(|remaining| remaining - u32::from(fails));
-            fails.then_some(injected)
-        })
     }
 }
 
@@ -285,49 +228,5 @@ impl ClientRequestCounts {
     /// The number of requests of an API from the clients that match a pattern.
     pub fn sum(&self, pattern: &str, api: ApiKey) -> u64 {
         self.matching(pattern).filter(|(_, other, _)| *other == api).map(|(_, _, count)| count).sum()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{Command, parse_line};
-    use kafka_protocol::messages::HeartbeatRequest;
-
-    /// How many of 1,000 heartbeats fail, one each millisecond, from the client `billing-1` at broker 2.
-    fn failed_heartbeats(lines: &[&str]) -> usize {
-        let (mut rules, mut rng) = (RequestErrorRules::default(), Prng::new(1));
-        for line in lines {
-            let command = parse_line(line).expect("a command");
-            assert_eq!(parse_line(&command.to_string()).as_ref(), Ok(&command));
-            let Command::ClientFault(ClientFaultCommand::Fail(args)) = command else { panic!("{line}") };
-            rules.apply(&args, Instant::ZERO);
-        }
-        let client_id = Some("billing-1".to_owned());
-        let header =
-            RequestHeader { api: ApiKey::Heartbeat, version: 0, correlation_id: 0, client_id, client_host: None };
-        let (request, image) = (Request::Heartbeat(HeartbeatRequest::default()), MetadataImage::default());
-        let mut take =
-            |ms| rules.take_error((BrokerId(2), &image), (&header, &request), Instant::from_millis(ms), &mut rng);
-        (0..1_000).filter_map(&mut take).count()
-    }
-
-    #[test]
-    fn a_rule_has_a_count_a_time_or_a_share_and_a_target() {
-        for (options, expected) in [
-            ("", 1..2),
-            ("--count 3", 3..4),
-            ("--for 200ms", 200..201),
-            ("--for 200ms --count 5", 5..6),
-            ("--share 20%", 150..250),
-            ("--client billing", 0..1),
-            ("--client billing* --broker 2", 1..2),
-            ("--broker 1", 0..1),
-        ] {
-            let failed = failed_heartbeats(&[&format!("fail heartbeat NotCoordinator {options}")]);
-            assert!(expected.contains(&failed), "{options}: {failed}");
-        }
-        assert_eq!(failed_heartbeats(&["fail Produce 19"]), 0);
-        assert_eq!(failed_heartbeats(&["fail Heartbeat 16 --for 1s", "fail Heartbeat none"]), 0);
     }
 }

@@ -65,7 +65,10 @@ pub fn complete(line: &str, names: &dyn CommandCompletionSource) -> LineCompleti
     };
     let mut values: Vec<_> = values.into_iter().filter(starts).collect();
     // Internal topics come last.
-    values.sort_by_key(|value| value.text.starts_with("__"));
+    values.sort_by_key(|value| {
+        let topic = value.text.trim_end_matches(|last: char| last.is_ascii_digit() || last == '-');
+        kafkarium_protocol::topic_names::is_internal(topic)
+    });
     // A consumer creates a group that does not exist.
     let allows_other = argument == "--group";
     LineCompletion { from, argument, values, allows_other }

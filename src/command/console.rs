@@ -139,6 +139,8 @@ impl ClientLibrary {
 /// An order of rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum PartitionSortArg {
+    /// Grouped under their topics
+    Topic,
     /// Partitions that need attention first
     Worst,
     /// By name

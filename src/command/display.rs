@@ -93,13 +93,15 @@ impl CommandLine {
 
     fn with_reassign_flags(self, options: &ReassignOptions) -> CommandLine {
         let ReassignOptions { plan, throttle, batch } = options;
+        // `--plan` and `--config` are the names that a running kafkarium of every version reads.
         self.flag_if("--plan", *plan).optional_flag("--throttle", *throttle).optional_flag("--batch", *batch)
     }
 
     /// The line. Words that look like flags go last, behind `--`.
     fn finish(self) -> String {
-        // A skew is expected to begin with a dash.
-        let dashed = self.verb != "clock skew" && self.raw_args.iter().any(|word| word.starts_with('-'));
+        // A skew can begin with a dash, and `undo` takes a whole command.
+        let dashed =
+            !matches!(&*self.verb, "clock skew" | "undo") && self.raw_args.iter().any(|word| word.starts_with('-'));
         let words = self.raw_args.iter().map(|word| quote_word(word));
         let parts: Vec<String> = if dashed {
             self.flags.iter().cloned().chain(["--".to_owned()]).chain(words).collect()
@@ -153,7 +155,7 @@ fn build_command_line(command: &Command) -> CommandLine {
         }
         Command::Heal => CommandLine::new("heal"),
         Command::Demo => CommandLine::new("demo"),
-        Command::Undo => CommandLine::new("undo"),
+        Command::Undo { fault } => fault.iter().fold(CommandLine::new("undo"), |line, word| line.arg(word)),
         Command::Topic(command) => topic_command_line(command),
         Command::Config(command) => config_command_line(command),
         Command::Reassign(command) => reassign_command_line(command),

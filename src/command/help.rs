@@ -6,7 +6,7 @@
 //! Not here: the effect of a command on the cluster in its present state (the host's `consequence`).
 
 use super::manual::conditions_help;
-use super::{Command, access, client_faults};
+use super::{Command, access, add_common_flags, client_faults};
 use crate::documentation::{ArgumentDoc, CommandDoc, ExtendedCommandHelp, define_help};
 use clap::{FromArgMatches, Subcommand};
 use std::sync::LazyLock;
@@ -247,11 +247,11 @@ const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     ),
     define_help(
         "heal",
-        "Links, disks, clocks, certificates and users work again, suspended brokers resume, and stopped ones start.",
+        "Links, disks, clocks, certificates and users work again, suspended brokers resume, and stopped ones start. Paused and slowed readers resume.",
         &["heal"],
         &["undo", "start"],
     ),
-    define_help("undo", "It runs the opposite of the last command that has one, and prints it.", &["undo"], &["heal"]),
+    define_help("undo", "It restores the value before; other faults stay.", &["undo", "undo link cut 1 2"], &["heal"]),
     define_help(
         "pause",
         "Every broker stops working until `run`. Connections stay open. Commands that wait for the cluster fail with `paused`.",
@@ -323,21 +323,21 @@ const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &[
             "topic create orders --partitions 6 --replicas 3",
             "topic create orders --assignment 1:2:3,2:3:1",
-            "topic create orders --partitions 1 --replicas 3 --config min.insync.replicas=2",
+            "topic create orders --partitions 1 --replicas 3 --set min.insync.replicas=2",
         ],
         &["topic alter", "topic delete"],
     ),
     define_help(
         "topic alter",
         "New partitions change where keys go: records of a key are in order only within a partition. Partitions cannot be removed.",
-        &["topic alter orders --partitions 12", "topic alter orders --config retention.ms=60000"],
+        &["topic alter orders --partitions 12", "topic alter orders --set retention.ms=60000"],
         &["config alter", "topic replicate"],
     ),
     define_help(
         "topic replicate",
         "New replicas are placed on the brokers with the fewest replicas, in racks that have none of the partition. Surplus replicas are removed, never \
          the leader.",
-        &["topic replicate orders 3", "topic replicate orders 3 --plan", "topic replicate orders 3 --throttle 50MB/s"],
+        &["topic replicate orders 3", "topic replicate orders 3 --throttle 50MB/s --dry-run"],
         &["topic alter", "reassign list", "reassign cancel"],
     ),
     define_help(
@@ -368,14 +368,14 @@ const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "spread",
         "Each broker gets an equal share of each topic's replicas and leaders, with as little data copied as possible. Replicas of a partition are in \
          different racks as long as there are enough racks. Use it after you have added a broker.",
-        &["spread", "spread orders payments", "spread --plan", "spread --throttle 50MB/s --batch 10"],
+        &["spread", "spread orders payments", "spread --dry-run", "spread --throttle 50MB/s --batch 10"],
         &["drain", "reassign list", "reassign cancel"],
     ),
     define_help(
         "drain",
         "First in-sync replicas on other brokers become leaders; clients notice one retry. Then the replicas are copied to the brokers with the \
          fewest. If there are no more brokers than replicas, the replicas stay as followers. For a restart `--leaders` is enough.",
-        &["drain 2", "drain 2 --leaders", "drain 2 --plan", "drain 1 2 --throttle 50MB/s --batch 10"],
+        &["drain 2", "drain 2 --leaders", "drain 2 --dry-run", "drain 1 2 --throttle 50MB/s --batch 10"],
         &["spread", "reassign list", "broker remove", "stop"],
     ),
     define_help(
@@ -490,12 +490,12 @@ const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "consume pause",
         "After the session timeout the group rebalances without it. A resumed reader finds that it has lost its partitions, and joins again.",
         &["consume pause worker-1"],
-        &["consume resume", "consume slow"],
+        &["consume resume", "consume slow", "heal"],
     ),
     define_help("consume resume", "Its lag shrinks.", &["consume resume worker-1"], &["consume pause"]),
     define_help(
         "consume slow",
-        "It stays in its group. Its lag grows while producers write more than it processes.",
+        "It stays in its group. Its lag grows while producers write more than it processes. `heal` ends the limit.",
         &["consume slow worker-1 5/s"],
         &["consume resume", "consume pause"],
     ),
@@ -622,7 +622,7 @@ pub fn build_grammar() -> clap::Command {
         .subcommand_required(true)
         .disable_help_flag(false)
         .color(clap::ColorChoice::Never);
-    add_help_texts(Command::augment_subcommands(command))
+    add_help_texts(add_common_flags(Command::augment_subcommands(command)))
 }
 
 /// Adds the effect and the examples to the help of every subcommand of a clap tree that contains the command
@@ -794,6 +794,6 @@ mod tests {
         assert_eq!(usage("link delay"), "link delay LINK DURATION [--jitter DURATION]");
         assert_eq!(usage("wait"), "wait CONDITION [--within DURATION]");
         assert_eq!(usage("reassign cancel"), "reassign cancel [PARTITION]");
-        assert_eq!(usage("spread"), "spread [TOPIC] [--plan] [--throttle SIZE/s] [--batch N]");
+        assert_eq!(usage("spread"), "spread [TOPIC] [--dry-run] [--throttle SIZE/s] [--batch N]");
     }
 }

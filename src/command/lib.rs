@@ -12,8 +12,9 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod access;
-pub mod broker_selector;
+mod broker_selector;
 pub mod client_faults;
+mod common_flags;
 mod completion;
 mod console;
 mod consume;
@@ -22,16 +23,17 @@ mod display;
 mod documentation;
 mod help;
 mod json_reply;
-pub mod link_faults;
 pub mod manual;
 mod multiword_args;
 mod parser;
 mod pipeline_records;
 pub mod placement;
 pub mod predicate;
+pub mod racks;
 pub mod record_filter;
 mod records;
 mod reply;
+pub mod retention;
 mod security;
 mod subcommands;
 #[cfg(test)]
@@ -41,6 +43,7 @@ pub mod values;
 
 pub use access::{AclCommand, QuotaCommand, ScramUserCommand};
 pub use broker_selector::{BrokerSelector, resolve_selector};
+pub use common_flags::add_common_flags;
 pub use completion::{CommandCompletionSource, CompletionCandidate, LineCompletion, complete};
 pub use console::{ClientLibrary, ConsoleCommand, PartitionSortArg};
 pub use consume::{AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand};
@@ -48,7 +51,7 @@ pub use display::quote_word;
 pub use documentation::{ArgumentDoc, CommandDoc};
 pub use help::{add_help_texts, build_grammar, command_docs};
 pub use json_reply::{CommandReplyJson, execute_line};
-pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
+pub use parser::{CommandParseError, nearest_name, parse_line, parse_words, redact_line, split_words};
 pub use pipeline_records::ShowPipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
 pub use records::{Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, decode_byte_escapes};
@@ -229,7 +232,11 @@ pub enum Command {
     /// Remove every fault, and start every broker that is down
     Heal,
     /// Undo the last fault or change
-    Undo,
+    Undo {
+        /// End only this fault, given as its command
+        #[arg(value_name = "FAULT", trailing_var_arg = true)]
+        fault: Vec<String>,
+    },
     /// List, describe, create, alter and delete topics
     #[command(subcommand, visible_alias = "topics")]
     Topic(TopicCommand),
@@ -430,8 +437,19 @@ impl Command {
         }
     }
 
-    /// Whether the command changes a retention setting, so that records may be deleted. The console asks for
-    /// confirmation on an attached cluster.
+    /// The resource whose settings the command changes, the new values, and the names of the overrides that it removes.
+    pub fn config_changes(&self) -> Option<(ConfigResourceArg, &[values::KeyValueArg], &[String])> {
+        match self {
+            Command::Config(ConfigCommand::Alter { entity, set, delete }) => Some((entity.clone(), set, delete)),
+            Command::Topic(TopicCommand::Alter { name, config, .. }) => {
+                Some((ConfigResourceArg::Topic(name.clone()), config, &[]))
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether the command changes a retention setting, so that records may be deleted. Whether they are depends
+    /// on the present values: see [`retention::Retention`].
     pub fn may_expire_records(&self) -> bool {
         let shortens = |setting: &values::KeyValueArg| is_retention_key(&setting.key) && setting.value.trim() != "-1";
         match self {
@@ -462,6 +480,9 @@ impl Command {
                 setting.value = secrets::HIDDEN_VALUE.to_owned();
             }
         }
+        if let Command::Undo { fault } = &mut self {
+            fault.iter_mut().for_each(|word| *word = redact_line(word));
+        }
         self
     }
 
@@ -480,8 +501,8 @@ impl Command {
         }
     }
 
-    /// The command that reverts this one, if it follows from the command alone. Only the host knows earlier settings
-    /// and replica lists.
+    /// The opposite of this command, if it follows from the command alone. Only the host knows earlier settings,
+    /// replica lists and faults.
     pub fn undo_command(&self) -> Option<Command> {
         match self {
             Command::Stop { who: brokers } | Command::Kill { who: brokers } | Command::Powerloss { who: brokers } => {

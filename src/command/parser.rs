@@ -143,6 +143,22 @@ fn unknown_command_hint(verb: &str, nearest: &str) -> String {
     format!("`{noun}` has {}", verbs.collect::<Vec<_>>().join(", "))
 }
 
+/// The number of wrong letters, if `typed` can be a misspelling of `name`.
+fn typo_count(typed: &str, name: &str) -> Option<usize> {
+    // Of a short word no more than one letter may be wrong: `set` is no `step`.
+    let allowed = 1 + typed.len() / 5;
+    // The lengths rule out most names, and every name for a long pasted text.
+    let may_be_near = typed.chars().count().abs_diff(name.chars().count()) <= allowed;
+    may_be_near.then(|| strsim::osa_distance(typed, name)).filter(|wrong| *wrong <= allowed)
+}
+
+/// The name of which `typed` is most likely a misspelling, in upper or lower case.
+pub fn nearest_name<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    let typed = typed.to_lowercase();
+    let near = names.into_iter().filter_map(|name| Some((typo_count(&typed, &name.to_lowercase())?, name)));
+    near.min().map(|(_, name)| name)
+}
+
 /// The command that is probably meant: a synonym, or the one with the most similar spelling. The last word alone
 /// counts too, so `cut` finds `link cut`. After a known noun only its subcommands count. Empty if none is similar.
 fn nearest_command(typed: &str, next: Option<&str>, grammar: &clap::Command) -> String {
@@ -158,21 +174,18 @@ fn nearest_command(typed: &str, next: Option<&str>, grammar: &clap::Command) -> 
     if let Some(meant) = names.iter().find(is_meant) {
         return meant.clone();
     }
-    // Of a short word no more than one letter may be wrong: `set` is no `step`.
-    let near = |typed: &str, name: &str| {
-        let allowed = 1 + typed.len() / 5;
-        // The lengths rule out most names, and every name for a long pasted text.
-        let may_be_near = typed.chars().count().abs_diff(name.chars().count()) <= allowed;
-        may_be_near.then(|| strsim::osa_distance(typed, name)).filter(|wrong| *wrong <= allowed)
-    };
     let distance = |name: &String| {
         let last = name.rsplit(' ').next().unwrap_or(name);
-        let longer = with_next.as_ref().and_then(|longer| near(longer, name)).map(|wrong| 2 * wrong);
+        let longer = with_next.as_ref().and_then(|longer| typo_count(longer, name)).map(|wrong| 2 * wrong);
         // A near miss of the whole name wins over an equally near one of its last word.
-        [near(typed, name).map(|wrong| 2 * wrong), near(typed_last, last).map(|wrong| 2 * wrong + 1), longer]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            typo_count(typed, name).map(|wrong| 2 * wrong),
+            typo_count(typed_last, last).map(|wrong| 2 * wrong + 1),
+            longer,
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     };
     let nearest = names.iter().filter_map(|name| Some((distance(name)?, name))).min_by_key(|(distance, _)| *distance);
     nearest.map_or_else(String::new, |(_, name)| name.clone())

@@ -11,7 +11,6 @@ use super::values::{
     ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, PartitionArg, Percentage,
     RecordRate, ReplicaAssignmentArg, SkewMillis, parse_broker_id, parse_duration,
 };
-use crate::link_faults::LinkFaults;
 use crate::record_filter::{self, RecordFilter};
 use crate::records::{NULL_ESCAPE, RawRecordFields, encode_byte_escapes};
 use crate::{Acks, ProduceFormInput};
@@ -120,22 +119,6 @@ impl LinkFaultCommand {
             | LinkFaultCommand::Release { link }
             | LinkFaultCommand::Throttle { link, .. }
             | LinkFaultCommand::Heal { link } => link,
-        }
-    }
-
-    /// Applies the command to the faults of a link.
-    pub fn apply_to(&self, faults: &mut LinkFaults) {
-        match self {
-            LinkFaultCommand::Cut { .. } => faults.is_cut = true,
-            LinkFaultCommand::Delay { by, jitter, .. } => {
-                (faults.delay, faults.jitter) = (*by, jitter.unwrap_or_default())
-            }
-            LinkFaultCommand::Lose { share, .. } => faults.loss_per_million = share.per_million,
-            LinkFaultCommand::Reorder { share, .. } => faults.reordered_per_million = share.per_million,
-            LinkFaultCommand::Hold { .. } => faults.is_held = true,
-            LinkFaultCommand::Release { .. } => faults.is_held = false,
-            LinkFaultCommand::Throttle { rate, .. } => faults.bytes_per_s = Some(rate.0.0),
-            LinkFaultCommand::Heal { .. } => *faults = LinkFaults::default(),
         }
     }
 }
@@ -360,13 +343,13 @@ pub enum TopicCommand {
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
         partitions: Option<i32>,
         /// Replication factor [default: the brokers' default.replication.factor]
-        #[arg(long, alias = "replication-factor", value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
         replicas: Option<i16>,
         /// Replica assignment, partition by partition: 1:2:3,2:3:1
         #[arg(long, value_name = "IDS", conflicts_with_all = ["partitions", "replicas"])]
         assignment: Option<ReplicaAssignmentArg>,
         /// A topic setting; repeat the option for more
-        #[arg(long, value_name = "KEY=VALUE")]
+        #[arg(long = "set", value_name = "KEY=VALUE")]
         config: Vec<KeyValueArg>,
     },
     /// Add partitions to a topic, or change its settings
@@ -379,7 +362,7 @@ pub enum TopicCommand {
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
         partitions: Option<i32>,
         /// A topic setting; repeat the option for more
-        #[arg(long, value_name = "KEY=VALUE")]
+        #[arg(long = "set", value_name = "KEY=VALUE")]
         config: Vec<KeyValueArg>,
     },
     /// Change the replication factor of a topic
@@ -455,7 +438,7 @@ pub enum ConfigCommand {
 #[derive(Debug, Clone, PartialEq, Eq, Args, Default)]
 pub struct ReassignOptions {
     /// Show what would move, how much data is copied and how long that takes; move nothing
-    #[arg(long)]
+    #[arg(long = "dry-run")]
     pub plan: bool,
     /// Limit replication from and to each broker to this rate until the moves end
     #[arg(long, value_name = "SIZE/s")]

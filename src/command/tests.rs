@@ -303,7 +303,7 @@ fn errors_are_one_sentence_with_the_usage() {
         ("speed 0", "invalid value '0' for '<SPEED>': speed 0 is not possible: use `pause`", ""),
         (
             "topic alter orders",
-            "the following required arguments were not provided: <--partitions <N>|--config <KEY=VALUE>>",
+            "the following required arguments were not provided: <--partitions <N>|--set <KEY=VALUE>>",
             "",
         ),
     ] {

@@ -6,7 +6,6 @@
 //! Not here: whether a broker, topic or partition exists (the host knows), and valid topic names (the broker returns
 //! Kafka's error).
 
-use crate::link_faults;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
@@ -16,6 +15,9 @@ use kafkarium_protocol::ids::BrokerId;
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
+
+/// The end of a broker's links to all its clients. In Kafka's protocol the replica id -1 is a client's too.
+pub const CLIENTS: BrokerId = BrokerId(-1);
 
 /// A partition as people write it: `orders-0`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -116,17 +118,17 @@ pub fn unescape(text: &str) -> String {
 }
 
 /// How a link's end at the clients is written.
-pub const CLIENTS_KEYWORD: &str = "clients";
+pub(crate) const CLIENTS_KEYWORD: &str = "clients";
 
 /// One side of a link: brokers, or the clients of those on the other side.
 fn parse_link_side(text: &str) -> Result<Vec<BrokerId>, String> {
-    let end = |word: &str| if word == CLIENTS_KEYWORD { Ok(link_faults::CLIENTS) } else { parse_broker_id(word) };
+    let end = |word: &str| if word == CLIENTS_KEYWORD { Ok(CLIENTS) } else { parse_broker_id(word) };
     text.split(',').map(|word| end(word.trim())).collect()
 }
 
 /// Writes a link's end: `2`, `clients`.
 pub fn format_link_end(end: BrokerId) -> String {
-    if end == link_faults::CLIENTS { CLIENTS_KEYWORD.to_owned() } else { end.to_string() }
+    if end == CLIENTS { CLIENTS_KEYWORD.to_owned() } else { end.to_string() }
 }
 
 /// The brokers of a rack (`broker.rack`), or all others.
@@ -181,7 +183,7 @@ pub(crate) fn split_rack<'a>(words: &'a [&'a str]) -> Option<(RackBrokersArg, &'
 /// `1 to 2`). Each side may name several ends, or a rack. A rack alone means its links to all other brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkSelector {
-    /// The ends on one side; the senders, if it is one way. [`link_faults::CLIENTS`] stands for the clients.
+    /// The ends on one side; the senders, if it is one way. [`CLIENTS`] stands for the clients.
     pub from: Vec<BrokerId>,
     /// The ends on the other side.
     pub to: Vec<BrokerId>,
@@ -235,7 +237,7 @@ impl FromStr for LinkSelector {
         };
         let link = LinkSelector { from, to, one_way, racks: [from_rack, to_rack] };
         if link.racks == [None, None] && link.directed_links().is_empty() {
-            let message = if link.from.contains(&link_faults::CLIENTS) {
+            let message = if link.from.contains(&CLIENTS) {
                 "clients have no link to each other"
             } else {
                 "a broker has no link to itself"

@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 
 /// The origin of a request to the controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ControllerRequestOrigin {
+pub(crate) enum ControllerRequestOrigin {
     /// Another broker, for its own request.
     Peer {
         broker: BrokerId,
@@ -48,7 +48,7 @@ pub enum ControllerRequestOrigin {
 
 /// A response that can be sent.
 #[derive(Debug, Clone, PartialEq)]
-pub struct ReadyControllerReply {
+pub(crate) struct ReadyControllerReply {
     pub origin: ControllerRequestOrigin,
     /// The response; `None` if this broker is no longer the controller.
     pub reply: Option<ControllerDecisionResponse>,
@@ -57,7 +57,7 @@ pub struct ReadyControllerReply {
 /// Runs the controller while this broker leads the quorum: appends its records to the metadata log, and holds each
 /// response until its records are committed.
 #[derive(Debug, Clone)]
-pub struct ActiveControllerDriver {
+pub(crate) struct ActiveControllerDriver {
     controller: Controller,
     /// By the offset that has to be committed first, in order of arrival.
     waiting: BTreeMap<(i64, u64), (ControllerRequestOrigin, ControllerDecisionResponse)>,
@@ -66,7 +66,7 @@ pub struct ActiveControllerDriver {
 
 impl ActiveControllerDriver {
     /// Starts the controller when this broker leads the quorum and has committed a record of its epoch.
-    pub fn activate(
+    pub(crate) fn activate(
         cx: &mut Ctx,
         quorum: &mut Quorum,
         image: MetadataImage,
@@ -123,7 +123,7 @@ impl ActiveControllerDriver {
     }
 
     /// Makes decisions that depend on time: expired sessions, and the balance of leaders.
-    pub fn on_wake(&mut self, cx: &mut Ctx, quorum: &mut Quorum, config: &ClusterConfig) {
+    pub(crate) fn on_wake(&mut self, cx: &mut Ctx, quorum: &mut Quorum, config: &ClusterConfig) {
         if self.controller.next_wake().is_some_and(|wake| wake.at <= cx.now) {
             let decision = self.controller.decide_due_work(&mut build_decision_context(cx, quorum, config));
             self.apply_decision(cx, quorum, decision, None);
@@ -165,7 +165,7 @@ impl ActiveControllerDriver {
     }
 
     /// The responses whose records are committed and applied.
-    pub fn take_ready_replies(&mut self, applied_end: i64) -> Vec<ReadyControllerReply> {
+    pub(crate) fn take_ready_replies(&mut self, applied_end: i64) -> Vec<ReadyControllerReply> {
         let mut responses = Vec::new();
         while let Some(entry) = self.waiting.first_entry() {
             if entry.key().0 > applied_end {
@@ -178,22 +178,17 @@ impl ActiveControllerDriver {
     }
 
     /// This broker no longer leads the quorum: all senders have to retry with the next controller.
-    pub fn resign(self) -> Vec<ReadyControllerReply> {
+    pub(crate) fn resign(self) -> Vec<ReadyControllerReply> {
         self.waiting.into_values().map(|(origin, _)| ReadyControllerReply { origin, reply: None }).collect()
     }
 
     /// The unfenced brokers, each with the expiry of its session.
-    pub fn broker_session_expiries(&self) -> Vec<(BrokerId, Instant)> {
+    pub(crate) fn broker_session_expiries(&self) -> Vec<(BrokerId, Instant)> {
         self.controller.session_expiries().collect()
     }
 
-    /// The number of responses that wait for the metadata log.
-    pub fn pending_reply_count(&self) -> usize {
-        self.waiting.len()
-    }
-
     /// When the next decision is due.
-    pub fn next_wake(&self) -> Option<Wake> {
+    pub(crate) fn next_wake(&self) -> Option<Wake> {
         self.controller.next_wake()
     }
 }

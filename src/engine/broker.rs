@@ -16,7 +16,8 @@ use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::data_loss::StoreDataLoss;
 use crate::group::snapshot::GroupSnapshot;
 use crate::group::{GroupCoordinators, OFFSETS_TOPIC};
-use crate::injection::{InjectedError, PendingTopicErrors};
+use crate::injection::PendingTopicErrors;
+use crate::injection::fencing::PendingFences;
 use crate::io::{Ctx, Effect, Input, LogReadError, LogReader, Wake};
 use crate::io_metrics::BrokerIoMeter;
 use crate::lifecycle::BrokerLifecycle;
@@ -79,6 +80,8 @@ pub struct Broker {
     quotas: Option<Box<QuotaManager>>,
     /// Injected errors that wait for their responses.
     pub(crate) topic_errors: PendingTopicErrors,
+    /// Injected errors that wait until their producers are fenced.
+    pub(crate) fences: PendingFences,
     /// Topics whose automatic creation was requested.
     pub(crate) auto_creating: BTreeMap<String, AutoTopicCreation>,
     /// The controller that gets this broker's own requests.
@@ -90,7 +93,7 @@ pub struct Broker {
     /// cluster without brokers or topics, and clients would drop theirs (`BrokerServer.startup` opens its ports when it has caught up).
     is_serving: bool,
     /// Clients' requests that arrived before that.
-    early_requests: Vec<(RequestContext, Request, Option<Box<InjectedError>>)>,
+    early_requests: Vec<(RequestContext, Request)>,
 }
 
 impl Broker {
@@ -126,6 +129,7 @@ impl Broker {
             telemetry: ClientMetricsManager::default(),
             quotas: None,
             topic_errors: PendingTopicErrors::default(),
+            fences: PendingFences::default(),
             auto_creating: BTreeMap::new(),
             last_controller: None,
             apply_more_at: None,
@@ -152,13 +156,15 @@ impl Broker {
         match input {
             Input::Wake => self.on_wake(&mut cx),
             Input::Request { token, connection, header, request } => {
-                let caller = RequestContext { token, connection, header, client: None, login: None };
-                self.authorize_and_handle(&mut cx, caller, request, None);
+                let caller = RequestContext { token, connection, header, client: None, login: None, injected: None };
+                self.authorize_and_handle(&mut cx, caller, request);
             }
             Input::FailedRequest { token, connection, header, request, error } => {
-                let caller = RequestContext { token, connection, header, client: None, login: None };
-                self.authorize_and_handle(&mut cx, caller, request, Some(error));
+                let caller =
+                    RequestContext { token, connection, header, client: None, login: None, injected: Some(error) };
+                self.authorize_and_handle(&mut cx, caller, request);
             }
+            Input::InjectionStarted { api, error } => self.expire_waiting_fetches(&mut cx, api, &error),
             Input::Rebalance { group, evicted } => self.force_rebalance(&mut cx, &group, &evicted),
             Input::ConnectionOpened { connection, info } => {
                 self.access.get_or_insert_default().on_connection_opened(connection, info, &self.config.cluster);
@@ -195,6 +201,7 @@ impl Broker {
 
     fn on_connection_closed(&mut self, cx: &mut Ctx, connection: ConnectionId) {
         self.topic_errors.on_connection_closed(connection);
+        self.fences.on_connection_closed(connection);
         if let Some(access) = &mut self.access {
             access.on_connection_closed(connection);
         }
@@ -221,22 +228,16 @@ impl Broker {
             return;
         }
         self.is_serving = true;
-        for (caller, request, error) in std::mem::take(&mut self.early_requests) {
-            self.authorize_and_handle(cx, caller, request, error);
+        for (caller, request) in std::mem::take(&mut self.early_requests) {
+            self.authorize_and_handle(cx, caller, request);
         }
         self.finish_step(cx);
     }
 
     /// Handles a client's request if the client may send it. Without restrictions this costs the check of an option.
-    fn authorize_and_handle(
-        &mut self,
-        cx: &mut Ctx,
-        caller: RequestContext,
-        request: Request,
-        error: Option<Box<InjectedError>>,
-    ) {
+    fn authorize_and_handle(&mut self, cx: &mut Ctx, caller: RequestContext, request: Request) {
         if !self.is_serving {
-            return self.early_requests.push((caller, request, error));
+            return self.early_requests.push((caller, request));
         }
         let admitted = match &mut self.access {
             None => Some((caller, request)),
@@ -247,8 +248,8 @@ impl Broker {
                 let user = user_name_of(self.access.as_deref(), caller.connection);
                 quotas.on_request(cx.now, (caller.token, caller.connection), user, &caller.header, &mut request);
             }
-            if let Some(error) = error {
-                let Some(rest) = self.inject_error(cx, &caller, request, &error) else { return };
+            if let Some(error) = &caller.injected {
+                let Some(rest) = self.inject_error(cx, &caller, request, error) else { return };
                 request = rest;
             }
             self.on_request(cx, caller, request);
@@ -299,6 +300,7 @@ impl Broker {
             self.next_coordinator_wake(),
             self.verifications.next_wake(),
             self.forwards.next_wake(),
+            self.fences.next_wake(),
             producer_ids.map(|at| Wake { at, reason: "producer ids" }),
             self.apply_more_at.map(|at| Wake { at, reason: "more metadata is applied" }),
         ]
@@ -477,6 +479,7 @@ impl Broker {
         self.run_coordinator_timers(cx);
         self.retry_verifications(cx);
         self.expire_forwards(cx);
+        self.continue_due_fences(cx);
     }
 
     fn on_peer_message(&mut self, cx: &mut Ctx, from: BrokerId, message: PeerMessage) {
@@ -529,6 +532,10 @@ impl Broker {
             PeerRequest::WriteTxnMarkers(request) => {
                 self.write_markers(cx, TxnMarkerRequester::Peer(from, correlation_id), request.markers);
             }
+            PeerRequest::FenceProducer(request) => {
+                let response = PeerResponse::FenceProducer(self.fence_producer(cx, &request));
+                RpcTracker::send_response(cx, from, correlation_id, response);
+            }
             PeerRequest::ShareState(request) => {
                 self.on_share_state_request(cx, ShareStateRequestOrigin::Peer(from, correlation_id), &request);
             }
@@ -569,6 +576,10 @@ impl Broker {
             RpcPurpose::TxnMarkers(number) => self.on_markers_response(cx, number, result.outcome.ok()),
             RpcPurpose::Verification(number) => self.on_verification_response(cx, number, result.outcome.ok()),
             RpcPurpose::ShareState(number) => self.on_share_state_peer_response(cx, number, result.outcome.ok()),
+            RpcPurpose::FenceProducer(token) => {
+                let is_fenced = matches!(result.outcome, Ok(PeerResponse::FenceProducer(ErrorCode::None)));
+                self.on_fence_result(cx, token, is_fenced);
+            }
             RpcPurpose::AlterPartition => self.with_replica_manager(cx, |replicas, cx, rpc, env| {
                 replicas.on_alter_partition_result(cx, rpc, env, result);
             }),

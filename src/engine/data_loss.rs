@@ -96,17 +96,17 @@ impl StoreDataLoss {
 }
 
 /// Removes the loss marker of a partition that is complete again, or leads with its remaining records.
-pub fn clear_partition_loss_op(partition: PartitionId) -> StorageOp {
+pub(crate) fn clear_partition_loss_op(partition: PartitionId) -> StorageOp {
     StorageOp::DeleteMeta { key: loss_key(partition) }
 }
 
 /// Removes the loss marker for named values after the broker has caught up.
-pub fn clear_meta_loss_op() -> StorageOp {
+pub(crate) fn clear_meta_loss_op() -> StorageOp {
     StorageOp::DeleteMeta { key: VALUES_KEY.to_owned() }
 }
 
 /// Removes the loss marker for the complete store after all partitions in the metadata were checked.
-pub fn clear_store_loss_op() -> StorageOp {
+pub(crate) fn clear_store_loss_op() -> StorageOp {
     StorageOp::DeleteMeta { key: STORE_KEY.to_owned() }
 }
 

@@ -23,6 +23,7 @@ use crate::time::{Instant, WallTime};
 pub use crate::time::{StaticStr, Wake, deserialize_static_str};
 use bytes::Bytes;
 use core::net::IpAddr;
+use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, LogDirNumber, LogId, PartitionId};
@@ -51,6 +52,9 @@ pub enum Input {
         request: Request,
         error: Box<InjectedError>,
     },
+    /// The host injects an error into an API from now on. Waiting fetches of the error's topic get their response as if
+    /// their time were over, so that they return no later record and their clients send a request that can fail.
+    InjectionStarted { api: ApiKey, error: InjectedError },
     /// Starts a rebalance of a group that this broker coordinates, without the evicted members.
     Rebalance { group: String, evicted: Vec<Arc<str>> },
     /// A client has connected to a secured listener. This precedes the connection's first request. Other connections
@@ -214,7 +218,7 @@ pub const DIR_META_PREFIX: &str = "log-dir/";
 pub const LOSS_META_PREFIX: &str = "lost/";
 
 /// The full name of a directory's own value. The first directory has the name alone.
-pub fn dir_meta_key(dir: LogDirNumber, name: &str) -> String {
+pub(crate) fn dir_meta_key(dir: LogDirNumber, name: &str) -> String {
     if dir == LogDirNumber::FIRST { name.to_owned() } else { format!("{DIR_META_PREFIX}{}/{name}", dir.0) }
 }
 
@@ -287,6 +291,10 @@ pub trait LogReader {
     fn meta_keys(&self, prefix: &str) -> Vec<String>;
     /// Whether the tail has capacity: if not, Produce and replica Fetch wait for [`Input::StoreHasCapacity`].
     fn has_write_capacity(&self) -> bool;
+    /// Whether the disk of a log has only its reserve left: then the log accepts no records from clients.
+    fn is_disk_full(&self, _log: LogId) -> bool {
+        false
+    }
     /// Whether the store was closed cleanly the last time (KIP-966: otherwise its broker registers as unclean).
     fn was_closed_cleanly(&self) -> bool;
     /// The size of records above the store's limit (`--memory-limit`), in bytes: retention deletes the oldest at once,
@@ -388,7 +396,7 @@ impl<'a> Ctx<'a> {
     }
 
     /// Writes a change that has to survive a power loss before a response.
-    pub fn write_synced(&mut self, op: StorageOp) {
+    pub(crate) fn write_synced(&mut self, op: StorageOp) {
         self.sync = true;
         self.write(op);
     }
@@ -399,7 +407,7 @@ impl<'a> Ctx<'a> {
     }
 
     /// The sequence number with which all writes of this step are persisted.
-    pub fn persist_seq(&self) -> u64 {
+    pub(crate) fn persist_seq(&self) -> u64 {
         self.seqs.persist + 1
     }
 
@@ -414,7 +422,7 @@ impl<'a> Ctx<'a> {
     }
 
     /// Pushes any other effect.
-    pub fn push_effect(&mut self, effect: Effect) {
+    pub(crate) fn push_effect(&mut self, effect: Effect) {
         self.out.push(effect);
     }
 

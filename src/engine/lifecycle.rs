@@ -28,7 +28,7 @@ enum BrokerRegistrationState {
 
 /// A broker's registration, heartbeats and controlled shutdown (Kafka's `BrokerLifecycleManager`).
 #[derive(Debug, Clone)]
-pub struct BrokerLifecycle {
+pub(crate) struct BrokerLifecycle {
     registration: BrokerRegistrationState,
     previous_broker_epoch: i64,
     is_fenced: bool,
@@ -40,7 +40,7 @@ pub struct BrokerLifecycle {
 
 impl BrokerLifecycle {
     /// The state at the broker's start.
-    pub fn recover(cx: &mut Ctx, losses: &StoreDataLoss) -> BrokerLifecycle {
+    pub(crate) fn recover(cx: &mut Ctx, losses: &StoreDataLoss) -> BrokerLifecycle {
         let stored = cx
             .log_reader()
             .meta_value(EPOCH_KEY)
@@ -64,7 +64,7 @@ impl BrokerLifecycle {
     }
 
     /// The broker epoch, once registered.
-    pub fn broker_epoch(&self) -> Option<i64> {
+    pub(crate) fn broker_epoch(&self) -> Option<i64> {
         match self.registration {
             BrokerRegistrationState::Unregistered => None,
             BrokerRegistrationState::Registered { broker_epoch } => Some(broker_epoch),
@@ -72,22 +72,22 @@ impl BrokerLifecycle {
     }
 
     /// Whether the controller has fenced it, as far as the broker knows.
-    pub fn is_fenced(&self) -> bool {
+    pub(crate) fn is_fenced(&self) -> bool {
         self.is_fenced
     }
 
     /// Whether a controlled shutdown is in progress.
-    pub fn is_shutting_down(&self) -> bool {
+    pub(crate) fn is_shutting_down(&self) -> bool {
         self.is_shutdown_requested
     }
 
     /// Whether the controller allows it to stop.
-    pub fn may_stop(&self) -> bool {
+    pub(crate) fn may_stop(&self) -> bool {
         self.may_stop
     }
 
     /// Starts a controlled shutdown, with a heartbeat at once.
-    pub fn begin_shutdown(&mut self, cx: &mut Ctx) {
+    pub(crate) fn begin_shutdown(&mut self, cx: &mut Ctx) {
         if !self.is_shutdown_requested {
             self.is_shutdown_requested = true;
             self.next_attempt = cx.now;
@@ -96,7 +96,7 @@ impl BrokerLifecycle {
     }
 
     /// After a change of the controller or the metadata: sends the next request at once if the broker waits for something.
-    pub fn retry_now_if_waiting(&mut self, now: Instant) {
+    pub(crate) fn retry_now_if_waiting(&mut self, now: Instant) {
         if !self.in_flight
             && (self.registration == BrokerRegistrationState::Unregistered
                 || self.is_fenced
@@ -107,7 +107,7 @@ impl BrokerLifecycle {
     }
 
     /// Sends the next heartbeat at once, because it has urgent content.
-    pub fn heartbeat_now(&mut self, now: Instant) {
+    pub(crate) fn heartbeat_now(&mut self, now: Instant) {
         self.next_attempt = self.next_attempt.min(now);
     }
 
@@ -150,7 +150,7 @@ impl BrokerLifecycle {
     }
 
     /// Handles the controller's response; `None` if there was none.
-    pub fn on_response(&mut self, cx: &mut Ctx, config: &BrokerConfig, peer_response: Option<PeerResponse>) {
+    pub(crate) fn on_response(&mut self, cx: &mut Ctx, config: &BrokerConfig, peer_response: Option<PeerResponse>) {
         self.in_flight = false;
         match peer_response {
             Some(PeerResponse::RegisterBroker(response)) => self.on_register_response(cx, config, &response),
@@ -193,7 +193,7 @@ impl BrokerLifecycle {
     }
 
     /// When the next request is due.
-    pub fn next_wake(&self) -> Option<Wake> {
+    pub(crate) fn next_wake(&self) -> Option<Wake> {
         let reason = match self.registration {
             BrokerRegistrationState::Unregistered => "registration",
             BrokerRegistrationState::Registered { .. } => "heartbeat",

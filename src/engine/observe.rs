@@ -44,6 +44,21 @@ pub enum QuorumRole {
     Resigned,
 }
 
+/// Why the controller has fenced a broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FencingReason {
+    /// No heartbeat arrived within `broker.session.timeout.ms`.
+    SessionExpired,
+    /// A new process of the broker has asked to register.
+    Restarted,
+    /// The broker has handed over its partitions, and may end.
+    ControlledShutdown,
+    /// The broker's heartbeat has asked for it (KIP-631).
+    Requested,
+    /// An UnregisterBroker request has removed the broker.
+    Unregistered,
+}
+
 /// Why a log was truncated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TruncationReason {
@@ -87,7 +102,7 @@ pub enum EventKind {
     /// The broker's registration was accepted.
     Registered { broker_epoch: i64 },
     /// From the controller: a broker was fenced.
-    BrokerFenced { broker: BrokerId },
+    BrokerFenced { broker: BrokerId, reason: FencingReason },
     /// From the controller: a broker was unfenced.
     BrokerUnfenced { broker: BrokerId },
     /// The broker started a controlled shutdown.

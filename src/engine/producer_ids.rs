@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 /// A broker's current block of producer ids, and the requests that wait for the next block.
 #[derive(Debug, Clone, Default)]
-pub struct ProducerIdManager {
+pub(crate) struct ProducerIdManager {
     next: i64,
     end: i64,
     in_flight: bool,
@@ -21,7 +21,7 @@ pub struct ProducerIdManager {
 
 impl ProducerIdManager {
     /// The next id, if the block has one.
-    pub fn next_id(&mut self) -> Option<i64> {
+    pub(crate) fn next_id(&mut self) -> Option<i64> {
         (self.next < self.end).then(|| {
             self.next += 1;
             self.next - 1
@@ -29,24 +29,24 @@ impl ProducerIdManager {
     }
 
     /// Requests a new block if this one is empty.
-    pub fn request_block(&mut self) {
+    pub(crate) fn request_block(&mut self) {
         self.is_block_requested |= self.next >= self.end;
     }
 
     /// Adds a request that waits for the next block.
-    pub fn add_waiting_request(&mut self, token: RequestToken) {
+    pub(crate) fn add_waiting_request(&mut self, token: RequestToken) {
         self.waiting.push_back(token);
     }
 
     /// Whether to send a request to the controller now; then it counts as sent.
-    pub fn poll_block_request(&mut self, now: Instant) -> bool {
+    pub(crate) fn poll_block_request(&mut self, now: Instant) -> bool {
         let should_send = self.needs_block() && !self.in_flight && now >= self.not_before;
         self.in_flight |= should_send;
         should_send
     }
 
     /// The time of the next attempt after a failure.
-    pub fn next_attempt_at(&self) -> Option<Instant> {
+    pub(crate) fn next_attempt_at(&self) -> Option<Instant> {
         (self.needs_block() && !self.in_flight).then_some(self.not_before)
     }
 
@@ -55,7 +55,7 @@ impl ProducerIdManager {
     }
 
     /// Handles the controller's response. Returns the waiting requests that get an id.
-    pub fn on_response(
+    pub(crate) fn on_response(
         &mut self,
         now: Instant,
         backoff_ms: u64,

@@ -29,6 +29,8 @@ pub enum RpcPurpose {
     Verification(u64),
     /// A request about a share partition, by its number.
     ShareState(u64),
+    /// The fencing of a producer whose request gets an injected error.
+    FenceProducer(RequestToken),
 }
 
 /// A request in flight.
@@ -70,7 +72,7 @@ pub struct RpcTracker {
 
 impl RpcTracker {
     /// Starts with no requests. The ids depend on the incarnation, so that responses to a previous process match nothing.
-    pub fn for_incarnation(incarnation: uuid::Uuid) -> RpcTracker {
+    pub(crate) fn for_incarnation(incarnation: uuid::Uuid) -> RpcTracker {
         RpcTracker { last_id: incarnation.as_u64_pair().1 >> 8, ..RpcTracker::default() }
     }
 
@@ -99,7 +101,7 @@ impl RpcTracker {
     }
 
     /// The request for a response, if it is still in flight.
-    pub fn take_request(&mut self, from: BrokerId, id: u64) -> Option<InFlightRpc> {
+    pub(crate) fn take_request(&mut self, from: BrokerId, id: u64) -> Option<InFlightRpc> {
         if self.in_flight.get(&id)?.to != from {
             return None;
         }
@@ -123,12 +125,16 @@ impl RpcTracker {
     }
 
     /// Removes and returns requests to a peer whose connection was reset.
-    pub fn fail_requests_to(&mut self, peer: BrokerId) -> Vec<PeerRequestResult> {
+    pub(crate) fn fail_requests_to(&mut self, peer: BrokerId) -> Vec<PeerRequestResult> {
         self.fail_matching(peer, |_| true)
     }
 
     /// Gives up some requests to a peer, selected by their purpose. They end as if the connection had been reset.
-    pub fn fail_matching(&mut self, peer: BrokerId, matches: impl Fn(RpcPurpose) -> bool) -> Vec<PeerRequestResult> {
+    pub(crate) fn fail_matching(
+        &mut self,
+        peer: BrokerId,
+        matches: impl Fn(RpcPurpose) -> bool,
+    ) -> Vec<PeerRequestResult> {
         let matches = |request: &&InFlightRpc| request.to == peer && matches(request.purpose);
         let ids: Vec<u64> = self.in_flight.values().filter(matches).map(|request| request.id).collect();
         ids.into_iter()

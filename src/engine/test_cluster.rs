@@ -7,6 +7,7 @@
 
 use crate::broker::Broker;
 use crate::config::{BrokerConfig, ClusterConfig, Timing};
+use crate::injection::InjectedError;
 use crate::io::{Effect, Input, LogReader, RequestToken, Wake};
 use crate::observe::{BrokerEvent, EventKind};
 use crate::prng::Prng;
@@ -15,7 +16,9 @@ use crate::rpc::{PeerRequestResult, RpcTracker};
 use crate::testing::{MemoryStore, START_WALL_MS, StepHarness};
 use crate::time::{Instant, WallTime};
 use kafka_protocol::messages as m;
+use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId, LogId};
 use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
@@ -23,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use uuid::Uuid;
 
 /// The topic of most tests.
-pub const TOPIC: &str = "orders";
+pub(crate) const TOPIC: &str = "orders";
 
 /// The correlation id of [`TestCluster::request_as_peer`]. No [`RpcTracker`] uses it.
 const TEST_CORRELATION_ID: u64 = 0;
@@ -39,7 +42,7 @@ macro_rules! call {
 }
 
 /// The code under test, and the state that the tests of one area add to the cluster.
-pub trait Fixture: Default {
+pub(crate) trait Fixture: Default {
     /// The state of a running broker.
     type QuorumProcess;
     /// Whether each response is encoded in its version, and decoded again.
@@ -60,7 +63,7 @@ pub trait Fixture: Default {
 }
 
 /// A fixture that runs whole brokers.
-pub trait BrokerFixture: Default {
+pub(crate) trait BrokerFixture: Default {
     /// Works like [`Fixture::intercept`].
     fn intercept(&mut self, envelope: Envelope) -> Option<Envelope> {
         Some(envelope)
@@ -96,7 +99,7 @@ impl<F: BrokerFixture> Fixture for F {
 }
 
 /// Names a broker: its id, or just the number.
-pub trait NodeId: Copy {
+pub(crate) trait NodeId: Copy {
     fn id(self) -> BrokerId;
 }
 
@@ -113,11 +116,11 @@ impl NodeId for i32 {
 }
 
 /// A message after its sender and its receiver.
-pub type Envelope = (BrokerId, BrokerId, PeerMessage);
+pub(crate) type Envelope = (BrokerId, BrokerId, PeerMessage);
 
 /// A broker and its disk.
 #[derive(Clone)]
-pub struct BrokerNode<P> {
+pub(crate) struct BrokerNode<P> {
     pub harness: StepHarness,
     /// `None` after a crash; the store stays.
     pub process: Option<P>,
@@ -146,7 +149,7 @@ struct UncommittedWrite {
 
 /// Random delays and losses.
 #[derive(Clone)]
-pub struct Latency {
+pub(crate) struct Latency {
     pub rng: Prng,
     /// Messages lost, in percent.
     pub loss_percent: u64,
@@ -163,7 +166,7 @@ enum Delayed {
 
 /// Brokers, with their stores and the messages between them.
 #[derive(Clone)]
-pub struct TestCluster<F: Fixture> {
+pub(crate) struct TestCluster<F: Fixture> {
     pub fixture: F,
     pub config: ClusterConfig,
     pub nodes: BTreeMap<BrokerId, BrokerNode<F::QuorumProcess>>,
@@ -193,6 +196,8 @@ pub struct TestCluster<F: Fixture> {
     /// The durations for which connections were muted, in milliseconds.
     pub muted: Vec<u64>,
     peer_response: Option<PeerResponse>,
+    /// The error for the next request of an API.
+    pub injected: Option<(ApiKey, InjectedError)>,
 }
 
 fn directory(id: BrokerId, generation: u64) -> DirectoryId {
@@ -200,7 +205,7 @@ fn directory(id: BrokerId, generation: u64) -> DirectoryId {
 }
 
 /// The results of the requests in flight that an input ends, for fixtures that run a part of a broker.
-pub fn rpc_results(rpc: &mut RpcTracker, now: Instant, input: &Input) -> Vec<PeerRequestResult> {
+pub(crate) fn rpc_results(rpc: &mut RpcTracker, now: Instant, input: &Input) -> Vec<PeerRequestResult> {
     match input {
         Input::Wake => rpc.expire(now),
         Input::LinkDown { peer } => rpc.fail_requests_to(*peer),
@@ -217,7 +222,7 @@ pub fn rpc_results(rpc: &mut RpcTracker, now: Instant, input: &Input) -> Vec<Pee
 
 impl<F: Fixture> TestCluster<F> {
     /// This many voters and observers, none of them running.
-    pub fn stopped(voters: i32, observers: i32) -> Self {
+    pub(crate) fn stopped(voters: i32, observers: i32) -> Self {
         let node = |id: BrokerId| BrokerNode {
             harness: StepHarness::new(id.0),
             process: None,
@@ -250,42 +255,43 @@ impl<F: Fixture> TestCluster<F> {
             closed: Vec::new(),
             muted: Vec::new(),
             peer_response: None,
+            injected: None,
         }
     }
 
-    pub fn ids(&self) -> Vec<BrokerId> {
+    pub(crate) fn ids(&self) -> Vec<BrokerId> {
         self.nodes.keys().copied().collect()
     }
 
-    pub fn is_up(&self, id: impl NodeId) -> bool {
+    pub(crate) fn is_up(&self, id: impl NodeId) -> bool {
         self.nodes.get(&id.id()).is_some_and(|node| node.process.is_some())
     }
 
-    pub fn node(&mut self, id: impl NodeId) -> &mut BrokerNode<F::QuorumProcess> {
+    pub(crate) fn node(&mut self, id: impl NodeId) -> &mut BrokerNode<F::QuorumProcess> {
         self.nodes.get_mut(&id.id()).expect("a broker of this cluster")
     }
 
-    pub fn process(&self, id: impl NodeId) -> &F::QuorumProcess {
+    pub(crate) fn process(&self, id: impl NodeId) -> &F::QuorumProcess {
         self.nodes[&id.id()].process.as_ref().expect("it runs")
     }
 
-    pub fn process_mut(&mut self, id: impl NodeId) -> &mut F::QuorumProcess {
+    pub(crate) fn process_mut(&mut self, id: impl NodeId) -> &mut F::QuorumProcess {
         self.node(id).process.as_mut().expect("it runs")
     }
 
-    pub fn store(&self, id: impl NodeId) -> &MemoryStore {
+    pub(crate) fn store(&self, id: impl NodeId) -> &MemoryStore {
         &self.nodes[&id.id()].harness.store
     }
 
-    pub fn store_mut(&mut self, id: impl NodeId) -> &mut MemoryStore {
+    pub(crate) fn store_mut(&mut self, id: impl NodeId) -> &mut MemoryStore {
         &mut self.node(id).harness.store
     }
 
-    pub fn events(&self, id: impl NodeId) -> impl Iterator<Item = &EventKind> {
+    pub(crate) fn events(&self, id: impl NodeId) -> impl Iterator<Item = &EventKind> {
         self.nodes[&id.id()].events.iter().map(|event| &event.kind)
     }
 
-    pub fn broker_config(&self, id: BrokerId) -> BrokerConfig {
+    pub(crate) fn broker_config(&self, id: BrokerId) -> BrokerConfig {
         let node = &self.nodes[&id];
         BrokerConfig {
             broker: id,
@@ -300,13 +306,13 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Starts a broker from its store.
-    pub fn start(&mut self, id: impl NodeId) {
+    pub(crate) fn start(&mut self, id: impl NodeId) {
         assert!(!self.is_up(id), "{} runs already", id.id());
         self.node(id).incarnation += 1;
         F::start(self, id.id());
     }
 
-    pub fn start_all(&mut self) {
+    pub(crate) fn start_all(&mut self) {
         for id in self.ids() {
             if !self.is_up(id) {
                 self.start(id);
@@ -315,7 +321,7 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Ends a process; the disk keeps everything. The others see their connections reset.
-    pub fn kill(&mut self, id: impl NodeId) {
+    pub(crate) fn kill(&mut self, id: impl NodeId) {
         let (peer, node) = (id.id(), self.node(id));
         node.process = None;
         node.unpersisted_writes.clear();
@@ -328,7 +334,7 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Ends a process silently, and leaves only the first operations of its store.
-    pub fn power_loss_after(&mut self, id: impl NodeId, ops: usize) {
+    pub(crate) fn power_loss_after(&mut self, id: impl NodeId, ops: usize) {
         let node = self.node(id);
         node.process = None;
         node.incarnation += 1;
@@ -336,7 +342,7 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Replaces a stopped broker's disk.
-    pub fn wipe(&mut self, id: BrokerId) {
+    pub(crate) fn wipe(&mut self, id: BrokerId) {
         assert!(!self.is_up(id));
         self.power_loss_after(id, 0);
         let node = self.node(id);
@@ -345,16 +351,16 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Cuts the link between two brokers in both directions.
-    pub fn cut(&mut self, a: impl NodeId, b: impl NodeId) {
+    pub(crate) fn cut(&mut self, a: impl NodeId, b: impl NodeId) {
         self.cut_links.extend([(a.id(), b.id()), (b.id(), a.id())]);
     }
 
-    pub fn isolate(&mut self, id: BrokerId) {
+    pub(crate) fn isolate(&mut self, id: BrokerId) {
         self.ids().into_iter().for_each(|other| self.cut(id, other));
     }
 
     /// Ends all faults of the network.
-    pub fn heal(&mut self) {
+    pub(crate) fn heal(&mut self) {
         self.cut_links.clear();
         if let Some(latency) = &mut self.latency {
             latency.loss_percent = 0;
@@ -362,14 +368,14 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Passes an input to a broker, if it runs.
-    pub fn input(&mut self, id: impl NodeId, input: Input) {
+    pub(crate) fn input(&mut self, id: impl NodeId, input: Input) {
         if self.is_up(id) {
             F::on_input(self, id.id(), input);
         }
     }
 
     /// Runs code on a broker at the cluster's time, and executes its effects.
-    pub fn with_node<T>(
+    pub(crate) fn with_node<T>(
         &mut self,
         id: BrokerId,
         run: impl FnOnce(&mut BrokerNode<F::QuorumProcess>, &mut F, &ClusterConfig) -> T,
@@ -451,7 +457,7 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Reports a broker's writes as safe. Returns whether there were any.
-    pub fn persist(&mut self, id: impl NodeId) -> bool {
+    pub(crate) fn persist(&mut self, id: impl NodeId) -> bool {
         let mut has_persisted = false;
         while self.persist_budget != Some(0)
             && let Some(write) = self.node(id).unpersisted_writes.pop_front()
@@ -464,11 +470,11 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Delivers the next message. Returns whether there was one.
-    pub fn deliver_next(&mut self) -> bool {
+    pub(crate) fn deliver_next(&mut self) -> bool {
         self.messages.pop_front().map(|envelope| self.deliver(envelope)).is_some()
     }
 
-    pub fn deliver(&mut self, (from, to, message): Envelope) {
+    pub(crate) fn deliver(&mut self, (from, to, message): Envelope) {
         if !self.cut_links.contains(&(from, to))
             && let Some((from, to, message)) = F::intercept(self, (from, to, message))
         {
@@ -477,7 +483,7 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Persists and delivers until nothing moves. Time is paused.
-    pub fn run_until_idle(&mut self) {
+    pub(crate) fn run_until_idle(&mut self) {
         let mut has_moved = true;
         while std::mem::take(&mut has_moved) {
             for id in self.ids() {
@@ -490,7 +496,7 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Runs the next delayed event or timer up to `limit`. If there is none, advances to `limit` and returns false.
-    pub fn run_next(&mut self, limit: Instant) -> bool {
+    pub(crate) fn run_next(&mut self, limit: Instant) -> bool {
         let due = |node: &BrokerNode<F::QuorumProcess>| Some(F::next_wake(node.process.as_ref()?)?.at.max(self.now));
         let wakes = self.nodes.iter().filter_map(|(id, node)| Some((due(node)?, Some(*id))));
         // A delayed event precedes a timer of the same time.
@@ -513,30 +519,36 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Advances the time, with everything that is due.
-    pub fn advance(&mut self, milliseconds: u64) {
+    pub(crate) fn advance(&mut self, milliseconds: u64) {
         let limit = self.now.plus_millis(milliseconds);
         self.run_until_idle();
         while self.run_next(limit) {}
     }
 
+    /// Injects an error into the next request of an API.
+    pub(crate) fn fail_next(&mut self, api: ApiKey, error: ErrorCode) {
+        self.injected = Some((api, InjectedError { error, topic: None }));
+    }
+
     /// Passes a client's request to a broker, and runs nothing else. Returns the number of its response.
-    pub fn submit(&mut self, to: impl NodeId, version: i16, request: Request) -> u64 {
+    pub(crate) fn submit(&mut self, to: impl NodeId, version: i16, request: Request) -> u64 {
         let (token, client_id) = (RequestToken(self.headers.len() as u64), Some("client".to_owned()));
         let header = RequestHeader { api: request.api(), version, correlation_id: 1, client_id, client_host: None };
         self.headers.push(header.clone());
-        self.input(to, Input::Request { token, connection: self.connection, header, request });
+        let error = self.injected.take_if(|(api, _)| *api == header.api).map(|(_, error)| error);
+        self.input(to, Input::from_request((token, self.connection), header, request, error));
         token.0
     }
 
     /// Sends a client's request, and runs everything that does not wait for a timer. Returns the number of its response.
-    pub fn send_to(&mut self, to: impl NodeId, version: i16, request: Request) -> u64 {
+    pub(crate) fn send_to(&mut self, to: impl NodeId, version: i16, request: Request) -> u64 {
         let token = self.submit(to, version, request);
         self.run_until_idle();
         token
     }
 
     /// Waits for the response to a request.
-    pub fn wait_for_response(&mut self, token: u64) -> Response {
+    pub(crate) fn wait_for_response(&mut self, token: u64) -> Response {
         for _ in 0..500 {
             if let Some(response) = self.responses.remove(&token) {
                 return response;
@@ -547,7 +559,12 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Sends a request in the name of another broker. Returns the response, if it comes before any time passes.
-    pub fn request_as_peer(&mut self, to: impl NodeId, from: BrokerId, request: PeerRequest) -> Option<PeerResponse> {
+    pub(crate) fn request_as_peer(
+        &mut self,
+        to: impl NodeId,
+        from: BrokerId,
+        request: PeerRequest,
+    ) -> Option<PeerResponse> {
         let message = PeerMessage::new(TEST_CORRELATION_ID, PeerMessageBody::Request(request));
         self.peer_response = None;
         F::on_input(self, to.id(), Input::Peer { from, message });
@@ -556,7 +573,7 @@ impl<F: Fixture> TestCluster<F> {
     }
 
     /// Requests [`TOPIC`] with two partitions from broker 1. Returns the number of the response.
-    pub fn send_create_topic(&mut self) -> u64 {
+    pub(crate) fn send_create_topic(&mut self) -> u64 {
         let topic = m::create_topics_request::CreatableTopic::default()
             .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_num_partitions(2)

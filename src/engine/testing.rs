@@ -17,13 +17,13 @@ use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
 /// The wall time at time 0: 1 January 2024.
-pub const START_WALL_MS: i64 = 1_704_067_200_000;
+pub(crate) const START_WALL_MS: i64 = 1_704_067_200_000;
 
 /// The number of proptest's cases without `PROPTEST_CASES`.
 const DEFAULT_CASES: u32 = 256;
 
 /// The number of cases of a property: the usual one, or `PROPTEST_CASES`, which proptest reads itself.
-pub fn proptest_config(usual: u32) -> ProptestConfig {
+pub(crate) fn proptest_config(usual: u32) -> ProptestConfig {
     let config = ProptestConfig::default();
     let cases = if config.cases == DEFAULT_CASES { usual } else { config.cases };
     ProptestConfig { cases, failure_persistence: None, ..config }
@@ -31,12 +31,14 @@ pub fn proptest_config(usual: u32) -> ProptestConfig {
 
 /// A store in memory. A clone is independent, such as the synced part in a test of power loss.
 #[derive(Debug, Clone, Default)]
-pub struct MemoryStore {
+pub(crate) struct MemoryStore {
     logs: BTreeMap<LogId, MemoryLog>,
     meta: BTreeMap<String, Bytes>,
     ops: Vec<StorageOp>,
     /// The opposite of [`LogReader::has_write_capacity`].
     pub full: bool,
+    /// The result of [`LogReader::is_disk_full`] for every log.
+    pub is_disk_full: bool,
     /// The opposite of [`LogReader::was_closed_cleanly`].
     pub unclean: bool,
     /// A log whose reads fail, with the reason.
@@ -64,12 +66,12 @@ impl MemoryLog {
 
 impl MemoryStore {
     /// An empty store.
-    pub fn new() -> MemoryStore {
+    pub(crate) fn new() -> MemoryStore {
         MemoryStore::default()
     }
 
     /// The store after some operations.
-    pub fn from_ops(ops: &[StorageOp]) -> MemoryStore {
+    pub(crate) fn from_ops(ops: &[StorageOp]) -> MemoryStore {
         let mut store = MemoryStore::new();
         for op in ops {
             store.write(op.clone());
@@ -78,7 +80,7 @@ impl MemoryStore {
     }
 
     /// All operations so far, in order.
-    pub fn ops(&self) -> &[StorageOp] {
+    pub(crate) fn ops(&self) -> &[StorageOp] {
         &self.ops
     }
 
@@ -86,7 +88,7 @@ impl MemoryStore {
     ///
     /// # Panics
     /// If the log does not exist.
-    pub fn batches(&self, log: LogId) -> &[Batch] {
+    pub(crate) fn batches(&self, log: LogId) -> &[Batch] {
         &self.logs.get(&log).expect("the log exists").batches
     }
 
@@ -202,6 +204,10 @@ impl LogReader for MemoryStore {
         !self.full
     }
 
+    fn is_disk_full(&self, _: LogId) -> bool {
+        self.is_disk_full
+    }
+
     fn was_closed_cleanly(&self) -> bool {
         !self.unclean
     }
@@ -256,7 +262,7 @@ impl LogStore for MemoryStore {
 
 /// The environment of one broker: time, randomness, store and effects.
 #[derive(Debug, Clone)]
-pub struct StepHarness {
+pub(crate) struct StepHarness {
     /// The broker of these steps.
     pub broker: BrokerId,
     /// Monotonic time.
@@ -273,7 +279,7 @@ pub struct StepHarness {
 
 impl StepHarness {
     /// A broker with an empty store, at time 0 and on 1 January 2024.
-    pub fn new(broker: i32) -> StepHarness {
+    pub(crate) fn new(broker: i32) -> StepHarness {
         StepHarness {
             broker: BrokerId(broker),
             now: Instant::ZERO,
@@ -286,7 +292,7 @@ impl StepHarness {
     }
 
     /// Runs and finishes one step.
-    pub fn step<T>(&mut self, run: impl FnOnce(&mut Ctx<'_>) -> T) -> T {
+    pub(crate) fn step<T>(&mut self, run: impl FnOnce(&mut Ctx<'_>) -> T) -> T {
         self.with_ctx(|mut cx| {
             let result = run(&mut cx);
             cx.finish_step();
@@ -295,7 +301,7 @@ impl StepHarness {
     }
 
     /// Runs one step that finishes its context itself, as a broker does.
-    pub fn with_ctx<T>(&mut self, run: impl FnOnce(Ctx<'_>) -> T) -> T {
+    pub(crate) fn with_ctx<T>(&mut self, run: impl FnOnce(Ctx<'_>) -> T) -> T {
         let mut out = Vec::new();
         let StepHarness { broker, now, wall, rng, store, sequences, effects } = self;
         let result = run(Ctx::new(*broker, *now, *wall, None, rng, store, sequences, &mut out));
@@ -304,13 +310,13 @@ impl StepHarness {
     }
 
     /// Advances both clocks.
-    pub fn advance(&mut self, milliseconds: u64) {
+    pub(crate) fn advance(&mut self, milliseconds: u64) {
         self.now = self.now.plus_millis(milliseconds);
         self.wall = WallTime(self.wall.0 + i64::try_from(milliseconds).expect("a short time"));
     }
 
     /// The effects since the last call.
-    pub fn take_effects(&mut self) -> Vec<Effect> {
+    pub(crate) fn take_effects(&mut self) -> Vec<Effect> {
         std::mem::take(&mut self.effects)
     }
 }

@@ -31,7 +31,7 @@ impl Instant {
     }
 
     /// The earliest time after the current step.
-    pub fn just_after(self) -> Instant {
+    pub(crate) fn just_after(self) -> Instant {
         Instant(self.0 + 1_000)
     }
 

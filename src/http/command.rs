@@ -10,7 +10,7 @@ use super::routes::HttpApiState;
 use axum::extract::Request;
 use axum::http::{StatusCode, header};
 use kafkarium_command::{CommandReplyJson, execute_line};
-use kafkarium_observer::cluster_api::ClusterApi;
+use kafkarium_view::cluster_api::ClusterApi;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;

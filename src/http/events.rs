@@ -9,8 +9,8 @@
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
-use kafkarium_observer::cluster_api::{ClusterApi, EventPage};
-use kafkarium_observer::event_buffer::{NumberedEvent, RecentEventBuffer};
+use kafkarium_view::cluster_api::{ClusterApi, EventPage};
+use kafkarium_view::event_buffer::{NumberedEvent, RecentEventBuffer};
 use serde_json::json;
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -179,7 +179,7 @@ impl EventBroadcaster {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::cluster_api::ClusterEventJson;
+    use kafkarium_view::cluster_api::ClusterEventJson;
 
     fn page(moments: std::ops::Range<u64>) -> EventPage {
         let event = |at_ms| ClusterEventJson { at_ms, json: json!({ "at_ms": at_ms }) };

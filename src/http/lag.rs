@@ -8,7 +8,7 @@
 //!
 //! Not here: the lag in records, which needs no history.
 
-use kafkarium_observer::cluster_api::ClusterReport;
+use kafkarium_view::cluster_api::ClusterReport;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -82,7 +82,7 @@ fn add_watermark_sample(samples: &mut Vec<WatermarkSample>, sample: WatermarkSam
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::cluster_api::PartitionReport;
+    use kafkarium_view::cluster_api::PartitionReport;
 
     fn report(at_ms: u64, end: i64) -> ClusterReport {
         let partition = PartitionReport {

@@ -28,4 +28,4 @@ pub use routes::{OPENAPI_JSON, list_endpoints};
 pub use server::HttpServer;
 
 #[cfg(doc)]
-use kafkarium_observer::cluster_api::ClusterApi;
+use kafkarium_view::cluster_api::ClusterApi;

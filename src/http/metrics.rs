@@ -9,7 +9,7 @@
 //! Not here: the source of the values (`cluster_api`).
 
 use super::lag::WatermarkHistory;
-use kafkarium_observer::cluster_api::{BrokerReport, ClusterReport, PartitionReport, ResponseLatency};
+use kafkarium_view::cluster_api::{BrokerReport, ClusterReport, PartitionReport, ResponseLatency};
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 
@@ -152,7 +152,7 @@ fn write_controller_value(source: &MetricInputs, out: &mut MetricSampleWriter, v
 fn write_offset_sums(
     source: &MetricInputs,
     out: &mut MetricSampleWriter,
-    value: impl Fn(&kafkarium_observer::cluster_api::CommittedOffsetReport) -> Option<u64>,
+    value: impl Fn(&kafkarium_view::cluster_api::CommittedOffsetReport) -> Option<u64>,
 ) {
     for group in &source.report.groups {
         for of_topic in group.offsets.chunk_by(|one, next| one.topic == next.topic) {
@@ -456,7 +456,7 @@ pub(super) fn render_page(report: &ClusterReport, watermarks: &WatermarkHistory)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::cluster_api::{CommittedOffsetReport, GroupMemberReport, GroupReport, ReplicaReport};
+    use kafkarium_view::cluster_api::{CommittedOffsetReport, GroupMemberReport, GroupReport, ReplicaReport};
     use std::sync::Arc;
 
     fn partition(topic: &str, leader: Option<i32>, isr: &[i32]) -> PartitionReport {

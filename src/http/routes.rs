@@ -20,11 +20,11 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use axum::{Json, Router};
 use kafkarium_command::{Command, CommandReplyJson, Reply, ShowPipelineRecordsArgs};
-use kafkarium_observer::cluster_api::{
+use kafkarium_view::cluster_api::{
     BrokerReport, ClusterApi, ClusterReport, ClusterReportScope, GroupReport, PartitionReport, ReportItemSelection,
     TopicLedger, TopicReport,
 };
-use kafkarium_observer::view::{LedgerView, PipelineGraph};
+use kafkarium_view::{LedgerView, PipelineGraph};
 use serde::Serialize;
 use serde_json::Value;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};

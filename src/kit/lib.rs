@@ -29,16 +29,16 @@
 mod records;
 
 use kafkarium_cluster::control_socket::ControlSocketServer;
-use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::LiveCluster;
-use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
-use kafkarium_cluster::server_config;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{Reply, parse_line, quote_word};
+use kafkarium_config::data_dir::DataDir;
+use kafkarium_config::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
+use kafkarium_config::server_config;
 use kafkarium_http::HttpServer;
+use kafkarium_live::LiveCluster;
 use kafkarium_net::config::SchemaRegistryClientConfig;
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReportScope, ReportItemSelection, TopicLedger};
 use kafkarium_text::escape;
+use kafkarium_view::cluster_api::{ClusterApi, ClusterReportScope, ReportItemSelection, TopicLedger};
 use serde_json::Value;
 use std::fmt::{self, Display};
 use std::fs::{self, OpenOptions};
@@ -53,13 +53,13 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 #[doc(inline)]
-pub use kafkarium_cluster::options::Durability;
+pub use kafkarium_config::options::Durability;
 #[doc(inline)]
 pub use kafkarium_engine::config::Timing;
 #[doc(inline)]
-pub use kafkarium_observer::cluster_api::LostOffsetRange;
+pub use kafkarium_view::cluster_api::LostOffsetRange;
 #[doc(inline)]
-pub use kafkarium_observer::record_access::RecordPosition;
+pub use kafkarium_view::record_access::RecordPosition;
 pub use records::{NewRecord, Record};
 
 /// How long brokers may take to start; on an idle machine it is a tenth of a second.
@@ -636,7 +636,8 @@ fn on_own_thread<T: Send>(action: impl FnOnce() -> T + Send) -> T {
 }
 
 fn is_about_internal_topic(event: &Value) -> bool {
-    ["partition", "topic"].iter().any(|field| event[field].as_str().is_some_and(|name| name.starts_with("__")))
+    let of_partition = event["partition"].as_str().and_then(|name| name.rsplit_once('-')).map(|(topic, _)| topic);
+    of_partition.into_iter().chain(event["topic"].as_str()).any(kafkarium_view::is_internal)
 }
 
 /// Formats an event: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`.

@@ -2,7 +2,7 @@
 
 use crate::{Cluster, Error, on_own_thread};
 use kafkarium_command::{DisplayRecord, RawRecordFields};
-use kafkarium_observer::record_access::{RecordAccessError, RecordPosition, RecordQuery, RecordToProduce};
+use kafkarium_view::record_access::{RecordAccessError, RecordPosition, RecordQuery, RecordToProduce};
 use std::time::Duration;
 
 /// How long [`Cluster::consume`] waits for partitions without a leader.

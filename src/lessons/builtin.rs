@@ -2,7 +2,7 @@
 //!
 //! Not here: a user's own lessons, which are files.
 
-use kafkarium_observer::lesson_model::Lesson;
+use kafkarium_view::lesson_model::Lesson;
 use std::sync::{Arc, LazyLock};
 
 /// The name and text of each lesson, ordered by level.
@@ -139,7 +139,7 @@ pub fn next_lesson(name: &str) -> Option<&'static Lesson> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::lesson_model::LessonSceneElement;
+    use kafkarium_view::lesson_model::LessonSceneElement;
     use std::collections::BTreeSet;
 
     #[test]

@@ -5,7 +5,7 @@
 //! Not here: the presentation (`tui`).
 
 use super::builtin::lesson;
-use kafkarium_observer::lesson_model::{Lesson, LessonSceneElement, QuizQuestion};
+use kafkarium_view::lesson_model::{Lesson, LessonSceneElement, QuizQuestion};
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Course {

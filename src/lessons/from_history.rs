@@ -1,7 +1,7 @@
 //! Writes a user's commands as a lesson: the setup, then the faults since the cluster was last healed, with their
 //! times, and their removal.
 //!
-//! Invariants: `parse_lesson` can read the result. An `undo` is written as the command that it ran. Brokers that were
+//! Invariants: `parse_lesson` can read the result. An `undo` is written as the command that it ran, if any. Brokers that were
 //! down when the cluster was last healed are down at the start. Topics of other clients are created in the setup; their
 //! groups and transactions cannot be recreated and are left out. Times are rounded to milliseconds.
 //!
@@ -13,8 +13,8 @@ use kafkarium_command::{
     DEMO_TOPICS, DiskFaultCommand, PartitionArg, ProduceOrStopCommand, TopicCommand, UserLoginFaultCommand,
     command_docs,
 };
-use kafkarium_observer::command_history::{ClusterCommandHistory, CommandHistoryEntry};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::command_history::{ClusterCommandHistory, CommandHistoryEntry};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::time::Duration;
@@ -57,6 +57,7 @@ fn command_role(command: &Command) -> HistoryCommandKind {
         | Command::User(_)
         | Command::Plant { .. }
         | Command::Chaos { .. }
+        | Command::Undo { .. }
         | Command::Heal => HistoryCommandKind::Fault,
         // The lesson does not recreate the groups and transactions of these, so it would fail there.
         Command::Broker(BrokerCommand::List | BrokerCommand::Metrics) | Command::Group(_) | Command::Transaction(_) => {
@@ -76,26 +77,6 @@ fn command_role(command: &Command) -> HistoryCommandKind {
         }
         _ => HistoryCommandKind::Ignored,
     }
-}
-
-/// The commands, with each `undo` replaced by the command that it ran.
-fn replace_undos_with_commands(entries: &[CommandHistoryEntry]) -> Vec<CommandHistoryEntry> {
-    let mut undo: Vec<Command> = Vec::new();
-    let mut all = Vec::new();
-    for entry in entries {
-        let mut entry = entry.clone();
-        if entry.command == Command::Undo {
-            let Some(resolved) = undo.pop() else { continue };
-            entry.command = resolved;
-        } else if !matches!(entry.command, Command::Resume { .. } | Command::Run { .. }) {
-            undo.extend(entry.command.undo_command());
-            if entry.command == Command::Heal {
-                undo.clear();
-            }
-        }
-        all.push(entry);
-    }
-    all
 }
 
 /// The topics that a command needs or creates.
@@ -140,7 +121,10 @@ fn external_topic_create_commands(
             Command::Topic(create @ TopicCommand::Create { .. }) => known.extend(name_of(create)),
             Command::Demo => known.extend(DEMO_TOPICS.iter().map(|(name, _)| (*name).to_owned())),
             _ => {
-                for name in command_topics(command).into_iter().filter(|name| !name.starts_with("__")) {
+                for name in command_topics(command)
+                    .into_iter()
+                    .filter(|name| !kafkarium_protocol::topic_names::is_internal(name))
+                {
                     if known.insert(name.clone()) {
                         let create_command = existing.iter().find(|one| name_of(one).as_ref() == Some(&name));
                         needed.push(create_command.cloned().unwrap_or(TopicCommand::Create {
@@ -228,13 +212,13 @@ fn command_summary(command: &Command) -> String {
     text
 }
 
-/// The text of the lesson. Outputs are `…`; `with_answers` replaces them by those of a simulated cluster.
+/// The text of the lesson. Outputs are `…`; `fill_in_outputs` replaces them by those of a simulated cluster.
 ///
 /// # Errors
 /// If there was no fault yet.
 pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Result<String, String> {
-    let all = replace_undos_with_commands(&history.entries);
-    let begin = lesson_start_index(&all).ok_or("nothing was broken yet: break something first")?;
+    let all = &history.entries;
+    let begin = lesson_start_index(all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
     let first = since.iter().position(|entry| command_role(&entry.command) == HistoryCommandKind::Fault).unwrap_or(0);
     let mut set_up: Vec<CommandHistoryEntry> =
@@ -266,8 +250,8 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
 
 /// The approximate duration of the lesson, in the cluster's time.
 pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
-    let all = replace_undos_with_commands(&history.entries);
-    let since = &all[lesson_start_index(&all).unwrap_or(0)..];
+    let all = &history.entries;
+    let since = &all[lesson_start_index(all).unwrap_or(0)..];
     let first = since.iter().find(|entry| command_role(&entry.command) == HistoryCommandKind::Fault);
     history.now.saturating_sub(first.map_or(Duration::ZERO, |entry| entry.started_at))
 }

@@ -262,7 +262,7 @@ fn find_word(text: &str, word: &str) -> Option<usize> {
 mod tests {
     use super::*;
     use crate::{lessons, parse_builtin};
-    use kafkarium_observer::lesson_model::{Lesson, LessonSceneElement, LessonTextSpan};
+    use kafkarium_view::lesson_model::{Lesson, LessonSceneElement, LessonTextSpan};
 
     /// The text of a lesson that readers see, in order. Bold text has `**` around it.
     fn visible_text(lesson: &Lesson) -> String {

@@ -3,7 +3,7 @@
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::static_config::set_static_config;
-use kafkarium_observer::lesson_model::Lesson;
+use kafkarium_view::lesson_model::Lesson;
 use std::str::FromStr;
 
 /// Parses a line of the header: `seed: 7`.

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a lesson is parsed completely before it starts, and errors have their line ([`parse_lesson`]).
 //!
-//! Not here: playing a lesson on a cluster (`kafkarium_cluster::player`), and showing it (`cli`, `tui`).
+//! Not here: playing a lesson on a cluster (`kafkarium_player`), and showing it (`cli`, `tui`).
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]

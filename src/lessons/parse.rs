@@ -19,7 +19,7 @@ use kafkarium_command::values::{SpeedFactor, parse_duration};
 use kafkarium_command::{ClusterPredicate, Command, CommandParseError, parse_line};
 use kafkarium_engine::config::Timing;
 use kafkarium_engine::prng::Prng;
-use kafkarium_observer::lesson_model::{
+use kafkarium_view::lesson_model::{
     ExpectedLessonOutput, Incident, IncidentRepairRequirement, Lesson, LessonCommandBlock, LessonFocus, LessonScene,
     LessonSceneElement, LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion,
 };

@@ -5,7 +5,7 @@ use kafkarium_client::member::GroupMemberClientOptions;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_command::{Command, ConsumeCommand};
 use kafkarium_engine::config::{ClusterConfig, Timing};
-use kafkarium_observer::lesson_model::{Lesson, LessonSceneElement, LessonScriptAction};
+use kafkarium_view::lesson_model::{Lesson, LessonSceneElement, LessonScriptAction};
 
 /// The longest sentence.
 const WORDS_MAX: usize = 24;

@@ -2,7 +2,7 @@
 //!
 //! Invariant: both are derived from the lesson's text.
 
-use kafkarium_observer::lesson_model::{Lesson, LessonSceneElement, QuizQuestion};
+use kafkarium_view::lesson_model::{Lesson, LessonSceneElement, QuizQuestion};
 
 /// The reading speed for a new topic, in words per minute.
 const WORDS_PER_MINUTE: usize = 150;

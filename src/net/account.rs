@@ -50,7 +50,7 @@ impl SaslAccount {
     }
 
     /// Why there is no further attempt to log in; `None`: one is allowed.
-    pub fn lockout_reason(&self) -> Option<String> {
+    pub(crate) fn lockout_reason(&self) -> Option<String> {
         let login_failures = self.login_failures_guard();
         let (count, reason) = &*login_failures;
         let is_over = *count >= LOGIN_FAILURES_MAX;
@@ -75,7 +75,7 @@ impl SaslAccount {
     }
 
     /// The broker refused the credentials, for this reason: the next login does not use the same token again.
-    pub async fn on_login_failure(&self, reason: &str) {
+    pub(crate) async fn on_login_failure(&self, reason: &str) {
         match &self.source {
             SaslCredentialSource::Tokens(tokens) => tokens.invalidate().await,
             SaslCredentialSource::Password { .. } => {
@@ -86,12 +86,12 @@ impl SaslAccount {
     }
 
     /// The broker accepted the login.
-    pub fn on_login_success(&self) {
+    pub(crate) fn on_login_success(&self) {
         *self.login_failures_guard() = (0, String::new());
     }
 
     /// The account in messages to people.
-    pub fn display_name(&self) -> String {
+    pub(crate) fn display_name(&self) -> String {
         match &self.source {
             SaslCredentialSource::Password { user, .. } => format!("{user}, by {}", self.mechanism),
             SaslCredentialSource::Tokens(_) => format!("whom the token names, by {}", self.mechanism),
@@ -100,7 +100,7 @@ impl SaslAccount {
 }
 
 /// An unpredictable text for one exchange.
-pub fn random_nonce() -> String {
+pub(crate) fn random_nonce() -> String {
     let mut bytes = [0; 24];
     SystemRandom::new().fill(&mut bytes).expect("the system has randomness");
     BASE64_STANDARD.encode(bytes)

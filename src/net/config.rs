@@ -60,7 +60,7 @@ impl SchemaRegistryClientConfig {
     }
 
     /// A login of a user and a password, as `user:password`.
-    pub fn basic_auth_header(login: &str) -> Secret {
+    pub(crate) fn basic_auth_header(login: &str) -> Secret {
         Secret::from(format!("Basic {}", BASE64_STANDARD.encode(login)).as_str())
     }
 
@@ -71,7 +71,7 @@ impl SchemaRegistryClientConfig {
 }
 
 /// Whether a request changes a cluster, its groups or its producers.
-pub fn is_mutating_request(request: &Request) -> bool {
+pub(crate) fn is_mutating_request(request: &Request) -> bool {
     match request {
         // A broker may create a topic when a client requests its metadata.
         Request::Metadata(request) => {

@@ -79,7 +79,7 @@ pub(super) struct UnsentClientRequest {
 
 /// The steps to a response from a broker, in their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ConnectionSetupStep {
+pub(crate) enum ConnectionSetupStep {
     /// Resolve its name.
     Resolve,
     /// Connect to its port.
@@ -95,7 +95,7 @@ pub enum ConnectionSetupStep {
 
 /// How a connection ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ConnectionCloseReason {
+pub(crate) enum ConnectionCloseReason {
     /// The other side closed the connection.
     Closed,
     /// The broker refused our credentials: an immediate retry would only lock the account.
@@ -108,7 +108,7 @@ pub enum ConnectionCloseReason {
 
 /// Which step failed, and why.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConnectError {
+pub(crate) struct ConnectError {
     pub step: ConnectionSetupStep,
     /// What kind of end it was.
     pub kind: ConnectionCloseReason,
@@ -176,7 +176,7 @@ impl fmt::Display for ConnectError {
 
 /// The activity on a connection, by which a timeout distinguishes a slow response from none.
 #[derive(Debug, Default)]
-pub struct ConnectionReceiveActivity {
+pub(crate) struct ConnectionReceiveActivity {
     /// Bytes of responses received so far.
     received_bytes: AtomicU64,
     /// The moment from which silence counts, in milliseconds of the driver's clock.
@@ -185,19 +185,19 @@ pub struct ConnectionReceiveActivity {
 
 impl ConnectionReceiveActivity {
     /// Bytes received so far.
-    pub fn received_bytes(&self) -> u64 {
+    pub(crate) fn received_bytes(&self) -> u64 {
         self.received_bytes.load(Ordering::Relaxed)
     }
 
     /// When the last byte came, or when our last request arrives at the latest, in milliseconds of the driver's clock.
-    pub fn last_activity_ms(&self) -> u64 {
+    pub(crate) fn last_activity_ms(&self) -> u64 {
         self.last_activity_ms.load(Ordering::Relaxed)
     }
 }
 
 /// Records the activity of a connection against the driver's clock.
 #[derive(Debug, Clone)]
-pub struct ConnectionActivityTracker {
+pub(crate) struct ConnectionActivityTracker {
     pub activity: Arc<ConnectionReceiveActivity>,
     /// When the clock began.
     pub started_at: Instant,
@@ -205,7 +205,7 @@ pub struct ConnectionActivityTracker {
 
 impl ConnectionActivityTracker {
     /// A tracker that no driver reads.
-    pub fn without_driver() -> ConnectionActivityTracker {
+    pub(crate) fn without_driver() -> ConnectionActivityTracker {
         ConnectionActivityTracker { activity: Arc::default(), started_at: Instant::now() }
     }
 
@@ -225,10 +225,10 @@ impl ConnectionActivityTracker {
 }
 
 /// The versions of each API that a broker knows, by key.
-pub type ApiVersionRanges = BTreeMap<i16, (i16, i16)>;
+pub(crate) type ApiVersionRanges = BTreeMap<i16, (i16, i16)>;
 
 /// Resolves the name of a broker.
-pub async fn resolve_broker_address(address: &BrokerAddress) -> Result<Vec<SocketAddr>, ConnectError> {
+pub(crate) async fn resolve_broker_address(address: &BrokerAddress) -> Result<Vec<SocketAddr>, ConnectError> {
     let future = tokio::net::lookup_host((address.host.as_str(), address.port));
     let found = tokio::time::timeout(STEP_TIMEOUT, future).await;
     let found = found.map_err(|_| {
@@ -240,7 +240,7 @@ pub async fn resolve_broker_address(address: &BrokerAddress) -> Result<Vec<Socke
 }
 
 /// Connects to the first of these addresses that answers.
-pub async fn connect_tcp(addresses: &[SocketAddr]) -> Result<TcpStream, ConnectError> {
+pub(crate) async fn connect_tcp(addresses: &[SocketAddr]) -> Result<TcpStream, ConnectError> {
     let stream = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(addresses)).await;
     let stream = stream.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
     stream
@@ -249,7 +249,7 @@ pub async fn connect_tcp(addresses: &[SocketAddr]) -> Result<TcpStream, ConnectE
 }
 
 /// A connection in both directions, encrypted or not.
-pub struct ClientSocketStream {
+pub(crate) struct ClientSocketStream {
     reader: Box<dyn AsyncRead + Send + Unpin>,
     writer: Box<dyn AsyncWrite + Send + Unpin>,
     tracker: ConnectionActivityTracker,
@@ -269,7 +269,7 @@ async fn with_step_timeout<T>(
 
 impl ClientSocketStream {
     /// Wraps a TCP stream, with TLS if the cluster requires it.
-    pub async fn from_tcp_stream(
+    pub(crate) async fn from_tcp_stream(
         stream: TcpStream,
         address: &BrokerAddress,
         config: &ConnectionConfig,
@@ -301,7 +301,7 @@ impl ClientSocketStream {
     }
 
     /// Asks for the versions that the other side supports, in version 0, which every broker answers.
-    pub async fn request_api_versions(&mut self, client_id: &str) -> Result<ApiVersionRanges, ConnectError> {
+    pub(crate) async fn request_api_versions(&mut self, client_id: &str) -> Result<ApiVersionRanges, ConnectError> {
         let header = request_header(ApiKey::ApiVersions, 0, 0, client_id);
         let request = Request::ApiVersions(ApiVersionsRequest::default());
         let frame = codec::encode_request(&header, &request)
@@ -332,7 +332,7 @@ impl ClientSocketStream {
     }
 
     /// Logs in, if the cluster requires it.
-    pub async fn login(
+    pub(crate) async fn login(
         &mut self,
         config: &ConnectionConfig,
         versions: &ApiVersionRanges,
@@ -356,7 +356,7 @@ impl ClientSocketStream {
 }
 
 /// Gets the token for a login before a connection is opened: that can take longer than a broker waits for the login.
-pub async fn prefetch_token(config: &ConnectionConfig) -> Result<(), ConnectError> {
+pub(crate) async fn prefetch_token(config: &ConnectionConfig) -> Result<(), ConnectError> {
     let Some(account) = &config.account else { return Ok(()) };
     account.credentials().await.map(drop).map_err(|reason| ConnectError::new(ConnectionSetupStep::Login, reason))
 }

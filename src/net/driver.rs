@@ -116,7 +116,7 @@ impl<M: Client> TcpClientDriver<M> {
     }
 
     /// Whether the connection that failed last was never open, so that no broker received its requests.
-    pub fn was_unreachable(&self) -> bool {
+    pub(crate) fn was_unreachable(&self) -> bool {
         self.was_unreachable
     }
 

@@ -8,13 +8,13 @@
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-pub mod account;
+mod account;
 pub mod address;
 pub mod blocking;
 pub mod client_config;
 mod compat;
 pub mod config;
-pub mod connection;
+mod connection;
 pub mod connection_check;
 mod denial;
 mod driver;
@@ -22,7 +22,7 @@ pub mod http;
 pub mod scram_users;
 pub mod tcp_transport;
 pub mod tls;
-pub mod token;
+mod token;
 mod token_parser;
 pub mod topic_lock;
 pub mod x509;

@@ -15,12 +15,12 @@ use kafka_protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScr
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_admin::{format_table, str_bytes};
+use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::ScramCredentialJson;
 use kafkarium_command::{Reply, ScramUserCommand};
 use kafkarium_engine::access::scram::{mechanism_code, mechanism_from_code};
-use kafkarium_observer::view::NewScramCredential;
 use kafkarium_protocol::error::ErrorCode;
 use serde_json::json;
 use std::num::NonZeroU32;

@@ -9,12 +9,12 @@ use crate::config::ConnectionConfig;
 use crate::{TcpClientDriver, scram_users, wall_ms};
 use kafkarium_admin::{AdminError, Transport, permissions};
 use kafkarium_client::metadata::ClientMetadataCache;
+use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_client::{
     Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, ClientStateMachineOutput,
     DestinationBroker, OutgoingClientRequest,
 };
 use kafkarium_command::{Reply, ScramUserCommand};
-use kafkarium_observer::view::NewScramCredential;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;

@@ -115,7 +115,7 @@ impl TlsClientConfig {
     }
 
     /// Which checks a broker's certificate has to pass.
-    pub fn cert_verification(&self) -> CertVerification {
+    pub(crate) fn cert_verification(&self) -> CertVerification {
         self.verification
     }
 
@@ -203,7 +203,7 @@ impl BrokerCertVerifier {
 ///
 /// # Errors
 /// If it has none, and what to do then.
-pub fn system_root_certificates() -> Result<Vec<CertificateDer<'static>>, String> {
+pub(crate) fn system_root_certificates() -> Result<Vec<CertificateDer<'static>>, String> {
     let found = rustls_native_certs::load_native_certs();
     if !found.certs.is_empty() {
         return Ok(found.certs);
@@ -326,12 +326,12 @@ pub(crate) fn is_client_certificate_rejection(error: &io::Error) -> bool {
 }
 
 /// The TLS error behind a connection error. Some come after the handshake: a broker checks our certificate after we have checked its own.
-pub fn underlying_tls_error(error: &io::Error) -> Option<&Error> {
+pub(crate) fn underlying_tls_error(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
 }
 
 /// What a TLS error means for the user; `None`: its own text is clear.
-pub fn explain_tls_error(error: &Error, host: &str) -> Option<String> {
+pub(crate) fn explain_tls_error(error: &Error, host: &str) -> Option<String> {
     Some(match error {
         // `BadSignature` means a new authority with the name of an old one.
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {

@@ -12,6 +12,7 @@ use super::token_parser::{self, FetchedOAuthToken};
 use base64::Engine as _;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use kafkarium_client::secret::Secret;
+use kafkarium_text::{FileSizeLimit, read_utf8_file};
 use rustls::pki_types::CertificateDer;
 use serde_json::{Map, Value};
 use std::fmt;
@@ -129,7 +130,8 @@ impl OAuthTokenProvider {
         }
         let output = match &self.source {
             OAuthTokenSource::File(path) => {
-                let text = std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
+                let text = read_utf8_file(path, FileSizeLimit::SETTINGS)
+                    .map_err(|error| format!("{}: {error}", path.display()))?;
                 // The program that renews the file knows when.
                 let token = token_parser::parse_token(&text).ok_or(format!("{} holds no token", path.display()))?;
                 return Ok(self.to_broker_token(token)?.token);

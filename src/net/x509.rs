@@ -87,7 +87,7 @@ fn has_name_constraints(ca: &X509Certificate<'_>) -> bool {
 }
 
 /// Whether a CA of a chain may have name constraints. Nothing checks a common name against those.
-pub fn chain_has_name_constraints(
+pub(crate) fn chain_has_name_constraints(
     certificate: &X509Certificate<'_>,
     intermediates: &[CertificateDer<'_>],
     trusted: &[CertificateDer<'_>],
@@ -102,7 +102,7 @@ pub fn chain_has_name_constraints(
 
 /// Whether the last common name of a certificate is the host's DNS name. As in Java (`HostnameChecker`), it counts only
 /// if `subjectAltName` has no DNS name, and never for an IP address.
-pub fn common_name_matches(certificate: &X509Certificate<'_>, host: &ServerName<'_>) -> bool {
+pub(crate) fn common_name_matches(certificate: &X509Certificate<'_>, host: &ServerName<'_>) -> bool {
     let (ServerName::DnsName(host), Ok(alternatives)) = (host, certificate.subject_alternative_name()) else {
         return false;
     };

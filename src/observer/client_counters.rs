@@ -1,11 +1,12 @@
 //! Counts what a broker's clients write and read, where the broker responds to them.
 //!
 //! Invariants: a request costs an addition for each partition with records. A report costs only what has changed since
-//! the last one. Memory is bounded by the open connections and by `CLOSED_MAX` connections that closed before a
-//! report.
+//! the last one. Memory is bounded by the open connections, the topics that exist, and `CLOSED_MAX` connections that
+//! closed before a report, even if no report is ever taken.
 //!
-//! Not here: the clients and their applications (`observation/flows`, `pipelines`).
+//! Not here: the clients and their applications (`observation/clients`, `pipelines`).
 
+use crate::client_errors::{ResponseError, response_errors};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, ShareFetchResponse};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::RequestToken;
@@ -163,6 +164,7 @@ impl ClientTrafficCounters {
             Request::ShareFetch(fetch) => counters.on_fetch(fetch.topics.iter().map(|of| TopicId(of.topic_id)), now),
             other => counters.update_identity(other),
         };
+        counters.forget_deleted_topics(image);
         if has_changed {
             self.mark_changed(connection);
         }
@@ -191,10 +193,24 @@ impl ClientTrafficCounters {
         }
     }
 
+    /// The errors in a broker's response on a connection.
+    pub fn errors_in(
+        &self,
+        connection: ConnectionId,
+        broker: BrokerId,
+        response: Option<&Response>,
+        image: &MetadataImage,
+    ) -> Vec<ResponseError> {
+        let found = self.connections.get(&connection).zip(response);
+        found.map_or_else(Vec::new, |(counters, response)| response_errors(&counters.identity, broker, response, image))
+    }
+
     /// Handles the end of a connection.
     pub fn on_connection_closed(&mut self, connection: ConnectionId) {
         let Some(mut counters) = self.connections.remove(&connection) else { return };
         if counters.is_changed {
+            // Without an observer no report empties the list.
+            self.changed.retain(|changed| *changed != connection);
             if self.closed.len() >= CLOSED_MAX {
                 self.closed.pop_front();
             }
@@ -238,6 +254,18 @@ impl ConnectionTrafficCounters {
         let (pause_ms, throttle_ms) = (std::mem::take(&mut self.pause_ms), std::mem::take(&mut self.throttle_ms));
         let (measured, read_replicas) = (self.measured.take(), std::mem::take(&mut self.read_replicas));
         ConnectionTrafficReport { connection, identity, flows, pause_ms, throttle_ms, measured, read_replicas }
+    }
+
+    /// Drops deleted topics, once it has entries for more topics than exist.
+    fn forget_deleted_topics(&mut self, image: &MetadataImage) {
+        // A topic has a flow in each direction.
+        if self.reads.len().max(self.flows.len() / 2) > image.topics.len() {
+            let exists = |topic: &TopicId| image.topics.contains_key(topic);
+            self.reads.retain(exists);
+            self.flows.retain(|(topic, _), _| exists(topic));
+            self.followers.retain(|partition, _| exists(&partition.topic));
+            self.read_replicas.retain(|change| exists(&change.partition.topic));
+        }
     }
 
     /// Records that it fetches topics. Returns whether that is new, or was last reported long ago.
@@ -587,5 +615,28 @@ mod tests {
         assert_eq!((report.len(), &*report[0].identity.group), (1, "billing"));
         client_counters.on_connection_closed(CONNECTION);
         assert!(client_counters.take_reports(at(3)).is_empty());
+    }
+
+    /// Fetches a topic that is deleted before the next request.
+    fn fetch_temporary_topic(counters: &mut ClientTrafficCounters, connection: ConnectionId, number: u64) {
+        let id = TopicId(Uuid::from_u128(u128::from(number) + 100));
+        let mut image = image();
+        image.topics.insert(id, Arc::new(TopicImage { name: "temporary".to_owned(), id, partitions: BTreeMap::new() }));
+        let fetch = FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic_id(id.0)]);
+        let request = (connection, RequestToken(number));
+        counters.on_request(request, &header(ApiKey::Fetch), &Request::Fetch(fetch), &image, at(1));
+    }
+
+    #[test]
+    fn without_reports_closed_connections_and_deleted_topics_do_not_accumulate() {
+        let mut counters = ClientTrafficCounters::default();
+        for number in 2..3_000 {
+            fetch_temporary_topic(&mut counters, CONNECTION, number);
+            fetch_temporary_topic(&mut counters, ConnectionId(number), number);
+            counters.on_connection_closed(ConnectionId(number));
+        }
+        assert_eq!((counters.connections.len(), counters.changed.len(), counters.closed.len()), (1, 1, CLOSED_MAX));
+        let open = &counters.connections[&CONNECTION];
+        assert!(open.reads.len() <= 2 && open.flows.len() <= 2, "{open:?}");
     }
 }

@@ -42,6 +42,14 @@ impl RateMeter {
         }
     }
 
+    /// Takes a reading of a counter that is polled every `period_ms`. Until the next poll, the same value is no new reading.
+    pub(crate) fn record_polled(&mut self, at_ms: u64, value: u64, period_ms: u64) {
+        let is_between_polls = (self.next.0..self.next.0 + period_ms * 3 / 2).contains(&at_ms);
+        if !(self.from.is_some() && value == self.next.1 && is_between_polls) {
+            self.record(at_ms, value);
+        }
+    }
+
     /// The mean rate per second.
     pub(crate) fn per_second(&self) -> u64 {
         self.per_second
@@ -177,6 +185,17 @@ mod tests {
         }
         assert_eq!(rate.per_second(), 0);
         assert!(rate.is_redundant_sample(still) && !rate.is_redundant_sample(still + 1));
+    }
+
+    #[test]
+    fn a_polled_rate_stays_between_polls() {
+        let mut meter = RateMeter::default();
+        for second in 0..20 {
+            meter.record_polled(second * 1_000, second / 4 * 400, 4_000);
+            assert_eq!(meter.per_second(), if second < 4 { 0 } else { 100 }, "{second}");
+        }
+        (20..40).for_each(|second| meter.record_polled(second * 1_000, 1_600, 4_000));
+        assert_eq!(meter.per_second(), 0);
     }
 
     #[test]

@@ -191,7 +191,7 @@ impl ApiKey {
     }
 
     /// The first version in the response to ApiVersions.
-    pub fn advertised_min_version(self) -> i16 {
+    pub(crate) fn advertised_min_version(self) -> i16 {
         if self == ApiKey::Produce { 0 } else { self.min_version() }
     }
 

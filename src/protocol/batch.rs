@@ -390,11 +390,6 @@ impl Batch {
         self.header.batch_size()
     }
 
-    /// The bytes of header and body.
-    pub fn header_and_body(&self) -> [Bytes; 2] {
-        [self.header_bytes.clone(), self.body.clone()]
-    }
-
     /// The header's bytes.
     pub fn header_bytes(&self) -> &Bytes {
         &self.header_bytes

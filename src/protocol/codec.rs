@@ -419,7 +419,11 @@ pub fn decode_response(api: ApiKey, version: i16, mut frame: Bytes) -> Result<(i
 ///
 /// # Errors
 /// If the header is invalid.
-pub fn read_response_header(api: ApiKey, version: i16, frame: &[u8]) -> Result<(i32, usize), RequestDecodeError> {
+pub(crate) fn read_response_header(
+    api: ApiKey,
+    version: i16,
+    frame: &[u8],
+) -> Result<(i32, usize), RequestDecodeError> {
     let malformed = || RequestDecodeError::Malformed { what: "response header", reason: "cut short".to_owned() };
     let mut rest = frame;
     let correlation_id = rest.try_get_i32().map_err(|_| malformed())?;

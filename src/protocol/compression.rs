@@ -11,7 +11,7 @@ use std::io::{self, Read, Write};
 
 /// The maximum decompressed size of a batch, in bytes. Kafka's only limit is the heap; a batch has 1 MiB by default
 /// (`message.max.bytes`).
-pub const MAX_DECOMPRESSED_BYTES: usize = 128 * 1024 * 1024;
+pub(crate) const MAX_DECOMPRESSED_BYTES: usize = 128 * 1024 * 1024;
 /// The largest window of zstd, as a power of two: 128 MiB, the default limit of its own tools.
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 
@@ -115,7 +115,7 @@ impl Compression {
     ///
     /// # Errors
     /// If they are invalid, or decompress to more.
-    pub fn decompress_up_to(self, compressed: &[u8], limit: usize) -> Result<Vec<u8>, BatchBodyError> {
+    pub(crate) fn decompress_up_to(self, compressed: &[u8], limit: usize) -> Result<Vec<u8>, BatchBodyError> {
         let mut plain = Vec::new();
         self.decompress_into(compressed, &mut plain, limit)?;
         Ok(plain)
@@ -125,7 +125,11 @@ impl Compression {
     ///
     /// # Errors
     /// If they are invalid, or decompress to more.
-    pub fn with_decompressed<T>(self, compressed: &[u8], visit: impl FnOnce(&[u8]) -> T) -> Result<T, BatchBodyError> {
+    pub(crate) fn with_decompressed<T>(
+        self,
+        compressed: &[u8],
+        visit: impl FnOnce(&[u8]) -> T,
+    ) -> Result<T, BatchBodyError> {
         if self == Compression::None {
             return Ok(visit(compressed));
         }

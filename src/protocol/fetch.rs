@@ -172,7 +172,7 @@ impl FetchReplyWriter {
 ///
 /// # Panics
 /// If the response is larger than 2 GiB, or a name than 32 KiB.
-pub fn encode_response_body(reply: &ClientFetchResponse, version: i16) -> Vec<Bytes> {
+pub(crate) fn encode_response_body(reply: &ClientFetchResponse, version: i16) -> Vec<Bytes> {
     let (mut partitions, mut batches) = (0, 0);
     for partition in reply.topics.iter().flat_map(|topic| &topic.partitions) {
         partitions += 1;
@@ -290,7 +290,7 @@ fn encode_endpoints(to: &mut FetchReplyWriter, endpoints: &[NodeEndpoint], versi
 ///
 /// # Errors
 /// If the records are not valid batches.
-pub fn response_from_wire(
+pub(crate) fn response_from_wire(
     response: kafka_protocol::messages::FetchResponse,
 ) -> Result<ClientFetchResponse, BatchError> {
     let mut topics = Vec::with_capacity(response.responses.len());

@@ -28,7 +28,7 @@ pub mod sasl;
 pub mod schema;
 pub mod share_state;
 pub mod telemetry;
-pub mod throttle;
+mod throttle;
 pub mod topic_ids;
 pub mod topic_names;
 pub mod varint;

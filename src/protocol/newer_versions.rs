@@ -114,7 +114,7 @@ pub static MARKER_VERSION: NewerApiVersionField = NewerApiVersionField {
     tag: 2_000_007,
 };
 
-/// Whether a log directory accepts no new replicas (KIP-1066). There is only one, and it always does.
+/// Whether a log directory accepts no new replicas (KIP-1066). Here every directory accepts them.
 static IS_CORDONED: NewerApiVersionField = NewerApiVersionField {
     message: "DescribeLogDirsResponse",
     name: "IsCordoned",

@@ -93,6 +93,8 @@ pub enum PeerRequest {
     WriteTxnMarkers(WriteTxnMarkersRequest),
     /// InitializeShareGroupState to ReadShareGroupStateSummary (keys 83 to 87), of one share partition.
     ShareState(ShareStateRequest),
+    /// Only for injected errors. Kafka has no such request.
+    FenceProducer(FenceProducerRequest),
 }
 
 /// A response from one broker to another.
@@ -113,6 +115,7 @@ pub enum PeerResponse {
     AddPartitionsToTxn(AddPartitionsToTxnResponse),
     WriteTxnMarkers(WriteTxnMarkersResponse),
     ShareState(ShareStateResponse),
+    FenceProducer(ErrorCode),
 }
 
 impl PeerRequest {
@@ -132,6 +135,7 @@ impl PeerRequest {
             PeerRequest::ReplicaFetch(_) => "Fetch",
             PeerRequest::AddPartitionsToTxn(_) => "AddPartitionsToTxn",
             PeerRequest::WriteTxnMarkers(_) => "WriteTxnMarkers",
+            PeerRequest::FenceProducer(_) => "FenceProducer",
             PeerRequest::ShareState(request) => request.api_name(),
         }
     }
@@ -154,6 +158,7 @@ impl PeerResponse {
             PeerResponse::ReplicaFetch(_) => "Fetch",
             PeerResponse::AddPartitionsToTxn(_) => "AddPartitionsToTxn",
             PeerResponse::WriteTxnMarkers(_) => "WriteTxnMarkers",
+            PeerResponse::FenceProducer(_) => "FenceProducer",
             PeerResponse::ShareState(response) => response.api_name,
         }
     }
@@ -538,6 +543,16 @@ pub struct AddPartitionsToTxnRequest {
 pub struct AddPartitionsToTxnResponse {
     /// One result for each partition.
     pub results: Vec<ErrorCode>,
+}
+
+/// Asks a coordinator to abort a producer's transaction and to raise its epoch.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FenceProducerRequest {
+    pub transactional_id: Arc<str>,
+    pub producer_id: i64,
+    pub producer_epoch: i16,
+    /// Whether to act as if another producer had taken the transactional id; otherwise as after a timeout.
+    pub has_successor: bool,
 }
 
 /// A transaction marker, and the partitions that need it.

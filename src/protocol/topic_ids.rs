@@ -19,7 +19,7 @@ use uuid::Uuid;
 /// The first version with topic ids.
 pub const TOPIC_IDS_FROM: i16 = 10;
 /// The last version with topic names.
-pub const TOPIC_NAMES_UPTO: i16 = 9;
+pub(crate) const TOPIC_NAMES_UPTO: i16 = 9;
 
 /// Whether this module encodes the version, and not `kafka-protocol`.
 pub(super) fn needs_id_conversion(api: ApiKey, version: i16) -> bool {

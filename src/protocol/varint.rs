@@ -5,7 +5,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 /// The most bytes of a number of 32 bits.
-pub const MAX_BYTES_32: usize = 5;
+pub(crate) const MAX_BYTES_32: usize = 5;
 /// The most bytes of a number of 64 bits.
 pub const MAX_BYTES_64: usize = 10;
 
@@ -41,7 +41,7 @@ pub fn put_i64(to: &mut BytesMut, value: i64) {
 
 /// Takes an unsigned number of at most `bytes_max` bytes.
 #[inline]
-pub fn take_u64(from: &mut &[u8], bytes_max: usize) -> Result<u64, VarintError> {
+pub(crate) fn take_u64(from: &mut &[u8], bytes_max: usize) -> Result<u64, VarintError> {
     // Nearly all numbers have one byte.
     if let [byte @ 0..0x80, rest @ ..] = *from {
         *from = rest;

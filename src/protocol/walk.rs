@@ -15,7 +15,7 @@ use std::ops::Range;
 /// take some 150 bytes in memory, however short it is in the message.
 pub const MAX_REQUEST_ELEMENTS: usize = 1 << 18;
 /// The maximum number of elements in a response: enough for the metadata of a million partitions.
-pub const MAX_RESPONSE_ELEMENTS: usize = 1 << 22;
+pub(crate) const MAX_RESPONSE_ELEMENTS: usize = 1 << 22;
 
 /// Why bytes do not match a schema.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

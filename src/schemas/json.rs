@@ -95,7 +95,7 @@ impl Json {
         self.get(name).and_then(Json::as_str)
     }
 
-    pub fn as_number(&self) -> Option<&Decimal> {
+    pub(crate) fn as_number(&self) -> Option<&Decimal> {
         if let Json::Number(number) = self { Some(number) } else { None }
     }
 
@@ -106,7 +106,7 @@ impl Json {
 
     /// The same with the fields of every object sorted by name.
     #[must_use]
-    pub fn with_sorted_keys(&self) -> Json {
+    pub(crate) fn with_sorted_keys(&self) -> Json {
         match self {
             Json::List(items) => Json::List(items.iter().map(Json::with_sorted_keys).collect()),
             Json::Object(fields) => {
@@ -120,7 +120,7 @@ impl Json {
     }
 
     /// Its type, for messages: `a string`.
-    pub fn type_name(&self) -> &'static str {
+    pub(crate) fn type_name(&self) -> &'static str {
         match self {
             Json::Null => "null",
             Json::Bool(_) => "a truth value",

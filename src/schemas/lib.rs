@@ -244,7 +244,7 @@ impl ParsedSchema {
     ///
     /// # Errors
     /// What does not fit, and why.
-    pub fn encode_json_text(&self, text: &str, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
+    pub(crate) fn encode_json_text(&self, text: &str, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
         let bytes = self.encode(value)?;
         Ok(if matches!(self, ParsedSchema::Json(_)) { text.trim().as_bytes().to_vec() } else { bytes })
     }
@@ -381,7 +381,7 @@ impl CompatibilityLevel {
     }
 
     /// Whether all older versions count, not only the last one.
-    pub fn is_transitive(self) -> bool {
+    pub(crate) fn is_transitive(self) -> bool {
         matches!(
             self,
             CompatibilityLevel::BackwardTransitive

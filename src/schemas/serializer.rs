@@ -31,7 +31,7 @@ impl SchemaSerializer {
     }
 
     /// A serializer that writes values without a prefix.
-    pub fn for_file(schema: Arc<LocalSchema>) -> SchemaSerializer {
+    pub(crate) fn for_file(schema: Arc<LocalSchema>) -> SchemaSerializer {
         SchemaSerializer { value_types: schema.value_types(), schema: SerializerSchema::File(schema) }
     }
 

@@ -16,11 +16,11 @@ impl ValueTypes {
     pub const ANY: ValueTypes = ValueTypes(0xFF);
     pub const NULL: ValueTypes = ValueTypes(1);
     pub const BOOLEAN: ValueTypes = ValueTypes(1 << 1);
-    pub const INTEGER: ValueTypes = ValueTypes(1 << 2);
+    pub(crate) const INTEGER: ValueTypes = ValueTypes(1 << 2);
     /// Integers and fractions.
     pub const NUMBER: ValueTypes = ValueTypes(0b11 << 2);
     /// Text of a certain form, which is never empty: a symbol of an enum, a time.
-    pub const FORMATTED_TEXT: ValueTypes = ValueTypes(1 << 4);
+    pub(crate) const FORMATTED_TEXT: ValueTypes = ValueTypes(1 << 4);
     /// Any text, also an empty one.
     pub const TEXT: ValueTypes = ValueTypes(0b11 << 4);
     pub const LIST: ValueTypes = ValueTypes(1 << 6);

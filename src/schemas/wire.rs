@@ -14,7 +14,7 @@ pub fn split_schema_id(bytes: &[u8]) -> Option<(i32, &[u8])> {
 }
 
 /// The bytes of a value with the id of its schema.
-pub fn prepend_schema_id(id: i32, value: &[u8]) -> Vec<u8> {
+pub(crate) fn prepend_schema_id(id: i32, value: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(HEADER_LEN + value.len());
     bytes.push(MAGIC);
     bytes.extend_from_slice(&id.to_be_bytes());

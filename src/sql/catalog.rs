@@ -32,7 +32,7 @@ pub(super) struct TableCatalog {
 }
 
 impl TableCatalog {
-    pub fn new(transport: TcpTransport, shared: Arc<SqlContext>) -> TableCatalog {
+    pub(crate) fn new(transport: TcpTransport, shared: Arc<SqlContext>) -> TableCatalog {
         TableCatalog { transport, shared, topics: None, tables: BTreeSet::new(), is_stale: false }
     }
 
@@ -40,7 +40,7 @@ impl TableCatalog {
     ///
     /// # Errors
     /// If no broker returns them.
-    pub fn get_or_fetch_topics(&mut self) -> Result<&BTreeMap<String, TopicInfo>, QueryError> {
+    pub(crate) fn get_or_fetch_topics(&mut self) -> Result<&BTreeMap<String, TopicInfo>, QueryError> {
         if self.topics.is_none() {
             self.topics =
                 Some(topic_copy::describe_cluster(&mut self.transport).map_err(QueryError::Unreachable)?.topics);
@@ -49,12 +49,12 @@ impl TableCatalog {
     }
 
     /// Topics that are tables by now.
-    pub fn topic_tables(&self) -> &BTreeSet<String> {
+    pub(crate) fn topic_tables(&self) -> &BTreeSet<String> {
         &self.tables
     }
 
     /// The connection for requests.
-    pub fn transport(&mut self) -> &mut TcpTransport {
+    pub(crate) fn transport(&mut self) -> &mut TcpTransport {
         &mut self.transport
     }
 

@@ -101,7 +101,7 @@ pub(super) struct SqlRecordRow {
 }
 
 impl SqlRecordRow {
-    pub fn from_record(partition: i32, record: Record, needs_headers: bool) -> SqlRecordRow {
+    pub(crate) fn from_record(partition: i32, record: Record, needs_headers: bool) -> SqlRecordRow {
         let headers = if needs_headers { headers_to_json(&record.headers) } else { None };
         let Record { offset, timestamp, key, value, .. } = record;
         SqlRecordRow { partition, offset, timestamp, key, value, headers }

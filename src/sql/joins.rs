@@ -200,7 +200,7 @@ impl SqlTemporaryTopicTables {
     }
 
     /// Replaces the tables by topics again, after the statement.
-    pub fn restore_virtual_tables(&mut self, db: &Connection) -> rusqlite::Result<()> {
+    pub(crate) fn restore_virtual_tables(&mut self, db: &Connection) -> rusqlite::Result<()> {
         self.0.drain(..).try_for_each(|topic| {
             let table = quote_identifier(&topic);
             db.execute_batch(&format!("drop table temp.{table}; create virtual table temp.{table} using topic"))

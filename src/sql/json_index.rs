@@ -49,7 +49,7 @@ pub(super) struct JsonIndex {
 
 impl JsonIndex {
     /// The JSON text of a member. Of members with the same name SQLite takes the first.
-    pub fn member(&self, step: JsonPathStep<'_>) -> Option<&str> {
+    pub(crate) fn member(&self, step: JsonPathStep<'_>) -> Option<&str> {
         let member = match (self.kind?, step) {
             (JsonKind::Object, JsonPathStep::Name(name)) => {
                 self.members.iter().find(|member| self.name(member) == name)
@@ -61,7 +61,7 @@ impl JsonIndex {
     }
 
     /// Reduces an object to the members that have these names, and returns its new text; `None` if it is no object.
-    pub fn project(&mut self, names: &[String]) -> Option<String> {
+    pub(crate) fn project(&mut self, names: &[String]) -> Option<String> {
         if self.kind != Some(JsonKind::Object) {
             return None;
         }
@@ -153,7 +153,7 @@ pub(super) struct JsonIndexCache {
 
 impl JsonIndexCache {
     /// The index of a text; `None` if it is not JSON, or is left to SQLite.
-    pub fn get(&mut self, text: &str) -> Option<&mut JsonIndex> {
+    pub(crate) fn get(&mut self, text: &str) -> Option<&mut JsonIndex> {
         let index = match self.indexes.iter().position(|index| index.text == text) {
             Some(position) => &mut self.indexes[position],
             None => {
@@ -168,7 +168,7 @@ impl JsonIndexCache {
     }
 
     /// Whether a text is JSON by RFC 8259.
-    pub fn is_json(&mut self, text: &str) -> bool {
+    pub(crate) fn is_json(&mut self, text: &str) -> bool {
         self.get(text).is_some() || serde_json::from_str::<IgnoredAny>(text).is_ok()
     }
 }

@@ -29,7 +29,7 @@ mod range;
 pub mod repeating_query;
 mod spool;
 mod statement;
-pub mod system_tables;
+mod system_tables;
 mod system_vtab;
 mod table;
 mod topic_reader;

@@ -16,7 +16,7 @@ const TIMESTAMP: i32 = 2;
 
 /// A half-open interval of integers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SqlIntegerRange {
+pub(crate) struct SqlIntegerRange {
     /// The first.
     pub from: i64,
     /// The first that is too large.
@@ -32,14 +32,14 @@ impl SqlIntegerRange {
     }
 
     /// Whether a number is among them.
-    pub fn contains(self, number: i64) -> bool {
+    pub(crate) fn contains(self, number: i64) -> bool {
         (self.from..self.to).contains(&number)
     }
 }
 
 /// The partitions, offsets and time of a topic that a query reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TopicScanRange {
+pub(crate) struct TopicScanRange {
     pub partitions: SqlIntegerRange,
     /// Only these of them.
     pub partition_set: Option<BTreeSet<i64>>,
@@ -158,7 +158,7 @@ impl TopicScanRange {
     }
 
     /// Whether anything of a partition is read.
-    pub fn has_partition(&self, partition: i32) -> bool {
+    pub(crate) fn has_partition(&self, partition: i32) -> bool {
         let number = i64::from(partition);
         self.partitions.contains(number) && self.partition_set.as_ref().is_none_or(|only| only.contains(&number))
     }

@@ -7,8 +7,9 @@ use super::cell::{format_cell, to_number};
 use super::decoding::SqlValueDecoder;
 use super::system_tables::EventRowsFn;
 use super::{QueryError, QueryProgress, RowSink, SqlQueryProgressHandle, SqlSession, ValueRef, lock_unpoisoned};
-use kafkarium_observer::view::{SqlCell, SqlQueryState, SqlResult};
-use kafkarium_workload::WorkloadTasks;
+use kafkarium_tasks::WorkloadTasks;
+use kafkarium_tasks::console::RunningSqlQuery;
+use kafkarium_view::{SqlCell, SqlQueryState, SqlResult};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -48,7 +49,12 @@ pub struct RepeatingQuery {
 impl RepeatingQuery {
     /// Runs the query, and again after `interval` or later. Known schemas decode the records, and `event_source` returns
     /// the events.
-    pub fn start(workload: &WorkloadTasks, sql: &str, interval: Duration, event_source: EventRowsFn) -> RepeatingQuery {
+    pub fn start(
+        workload: &WorkloadTasks,
+        sql: &str,
+        interval: Duration,
+        event_source: EventRowsFn,
+    ) -> Box<dyn RunningSqlQuery> {
         let (config, schemas) = (workload.connection_config(CLIENT_ID), workload.schemas());
         let is_cancelled = Arc::new(AtomicBool::new(false));
         let monitor = Arc::new(SqlQueryProgressHandle::new(Arc::clone(&is_cancelled)));
@@ -74,11 +80,12 @@ impl RepeatingQuery {
         if let Err(error) = thread {
             shared.publish_result(SqlResult { problem: error.to_string(), ..SqlResult::default() });
         }
-        RepeatingQuery { shared }
+        Box::new(RepeatingQuery { shared })
     }
+}
 
-    /// The last result, and the progress of the current run.
-    pub fn state(&self) -> SqlQueryState {
+impl RunningSqlQuery for RepeatingQuery {
+    fn state(&self) -> SqlQueryState {
         let results = lock_unpoisoned(&self.shared.results);
         let percent = results.progress_at_start.map(|before| {
             let now = self.shared.monitor.progress();

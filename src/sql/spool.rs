@@ -38,7 +38,7 @@ impl SqlJoinTopicCache {
     ///
     /// # Errors
     /// Why the topic cannot be read, or the file not written.
-    pub fn from_reader(
+    pub(crate) fn from_reader(
         topic: &str,
         mut reader: TopicScanReader,
         shared: &SqlContext,

@@ -7,10 +7,8 @@
 use kafkarium_admin::Transport;
 use kafkarium_command::{Command, ConfigCommand, ConfigResourceArg, GroupCommand, Reply, TopicCommand};
 use serde_json::{Value, json};
-use std::sync::Arc;
 
-/// Returns the events of the cluster with this id, an object each; or why not.
-pub type EventRowsFn = Arc<dyn Fn(Option<&str>) -> Result<Vec<Value>, String> + Send + Sync>;
+pub(crate) use kafkarium_tasks::console::EventRowsFn;
 
 /// Where rows come from.
 pub(super) struct SystemTableSources<'a> {

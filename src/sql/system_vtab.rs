@@ -44,7 +44,7 @@ impl fmt::Debug for SystemTableCache {
 }
 
 impl SystemTableCache {
-    pub fn new(config: ConnectionConfig) -> SystemTableCache {
+    pub(crate) fn new(config: ConnectionConfig) -> SystemTableCache {
         let event_source: EventRowsFn =
             Arc::new(|_| Err("kafkarium_facts: no console has recorded this cluster".to_owned()));
         SystemTableCache {
@@ -56,12 +56,12 @@ impl SystemTableCache {
     }
 
     /// Sets the source of the cluster's events.
-    pub fn set_event_source(&self, event_source: EventRowsFn) {
+    pub(crate) fn set_event_source(&self, event_source: EventRowsFn) {
         *lock_unpoisoned(&self.event_source) = event_source;
     }
 
     /// Clears the cached responses for the next statement.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         lock_unpoisoned(&self.responses).clear();
     }
 

@@ -27,7 +27,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Where partitions begin, and where they end for a query.
-pub type PartitionOffsetRanges = BTreeMap<TopicPartition, (i64, i64)>;
+pub(crate) type PartitionOffsetRanges = BTreeMap<TopicPartition, (i64, i64)>;
 
 /// The offsets of a partition that a query reads, and its position in them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,7 +41,7 @@ struct SqlPartitionScan {
 
 /// Reads a range of a topic for a query, with a task that fetches ahead.
 #[derive(Debug)]
-pub struct TopicScanReader {
+pub(crate) struct TopicScanReader {
     responses: mpsc::Receiver<Result<Vec<FetchedBatch>, String>>,
     task: AbortHandle,
     /// Batches that were taken, the last first.
@@ -70,7 +70,7 @@ fn plan_scans(ends: &PartitionOffsetRanges, range: &TopicScanRange) -> BTreeMap<
 
 impl TopicScanReader {
     /// Starts to read partitions within a range.
-    pub fn open(
+    pub(crate) fn open(
         runtime: &Handle,
         config: ConnectionConfig,
         ends: &PartitionOffsetRanges,
@@ -96,7 +96,7 @@ impl TopicScanReader {
     ///
     /// # Errors
     /// Why nothing more can be read.
-    pub fn next_records(&mut self) -> Result<Option<(i32, Vec<Record>)>, String> {
+    pub(crate) fn next_records(&mut self) -> Result<Option<(i32, Vec<Record>)>, String> {
         loop {
             if self.monitor.should_stop() {
                 return Ok(None);

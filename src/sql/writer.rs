@@ -9,11 +9,11 @@ use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::{TcpClientDriver, wall_ms};
-use kafkarium_text::{OrderedJsonFields, decode_hex};
-use kafkarium_workload::any_consumer::new_member_id;
-use kafkarium_workload::transfer::{
+use kafkarium_tasks::transfer::{
     CopyOrResendOutcome, detailed_outcome_after_abort, find_largest_record, new_transfer_producer,
 };
+use kafkarium_text::{OrderedJsonFields, decode_hex};
+use kafkarium_workload::any_consumer::new_member_id;
 use rusqlite::types::ValueRef;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -120,7 +120,7 @@ pub(super) struct InsertTransactionBuffer {
 
 impl InsertTransactionBuffer {
     /// Adds a record. If it does not fit, the records before it are returned as a transaction.
-    pub fn push(&mut self, record: ProducerRecord) -> Option<Vec<ProducerRecord>> {
+    pub(crate) fn push(&mut self, record: ProducerRecord) -> Option<Vec<ProducerRecord>> {
         let at = TopicPartition::new(&record.topic, record.partition.unwrap_or(0));
         let (size, before) = (record.estimated_size(), self.bytes.get(&at).copied().unwrap_or(0));
         let is_full = before + size > PARTITION_BYTES || self.bytes.values().sum::<usize>() + size > TRANSACTION_BYTES;
@@ -131,7 +131,7 @@ impl InsertTransactionBuffer {
     }
 
     /// Takes all records.
-    pub fn take(&mut self) -> Vec<ProducerRecord> {
+    pub(crate) fn take(&mut self) -> Vec<ProducerRecord> {
         self.bytes.clear();
         std::mem::take(&mut self.records)
     }
@@ -153,13 +153,13 @@ pub(super) struct InsertWriter {
 
 impl InsertWriter {
     /// A writer to a cluster.
-    pub fn open(runtime: &Handle, config: ConnectionConfig) -> InsertWriter {
+    pub(crate) fn open(runtime: &Handle, config: ConnectionConfig) -> InsertWriter {
         let (commands, waiting) = mpsc::channel(WAITING_MAX);
         InsertWriter { commands, task: runtime.spawn(run_writer(config, waiting)) }
     }
 
     /// Queues a record; false if it can write no more, as [`finish`](InsertWriter::finish) reports.
-    pub fn enqueue(&self, record: ProducerRecord) -> bool {
+    pub(crate) fn enqueue(&self, record: ProducerRecord) -> bool {
         self.commands.blocking_send(InsertWriterMessage::Write(record)).is_ok()
     }
 
@@ -167,7 +167,7 @@ impl InsertWriter {
     ///
     /// # Errors
     /// Why not all of them are, and how many.
-    pub fn finish(self, runtime: &Handle) -> Result<u64, String> {
+    pub(crate) fn finish(self, runtime: &Handle) -> Result<u64, String> {
         // If it has ended, the result has the reason.
         let _ = self.commands.blocking_send(InsertWriterMessage::Finish);
         runtime.block_on(self.task).unwrap_or_else(|error| Err(error.to_string()))

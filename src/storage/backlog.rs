@@ -14,20 +14,21 @@
 //! Not here: the threads (`storage_thread.rs`), and reading segments back (`full_segment.rs`).
 
 use crate::faults::DiskStoreShared;
+use crate::files::DataFile;
 use crate::full_segment::{JournalFlushBatch, JournalSegmentOpsSource, SealedJournalSegment, op_batch_size};
-use crate::journal::{JournalEncoder, JournalSegment, JournalSegmentFile};
+use crate::journal::{GROWTH_BYTES, JournalEncoder, JournalSegment, JournalSegmentFile};
 use crate::load_meter::{ClientLoadLevel, LOAD_WINDOW, StorageLoadMeter};
 use crate::{StoreOptions, WriteSeq, files, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::LogId;
 use std::collections::{HashMap, VecDeque};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-/// Spare files that a broker keeps for reuse without a load.
+/// Small spare files that a broker keeps for reuse without a load.
 const SPARE_SEGMENTS: usize = 3;
 /// Writes that are already synced in the journal wait so many times longer for their flush: nothing depends on it, and
 /// an idle broker does no work.
@@ -41,7 +42,7 @@ const FLUSH_SEGMENTS: usize = 32;
 
 /// What has to be synced before a write counts as safe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FsyncScope {
+pub(crate) enum FsyncScope {
     /// Nothing: the operating system has it.
     Nothing,
     /// All votes and metadata up to here.
@@ -52,7 +53,7 @@ pub enum FsyncScope {
 
 /// A task that follows writes to the journal.
 #[derive(Debug)]
-pub enum FlushThreadTask {
+pub(crate) enum FlushThreadTask {
     /// Write to the database.
     Flush(JournalFlushBatch),
     /// Sync a full segment.
@@ -65,6 +66,8 @@ pub enum FlushThreadTask {
     },
     /// Delete spare files.
     Remove(Vec<PathBuf>),
+    /// Return the database's unused space to the file system.
+    Reclaim,
 }
 
 /// The kind of the task that is due next.
@@ -78,7 +81,7 @@ enum FlushThreadTaskKind {
 
 /// A broker's write-ahead journal: the current segment, the full segments that wait for a flush, and spare files.
 #[derive(Debug)]
-pub struct WriteAheadJournal {
+pub(crate) struct WriteAheadJournal {
     directory: PathBuf,
     current: JournalSegment,
     /// The writes in the current segment.
@@ -101,7 +104,9 @@ pub struct WriteAheadJournal {
     spare_files: Vec<PathBuf>,
     /// How many of them the disk has room for.
     spare_max: usize,
-    /// When the last segment became full: more than [`SPARE_SEGMENTS`] are kept for a while after that.
+    /// Whether one of them is larger than a new file.
+    has_large_spare: bool,
+    /// When the last large segment ended: large spare files, and more than [`SPARE_SEGMENTS`], are kept for a while after that.
     filled_at: Instant,
     encoder: JournalEncoder,
     generation: u64,
@@ -111,7 +116,7 @@ pub struct WriteAheadJournal {
 
 impl WriteAheadJournal {
     /// A journal that continues in a new segment after those in `full_segments`. `last_op_by_log` has their last write to each log.
-    pub fn new(
+    pub(crate) fn new(
         directory: PathBuf,
         current: JournalSegment,
         generation: u64,
@@ -135,6 +140,7 @@ impl WriteAheadJournal {
             opened_op: last_op,
             spare_files: Vec::new(),
             spare_max: SPARE_SEGMENTS,
+            has_large_spare: false,
             filled_at: now,
             encoder: JournalEncoder::new(last_op_by_log),
             generation,
@@ -146,7 +152,7 @@ impl WriteAheadJournal {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn append(
+    pub(crate) fn append(
         &mut self,
         ops: Vec<StorageOp>,
         sync: FsyncScope,
@@ -162,11 +168,10 @@ impl WriteAheadJournal {
             if self.full_bytes >= options.backlog_bytes {
                 // No more than is still free: flushes need disk space before they free any.
                 let min_capacity = options.backlog_bytes.saturating_mul(2);
-                let capacity = free_disk_bytes(&self.directory) / u64::from(options.log_dirs);
+                let capacity = shared.disk_space.free_bytes() / u64::from(options.log_dirs);
                 shared.capacity_bytes.store(capacity.max(min_capacity), Ordering::Release);
             }
-            self.rotate(shared)?;
-            self.filled_at = Instant::now();
+            self.rotate(options, shared)?;
         }
         self.current.append(&ops, &mut self.encoder)?;
         shared.locations.add_payload_positions(
@@ -179,7 +184,9 @@ impl WriteAheadJournal {
         self.load_meter.record_bytes(now, bytes);
         self.bytes += bytes;
         self.ops.extend(ops);
-        shared.journaled_bytes.fetch_add(bytes, Ordering::Relaxed);
+        // Before the bytes stop counting as queued.
+        shared.disk_space.record_write(bytes);
+        shared.journaled_bytes.fetch_add(bytes, Ordering::SeqCst);
         shared.journaled_op.store(self.last_op, Ordering::Release);
         self.sync(sync, shared)?;
         self.first_write_at.get_or_insert(now);
@@ -187,12 +194,12 @@ impl WriteAheadJournal {
     }
 
     /// Whether no unsynced write waits for a flush: the next one makes the flush due earlier.
-    pub fn is_empty_or_synced(&self) -> bool {
+    pub(crate) fn is_empty_or_synced(&self) -> bool {
         self.is_empty() || self.is_synced()
     }
 
     /// Whether nothing waits for a flush.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.first_write_at.is_none() && self.full_segments.is_empty()
     }
 
@@ -201,7 +208,7 @@ impl WriteAheadJournal {
     }
 
     /// Bytes of batches that wait for a flush.
-    pub fn unflushed_bytes(&self) -> u64 {
+    pub(crate) fn unflushed_bytes(&self) -> u64 {
         self.bytes + self.full_bytes
     }
 
@@ -209,7 +216,7 @@ impl WriteAheadJournal {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn sync(&mut self, what: FsyncScope, shared: &DiskStoreShared) -> io::Result<()> {
+    pub(crate) fn sync(&mut self, what: FsyncScope, shared: &DiskStoreShared) -> io::Result<()> {
         let sync = match what {
             FsyncScope::Nothing => return Ok(()),
             FsyncScope::Votes => JournalSegment::sync_votes_and_metadata,
@@ -229,7 +236,12 @@ impl WriteAheadJournal {
     }
 
     /// When the next task is due, as far as is known now: a busy broker is checked again soon.
-    pub fn next_task_at(&mut self, options: &StoreOptions, shared: &DiskStoreShared, now: Instant) -> Option<Instant> {
+    pub(crate) fn next_task_at(
+        &mut self,
+        options: &StoreOptions,
+        shared: &DiskStoreShared,
+        now: Instant,
+    ) -> Option<Instant> {
         self.earliest_task(options, shared, now).map(|(at, _)| at)
     }
 
@@ -239,11 +251,7 @@ impl WriteAheadJournal {
         shared: &DiskStoreShared,
         now: Instant,
     ) -> Option<(Instant, FlushThreadTaskKind)> {
-        let removal = match self.spare_files.len() {
-            ..=SPARE_SEGMENTS => None,
-            spare if spare > self.spare_max => Some((now, FlushThreadTaskKind::Remove)),
-            _ => Some((self.filled_at + options.busy_interval, FlushThreadTaskKind::Remove)),
-        };
+        let removal = self.next_removal(options, shared, now).map(|(at, _)| (at, FlushThreadTaskKind::Remove));
         let writes = self.next_flush_or_sync(options, shared, now);
         // A few records that stay must not keep many deleted ones on the disk. Their flushes leave half the time to syncs.
         let (ended, elapsed) = self.last_flush;
@@ -254,6 +262,18 @@ impl WriteAheadJournal {
         [removal, freeing, writes].into_iter().flatten().min_by_key(|(at, _)| now.max(*at))
     }
 
+    /// When spare files are removed next, and how many stay.
+    fn next_removal(&self, options: &StoreOptions, shared: &DiskStoreShared, now: Instant) -> Option<(Instant, usize)> {
+        let after_load = self.filled_at + options.busy_interval;
+        match self.spare_files.len() {
+            0 => None,
+            _ if self.has_large_spare && shared.disk_space.is_scarce_after(0) => Some((now, 0)),
+            spare if spare > self.spare_max => Some((now, self.spare_max)),
+            _ if self.has_large_spare => Some((after_load, 0)),
+            spare => (spare > SPARE_SEGMENTS).then_some((after_load, SPARE_SEGMENTS)),
+        }
+    }
+
     fn next_flush_or_sync(
         &mut self,
         options: &StoreOptions,
@@ -261,7 +281,8 @@ impl WriteAheadJournal {
         now: Instant,
     ) -> Option<(Instant, FlushThreadTaskKind)> {
         let since = self.full_segments.front().map(|waiting| waiting.first_write_at).or(self.first_write_at)?;
-        self.load_meter.record_bytes(now, shared.read_bytes.swap(0, Ordering::Relaxed));
+        self.load_meter.record_bytes(now, shared.hot_read_bytes.swap(0, Ordering::Relaxed));
+        self.load_meter.record_cold_reads(now, options.cold_read_bytes.load(Ordering::Relaxed));
         let load = self.load_meter.level(options.peak_load_bytes);
         shared.start_offsets.mark_synced(shared.synced_op.load(Ordering::Acquire));
         let flush_requested = shared.flush_requested.load(Ordering::Acquire);
@@ -280,7 +301,9 @@ impl WriteAheadJournal {
         let flush = rested.filter(|_| self.is_draining).map(|at| (at, FlushThreadTaskKind::Flush));
         let sync = match load {
             ClientLoadLevel::Idle => {
-                let factor = if flush.is_none() && self.is_synced() { SYNCED_FLUSH_FACTOR } else { 1 };
+                // The space of deleted records is free only after their flush.
+                let can_wait = flush.is_none() && self.is_synced() && !shared.start_offsets.has_deletions();
+                let factor = if can_wait { SYNCED_FLUSH_FACTOR } else { 1 };
                 return flush.or(Some((since + options.flush_interval * factor, FlushThreadTaskKind::Flush)));
             }
             // A flush usually comes first, and makes the sync unnecessary.
@@ -304,7 +327,7 @@ impl WriteAheadJournal {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn take_due_task(
+    pub(crate) fn take_due_task(
         &mut self,
         options: &StoreOptions,
         shared: &DiskStoreShared,
@@ -315,7 +338,7 @@ impl WriteAheadJournal {
             Some(FlushThreadTaskKind::Sync) => {
                 if self.first_unsynced_segment().is_none() {
                     // Clients read much and write little.
-                    self.rotate(shared)?;
+                    self.rotate(options, shared)?;
                 }
                 let evicts = self.full_bytes > options.cached_bytes;
                 Ok(self.first_unsynced_segment().map(|SealedJournalSegment { segment, .. }| FlushThreadTask::Sync {
@@ -324,10 +347,10 @@ impl WriteAheadJournal {
                     evicts,
                 }))
             }
-            Some(FlushThreadTaskKind::Remove) => {
-                let kept = if self.spare_files.len() > self.spare_max { self.spare_max } else { SPARE_SEGMENTS };
-                Ok(Some(FlushThreadTask::Remove(self.spare_files.split_off(kept))))
-            }
+            Some(FlushThreadTaskKind::Remove) => Ok(self.next_removal(options, shared, now).map(|(_, kept)| {
+                self.has_large_spare &= kept > 0;
+                FlushThreadTask::Remove(self.spare_files.split_off(kept))
+            })),
             Some(FlushThreadTaskKind::Nothing) | None => Ok(None),
         }
     }
@@ -359,7 +382,7 @@ impl WriteAheadJournal {
     }
 
     /// The full segment that begins with a write is synced, and so is everything before it.
-    pub fn mark_synced_through(&mut self, first_op: WriteSeq, shared: &DiskStoreShared) {
+    pub(crate) fn mark_synced_through(&mut self, first_op: WriteSeq, shared: &DiskStoreShared) {
         let Ok(at) = self.full_segments.binary_search_by_key(&first_op, |waiting| waiting.segment.first_op_number())
         else {
             return;
@@ -370,7 +393,7 @@ impl WriteAheadJournal {
     }
 
     /// Records how long a flush took, for the pause after it.
-    pub fn record_flush_duration(&mut self, elapsed: Duration) {
+    pub(crate) fn record_flush_duration(&mut self, elapsed: Duration) {
         self.last_flush = (Instant::now(), elapsed);
     }
 
@@ -379,7 +402,7 @@ impl WriteAheadJournal {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn take_next_flush(
+    pub(crate) fn take_next_flush(
         &mut self,
         options: &StoreOptions,
         shared: &DiskStoreShared,
@@ -391,7 +414,7 @@ impl WriteAheadJournal {
             first_unsynced_start();
         }
         if self.full_segments.is_empty() && self.first_write_at.is_some() {
-            self.rotate(shared)?;
+            self.rotate(options, shared)?;
         }
         let (mut flush, mut cost) = (JournalFlushBatch::default(), 0);
         while flush.segments.len() < FLUSH_SEGMENTS
@@ -416,9 +439,15 @@ impl WriteAheadJournal {
     }
 
     /// The current segment is full; a new one begins.
-    fn rotate(&mut self, shared: &DiskStoreShared) -> io::Result<()> {
+    fn rotate(&mut self, options: &StoreOptions, shared: &DiskStoreShared) -> io::Result<()> {
         self.generation += 1;
         let reuse = self.spare_files.pop();
+        if self.bytes >= options.flush_bytes.min(GROWTH_BYTES) {
+            self.filled_at = Instant::now();
+        } else if let Some(path) = reuse.as_ref().filter(|_| self.has_large_spare) {
+            // The load is over, and an idle broker would keep this file for ever.
+            DataFile::open(path)?.set_len(GROWTH_BYTES)?;
+        }
         let next = JournalSegment::create(&self.directory, self.generation, self.last_op + 1, reuse.as_deref())?;
         let (ops, since) = (std::mem::take(&mut self.ops), self.first_write_at.take().unwrap_or_else(Instant::now));
         let mut waiting =
@@ -436,7 +465,7 @@ impl WriteAheadJournal {
     }
 
     /// Frees segments whose writes are all in the database.
-    pub fn recycle_segments(
+    pub(crate) fn recycle_segments(
         &mut self,
         segments: Vec<JournalSegment>,
         options: &StoreOptions,
@@ -445,6 +474,7 @@ impl WriteAheadJournal {
         for segment in segments {
             shared.locations.remove_segment(segment.first_op_number());
             let path = segment.path().to_owned();
+            self.has_large_spare |= segment.file_length() > GROWTH_BYTES;
             match segment.mark_reusable() {
                 Ok(path) => self.spare_files.push(path),
                 // A file that cannot be retired or removed does no harm: its writes are flushed, replay skips them.
@@ -452,19 +482,19 @@ impl WriteAheadJournal {
             }
         }
         if self.spare_files.len() > SPARE_SEGMENTS {
-            let capacity = free_disk_bytes(&self.directory) / SPARE_DISK_DIVISOR / u64::from(options.log_dirs);
+            let capacity = shared.disk_space.measure() / SPARE_DISK_DIVISOR / u64::from(options.log_dirs);
             let count = usize::try_from(capacity.min(options.spare_bytes) / options.flush_bytes).unwrap_or(usize::MAX);
             self.spare_max = count.max(SPARE_SEGMENTS);
         }
     }
 
     /// The segments, oldest first.
-    pub fn segments_mut(&mut self) -> impl Iterator<Item = &mut JournalSegment> {
+    pub(crate) fn segments_mut(&mut self) -> impl Iterator<Item = &mut JournalSegment> {
         self.full_segments.iter_mut().map(|waiting| &mut waiting.segment).chain(std::iter::once(&mut self.current))
     }
 
     /// Removes the files that have no waiting writes, at a stop.
-    pub fn remove_unused_files(&mut self) {
+    pub(crate) fn remove_unused_files(&mut self) {
         let current = self.is_empty().then(|| self.current.path().to_owned());
         for path in self.spare_files.drain(..).chain(current) {
             drop(files::remove_file(&path));
@@ -472,22 +502,16 @@ impl WriteAheadJournal {
     }
 
     /// The file with the newest record.
-    pub fn newest_record_path(&self) -> PathBuf {
+    pub(crate) fn newest_record_path(&self) -> PathBuf {
         self.current.path().to_owned()
     }
 }
 
 /// Closes the oldest file if more than `OPEN_SEGMENTS` waiting segments are open.
-pub fn close_excess_segment_file(full: &VecDeque<SealedJournalSegment>) {
+pub(crate) fn close_excess_segment_file(full: &VecDeque<SealedJournalSegment>) {
     if let Some(at) = full.len().checked_sub(OPEN_SEGMENTS + 1) {
         full[at].segment.file().close();
     }
-}
-
-/// The free space of the disk that holds a folder.
-fn free_disk_bytes(directory: &Path) -> u64 {
-    // A disk that does not report its free space has enough.
-    rustix::fs::statvfs(directory).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //!
 //! The checksums are in a file beside the database (`store.sums`): two copies of the database's first block, which is
 //! written in place, then pages of 1,023 checksums, each with its own checksum. A database without this file (of
-//! 0adaa24) is read as it is, and gets checksums for new writes.
+//! 0adaa24), or with a stale one, gets a new one after redb has verified it (`redb/open.rs`).
 //!
 //! Invariants: a checksum is written before the database's first block refers to its block, so checksums match after
 //! any end of the process. A damaged page of checksums loses the protection, and no data.
@@ -15,14 +15,13 @@ use redb::backends::FileBackend;
 use redb::{BackendError, StorageBackend};
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io;
+use std::io::{self, Read};
 use std::ops::Bound;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 /// What a checksum covers, in bytes: redb's smallest page.
-const BLOCK_BYTES: usize = 4096;
+pub(crate) const BLOCK_BYTES: usize = 4096;
 /// Checksums in a page; the last four bytes are the page's own.
 const SUMS_PER_PAGE: usize = BLOCK_BYTES / 4 - 1;
 const MAGIC: &[u8; 8] = b"kksums01";
@@ -34,15 +33,16 @@ const COPIES: usize = 2;
 
 /// A storage backend for redb that verifies a checksum for each block.
 #[derive(Debug)]
-pub struct ChecksummedFile {
+pub(crate) struct ChecksummedFile {
     file: FileBackend,
     path: PathBuf,
     sums_file: DataFile,
     sums: Mutex<BlockChecksums>,
 }
 
+/// The checksums of a database's blocks.
 #[derive(Debug, Default)]
-struct BlockChecksums {
+pub(crate) struct BlockChecksums {
     /// One per block; 0 if it is not known.
     by_block: Vec<u32>,
     /// Pages of checksums that their file does not have yet.
@@ -59,13 +59,16 @@ impl ChecksummedFile {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn open(path: &Path) -> io::Result<ChecksummedFile> {
+    pub(crate) fn open(path: &Path) -> io::Result<ChecksummedFile> {
         let (file, sums_file) = (DataFile::open_or_create(path)?, DataFile::open_or_create(&checksums_path(path))?);
         let length = file.as_file().metadata()?.len();
         let is_new = length == 0;
-        let mut sums = if is_new { BlockChecksums::default() } else { BlockChecksums::read(&sums_file, &file)? };
         if is_new {
             sums_file.set_len(0)?;
+        }
+        let (mut sums, header) = BlockChecksums::read(path)?;
+        if !header.is_empty() {
+            file.write_all_at(&header, 0)?;
         }
         sums.by_block.resize(block_index(length), 0);
         let file = FileBackend::new(file.as_file().try_clone()?).map_err(io::Error::other)?;
@@ -74,25 +77,69 @@ impl ChecksummedFile {
 }
 
 /// The path of a database's checksums.
-pub fn checksums_path(database: &Path) -> PathBuf {
+pub(crate) fn checksums_path(database: &Path) -> PathBuf {
     database.with_extension("sums")
 }
 
+/// Whether a database's checksums belong to it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ChecksumState {
+    /// Its first block is one of the last two that were written with checksums.
+    Current,
+    /// Its first block is another: it is damaged, or a program without checksums has changed the file.
+    Stale,
+    /// There is no valid copy of its first block.
+    Missing,
+}
+
+impl ChecksumState {
+    /// # Errors
+    /// The disk's error.
+    pub(crate) fn of(database: &Path) -> io::Result<ChecksumState> {
+        let bytes = read_start(&checksums_path(database), (COPIES * BLOCK_BYTES) as u64)?;
+        let copies = first_block_copies(&bytes);
+        let found = read_start(database, BLOCK_BYTES as u64)?;
+        // The process may have ended between writing the copy and the block.
+        Ok(match copies.iter().any(|(_, known)| found.starts_with(known)) {
+            true => ChecksumState::Current,
+            false if copies.is_empty() => ChecksumState::Missing,
+            false => ChecksumState::Stale,
+        })
+    }
+}
+
+/// Computes the checksums of a database as it is now, and stores them completely or not at all.
+///
+/// # Errors
+/// The disk's error.
+pub(crate) fn write_checksums(database: &Path) -> io::Result<()> {
+    let mut file = File::open(database)?;
+    let (mut sums, mut offset, mut chunk) = (BlockChecksums::default(), 0, Vec::new());
+    while (&mut file).take(256 * BLOCK_BYTES as u64).read_to_end(&mut chunk)? > 0 {
+        sums.update_for_write(offset, &chunk);
+        offset += chunk.len() as u64;
+        chunk.clear();
+    }
+    // The first block changes in place, and has its copies instead.
+    sums.by_block[0] = 0;
+    let (path, next_path) = (checksums_path(database), files::with_suffix(&checksums_path(database), ".next"));
+    let next = DataFile::create(&next_path)?;
+    sums.write_dirty_pages(&next)?;
+    sums.write_first_block_copy(0, &read_start(database, COPY_MAX as u64)?, &next)?;
+    next.as_file().sync_data()?;
+    files::rename(&next_path, &path)
+}
+
 impl BlockChecksums {
-    fn read(sums_file: &DataFile, file: &DataFile) -> io::Result<BlockChecksums> {
-        let bytes = read_all(sums_file.as_file())?;
+    /// Reads the checksums of a database. Also returns the bytes that restore its first block: none unless that is [`ChecksumState::Stale`].
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub(crate) fn read(database: &Path) -> io::Result<(BlockChecksums, Vec<u8>)> {
+        let bytes = read_start(&checksums_path(database), u64::MAX)?;
         let mut sums = BlockChecksums::default();
-        let mut copies: Vec<(u64, &[u8])> =
-            bytes.chunks(BLOCK_BYTES).take(COPIES).filter_map(parse_first_block_copy).collect();
-        copies.sort_unstable();
-        if let Some((copy, newest)) = copies.last() {
-            let mut found = vec![0; newest.len()];
-            file.as_file().read_exact_at(&mut found, 0)?;
-            // The process may have ended between writing the copy and the block.
-            if !copies.iter().any(|(_, known)| found.starts_with(known)) {
-                file.write_all_at(newest, 0)?;
-            }
-            (sums.copy_number, sums.first_block) = (*copy, newest.to_vec());
+        if let Some((number, newest)) = first_block_copies(&bytes).into_iter().max() {
+            (sums.copy_number, sums.first_block) = (number, newest.to_vec());
         }
         for page in bytes.chunks_exact(BLOCK_BYTES).skip(COPIES) {
             let (values, own) = page.split_at(SUMS_PER_PAGE * 4);
@@ -100,7 +147,15 @@ impl BlockChecksums {
             let value = |bytes: &[u8]| u32::from_le_bytes(bytes.try_into().expect("four bytes"));
             sums.by_block.extend(values.chunks_exact(4).map(|bytes| if is_intact { value(bytes) } else { 0 }));
         }
-        Ok(sums)
+        let is_stale = ChecksumState::of(database)? == ChecksumState::Stale;
+        let header = if is_stale { sums.first_block.clone() } else { Vec::new() };
+        Ok((sums, header))
+    }
+
+    /// Whether the whole blocks that begin at an offset match their checksums, as far as those are known.
+    pub(crate) fn matches(&self, offset: u64, blocks: &[u8]) -> bool {
+        let known = self.by_block.get(block_index(offset)..).unwrap_or_default();
+        blocks.chunks_exact(BLOCK_BYTES).zip(known).all(|(block, known)| *known == 0 || block_checksum(block) == *known)
     }
 
     fn update_for_write(&mut self, offset: u64, data: &[u8]) {
@@ -153,6 +208,11 @@ impl BlockChecksums {
     }
 }
 
+/// The valid copies of the first block in a file of checksums, each with its number.
+fn first_block_copies(sums_file: &[u8]) -> Vec<(u64, &[u8])> {
+    sums_file.chunks(BLOCK_BYTES).take(COPIES).filter_map(parse_first_block_copy).collect()
+}
+
 /// Number and content of a copy of the first block, if it is valid.
 fn parse_first_block_copy(page: &[u8]) -> Option<(u64, &[u8])> {
     let (head, rest) = page.split_at_checked(COPY_HEAD)?;
@@ -162,10 +222,13 @@ fn parse_first_block_copy(page: &[u8]) -> Option<(u64, &[u8])> {
     is_intact.then(|| (u64::from_le_bytes(head[8..16].try_into().expect("eight bytes")), block))
 }
 
-fn read_all(file: &File) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?];
-    file.read_exact_at(&mut bytes, 0)?;
-    Ok(bytes)
+/// The first bytes of a file; none if it does not exist.
+fn read_start(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    match File::open(path).and_then(|file| file.take(max_bytes).read_to_end(&mut bytes)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => Ok(bytes),
+    }
 }
 
 fn block_index(offset: u64) -> usize {
@@ -184,18 +247,7 @@ impl StorageBackend for ChecksummedFile {
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         self.file.read(offset, out)?;
-        if !offset.is_multiple_of(BLOCK_BYTES as u64) {
-            return Ok(());
-        }
-        let first = block_index(offset);
-        let sums = lock_unpoisoned(&self.sums);
-        let known = sums.by_block.get(first..).unwrap_or_default();
-        let is_damaged = out
-            .chunks_exact(BLOCK_BYTES)
-            .zip(known)
-            .any(|(block, known)| *known != 0 && block_checksum(block) != *known);
-        drop(sums);
-        if is_damaged {
+        if offset.is_multiple_of(BLOCK_BYTES as u64) && !lock_unpoisoned(&self.sums).matches(offset, out) {
             out.fill(0);
         }
         Ok(())

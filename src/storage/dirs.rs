@@ -8,7 +8,7 @@
 
 use crate::disk::DiskStore;
 use crate::memory::unknown_log_error;
-use crate::{CrashKind, StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, lock_unpoisoned};
+use crate::{CrashKind, StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, files, lock_unpoisoned};
 use bytes::Bytes;
 use kafkarium_engine::data_loss::StoreDataLoss;
 use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary, dir_of_meta_key};
@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex};
 const DIR_COUNT_KEY: &str = "log-dir/1/count";
 
 /// The folder of a log directory, in that of its broker.
-pub fn log_dir_path(directory: &Path, dir: LogDirNumber) -> PathBuf {
+pub(crate) fn log_dir_path(directory: &Path, dir: LogDirNumber) -> PathBuf {
     match dir {
         LogDirNumber::FIRST => directory.to_owned(),
         LogDirNumber(number) => directory.join(format!("log-dir-{number}")),
@@ -31,7 +31,7 @@ pub fn log_dir_path(directory: &Path, dir: LogDirNumber) -> PathBuf {
 }
 
 /// The folders of all log directories that a broker has.
-pub fn existing_log_dirs(directory: &Path) -> impl Iterator<Item = PathBuf> {
+pub(crate) fn existing_log_dirs(directory: &Path) -> impl Iterator<Item = PathBuf> {
     let others = LogDirNumber::first_n(LogDirNumber::MAX)
         .skip(1)
         .map(|dir| log_dir_path(directory, dir))
@@ -39,9 +39,10 @@ pub fn existing_log_dirs(directory: &Path) -> impl Iterator<Item = PathBuf> {
     std::iter::once(directory.to_owned()).chain(others)
 }
 
-/// Whether a folder has no files, as the mount point of a missing disk.
-fn is_empty_dir(folder: &Path) -> bool {
-    std::fs::read_dir(folder).map_or(true, |mut entries| entries.next().is_none())
+/// Whether a folder has no files, as the mount point of a missing disk, or a new volume.
+pub(crate) fn is_empty_dir(folder: &Path) -> bool {
+    let mut entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.all(|entry| files::is_system_entry(&entry.file_name().to_string_lossy()))
 }
 
 /// The steps that are not persisted yet.
@@ -71,7 +72,7 @@ impl MultiDirPersistTracker {
 }
 
 /// A broker's store with one [`DiskStore`] for each log directory.
-pub struct MultiDirStore {
+pub(crate) struct MultiDirStore {
     stores: Vec<DiskStore>,
     /// The directories that were written to since the last persist.
     written: Vec<bool>,
@@ -83,7 +84,7 @@ impl MultiDirStore {
     ///
     /// # Errors
     /// If one cannot be read, or is in use.
-    pub fn open(
+    pub(crate) fn open(
         directory: &Path,
         options: &StoreOptions,
         notify: &StoreEventCallback,
@@ -162,7 +163,7 @@ impl MultiDirStore {
                     notify(StorageThreadEvent::Persisted { seq });
                 }
             }
-            StorageThreadEvent::HasCapacity => notify(StorageThreadEvent::HasCapacity),
+            StorageThreadEvent::HasCapacity | StorageThreadEvent::DiskSpaceChanged => notify(event),
             StorageThreadEvent::Failed { reason } => {
                 notify(StorageThreadEvent::Failed { reason: format!("log directory {}: {reason}", dir.0) })
             }
@@ -170,7 +171,7 @@ impl MultiDirStore {
     }
 
     /// As `BrokerStore::persist`.
-    pub fn persist(&mut self, seq: u64, sync: bool) -> bool {
+    pub(crate) fn persist(&mut self, seq: u64, sync: bool) -> bool {
         let written: Vec<usize> =
             (0..self.stores.len()).filter(|index| std::mem::take(&mut self.written[*index])).collect();
         {
@@ -191,7 +192,7 @@ impl MultiDirStore {
     ///
     /// # Errors
     /// If a disk has failed.
-    pub fn close(self) -> Result<(), StoreError> {
+    pub(crate) fn close(self) -> Result<(), StoreError> {
         let closed: Vec<Result<(), StoreError>> = self.stores.into_iter().map(DiskStore::close).collect();
         closed.into_iter().collect()
     }
@@ -200,13 +201,13 @@ impl MultiDirStore {
     ///
     /// # Errors
     /// If the files cannot be truncated.
-    pub fn crash(self, how: CrashKind) -> Result<Vec<StoreLogSummary>, StoreError> {
+    pub(crate) fn crash(self, how: CrashKind) -> Result<Vec<StoreLogSummary>, StoreError> {
         let crashed: Result<Vec<Vec<StoreLogSummary>>, StoreError> =
             self.stores.into_iter().map(|store| store.crash(how)).collect();
         Ok(crashed?.concat())
     }
 
-    pub fn stores(&self) -> &[DiskStore] {
+    pub(crate) fn stores(&self) -> &[DiskStore] {
         &self.stores
     }
 
@@ -249,6 +250,10 @@ impl LogReader for MultiDirStore {
 
     fn has_write_capacity(&self) -> bool {
         self.stores.iter().all(DiskStore::has_write_capacity)
+    }
+
+    fn is_disk_full(&self, log: LogId) -> bool {
+        self.store_for_log(log).is_ok_and(|store| store.is_disk_full(log))
     }
 
     fn was_closed_cleanly(&self) -> bool {

@@ -4,16 +4,18 @@
 //! Invariants: no write blocks, except small ones that an idle journal takes at once (into the page cache, without a
 //! sync). A batch is found exactly once, in memory or in the database.
 //!
-//! Not here: the threads (`storage_thread.rs`).
+//! Not here: the threads (`storage_thread.rs`, `flush_thread.rs`).
 
 use crate::backlog::{FsyncScope, WriteAheadJournal};
+use crate::disk_space::DiskSpaceMonitor;
 use crate::faults::DiskStoreShared;
+use crate::flush_thread::FlushThread;
 use crate::full_segment::op_batch_size;
 use crate::memory::unknown_log_error;
 use crate::overlay::LogReadSource;
 use crate::recovery::{self, RecoveredStore};
 use crate::redb::{DatabaseError, LogDatabase};
-use crate::storage_thread::{FlushThread, JournalJob, JournalThread};
+use crate::storage_thread::{JournalJob, JournalThread, JournalThreadProgress};
 use crate::tail::{InMemoryLogTail, JournalOnlyBatch, LogStoreCache, collect_within_max_bytes, visit_headers};
 use crate::{
     CrashKind, DiskFaultControl, Durability, StoreError, StoreEventCallback, StoreOptions, WriteSeq, batch_size,
@@ -40,7 +42,7 @@ const INLINE_BACKLOG_BYTES: u64 = 2 * 1024 * 1024;
 const FOLLOWER_RESERVE_BYTES: u64 = 288 * 1024 * 1024;
 
 /// A broker's store with files.
-pub struct DiskStore {
+pub(crate) struct DiskStore {
     directory: PathBuf,
     options: StoreOptions,
     cache: LogStoreCache,
@@ -63,12 +65,16 @@ impl DiskStore {
     ///
     /// # Errors
     /// If it cannot be read, or is in use.
-    pub fn open(directory: &Path, options: StoreOptions, notify: StoreEventCallback) -> Result<DiskStore, StoreError> {
+    pub(crate) fn open(
+        directory: &Path,
+        options: StoreOptions,
+        notify: StoreEventCallback,
+    ) -> Result<DiskStore, StoreError> {
         let recovered = recovery::recover(directory, &options)?;
         let RecoveredStore { tables: database, rows, flushed_op, cache, waiting, last_op_by_log, locations, .. } =
             recovered;
         let RecoveredStore { last_op, current, generation, was_clean, .. } = recovered;
-        let shared = Arc::new(DiskStoreShared::new(locations));
+        let shared = Arc::new(DiskStoreShared::new(locations, DiskSpaceMonitor::new(directory, &options)));
         shared.flushed_op.store(flushed_op, Ordering::Release);
         // Recovery has synced what may have been acknowledged.
         shared.synced_op.store(last_op, Ordering::Release);
@@ -88,7 +94,8 @@ impl DiskStore {
             shared: Arc::clone(&shared),
             options: options.clone(),
             notify: Arc::clone(&notify),
-            busy_since: None,
+            database: Arc::clone(&database),
+            progress: JournalThreadProgress::new(),
         };
         let flusher = FlushThread {
             tasks: tasks_receiver,
@@ -131,7 +138,7 @@ impl DiskStore {
 
     /// Gives the journal everything written since the last call. True if it is safe already; otherwise
     /// `StorageThreadEvent::Persisted { seq }` follows.
-    pub fn persist(&mut self, seq: u64, sync: bool) -> bool {
+    pub(crate) fn persist(&mut self, seq: u64, sync: bool) -> bool {
         let ops = std::mem::take(&mut self.unpersisted);
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
         self.cache.evict(self.options.hot_bytes, flushed, self.shared.journaled_op.load(Ordering::Acquire));
@@ -184,7 +191,7 @@ impl DiskStore {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn sync_at_start(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn sync_at_start(&mut self) -> Result<(), StoreError> {
         let ops = std::mem::take(&mut self.unpersisted);
         let written = lock_unpoisoned(&self.journal).append(ops, FsyncScope::Votes, &self.options, &self.shared);
         drop(self.jobs.send(JournalJob::Wake));
@@ -192,7 +199,7 @@ impl DiskStore {
     }
 
     /// A new log directory has lost nothing: it counts as cleanly closed.
-    pub fn assume_clean_shutdown(&mut self) {
+    pub(crate) fn assume_clean_shutdown(&mut self) {
         self.was_clean = true;
     }
 
@@ -200,7 +207,8 @@ impl DiskStore {
     ///
     /// # Errors
     /// If the disk has failed; the store is as after a crash then.
-    pub fn close(mut self) -> Result<(), StoreError> {
+    pub(crate) fn close(mut self) -> Result<(), StoreError> {
+        self.shared.begin_close();
         drop(self.jobs.send(JournalJob::Stop { orderly: true }));
         self.join_threads();
         if let Some(reason) = self.shared.failure_reason() {
@@ -215,7 +223,7 @@ impl DiskStore {
     ///
     /// # Errors
     /// If the files cannot be truncated.
-    pub fn crash(mut self, kind: CrashKind) -> Result<Vec<StoreLogSummary>, StoreError> {
+    pub(crate) fn crash(mut self, kind: CrashKind) -> Result<Vec<StoreLogSummary>, StoreError> {
         self.shared.simulate_kill();
         drop(self.jobs.send(JournalJob::Stop { orderly: false }));
         self.join_threads();
@@ -247,17 +255,12 @@ impl DiskStore {
     }
 
     /// The end offset that survives a power loss.
-    pub fn synced_end_offset(&self, log: LogId) -> Option<i64> {
+    pub(crate) fn synced_end_offset(&self, log: LogId) -> Option<i64> {
         Some(self.cache.log(log)?.end_offset_at_op(self.shared.synced_op.load(Ordering::Acquire)))
     }
 
-    /// The same for every log.
-    pub fn synced_log_summaries(&self) -> Vec<StoreLogSummary> {
-        self.cache.log_summaries_at_op(self.shared.synced_op.load(Ordering::Acquire))
-    }
-
     /// Faults and metrics, for other threads than the broker's.
-    pub fn fault_control(&self) -> DiskFaultControl {
+    pub(crate) fn fault_control(&self) -> DiskFaultControl {
         DiskFaultControl {
             shared: Arc::clone(&self.shared),
             tables: Arc::clone(&self.database),
@@ -266,10 +269,18 @@ impl DiskStore {
     }
 
     /// Whether clients may write: they wait earlier than followers, whose records some leader has already accepted.
-    pub fn has_client_write_capacity(&self) -> bool {
+    /// They do not wait for a full disk, because they get an error.
+    pub(crate) fn has_client_write_capacity(&self) -> bool {
         let capacity = self.unflushed_limit_bytes();
-        self.has_capacity_under(capacity - (capacity / 8 * 3).min(FOLLOWER_RESERVE_BYTES))
-            && self.are_syncs_keeping_up()
+        self.shared.disk_space.is_full()
+            || self.has_capacity_under(capacity - (capacity / 8 * 3).min(FOLLOWER_RESERVE_BYTES))
+                && self.are_syncs_keeping_up()
+                && self.has_disk_space()
+    }
+
+    fn has_disk_space(&self) -> bool {
+        let queued = || self.written_bytes.saturating_sub(self.shared.journaled_bytes.load(Ordering::SeqCst));
+        self.shared.disk_space.fits_batches(queued)
     }
 
     fn are_syncs_keeping_up(&self) -> bool {
@@ -294,7 +305,7 @@ impl DiskStore {
         if !self.shared.flush_requested.swap(true, Ordering::AcqRel) || !was_waiting {
             drop(self.jobs.send(JournalJob::Wake));
         }
-        // A flush may have ended before `wants_room` was set.
+        // A flush may have ended before `awaits_capacity` was set.
         self.unflushed_bytes() < limit
     }
 
@@ -403,7 +414,9 @@ impl LogReader for DiskStore {
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
         let batches = self.read_batches(log, from, max_bytes)?;
-        self.shared.read_bytes.fetch_add(batches.iter().map(batch_size).sum(), Ordering::Relaxed);
+        let is_cold = self.cache.log(log).is_some_and(|found| found.has_uncached_from(from));
+        let counter = if is_cold { &self.options.cold_read_bytes } else { &self.shared.hot_read_bytes };
+        counter.fetch_add(batches.iter().map(batch_size).sum(), Ordering::Relaxed);
         Ok(batches)
     }
 
@@ -440,7 +453,11 @@ impl LogReader for DiskStore {
     }
 
     fn has_write_capacity(&self) -> bool {
-        self.has_capacity_under(self.unflushed_limit_bytes())
+        self.has_capacity_under(self.unflushed_limit_bytes()) && self.has_disk_space()
+    }
+
+    fn is_disk_full(&self, _: LogId) -> bool {
+        self.shared.disk_space.is_full()
     }
 
     fn was_closed_cleanly(&self) -> bool {
@@ -522,10 +539,9 @@ mod tests {
                 events.recv_timeout(Duration::from_secs(30)).expect("persisted");
             }
         }
-        store.shared.read_bytes.store(0, Ordering::Relaxed);
         let read = store.read(log, 0, 1).expect("readable");
         assert_eq!(read.len(), 1);
-        assert_eq!(store.shared.read_bytes.load(Ordering::Relaxed), batch_size(&read[0]));
+        assert_eq!(store.options.cold_read_bytes.load(Ordering::Relaxed), batch_size(&read[0]));
     }
 
     #[test]

@@ -4,10 +4,9 @@
 //! file. If the two copies differ, the newest one with a correct checksum counts. Files of 0adaa24 have neither
 //! checksum nor copy, and are read as they are.
 
-use crate::files::{self, DataFile};
+use crate::files::{self, DataFile, with_suffix};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -19,7 +18,7 @@ const CHECKSUM_SUFFIX: &str = "\",";
 ///
 /// # Errors
 /// The disk's error; the old file remains then.
-pub fn write_atomic(path: &Path, bytes: &[u8]) -> io::Result<()> {
+pub(crate) fn write_atomic(path: &Path, bytes: &[u8]) -> io::Result<()> {
     replace_unsynced(path, bytes)?;
     path.parent().map_or(Ok(()), files::sync_folder)
 }
@@ -105,12 +104,6 @@ impl<T: DeserializeOwned> ChecksummedFileReadOutcome<T> {
     fn exists(&self) -> bool {
         !matches!(self, ChecksummedFileReadOutcome::Missing)
     }
-}
-
-fn with_suffix(path: &Path, ending: &str) -> PathBuf {
-    let mut name = OsString::from(path);
-    name.push(ending);
-    PathBuf::from(name)
 }
 
 #[cfg(test)]

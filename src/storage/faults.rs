@@ -6,6 +6,7 @@
 //!
 //! Not here: the broker's reaction to a failed store.
 
+use crate::disk_space::DiskSpaceMonitor;
 use crate::files::DataFile;
 use crate::flush::StoredLogMetadata;
 use crate::journal::{JournalIndex, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
@@ -22,7 +23,7 @@ use std::time::Duration;
 
 /// What a store's threads and its owner share.
 #[derive(Debug, Default)]
-pub struct DiskStoreShared {
+pub(crate) struct DiskStoreShared {
     /// The last write that is in the journal.
     pub journaled_op: AtomicU64,
     /// The last write that survives a power loss.
@@ -45,15 +46,20 @@ pub struct DiskStoreShared {
     pub capacity_bytes: AtomicU64,
     /// Bytes of batches in full segments that are not synced, of those written since the store was opened.
     pub unsynced_bytes: AtomicU64,
-    /// Bytes of batches that were read since the last check.
-    pub read_bytes: AtomicU64,
+    /// Bytes of batches that were read from memory since the last check.
+    pub hot_read_bytes: AtomicU64,
     /// Where the journal has the waiting writes.
     pub locations: JournalIndex,
     /// New log start offsets.
     pub start_offsets: UnflushedLogStartOffsets,
+    /// The free space of the disk.
+    pub disk_space: DiskSpaceMonitor,
+    /// The flush's thread waits for space or returns some, so the journal's thread syncs meanwhile.
+    pub is_flush_blocked: AtomicBool,
     /// Segments that are being flushed.
     pub flushing: Mutex<Vec<JournalSegment>>,
     killed: AtomicBool,
+    closing: AtomicBool,
     failed: Mutex<Option<String>>,
     has_failed: AtomicBool,
     delay_ms: AtomicU64,
@@ -63,22 +69,27 @@ pub struct DiskStoreShared {
 
 impl DiskStoreShared {
     /// The state over a journal that already has writes.
-    pub fn new(locations: JournalIndex) -> DiskStoreShared {
-        DiskStoreShared { locations, capacity_bytes: AtomicU64::new(u64::MAX), ..DiskStoreShared::default() }
+    pub(crate) fn new(locations: JournalIndex, disk_space: DiskSpaceMonitor) -> DiskStoreShared {
+        DiskStoreShared {
+            locations,
+            disk_space,
+            capacity_bytes: AtomicU64::new(u64::MAX),
+            ..DiskStoreShared::default()
+        }
     }
 
     /// Whether the disk has failed.
-    pub fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::Acquire)
     }
 
     /// Why the disk has failed, if it has.
-    pub fn failure_reason(&self) -> Option<String> {
+    pub(crate) fn failure_reason(&self) -> Option<String> {
         lock_unpoisoned(&self.failed).clone()
     }
 
     /// Records that the disk has failed, and reports it once.
-    pub fn mark_failed(&self, reason: &str, notify: &StoreEventCallback) {
+    pub(crate) fn mark_failed(&self, reason: &str, notify: &StoreEventCallback) {
         if self.is_killed() || self.has_failed.swap(true, Ordering::AcqRel) {
             return;
         }
@@ -87,17 +98,27 @@ impl DiskStoreShared {
     }
 
     /// Simulates the end of the process: nothing more is written.
-    pub fn simulate_kill(&self) {
+    pub(crate) fn simulate_kill(&self) {
         self.killed.store(true, Ordering::Release);
     }
 
     /// Whether the process "has ended".
-    pub fn is_killed(&self) -> bool {
+    pub(crate) fn is_killed(&self) -> bool {
         self.killed.load(Ordering::Acquire)
     }
 
+    /// Announces a clean stop.
+    pub(crate) fn begin_close(&self) {
+        self.closing.store(true, Ordering::Release);
+    }
+
+    /// Whether long tasks have to end.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.closing.load(Ordering::Acquire) || self.is_killed()
+    }
+
     /// Sleeps as long as the disk is slow; not on the broker's thread.
-    pub fn sleep_injected_delay(&self) {
+    pub(crate) fn sleep_injected_delay(&self) {
         let delay_ms = self.delay_ms.load(Ordering::Relaxed);
         if delay_ms > 0 {
             std::thread::sleep(Duration::from_millis(delay_ms));
@@ -105,25 +126,25 @@ impl DiskStoreShared {
     }
 
     /// Whether writes have to wait (a fault).
-    pub fn has_injected_delay(&self) -> bool {
+    pub(crate) fn has_injected_delay(&self) -> bool {
         self.delay_ms.load(Ordering::Relaxed) > 0
     }
 
     /// # Errors
     /// If the disk is full or fails (faults).
-    pub fn check_write_fault(&self) -> io::Result<()> {
+    pub(crate) fn check_write_fault(&self) -> io::Result<()> {
         self.check_read_fault()?;
         if self.is_full.load(Ordering::Relaxed) { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
     }
 
     /// # Errors
     /// If the disk fails (a fault).
-    pub fn check_read_fault(&self) -> io::Result<()> {
+    pub(crate) fn check_read_fault(&self) -> io::Result<()> {
         if self.is_failing.load(Ordering::Relaxed) { Err(io::Error::other("the disk fails")) } else { Ok(()) }
     }
 
     /// A flush is done.
-    pub fn on_flushed(&self, last_op: WriteSeq, bytes: u64, notify: &StoreEventCallback) {
+    pub(crate) fn on_flushed(&self, last_op: WriteSeq, bytes: u64, notify: &StoreEventCallback) {
         self.flushed_op.store(last_op, Ordering::Release);
         self.synced_op.fetch_max(last_op, Ordering::AcqRel);
         self.flushed_bytes.fetch_add(bytes, Ordering::AcqRel);
@@ -133,24 +154,24 @@ impl DiskStoreShared {
     }
 
     /// Notifies a broker that waits for capacity.
-    pub fn notify_capacity_available(&self, notify: &StoreEventCallback) {
+    pub(crate) fn notify_capacity_available(&self, notify: &StoreEventCallback) {
         if self.awaits_capacity.swap(false, Ordering::SeqCst) {
             notify(StorageThreadEvent::HasCapacity);
         }
     }
 
     /// Delays every write from now on; zero ends it.
-    pub fn set_disk_delay(&self, delay: Duration) {
+    pub(crate) fn set_disk_delay(&self, delay: Duration) {
         self.delay_ms.store(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
     /// Makes the disk refuse writes, or accept them again.
-    pub fn set_disk_full(&self, is_full: bool) {
+    pub(crate) fn set_disk_full(&self, is_full: bool) {
         self.is_full.store(is_full, Ordering::Relaxed);
     }
 
     /// Makes every read and write fail, or heals the disk.
-    pub fn set_disk_failing(&self, is_failing: bool) {
+    pub(crate) fn set_disk_failing(&self, is_failing: bool) {
         self.is_failing.store(is_failing, Ordering::Relaxed);
     }
 }

@@ -4,10 +4,11 @@
 //! Invariants: the result equals that of applying the writes one by one (`tests.rs` compares both). The bounds follow
 //! the same rules as in the tail ([`LogOffsetBounds`]).
 //!
-//! Not here: the database (`redb/mod.rs`) and the thread (`storage_thread.rs`).
+//! Not here: the database (`redb/mod.rs`) and the thread (`flush_thread.rs`).
 
-use crate::WriteSeq;
+use crate::redb::VALUE_SIZE;
 use crate::tail::{LogOffsetBounds, LogTruncationExtent, meta_key_prefix};
+use crate::{WriteSeq, batch_size};
 use bytes::{Buf, BufMut, Bytes};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::Batch;
@@ -16,9 +17,12 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Range;
 
+/// What a flush adds to the tables' own pages for each log, roughly.
+const LOG_PAGE_BYTES: u64 = 4096;
+
 /// What the database knows of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StoredLogMetadata {
+pub(crate) struct StoredLogMetadata {
     pub partition: PartitionId,
     /// The topic's name.
     pub topic: String,
@@ -52,7 +56,7 @@ impl StoredLogMetadata {
 
 /// Everything a flush changes.
 #[derive(Debug, Default)]
-pub struct StorageFlushChanges {
+pub(crate) struct StorageFlushChanges {
     /// Deleted logs.
     pub deleted: Vec<LogId>,
     /// Named values that are deleted with them, by prefix, before `meta` is applied.
@@ -67,7 +71,7 @@ pub struct StorageFlushChanges {
 
 /// What happens to a log, in the order of the fields.
 #[derive(Debug)]
-pub struct UnflushedLogChanges {
+pub(crate) struct UnflushedLogChanges {
     /// It is new.
     pub created: Option<(PartitionId, String)>,
     /// All its batches in the database are deleted.
@@ -86,7 +90,7 @@ pub struct UnflushedLogChanges {
 
 /// A range of the database that compaction has rewritten.
 #[derive(Debug)]
-pub struct CompactedRange {
+pub(crate) struct CompactedRange {
     /// The offsets.
     pub range: Range<i64>,
     /// The new batches.
@@ -95,7 +99,7 @@ pub struct CompactedRange {
 
 impl StorageFlushChanges {
     /// Combines writes up to number `last_op` for a database that has `rows`.
-    pub fn from_ops(
+    pub(crate) fn from_ops(
         ops: Vec<StorageOp>,
         last_op: WriteSeq,
         rows: &BTreeMap<LogId, StoredLogMetadata>,
@@ -158,7 +162,20 @@ impl StorageFlushChanges {
         }
     }
 
-    fn get_or_insert_change(
+    /// The most bytes that the database's file grows by, roughly.
+    pub(crate) fn needed_disk_bytes(&self) -> u64 {
+        let of_log = |change: &UnflushedLogChanges| {
+            let appended: u64 = change.appends.iter().map(batch_size).sum();
+            let rewritten: u64 = change.rewrites.iter().flat_map(|rewrite| &rewrite.batches).map(batch_size).sum();
+            // A page has up to twice the size of its value, unless that is a full one of the stream.
+            appended + appended.min(VALUE_SIZE as u64) + rewritten * 2 + LOG_PAGE_BYTES
+        };
+        let values: u64 = self.meta.values().flatten().map(|value| value.len() as u64).sum();
+        self.logs.values().map(of_log).sum::<u64>() + values * 2
+    }
+
+    /// The changes of a log, which begin empty. `None` if there is no such log.
+    pub(crate) fn get_or_insert_change(
         &mut self,
         log: LogId,
         rows: &BTreeMap<LogId, StoredLogMetadata>,
@@ -173,7 +190,7 @@ impl StorageFlushChanges {
 
 impl UnflushedLogChanges {
     /// No changes yet, for a log with these bounds.
-    pub fn new(created: Option<(PartitionId, String)>, bounds: LogOffsetBounds) -> UnflushedLogChanges {
+    pub(crate) fn new(created: Option<(PartitionId, String)>, bounds: LogOffsetBounds) -> UnflushedLogChanges {
         let (rewrites, appends) = (Vec::new(), Vec::new());
         UnflushedLogChanges { created, cleared: false, truncate_to: None, rewrites, appends, trimmed: false, bounds }
     }
@@ -191,7 +208,7 @@ impl UnflushedLogChanges {
     }
 
     /// Applies a newer log start offset: batches before it need not be written.
-    pub fn advance_start_offset(&mut self, start_offset: i64) {
+    pub(crate) fn advance_start_offset(&mut self, start_offset: i64) {
         self.trimmed |= self.bounds.advance_start_offset(start_offset);
         let trimmed_count = self.appends.partition_point(|batch| batch.header.last_offset() < self.bounds.start);
         self.appends.drain(..trimmed_count);

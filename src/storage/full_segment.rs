@@ -19,7 +19,7 @@ const SPARSE_DIVISOR: u64 = 4;
 
 /// Where the writes of a segment are.
 #[derive(Debug)]
-pub enum JournalSegmentOpsSource {
+pub(crate) enum JournalSegmentOpsSource {
     InMemory(Vec<StorageOp>),
     InFile(PathBuf),
     /// In a file with many deleted batches, whose bodies are not read.
@@ -31,7 +31,7 @@ impl JournalSegmentOpsSource {
     ///
     /// # Errors
     /// If the file cannot be read, or is damaged.
-    pub fn read_unflushed_ops(self, flushed: WriteSeq, starts: &SyncedLogStarts) -> io::Result<Vec<StorageOp>> {
+    pub(crate) fn read_unflushed_ops(self, flushed: WriteSeq, starts: &SyncedLogStarts) -> io::Result<Vec<StorageOp>> {
         let (sparse, path) = match self {
             JournalSegmentOpsSource::InMemory(ops) => return Ok(ops),
             JournalSegmentOpsSource::InFile(path) => (None, path),
@@ -56,7 +56,7 @@ impl JournalSegmentOpsSource {
 
 /// A full segment that waits for its flush.
 #[derive(Debug)]
-pub struct SealedJournalSegment {
+pub(crate) struct SealedJournalSegment {
     pub segment: JournalSegment,
     pub writes: JournalSegmentOpsSource,
     summary: JournalBytesByLog,
@@ -70,7 +70,7 @@ pub struct SealedJournalSegment {
 
 impl SealedJournalSegment {
     /// A segment with these writes, which its flush reads back from its file.
-    pub fn new(
+    pub(crate) fn new(
         segment: JournalSegment,
         ops: &[StorageOp],
         last_op: WriteSeq,
@@ -88,7 +88,7 @@ impl SealedJournalSegment {
     }
 
     /// What its flush costs, in bytes, if most of its batches are deleted.
-    pub fn sparse_flush_cost(&mut self, starts: &UnflushedLogStartOffsets) -> Option<u64> {
+    pub(crate) fn sparse_flush_cost(&mut self, starts: &UnflushedLogStartOffsets) -> Option<u64> {
         let deleted = starts.deleted_bytes(&mut self.summary);
         let writes = self.segment.next_op_number() - self.segment.first_op_number();
         let cost = self.bytes - deleted + writes * HEAD_BYTES;
@@ -98,7 +98,7 @@ impl SealedJournalSegment {
 
 /// Segments that one transaction of the database takes.
 #[derive(Debug, Default)]
-pub struct JournalFlushBatch {
+pub(crate) struct JournalFlushBatch {
     /// Oldest first.
     pub segments: Vec<JournalSegment>,
     /// The writes of each.
@@ -111,7 +111,7 @@ pub struct JournalFlushBatch {
 
 impl JournalFlushBatch {
     /// Adds the next segment. `is_sparse`: see [`SealedJournalSegment::sparse_flush_cost`].
-    pub fn add_segment(&mut self, next: SealedJournalSegment, is_sparse: bool) {
+    pub(crate) fn add_segment(&mut self, next: SealedJournalSegment, is_sparse: bool) {
         self.writes.push(match next.writes {
             JournalSegmentOpsSource::InFile(path) if is_sparse => JournalSegmentOpsSource::Sparse(path),
             writes => writes,
@@ -123,7 +123,7 @@ impl JournalFlushBatch {
 }
 
 /// Bytes of batches in a write: what the limits of a store count.
-pub fn op_batch_size(op: &StorageOp) -> u64 {
+pub(crate) fn op_batch_size(op: &StorageOp) -> u64 {
     match op {
         StorageOp::Append { batch, .. } => batch_size(batch),
         StorageOp::Rewrite { batches, .. } => batches.iter().map(batch_size).sum(),

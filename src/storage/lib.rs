@@ -2,38 +2,44 @@
 //!
 //! The path of a write: memory (`tail.rs`, readable at once) → journal (`journal/mod.rs`, survives the end of the process and, after a sync, a power
 //! failure) → flush to the database (`flush.rs`, `redb/mod.rs`), each second or, on a busy broker, later. A broker's thread has a [`BrokerStore`];
-//! its background threads are in `storage_thread.rs`, and `memory.rs` is the store without files.
+//! its background threads are in `storage_thread.rs` and `flush_thread.rs`, and `memory.rs` is the store without files.
 //!
 //! Invariants: persisted data survives every end of the process, and synced data every power failure. After a restart both are a prefix of what was
 //! written. The broker's thread never waits for a write.
 //!
-//! Not here: what is written and why (the engine), and the active faults (`live/faults.rs`).
+//! Not here: what is written and why (the engine), and the active faults (`live/fault_injection.rs`).
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod backlog;
 mod checksummed_file;
+mod compaction;
 mod dirs;
 mod disk;
+mod disk_space;
 pub mod durable_file;
 mod faults;
 pub mod files;
 mod flush;
+mod flush_thread;
 mod full_segment;
 mod journal;
 mod load_meter;
 mod memory;
 mod overlay;
+mod read_only_file;
+mod reclaim;
 mod recovery;
 mod redb;
 mod start_offsets;
 mod storage_thread;
 mod tail;
 
+pub use compaction::{compact_log_dir, used_log_dirs};
+pub use disk_space::DiskShortage;
 pub use faults::{CorruptedBatch, corrupt_flushed_batch, corrupt_journal_tail};
 pub use memory::MemoryStore;
-pub use recovery::compact_database;
 pub use redb::DatabaseError;
 
 use bytes::Bytes;
@@ -82,10 +88,16 @@ impl Durability {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct StoreOptions {
     /// How many log directories the broker has.
     pub log_dirs: u8,
+    /// How many brokers write to the same disk. It determines the reserve (`disk_space.rs`).
+    pub brokers_on_disk: u8,
+    /// The folder of the whole cluster, which has the reserve file.
+    pub data_folder: Option<PathBuf>,
+    /// Bytes that all brokers on the machine have read from their files. They count as load for each, because a flush of any takes time from that reader.
+    pub cold_read_bytes: Arc<AtomicU64>,
     /// When a write counts as persisted.
     pub durability: Durability,
     /// Bytes of batches that may wait for their flush before the store is at its capacity.
@@ -119,6 +131,9 @@ impl Default for StoreOptions {
         const MIB: u64 = 1024 * 1024;
         StoreOptions {
             log_dirs: 1,
+            brokers_on_disk: 1,
+            data_folder: None,
+            cold_read_bytes: Arc::default(),
             durability: Durability::Process,
             max_unflushed_bytes: 32 * 1024 * MIB,
             hot_bytes: 16 * MIB,
@@ -145,6 +160,8 @@ pub enum StorageThreadEvent {
     },
     /// The store accepts writes again.
     HasCapacity,
+    /// The disk has become too full for new records, or has space again: see [`StoreFaultControl::disk_shortage`].
+    DiskSpaceChanged,
     /// The disk has failed: nothing more will be persisted until the store is opened again.
     Failed {
         /// The disk's error.
@@ -310,15 +327,6 @@ impl BrokerStore {
         }
     }
 
-    /// Every log as a power loss would leave it.
-    pub fn synced_log_summaries(&self) -> Vec<StoreLogSummary> {
-        match &self.inner {
-            StoreBackend::Disk(disk) => disk.synced_log_summaries(),
-            StoreBackend::Dirs(dirs) => dirs.stores().iter().flat_map(DiskStore::synced_log_summaries).collect(),
-            StoreBackend::Memory(memory) => memory.store.synced_log_summaries(),
-        }
-    }
-
     /// Faults and metrics, for other threads than the broker's.
     pub fn fault_control(&self) -> StoreFaultControl {
         self.control.clone()
@@ -390,6 +398,10 @@ impl LogReader for BrokerStore {
             memory.awaits_capacity.store(true, Ordering::Relaxed);
         }
         has_capacity
+    }
+
+    fn is_disk_full(&self, log: LogId) -> bool {
+        self.log_reader().is_disk_full(log)
     }
 
     fn was_closed_cleanly(&self) -> bool {
@@ -469,12 +481,22 @@ impl StoreFaultControl {
         let on_disk = |disk: &DiskFaultControl| {
             let flushed = disk.shared.flushed_bytes.load(Ordering::Acquire);
             let journaled = disk.shared.journaled_bytes.load(Ordering::Acquire);
-            disk.tables.file_bytes() + journaled.saturating_sub(flushed)
+            disk.tables.space_usage().file_bytes + journaled.saturating_sub(flushed)
         };
         match self.disks.is_empty() {
             false => self.disks.iter().map(on_disk).sum(),
             true => self.memory_bytes.load(Ordering::Relaxed),
         }
+    }
+
+    /// How much space is missing, if the disk of a log directory is too full for new records.
+    pub fn disk_shortage(&self) -> Option<DiskShortage> {
+        self.disks.iter().find_map(|disk| disk.shared.disk_space.shortage())
+    }
+
+    /// The free bytes of each log directory's disk that records can use. They are 0 only while it is too full.
+    pub fn usable_bytes(&self) -> impl Iterator<Item = u64> {
+        self.disks.iter().map(|disk| disk.shared.disk_space.usable_bytes())
     }
 
     /// Flushes done since the store was opened.

@@ -50,18 +50,13 @@ impl MemoryStore {
     }
 
     /// Everything written so far survives a power loss from now on.
-    pub fn mark_synced(&mut self) {
+    pub(crate) fn mark_synced(&mut self) {
         self.undo.clear();
         self.synced_op = self.last_op;
     }
 
-    /// Whether nothing was written since the last sync.
-    pub fn is_synced(&self) -> bool {
-        self.undo.is_empty()
-    }
-
     /// Goes back to the last sync.
-    pub fn simulate_power_loss(&mut self) {
+    pub(crate) fn simulate_power_loss(&mut self) {
         while let Some(undo) = self.undo.pop() {
             match undo {
                 // The tail truncates the log, whose start was not above this end.
@@ -77,7 +72,7 @@ impl MemoryStore {
     }
 
     /// Sets how the store was last closed, for [`LogReader::was_closed_cleanly`].
-    pub fn set_closed_cleanly(&mut self, was_clean: bool) {
+    pub(crate) fn set_closed_cleanly(&mut self, was_clean: bool) {
         self.was_clean = was_clean;
     }
 
@@ -94,11 +89,6 @@ impl MemoryStore {
     /// The end offset that survives a power loss.
     pub fn synced_end_offset(&self, log: LogId) -> Option<i64> {
         Some(self.cache.log(log)?.end_offset_at_op(self.synced_op))
-    }
-
-    /// Every log as it would be after a power loss.
-    pub fn synced_log_summaries(&self) -> Vec<StoreLogSummary> {
-        self.cache.log_summaries_at_op(self.synced_op)
     }
 
     fn undo_op_for(&self, op: &StorageOp) -> StorageUndoOp {

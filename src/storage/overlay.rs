@@ -12,7 +12,7 @@ use std::ops::Range;
 
 /// The compacted ranges of one log that are not flushed yet, by first offset.
 #[derive(Debug, Clone, Default)]
-pub struct UnflushedCompactedRanges {
+pub(crate) struct UnflushedCompactedRanges {
     runs: BTreeMap<i64, UnflushedCompactedRange>,
 }
 
@@ -25,7 +25,7 @@ struct UnflushedCompactedRange {
 
 /// Where to read a part of a log.
 #[derive(Debug, PartialEq, Eq)]
-pub enum LogReadSource<'a> {
+pub(crate) enum LogReadSource<'a> {
     /// In the database, within these offsets.
     Cold(Range<i64>),
     /// In the overlay.
@@ -34,17 +34,17 @@ pub enum LogReadSource<'a> {
 
 impl UnflushedCompactedRanges {
     /// Whether there are no ranges.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.runs.is_empty()
     }
 
     /// Bytes of batches.
-    pub fn size_bytes(&self) -> u64 {
+    pub(crate) fn size_bytes(&self) -> u64 {
         self.runs.values().flat_map(|run| &run.batches).map(batch_size).sum()
     }
 
     /// Replaces a range.
-    pub fn replace_range(&mut self, range: Range<i64>, batches: Vec<Batch>, op: WriteSeq) {
+    pub(crate) fn replace_range(&mut self, range: Range<i64>, batches: Vec<Batch>, op: WriteSeq) {
         let touched = self.runs.range(..range.end).filter(|(_, run)| run.end > range.start).map(|(first, _)| *first);
         for first in touched.collect::<Vec<_>>() {
             let mut run = self.runs.remove(&first).expect("just found");
@@ -64,7 +64,7 @@ impl UnflushedCompactedRanges {
     }
 
     /// Truncates the log. Returns how many bytes that removed.
-    pub fn truncate(&mut self, end_offset: i64) -> u64 {
+    pub(crate) fn truncate(&mut self, end_offset: i64) -> u64 {
         let before = self.size_bytes();
         self.runs.split_off(&end_offset);
         if let Some(mut last) = self.runs.last_entry() {
@@ -76,7 +76,7 @@ impl UnflushedCompactedRanges {
     }
 
     /// Removes ranges that are in the database now. Returns how many bytes that removed.
-    pub fn drop_flushed(&mut self, flushed: WriteSeq) -> u64 {
+    pub(crate) fn drop_flushed(&mut self, flushed: WriteSeq) -> u64 {
         let mut removed = 0;
         self.runs.retain(|_, run| {
             if run.op <= flushed {
@@ -88,7 +88,7 @@ impl UnflushedCompactedRanges {
     }
 
     /// The parts that make up the log within some offsets, in order.
-    pub fn read_sources_within(&self, within: Range<i64>) -> Vec<LogReadSource<'_>> {
+    pub(crate) fn read_sources_within(&self, within: Range<i64>) -> Vec<LogReadSource<'_>> {
         let mut pieces = Vec::new();
         let mut at = within.start;
         for (&first, run) in self.runs.range(..within.end).filter(|(_, run)| run.end > within.start) {

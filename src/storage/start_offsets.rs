@@ -5,18 +5,18 @@
 //! missing without a reason. It counts until the log is truncated below it or starts again. The start of a deleted log
 //! is beyond every offset.
 
-use crate::flush::StorageFlushChanges;
+use crate::flush::{StorageFlushChanges, StoredLogMetadata};
 use crate::tail::InMemoryLogTail;
 use crate::{WriteSeq, batch_size, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::LogId;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Mutex;
 
 /// Log start offsets that the database does not have yet. The broker's thread records them for the store's threads.
 #[derive(Debug, Default)]
-pub struct UnflushedLogStartOffsets(Mutex<LogStartFsyncState>);
+pub(crate) struct UnflushedLogStartOffsets(Mutex<LogStartFsyncState>);
 
 #[derive(Debug, Default)]
 struct LogStartFsyncState {
@@ -29,11 +29,11 @@ struct LogStartFsyncState {
 
 /// The starts that count, each with the write that moved it.
 #[derive(Debug, Default, Clone)]
-pub struct SyncedLogStarts(HashMap<LogId, (WriteSeq, i64)>);
+pub(crate) struct SyncedLogStarts(HashMap<LogId, (WriteSeq, i64)>);
 
 impl UnflushedLogStartOffsets {
     /// Notes a write; `cached` is its log after it.
-    pub fn record_write(&self, op: &StorageOp, number: WriteSeq, cached: Option<&InMemoryLogTail>) {
+    pub(crate) fn record_write(&self, op: &StorageOp, number: WriteSeq, cached: Option<&InMemoryLogTail>) {
         match op {
             StorageOp::Trim { log, .. } => {
                 lock_unpoisoned(&self.0).unsynced.extend(cached.map(|cached| (number, *log, cached.bounds.start)));
@@ -49,7 +49,7 @@ impl UnflushedLogStartOffsets {
     }
 
     /// Counts the starts whose writes are synced. Returns the first write of another one.
-    pub fn mark_synced(&self, synced: WriteSeq) -> Option<WriteSeq> {
+    pub(crate) fn mark_synced(&self, synced: WriteSeq) -> Option<WriteSeq> {
         let LogStartFsyncState { unsynced, synced_starts, version } = &mut *lock_unpoisoned(&self.0);
         let count = unsynced.partition_point(|(number, ..)| *number <= synced);
         if count > 0 {
@@ -59,8 +59,14 @@ impl UnflushedLogStartOffsets {
         unsynced.first().map(|(number, ..)| *number)
     }
 
+    /// Whether records were deleted that the database may still have.
+    pub(crate) fn has_deletions(&self) -> bool {
+        let state = lock_unpoisoned(&self.0);
+        !state.unsynced.is_empty() || !state.synced_starts.0.is_empty()
+    }
+
     /// The starts for a flush that ends with a write. Those up to that write are forgotten: the database gets them.
-    pub fn take_for_flush(&self, last_op: WriteSeq) -> SyncedLogStarts {
+    pub(crate) fn take_for_flush(&self, last_op: WriteSeq) -> SyncedLogStarts {
         let synced_starts = &mut lock_unpoisoned(&self.0).synced_starts;
         let taken = synced_starts.clone();
         synced_starts.0.retain(|_, (moved, _)| *moved > last_op);
@@ -68,7 +74,7 @@ impl UnflushedLogStartOffsets {
     }
 
     /// Bytes of a segment's batches that are deleted, as an estimate: a log counts if all its batches there are.
-    pub fn deleted_bytes(&self, appended: &mut JournalBytesByLog) -> u64 {
+    pub(crate) fn deleted_bytes(&self, appended: &mut JournalBytesByLog) -> u64 {
         let state = lock_unpoisoned(&self.0);
         if appended.version != state.version {
             let deleted = appended.logs.iter().filter(|(log, end, _)| state.synced_starts.start_offset(*log) >= *end);
@@ -84,14 +90,22 @@ impl SyncedLogStarts {
     }
 
     /// Whether [`SyncedLogStarts::drop_deleted_batches`] may leave a batch in a flush.
-    pub fn retains_batch(&self, log: LogId, header: &BatchHeader) -> bool {
+    pub(crate) fn retains_batch(&self, log: LogId, header: &BatchHeader) -> bool {
         header.last_offset() >= self.start_offset(log)
     }
 
-    /// Removes the batches before the starts from a flush.
-    pub fn drop_deleted_batches(&self, changes: &mut StorageFlushChanges) {
+    /// Removes the batches before the starts from a flush, and makes it delete those of a database with `rows`. So their space is
+    /// free before the flushes in between need it.
+    pub(crate) fn drop_deleted_batches(
+        &self,
+        changes: &mut StorageFlushChanges,
+        rows: &BTreeMap<LogId, StoredLogMetadata>,
+    ) {
         for (log, (_, start)) in &self.0 {
-            if let Some(change) = changes.logs.get_mut(log) {
+            let has_deleted = |row: &StoredLogMetadata| row.bounds.start < row.bounds.end.min(*start);
+            if (changes.logs.contains_key(log) || rows.get(log).is_some_and(has_deleted))
+                && let Some(change) = changes.get_or_insert_change(*log, rows)
+            {
                 change.advance_start_offset(*start);
             }
         }
@@ -100,7 +114,7 @@ impl SyncedLogStarts {
 
 /// The batches that a segment has, by log.
 #[derive(Debug, Default)]
-pub struct JournalBytesByLog {
+pub(crate) struct JournalBytesByLog {
     /// Each log with the highest end offset of its batches, and their bytes.
     logs: Vec<(LogId, i64, u64)>,
     /// The last result of [`UnflushedLogStartOffsets::deleted_bytes`], and the version of the starts then.
@@ -110,7 +124,7 @@ pub struct JournalBytesByLog {
 
 impl JournalBytesByLog {
     /// Sums up a segment's writes. Nothing counts as deleted beside compacted batches: such a segment is read whole.
-    pub fn from_ops(ops: &[StorageOp]) -> JournalBytesByLog {
+    pub(crate) fn from_ops(ops: &[StorageOp]) -> JournalBytesByLog {
         let mut logs: HashMap<LogId, (i64, u64)> = HashMap::new();
         for op in ops {
             match op {

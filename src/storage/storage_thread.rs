@@ -1,36 +1,35 @@
-//! The threads of a broker's store: one writes and syncs the journal in groups, one flushes to the database at the same
-//! time. The broker's own thread makes small writes to an idle journal, which saves two thread switches for a single
-//! record.
+//! The thread of a broker's store that writes and syncs the journal in groups, and gives the flush's thread its tasks. The
+//! broker's own thread makes small writes to an idle journal, which saves two thread switches for a single record.
 //!
 //! Invariants: writes reach the journal in the order of their numbers. A segment is removed only when everything in it
 //! is in the database. After an error no write is journaled, flushed or acknowledged.
 //!
-//! Not here: when a flush is due (`backlog.rs`), recovery (`recovery.rs`), reads (`disk.rs`).
+//! Not here: when a flush is due (`backlog.rs`), recovery (`recovery/mod.rs`), reads (`disk.rs`).
 
 use crate::backlog::{FlushThreadTask, FsyncScope, WriteAheadJournal};
 use crate::faults::DiskStoreShared;
-use crate::flush::{StorageFlushChanges, StoredLogMetadata};
-use crate::full_segment::{JournalFlushBatch, JournalSegmentOpsSource, op_batch_size};
+use crate::full_segment::op_batch_size;
 use crate::journal::JournalSegment;
 use crate::redb::LogDatabase;
-use crate::{Durability, StorageThreadEvent, StoreEventCallback, StoreOptions, WriteSeq, files, lock_unpoisoned};
+use crate::{Durability, StorageThreadEvent, StoreEventCallback, StoreOptions, WriteSeq, lock_unpoisoned, reclaim};
 use kafkarium_engine::io::StorageOp;
-use kafkarium_protocol::ids::LogId;
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Groups are gathered into one write up to this size.
 const GROUP_BYTES: u64 = 1024 * 1024;
 /// A stop flushes waiting writes only up to this part of a usual flush, so that it takes well below a second.
 const STOP_FLUSH_DIVISOR: u64 = 2;
 
+/// How often the free space of the disk is measured without writes.
+const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// The jobs of the journal's thread.
 #[derive(Debug)]
-pub enum JournalJob {
+pub(crate) enum JournalJob {
     /// Make writes safe, and report it.
     Group {
         /// The writes.
@@ -46,8 +45,10 @@ pub enum JournalJob {
     Flushed(Vec<JournalSegment>),
     /// The full segment that begins with this write is synced.
     Synced(WriteSeq),
-    /// Spare files are deleted.
-    Removed,
+    /// A flush has found no space on the disk until the store is closed; its segments stay.
+    FlushAbandoned,
+    /// Spare files are deleted, or the database is smaller.
+    SpaceFreed,
     /// Flip a byte of the last record.
     CorruptTail,
     /// Stop: after everything is flushed, or synced in the journal, or at once.
@@ -58,7 +59,7 @@ pub enum JournalJob {
 }
 
 /// The journal's thread.
-pub struct JournalThread {
+pub(crate) struct JournalThread {
     pub jobs: Receiver<JournalJob>,
     /// To the flush's thread.
     pub tasks: Sender<FlushThreadTask>,
@@ -69,18 +70,40 @@ pub struct JournalThread {
     pub options: StoreOptions,
     /// Receives the store's events.
     pub notify: StoreEventCallback,
+    pub database: Arc<LogDatabase>,
+    pub progress: JournalThreadProgress,
+}
+
+/// What the journal's thread has begun, and what it does later.
+#[derive(Debug)]
+pub(crate) struct JournalThreadProgress {
     /// When the flush's thread began its task, if it has one.
-    pub busy_since: Option<Instant>,
+    busy_since: Option<Instant>,
+    is_flush_abandoned: bool,
+    check_disk_at: Instant,
+    /// Whether the last event reported a full disk.
+    is_reported_full: bool,
+    /// Since when the database has space to return.
+    unused_since: Option<Instant>,
+}
+
+impl JournalThreadProgress {
+    pub(crate) fn new() -> JournalThreadProgress {
+        JournalThreadProgress {
+            busy_since: None,
+            is_flush_abandoned: false,
+            check_disk_at: Instant::now(),
+            is_reported_full: false,
+            unused_since: None,
+        }
+    }
 }
 
 impl JournalThread {
     /// Runs until [`JournalJob::Stop`].
-    pub fn run(mut self) {
+    pub(crate) fn run(mut self) {
         loop {
-            let job = match self.next_deadline() {
-                None => self.jobs.recv().map_err(|_| RecvTimeoutError::Disconnected),
-                Some(at) => self.jobs.recv_timeout(at.saturating_duration_since(Instant::now())),
-            };
+            let job = self.jobs.recv_timeout(self.next_deadline().saturating_duration_since(Instant::now()));
             let continues = match job {
                 Ok(JournalJob::Group { ops, seq, sync }) => self.append_queued_ops(ops, seq, sync),
                 Ok(job) => self.handle_job(job),
@@ -91,15 +114,61 @@ impl JournalThread {
                 return;
             }
             self.start_due_task();
+            self.check_disk();
         }
     }
 
-    /// When the next flush is due by age, unless one is in progress (its end will wake this thread).
-    fn next_deadline(&self) -> Option<Instant> {
-        if self.busy_since.is_some() || self.shared.has_failed() {
-            return None;
+    /// When the next task is due. The end of one that is in progress wakes this thread.
+    fn next_deadline(&self) -> Instant {
+        let task = self
+            .can_start_task()
+            .then(|| self.lock_journal().next_task_at(&self.options, &self.shared, Instant::now()));
+        task.flatten().map_or(self.progress.check_disk_at, |at| at.min(self.progress.check_disk_at))
+    }
+
+    /// Reports changes of the disk's space, and does the regular work on it.
+    fn check_disk(&mut self) {
+        let now = Instant::now();
+        if now >= self.progress.check_disk_at {
+            self.progress.check_disk_at = now + DISK_CHECK_INTERVAL;
+            self.shared.disk_space.measure();
+            self.options.data_folder.iter().for_each(|folder| self.shared.disk_space.keep_reserve_file(folder));
+            if self.shared.is_flush_blocked.load(Ordering::Acquire) {
+                self.sync_everything();
+            }
+            self.start_due_reclaim(now);
         }
-        self.lock_journal().next_task_at(&self.options, &self.shared, Instant::now())
+        let is_full = self.shared.disk_space.is_full();
+        let has_changed = std::mem::replace(&mut self.progress.is_reported_full, is_full) != is_full;
+        if has_changed {
+            (self.notify)(StorageThreadEvent::DiskSpaceChanged);
+        }
+        // Clients that wait get their error as soon as the disk is full.
+        if self.shared.disk_space.take_awaited() || has_changed {
+            (self.notify)(StorageThreadEvent::HasCapacity);
+        }
+    }
+
+    fn start_due_reclaim(&mut self, now: Instant) {
+        if !reclaim::is_worthwhile(&self.database, &self.shared) {
+            return self.progress.unused_since = None;
+        }
+        // Further deletions may follow, or a load that needs the space.
+        let delay = if self.shared.disk_space.is_full() { Duration::ZERO } else { self.options.busy_interval / 2 };
+        if now >= *self.progress.unused_since.get_or_insert(now) + delay && self.can_start_task() {
+            self.start_task(Ok(Some(FlushThreadTask::Reclaim)));
+        }
+    }
+
+    fn sync_everything(&self) {
+        if self.shared.has_failed() || self.shared.is_killed() {
+            return;
+        }
+        let synced = self.lock_journal().sync(FsyncScope::Everything, &self.shared);
+        match synced {
+            Ok(()) => self.shared.notify_capacity_available(&self.notify),
+            Err(error) => self.mark_disk_failed(&format!("journal: {error}")),
+        }
     }
 
     fn lock_journal(&self) -> std::sync::MutexGuard<'_, WriteAheadJournal> {
@@ -156,17 +225,18 @@ impl JournalThread {
             JournalJob::Group { ops, seq, sync } => return self.append_queued_ops(ops, seq, sync),
             JournalJob::Wake => {}
             JournalJob::Flushed(segments) => {
-                let elapsed = self.busy_since.take().map(|since| since.elapsed());
+                let elapsed = self.progress.busy_since.take().map(|since| since.elapsed());
                 let mut journal = self.lock_journal();
                 journal.record_flush_duration(elapsed.unwrap_or_default());
                 journal.recycle_segments(segments, &self.options, &self.shared);
             }
             JournalJob::Synced(first_op) => {
-                self.busy_since = None;
+                self.progress.busy_since = None;
                 self.lock_journal().mark_synced_through(first_op, &self.shared);
                 self.shared.notify_capacity_available(&self.notify);
             }
-            JournalJob::Removed => self.busy_since = None,
+            JournalJob::FlushAbandoned => (self.progress.busy_since, self.progress.is_flush_abandoned) = (None, true),
+            JournalJob::SpaceFreed => self.progress.busy_since = None,
             JournalJob::CorruptTail => {
                 let path = self.lock_journal().newest_record_path();
                 drop(crate::faults::corrupt_segment_tail(&path));
@@ -181,8 +251,12 @@ impl JournalThread {
         true
     }
 
+    fn can_start_task(&self) -> bool {
+        self.progress.busy_since.is_none() && !self.shared.has_failed() && !self.shared.is_stopping()
+    }
+
     fn start_due_task(&mut self) {
-        if self.busy_since.is_some() || self.shared.has_failed() || self.shared.is_killed() {
+        if !self.can_start_task() {
             return;
         }
         let due = self.lock_journal().take_due_task(&self.options, &self.shared, Instant::now());
@@ -196,7 +270,7 @@ impl JournalThread {
                     // A sync finds them there until the flush ends.
                     *lock_unpoisoned(&self.shared.flushing) = std::mem::take(&mut flush.segments);
                 }
-                self.busy_since = self.tasks.send(task).is_ok().then(Instant::now);
+                self.progress.busy_since = self.tasks.send(task).is_ok().then(Instant::now);
             }
             Ok(None) => {}
             Err(error) => self.mark_disk_failed(&format!("journal: {error}")),
@@ -207,7 +281,7 @@ impl JournalThread {
     /// the next start replays.
     fn shut_down(&mut self) {
         loop {
-            while self.busy_since.is_some() {
+            while self.progress.busy_since.is_some() {
                 match self.jobs.recv() {
                     Ok(job) => drop(self.handle_job(job)),
                     Err(_) => return,
@@ -217,13 +291,15 @@ impl JournalThread {
                 return;
             }
             let mut journal = self.lock_journal();
-            if journal.is_empty() {
-                return journal.remove_unused_files();
-            }
-            if journal.unflushed_bytes() > self.options.flush_bytes / STOP_FLUSH_DIVISOR {
+            if self.progress.is_flush_abandoned
+                || journal.unflushed_bytes() > self.options.flush_bytes / STOP_FLUSH_DIVISOR
+            {
                 if let Err(error) = journal.sync(FsyncScope::Everything, &self.shared) {
                     self.mark_disk_failed(&format!("journal: {error}"));
                 }
+                return journal.remove_unused_files();
+            }
+            if journal.is_empty() {
                 return journal.remove_unused_files();
             }
             let next = journal.take_next_flush(&self.options, &self.shared);
@@ -234,71 +310,5 @@ impl JournalThread {
 
     fn mark_disk_failed(&self, reason: &str) {
         self.shared.mark_failed(reason, &self.notify);
-    }
-}
-
-pub struct FlushThread {
-    pub tasks: Receiver<FlushThreadTask>,
-    /// Back to the journal's thread.
-    pub jobs: Sender<JournalJob>,
-    pub database: Arc<LogDatabase>,
-    /// What the database holds.
-    pub rows: BTreeMap<LogId, StoredLogMetadata>,
-    pub shared: Arc<DiskStoreShared>,
-    /// Receives the store's events.
-    pub notify: StoreEventCallback,
-}
-
-impl FlushThread {
-    /// Runs until the journal's thread has ended.
-    pub fn run(mut self) {
-        while let Ok(task) = self.tasks.recv() {
-            self.shared.sleep_injected_delay();
-            let job = match task {
-                FlushThreadTask::Flush(flush) => self.run_flush(flush),
-                FlushThreadTask::Sync { first_op, file, evicts } => match file.sync(evicts) {
-                    Ok(()) => JournalJob::Synced(first_op),
-                    Err(error) => {
-                        self.shared.mark_failed(&format!("journal: {error}"), &self.notify);
-                        JournalJob::Flushed(Vec::new())
-                    }
-                },
-                FlushThreadTask::Remove(paths) => {
-                    // A file that stays does no harm: the next start removes it.
-                    paths.iter().for_each(|path| drop(files::remove_file(path)));
-                    JournalJob::Removed
-                }
-            };
-            drop(self.jobs.send(job));
-        }
-    }
-
-    fn run_flush(&mut self, flush: JournalFlushBatch) -> JournalJob {
-        let result = self.commit_writes(flush.writes, flush.last_op);
-        let segments = std::mem::take(&mut *lock_unpoisoned(&self.shared.flushing));
-        match result {
-            Ok(()) => {
-                self.shared.on_flushed(flush.last_op, flush.bytes, &self.notify);
-                JournalJob::Flushed(segments)
-            }
-            Err(reason) => {
-                // The failed writes are still in their segments, which a power loss can still damage.
-                *lock_unpoisoned(&self.shared.flushing) = segments;
-                self.shared.mark_failed(&format!("database: {reason}"), &self.notify);
-                JournalJob::Flushed(Vec::new())
-            }
-        }
-    }
-
-    fn commit_writes(&mut self, writes: Vec<JournalSegmentOpsSource>, last_op: WriteSeq) -> Result<(), String> {
-        self.shared.check_write_fault().map_err(|error| error.to_string())?;
-        let flushed = self.shared.flushed_op.load(Ordering::Acquire);
-        let (starts, mut ops) = (self.shared.start_offsets.take_for_flush(last_op), Vec::new());
-        for of_segment in writes {
-            ops.append(&mut of_segment.read_unflushed_ops(flushed, &starts).map_err(|error| error.to_string())?);
-        }
-        let mut changes = StorageFlushChanges::from_ops(ops, last_op, &self.rows);
-        starts.drop_deleted_batches(&mut changes);
-        self.database.commit_flush(&changes, &mut self.rows).map_err(|error| error.to_string())
     }
 }

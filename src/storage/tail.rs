@@ -23,11 +23,13 @@ use std::sync::Arc;
 
 /// How many batches can be only in the journal, at 40 bytes of memory each. A load of very small batches is flushed earlier.
 const EVICTED_MAX: usize = 300_000;
+/// A batch leaves memory after so many later ones. If those are deleted soon, the limit of bytes is never reached.
+const EVICTION_ORDER_MAX: usize = 250_000;
 
 /// The start and end offset of a log, and the rules by which operations move them. Memory and database use the same
 /// rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LogOffsetBounds {
+pub(crate) struct LogOffsetBounds {
     /// The first offset.
     pub start: i64,
     /// The offset after the last record.
@@ -36,7 +38,7 @@ pub struct LogOffsetBounds {
 
 /// What a truncation removes from a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LogTruncationExtent {
+pub(crate) enum LogTruncationExtent {
     /// The log already ends there or before.
     Nothing,
     /// Batches at and above the offset are removed.
@@ -50,13 +52,13 @@ impl LogOffsetBounds {
     ///
     /// # Panics
     /// If the batch begins below the log's end: the engine has assigned wrong offsets.
-    pub fn append(&mut self, header: &BatchHeader) {
+    pub(crate) fn append(&mut self, header: &BatchHeader) {
         assert!(header.base_offset >= self.end, "batch at {} below the log end {}", header.base_offset, self.end);
         self.end = header.next_offset();
     }
 
     /// Moves the end back.
-    pub fn truncate(&mut self, end_offset: i64) -> LogTruncationExtent {
+    pub(crate) fn truncate(&mut self, end_offset: i64) -> LogTruncationExtent {
         if end_offset >= self.end {
             return LogTruncationExtent::Nothing;
         }
@@ -69,7 +71,7 @@ impl LogOffsetBounds {
     }
 
     /// Moves the start forward. Returns whether it moved.
-    pub fn advance_start_offset(&mut self, start_offset: i64) -> bool {
+    pub(crate) fn advance_start_offset(&mut self, start_offset: i64) -> bool {
         let start = start_offset.min(self.end);
         let moves = start > self.start;
         self.start = self.start.max(start);
@@ -77,14 +79,14 @@ impl LogOffsetBounds {
     }
 
     /// Restarts at an offset.
-    pub fn reset(&mut self, offset: i64) {
+    pub(crate) fn reset(&mut self, offset: i64) {
         *self = LogOffsetBounds { start: offset, end: offset };
     }
 }
 
 /// A batch in memory and the number of the write that brought it.
 #[derive(Debug, Clone)]
-pub struct CachedLogBatch {
+pub(crate) struct CachedLogBatch {
     pub batch: Batch,
     /// Its write.
     pub op: WriteSeq,
@@ -96,7 +98,7 @@ pub struct CachedLogBatch {
 
 /// A batch that only the journal holds: written, gone from memory, and not flushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct JournalOnlyBatch {
+pub(crate) struct JournalOnlyBatch {
     /// Its first offset.
     pub base_offset: i64,
     /// The offset after its last record.
@@ -111,7 +113,7 @@ pub struct JournalOnlyBatch {
 
 /// One log in memory.
 #[derive(Debug, Clone)]
-pub struct InMemoryLogTail {
+pub(crate) struct InMemoryLogTail {
     /// The partition it belongs to.
     pub partition: PartitionId,
     /// The topic's name when it was made.
@@ -132,7 +134,7 @@ pub struct InMemoryLogTail {
 
 impl InMemoryLogTail {
     /// A log of which nothing is in memory.
-    pub fn new_uncached(partition: PartitionId, topic: &str, bounds: LogOffsetBounds) -> InMemoryLogTail {
+    pub(crate) fn new_uncached(partition: PartitionId, topic: &str, bounds: LogOffsetBounds) -> InMemoryLogTail {
         InMemoryLogTail {
             partition,
             topic: Arc::from(topic),
@@ -151,12 +153,12 @@ impl InMemoryLogTail {
     }
 
     /// The hot batches from the one that holds `from` (or the first after it) on.
-    pub fn cached_batches_from(&self, from: i64) -> impl Iterator<Item = &Batch> {
+    pub(crate) fn cached_batches_from(&self, from: i64) -> impl Iterator<Item = &Batch> {
         self.hot.range(self.first_cached_index(from)..).map(|hot| &hot.batch)
     }
 
     /// The hot batches that begin within an offset range.
-    pub fn cached_batches_in(&self, range: &Range<i64>) -> impl Iterator<Item = &CachedLogBatch> {
+    pub(crate) fn cached_batches_in(&self, range: &Range<i64>) -> impl Iterator<Item = &CachedLogBatch> {
         self.hot.range(self.cached_indexes(range))
     }
 
@@ -175,19 +177,19 @@ impl InMemoryLogTail {
     }
 
     /// Whether there may be a batch at or after `from` that is not in memory.
-    pub fn has_uncached_from(&self, from: i64) -> bool {
+    pub(crate) fn has_uncached_from(&self, from: i64) -> bool {
         from < self.hot_start && self.bounds.start < self.hot_start
     }
 
     /// The batches that only the journal holds and that end within an offset range.
-    pub fn evicted_batches_in(&self, range: &Range<i64>) -> impl Iterator<Item = &JournalOnlyBatch> {
+    pub(crate) fn evicted_batches_in(&self, range: &Range<i64>) -> impl Iterator<Item = &JournalOnlyBatch> {
         let from = self.evicted.partition_point(|spilled| spilled.next_offset <= range.start);
         let to = self.evicted.partition_point(|spilled| spilled.next_offset <= range.end);
         self.evicted.range(from.min(to)..to)
     }
 
     /// The end offset of what was written up to and with write number `op`.
-    pub fn end_offset_at_op(&self, op: WriteSeq) -> i64 {
+    pub(crate) fn end_offset_at_op(&self, op: WriteSeq) -> i64 {
         let hot = self.hot.partition_point(|hot| hot.op <= op);
         let spilled = self.evicted.partition_point(|spilled| spilled.op <= op);
         if hot == self.hot.len() && spilled == self.evicted.len() {
@@ -234,7 +236,7 @@ impl InMemoryLogTail {
 
 /// The part of a broker's store that is in memory: all logs with their newest batches, and all named values.
 #[derive(Debug, Clone, Default)]
-pub struct LogStoreCache {
+pub(crate) struct LogStoreCache {
     logs: BTreeMap<LogId, InMemoryLogTail>,
     meta: BTreeMap<String, Bytes>,
     /// Hot batches in the order of their writes, for eviction; entries of batches that were removed otherwise are
@@ -250,46 +252,46 @@ pub struct LogStoreCache {
 }
 
 impl LogStoreCache {
-    pub fn new_evicting(logs: BTreeMap<LogId, InMemoryLogTail>, meta: BTreeMap<String, Bytes>) -> LogStoreCache {
+    pub(crate) fn new_evicting(logs: BTreeMap<LogId, InMemoryLogTail>, meta: BTreeMap<String, Bytes>) -> LogStoreCache {
         LogStoreCache { logs, meta, eviction_order: Some(VecDeque::new()), ..LogStoreCache::default() }
     }
 
     /// Bytes of batches in memory.
-    pub fn cached_bytes(&self) -> u64 {
+    pub(crate) fn cached_bytes(&self) -> u64 {
         self.hot_bytes
     }
 
     /// Whether a flush has to come before more batches can leave the memory.
-    pub fn needs_flush(&self) -> bool {
+    pub(crate) fn needs_flush(&self) -> bool {
         self.evicted_count >= EVICTED_MAX
     }
 
     /// A log, if it exists.
-    pub fn log(&self, log: LogId) -> Option<&InMemoryLogTail> {
+    pub(crate) fn log(&self, log: LogId) -> Option<&InMemoryLogTail> {
         self.logs.get(&log)
     }
 
     /// All logs, in order of id.
-    pub fn iter(&self) -> impl Iterator<Item = (LogId, &InMemoryLogTail)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (LogId, &InMemoryLogTail)> {
         self.logs.iter().map(|(id, log)| (*id, log))
     }
 
     /// What is known of every log.
-    pub fn log_summaries(&self) -> Vec<StoreLogSummary> {
+    pub(crate) fn log_summaries(&self) -> Vec<StoreLogSummary> {
         self.iter().map(|(id, log)| summarize_log(id, log, log.bounds.end)).collect()
     }
 
     /// What would be known of every log if nothing after write number `op` had happened (truncations stay).
-    pub fn log_summaries_at_op(&self, op: WriteSeq) -> Vec<StoreLogSummary> {
+    pub(crate) fn log_summaries_at_op(&self, op: WriteSeq) -> Vec<StoreLogSummary> {
         self.iter().map(|(id, log)| summarize_log(id, log, log.end_offset_at_op(op))).collect()
     }
 
-    pub fn meta(&self, key: &str) -> Option<Bytes> {
+    pub(crate) fn meta(&self, key: &str) -> Option<Bytes> {
         self.meta.get(key).cloned()
     }
 
     /// The names that begin with a prefix.
-    pub fn meta_keys_with_prefix(&self, prefix: &str) -> Vec<String> {
+    pub(crate) fn meta_keys_with_prefix(&self, prefix: &str) -> Vec<String> {
         let from: (Bound<&str>, Bound<&str>) = (Bound::Included(prefix), Bound::Unbounded);
         self.meta.range::<str, _>(from).map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect()
     }
@@ -298,7 +300,7 @@ impl LogStoreCache {
     ///
     /// # Panics
     /// If a log is made twice, or a batch begins below its log's end.
-    pub fn apply(&mut self, op: &StorageOp, number: WriteSeq) {
+    pub(crate) fn apply(&mut self, op: &StorageOp, number: WriteSeq) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
                 let made = InMemoryLogTail::new_uncached(*partition, topic, LogOffsetBounds { start: 0, end: 0 });
@@ -404,7 +406,7 @@ impl LogStoreCache {
     }
 
     /// Undoes a rewriting of hot batches.
-    pub fn undo_batch_replacement(&mut self, log: LogId, range: Range<i64>, batches: Vec<CachedLogBatch>) {
+    pub(crate) fn undo_batch_replacement(&mut self, log: LogId, range: Range<i64>, batches: Vec<CachedLogBatch>) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.size_bytes();
         found.replace_cached(&range, batches);
@@ -430,10 +432,10 @@ impl LogStoreCache {
 
     /// Removes batches from memory that are in the journal (write number at most `journaled`), the oldest first, until
     /// at most `keep_bytes` are left. Writes up to `flushed` are in the database.
-    pub fn evict(&mut self, keep_bytes: u64, flushed: WriteSeq, journaled: WriteSeq) {
+    pub(crate) fn evict(&mut self, keep_bytes: u64, flushed: WriteSeq, journaled: WriteSeq) {
         self.drop_flushed(flushed);
         let Some(order) = &mut self.eviction_order else { return };
-        while self.hot_bytes > keep_bytes
+        while (self.hot_bytes > keep_bytes || order.len() > EVICTION_ORDER_MAX)
             && let Some(&(op, log)) = order.front().filter(|(op, _)| *op <= journaled)
         {
             if let Some(found) = self.logs.get_mut(&log) {
@@ -457,21 +459,21 @@ impl LogStoreCache {
     }
 
     /// Removes a log with its batches. [`LogStoreCache::put_log`] can restore it.
-    pub fn take_log(&mut self, log: LogId) -> Option<InMemoryLogTail> {
+    pub(crate) fn take_log(&mut self, log: LogId) -> Option<InMemoryLogTail> {
         let taken = self.logs.remove(&log)?;
         self.hot_bytes -= taken.size_bytes();
         Some(taken)
     }
 
     /// Adds a log, or replaces the one with its id.
-    pub fn put_log(&mut self, log: LogId, state: InMemoryLogTail) {
+    pub(crate) fn put_log(&mut self, log: LogId, state: InMemoryLogTail) {
         self.take_log(log);
         self.hot_bytes += state.size_bytes();
         self.logs.insert(log, state);
     }
 
     /// Sets or removes a named value.
-    pub fn set_meta(&mut self, key: String, value: Option<Bytes>) {
+    pub(crate) fn set_meta(&mut self, key: String, value: Option<Bytes>) {
         match value {
             Some(value) => self.meta.insert(key, value),
             None => self.meta.remove(&key),
@@ -481,7 +483,7 @@ impl LogStoreCache {
 
 /// Adds batches while their total size stays within `max_bytes`, and the first one in any case. Returns whether all
 /// were added.
-pub fn collect_within_max_bytes<'a>(
+pub(crate) fn collect_within_max_bytes<'a>(
     batches: impl Iterator<Item = &'a Batch>,
     max_bytes: usize,
     into: &mut Vec<Batch>,
@@ -498,7 +500,7 @@ pub fn collect_within_max_bytes<'a>(
 }
 
 /// Visits headers until the visitor breaks.
-pub fn visit_headers<'a>(
+pub(crate) fn visit_headers<'a>(
     batches: impl Iterator<Item = &'a Batch>,
     visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
 ) -> ControlFlow<()> {
@@ -509,12 +511,12 @@ pub fn visit_headers<'a>(
 }
 
 /// The prefix of a log's own named values.
-pub fn meta_key_prefix(log: LogId) -> String {
+pub(crate) fn meta_key_prefix(log: LogId) -> String {
     format!("log/{}/", log.0)
 }
 
 /// The log that a named value belongs to, if any.
-pub fn log_for_meta_key(key: &str) -> Option<LogId> {
+pub(crate) fn log_for_meta_key(key: &str) -> Option<LogId> {
     key.strip_prefix("log/")?.split_once('/')?.0.parse().ok().map(LogId)
 }
 
@@ -535,5 +537,27 @@ fn summarize_log(id: LogId, log: &InMemoryLogTail, end_offset: i64) -> StoreLogS
         topic: log.topic.to_string(),
         start_offset: log.bounds.start,
         end_offset: end_offset.max(log.bounds.start),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::ids::TopicId;
+    use kafkarium_protocol::records::BatchBuilder;
+
+    #[test]
+    fn batches_of_deleted_logs_do_not_accumulate_in_the_eviction_order() {
+        let mut cache = LogStoreCache::new_evicting(BTreeMap::new(), BTreeMap::new());
+        let batch = BatchBuilder::new().with_keyless_record(0, b"v").build().expect("a batch");
+        let partition = PartitionId::new(TopicId::METADATA, 0);
+        for number in 1..=EVICTION_ORDER_MAX as u64 + 100 {
+            let log = LogId(number);
+            cache.apply(&StorageOp::CreateLog { log, partition, topic: "orders".to_owned() }, 3 * number);
+            cache.apply(&StorageOp::Append { log, batch: batch.clone() }, 3 * number + 1);
+            cache.apply(&StorageOp::DeleteLog { log }, 3 * number + 2);
+        }
+        cache.evict(u64::MAX, 0, WriteSeq::MAX);
+        assert_eq!(cache.eviction_order.map(|order| order.len()), Some(EVICTION_ORDER_MAX));
     }
 }

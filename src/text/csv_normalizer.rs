@@ -23,7 +23,7 @@ enum CsvParseState {
 }
 
 /// A reader that normalises a CSV table to RFC 4180.
-pub struct CsvNormalizer<R> {
+pub(crate) struct CsvNormalizer<R> {
     input: R,
     separator: u8,
     state: CsvParseState,
@@ -44,7 +44,7 @@ pub struct CsvNormalizer<R> {
 
 impl<R: BufRead> CsvNormalizer<R> {
     /// A table whose first line is `line` of its file.
-    pub fn new(input: R, separator: u8, line: u64) -> CsvNormalizer<R> {
+    pub(crate) fn new(input: R, separator: u8, line: u64) -> CsvNormalizer<R> {
         CsvNormalizer {
             input,
             separator,

@@ -1,7 +1,7 @@
 //! Files and pipes from users, as editors, Windows and spreadsheets write them: text ([`BomDecodingReader`]) and rows of tables ([`CsvRowReader`]).
 //!
-//! All code that reads a user's file uses this crate, so a file that works in one place works everywhere. All output to a
-//! terminal goes through [`escape`].
+//! All code that reads a user's file uses this crate, so a file that works in one place works everywhere. Every input that is
+//! read into memory goes through [`read_whole`], and all output to a terminal through [`escape`].
 //!
 //! Not here: the meaning of the text.
 #![forbid(unsafe_code)]
@@ -16,6 +16,7 @@ pub mod escape;
 mod json;
 pub mod saved_queries;
 mod text_file;
+mod whole_file;
 
 pub use csv::ByteRecord;
 pub use csv_numbers::{CsvNumberStats, normalize_decimal_comma};
@@ -23,3 +24,4 @@ pub use csv_rows::{CsvRowReader, MixedCsvSeparatorPolicy, column_name};
 pub use encoding::{BomDecodingReader, UnicodeEncoding, decode_utf8};
 pub use json::{OrderedJsonFields, decode_hex};
 pub use text_file::TextFile;
+pub use whole_file::{FileSizeLimit, read_file, read_utf8_file, read_whole, read_whole_utf8};

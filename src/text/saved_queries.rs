@@ -2,6 +2,7 @@
 //!
 //! Invariant: a file is replaced as a whole, and only if the same name is saved again.
 
+use crate::{FileSizeLimit, read_utf8_file};
 use etcetera::BaseStrategy;
 use std::path::PathBuf;
 use std::{fs, io};
@@ -51,7 +52,7 @@ pub fn names() -> Result<Vec<String>, String> {
 /// If no query has this name, or it cannot be read.
 pub fn read(name: &str) -> Result<String, String> {
     let path = query_path(name)?;
-    match fs::read_to_string(&path) {
+    match read_utf8_file(&path, FileSizeLimit::SQL) {
         Ok(sql) => Ok(sql.trim_end().to_owned()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let known = names()?.join(", ");

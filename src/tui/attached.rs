@@ -17,7 +17,7 @@ use crate::overlays::form::TopicFormKind;
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width, wrap};
 use crate::screen::Screen;
 use crate::theme::{ColorRole, Theme};
-use kafkarium_observer::view::{AttachedClusterDataKind, AttachedClusterStatus, ClusterView, UnavailableClusterData};
+use kafkarium_view::{AttachedClusterDataKind, AttachedClusterStatus, ClusterView, UnavailableClusterData};
 use ratatui::layout::Rect;
 
 /// The most cells of a cluster's name in its chip.
@@ -39,13 +39,13 @@ fn insecure_badge(view: &ClusterView, theme: &Theme) -> Option<StyledText<'stati
 }
 
 /// The chip without the name, for little room.
-pub fn short_mode_badge(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
+pub(crate) fn short_mode_badge(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
     let label = access_mode_label(view).map(|(label, role)| styled(format!(" {label} "), theme.badge_style(role)));
     insecure_badge(view, theme).into_iter().chain(label).collect()
 }
 
 /// ` READ-ONLY prod-eu `; empty for the user's own cluster.
-pub fn access_mode_badge(view: &ClusterView, theme: &Theme, frame: ScreenLayout) -> Vec<StyledText<'static>> {
+pub(crate) fn access_mode_badge(view: &ClusterView, theme: &Theme, frame: ScreenLayout) -> Vec<StyledText<'static>> {
     let Some((label, role)) = access_mode_label(view) else { return Vec::new() };
     let cells = if frame.width == WidthBreakpoint::Narrow { NAME_CELLS_NARROW } else { NAME_CELLS };
     let named = [
@@ -56,12 +56,12 @@ pub fn access_mode_badge(view: &ClusterView, theme: &Theme, frame: ScreenLayout)
 }
 
 /// The age of the data, in words.
-pub fn format_data_age(attached: &AttachedClusterStatus) -> String {
+pub(crate) fn format_data_age(attached: &AttachedClusterStatus) -> String {
     attached.last_response_age_ms.map_or_else(|| "asks".to_owned(), |ago_ms| format!("{} s ago", ago_ms / 1_000))
 }
 
 /// The number of brokers, and the key for a refresh, as much as fits.
-pub fn draw_refresh_hint(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
+pub(crate) fn draw_refresh_hint(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
     let theme = pen.theme;
     let brokers = format!("{}   ", pluralize(view.brokers.len() as u64, "broker"));
     for brokers in [brokers.as_str(), ""] {
@@ -109,7 +109,7 @@ fn screen_data_kinds(screen: Screen) -> &'static [AttachedClusterDataKind] {
 }
 
 /// Whether a screen has data of an attached cluster.
-pub fn supports_screen(screen: Screen) -> bool {
+pub(crate) fn supports_screen(screen: Screen) -> bool {
     // The lists of the Access screen show missing data themselves.
     screen == Screen::Access || !screen_data_kinds(screen).is_empty()
 }
@@ -125,7 +125,7 @@ fn missing_data(attached: &AttachedClusterStatus, screen: Screen) -> Vec<&Unavai
 }
 
 /// The row with the missing data.
-pub fn draw_missing_data_row(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout, y: u16) {
+pub(crate) fn draw_missing_data_row(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout, y: u16) {
     let Some(attached) = &view.host.attached else { return };
     let missing = missing_data(attached, model.screen);
     let Some(first) = missing.first() else { return };
@@ -148,7 +148,7 @@ pub fn draw_missing_data_row(pen: &mut Pen<'_>, model: &Model, view: &ClusterVie
 }
 
 /// `You are changing a real cluster`, while a dialog that can do so is open.
-pub fn draw_real_cluster_warning(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
+pub(crate) fn draw_real_cluster_warning(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let may_change = view.host.attached.as_ref().is_some_and(|attached| attached.may_change);
     let can = model.overlays.iter().any(|overlay| match overlay {
         Dialog::Form(form) => form.kind != TopicFormKind::Consume,
@@ -212,7 +212,7 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedClusterSta
 }
 
 /// Draws the page that explains why there is no data. False: there is some.
-pub fn draw_no_data_page(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, body: Rect) -> bool {
+pub(crate) fn draw_no_data_page(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, body: Rect) -> bool {
     let is_concealed =
         model.screen == Screen::Faults && view.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause());
     let concealed = || {
@@ -236,7 +236,7 @@ pub fn draw_no_data_page(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, b
 }
 
 /// Why an action is impossible on a recording or an attached cluster; `None`: it is possible.
-pub fn action_unavailable_reason(view: &ClusterView, changes: bool) -> Option<(String, &'static str)> {
+pub(crate) fn action_unavailable_reason(view: &ClusterView, changes: bool) -> Option<(String, &'static str)> {
     if view.host.is_replay() {
         return Some(("This is a recording.".to_owned(), "It is read-only."));
     }

@@ -9,8 +9,8 @@ use kafkarium_command::{
     parse_line, parse_words, split_words,
 };
 use kafkarium_lessons::{lesson, lessons_and_incidents};
-use kafkarium_observer::lesson_model::Lesson;
-use kafkarium_observer::view::{PartitionName, PartitionRowOrder};
+use kafkarium_view::lesson_model::Lesson;
+use kafkarium_view::{PartitionName, PartitionRowOrder};
 use std::path::{Path, PathBuf};
 
 /// One of the console's own commands.
@@ -62,7 +62,7 @@ pub enum ConsoleOnlyCommand {
 }
 
 /// Parses a line if it begins with one of these commands.
-pub fn parse_console_command(line: &str) -> Option<Result<ConsoleOnlyCommand, String>> {
+pub(crate) fn parse_console_command(line: &str) -> Option<Result<ConsoleOnlyCommand, String>> {
     let verb = line.split_whitespace().next()?;
     let rest = line.trim_start()[verb.len()..].trim();
     if verb == "help" {
@@ -101,6 +101,7 @@ fn to_console_only_command(command: ConsoleCommand) -> Result<ConsoleOnlyCommand
         ConsoleCommand::Filter { text } => ConsoleOnlyCommand::Filter(text.unwrap_or_default()),
         ConsoleCommand::Sort { order } => ConsoleOnlyCommand::Sort(match order {
             PartitionSortArg::Worst => PartitionRowOrder::WorstFirst,
+            PartitionSortArg::Topic => PartitionRowOrder::Topic,
             PartitionSortArg::Name => PartitionRowOrder::Name,
             PartitionSortArg::Behind => PartitionRowOrder::RecordsBehind,
             PartitionSortArg::Rate => PartitionRowOrder::Rate,
@@ -142,7 +143,7 @@ fn parse_save(args: &[String], overwrite: bool) -> Result<ConsoleOnlyCommand, St
 }
 
 /// Completes the arguments of these commands.
-pub fn complete_arguments(line: &str) -> Option<LineCompletion> {
+pub(crate) fn complete_arguments(line: &str) -> Option<LineCompletion> {
     let (verb, _) = line.split_once(' ')?;
     let values: Vec<&str> = match verb {
         "theme" => ThemeName::ALL.iter().map(|theme| theme.name()).chain(["16"]).collect(),

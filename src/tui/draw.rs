@@ -1,13 +1,13 @@
 //! Draws the console: a pure function from model, view, theme and size to a buffer.
 //!
 //! ```text
-//! kafkarium  1 Cluster     local · 5 brokers  y localhost:9092,…   ● LIVE  12:04:31.520
-//!
+//! kafkarium  local · 5 brokers  y localhost:9092,…                 ● LIVE  12:04:31.520
+//! 1 Cluster  2 Partition  3 Wire …
 //!  FAILOVER  Broker 2 died 2.4 s ago. 3 partitions have new leaders.             w why?
 //! ▲ ledger  …
 //! (screen)
 //! Timeline ─────────────────────────────────────────────────────────────────────────────
-//! K kill −9  R restart  S suspend  p produce …                        : command  ? help
+//! h l broker  K kill  R restart  p produce …                          : command  ? help
 //! ```
 //! Invariants: there is no other input, and the same input gives the same cells. The reduction to 16 colours and to
 //! ASCII comes last, on the finished buffer.
@@ -25,7 +25,7 @@ use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use super::widgets::hints::KeyHintRow;
 use super::widgets::timeline;
 use super::{attached, glyphs, header};
-use kafkarium_observer::view::{ClusterView, ViewTimeMode};
+use kafkarium_view::{ClusterView, ViewTimeMode};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 
@@ -42,7 +42,7 @@ pub fn draw_console(model: &Model, view: &ClusterView, theme: &Theme, area: Rect
 }
 
 /// The last pass over a finished buffer: fewer colours, only ASCII.
-pub fn downgrade_for_terminal(theme: &Theme, buffer: &mut Buffer) {
+pub(crate) fn downgrade_for_terminal(theme: &Theme, buffer: &mut Buffer) {
     theme.reduce_colors(buffer);
     if theme.ascii {
         glyphs::replace_non_ascii(buffer);
@@ -87,12 +87,14 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
 fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let below_header = Rect { y: frame.header + 1, height: frame.hints.saturating_sub(frame.header + 1), ..frame.area };
     let beside = model.visible_records_screen().and_then(|_| records::form_area(frame));
-    // Messages cover neither the newest part of the timeline nor the keys of a dialog. Beside a form they are at the
+    // Messages cover neither the legend, nor the newest part of the timeline, nor the keys of a dialog. Beside a form they are at the
     // top or at the left.
-    let above_timeline = Rect { height: frame.timeline.y.saturating_sub(below_header.y), ..below_header };
+    let above_timeline = Rect { height: frame.timeline.y.saturating_sub(below_header.y + 1), ..below_header };
     let has_form = matches!(model.overlays.last(), Some(Dialog::Form(_)));
     if !has_form {
-        toast::draw_newest_toasts(pen, &model.toasts, above_timeline, toast::ToastPosition::Bottom);
+        let row = Rect { width: frame.area.width * 3 / 4, height: 1, ..frame.timeline };
+        let others = toast::draw_confirmation(pen, &model.toasts, row);
+        toast::draw_newest_toasts(pen, &others, above_timeline, toast::ToastPosition::Bottom);
     }
     for overlay in &model.overlays {
         // A user who produces sees the new record beside the form.

@@ -12,7 +12,7 @@ use crate::msg::{Cmd, CommandEffectPreview, Msg, TOPICS_MAX};
 use crate::theme::Theme;
 use crate::update::update;
 use crate::{commands, screenshot};
-use kafkarium_observer::view::{
+use kafkarium_view::{
     ConsoleBackend, LessonReaderAction, SqlQueryState, TailId, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use ratatui::buffer::Buffer;
@@ -273,5 +273,5 @@ pub fn notice_from_result(result: Result<String, String>) -> Msg {
 pub fn render_screenshot(model: &Model, file_name: &str) -> String {
     let mut buffer = Buffer::empty(model.area);
     draw_console(model, &model.view, &model.theme, model.area, &mut buffer);
-    screenshot::render_by_extension(&buffer, file_name)
+    screenshot::render_by_extension(&buffer, &model.theme, file_name)
 }

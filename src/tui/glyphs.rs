@@ -8,59 +8,65 @@
 use ratatui::buffer::Buffer;
 
 /// Partition leader.
-pub const LEADER: &str = "◆";
+pub(crate) const LEADER: &str = "◆";
 /// Active controller.
-pub const CONTROLLER: &str = "★";
+pub(crate) const CONTROLLER: &str = "★";
 /// Voter or candidate.
-pub const VOTER: &str = "☆";
+pub(crate) const VOTER: &str = "☆";
 /// Alive, in sync.
-pub const ALIVE: &str = "●";
+pub(crate) const ALIVE: &str = "●";
 /// Out of sync, under-replicated.
-pub const OUT_OF_SYNC: &str = "○";
+pub(crate) const OUT_OF_SYNC: &str = "○";
 /// Dead, refused, dropped, cut.
-pub const DEAD: &str = "✕";
+pub(crate) const DEAD: &str = "✕";
 /// Last complete replica, not electable while down.
-pub const LAST_COPY: &str = "◎";
+pub(crate) const LAST_COPY: &str = "◎";
 /// Needs attention; stalled.
-pub const ATTENTION: &str = "▲";
+pub(crate) const ATTENTION: &str = "▲";
 /// Something shrank.
-pub const SHRUNK: &str = "▼";
+pub(crate) const SHRUNK: &str = "▼";
 /// Starting, truncating, catching up.
-pub const STARTING: &str = "◌";
+pub(crate) const STARTING: &str = "◌";
 /// Suspended, paused, stalled.
-pub const HALTED: &str = "‖";
+pub(crate) const HALTED: &str = "‖";
 /// Fenced by the controller.
-pub const FENCED: &str = "⊘";
+pub(crate) const FENCED: &str = "⊘";
 /// Slow disk or link.
-pub const SLOW: &str = "≈";
+pub(crate) const SLOW: &str = "≈";
 /// Loses messages.
-pub const LOSSY: &str = "▽";
+pub(crate) const LOSSY: &str = "▽";
+/// The bar of a replica's lag.
+pub(crate) const LAG: &str = "▆";
+/// A topic whose partitions have rows.
+pub(crate) const EXPANDED: &str = "▾";
+/// A topic whose partitions have none.
+pub(crate) const COLLAPSED: &str = "▸";
 /// Log: committed.
-pub const COMMITTED: &str = "▆";
+pub(crate) const COMMITTED: &str = "▆";
 /// Log: above the high watermark.
-pub const ABOVE_HW: &str = "▂";
+pub(crate) const ABOVE_HW: &str = "▂";
 /// Log: missing.
-pub const MISSING: &str = "·";
+pub(crate) const MISSING: &str = "·";
 /// Log: will be cut.
-pub const CUT: &str = "╱";
+pub(crate) const CUT: &str = "╱";
 /// High watermark, playhead.
-pub const BAR: &str = "┃";
+pub(crate) const BAR: &str = "┃";
 /// Selected row.
-pub const SELECTED: &str = "▍";
-pub const TOPIC: &str = "≡";
+pub(crate) const SELECTED: &str = "▍";
+pub(crate) const TOPIC: &str = "≡";
 /// It only writes.
-pub const SOURCE: &str = "▸";
+pub(crate) const SOURCE: &str = "▸";
 /// It only reads.
-pub const SINK: &str = "◂";
+pub(crate) const SINK: &str = "◂";
 /// It reads and writes.
-pub const OPERATOR: &str = "ƒ";
-pub const REWOUND: &str = "◂";
-pub const DONE: &str = "✓";
-pub const ENTER: &str = "↵";
+pub(crate) const OPERATOR: &str = "ƒ";
+pub(crate) const REWOUND: &str = "◂";
+pub(crate) const DONE: &str = "✓";
+pub(crate) const ENTER: &str = "↵";
 /// A hidden letter.
-pub const MASKED: &str = "•";
+pub(crate) const MASKED: &str = "•";
 /// Steps of a spark, lowest first; never the full block, so that rows stay apart.
-pub const SPARK: [&str; 7] = ["▁", "▂", "▃", "▄", "▅", "▆", "▇"];
+pub(crate) const SPARK: [&str; 7] = ["▁", "▂", "▃", "▄", "▅", "▆", "▇"];
 
 /// The ASCII replacement of a symbol; `None` if it is ASCII already, or if it came from the user's data.
 fn ascii_replacement(character: char) -> Option<&'static str> {
@@ -73,7 +79,7 @@ fn ascii_replacement(character: char) -> Option<&'static str> {
         '✕' | '×' => "X",
         '◎' => "e",
         '▲' => "!",
-        '▼' => "v",
+        '▼' | '▾' => "v",
         '‖' => "=",
         '◌' | '≈' => "~",
         '⊘' => "#",
@@ -108,7 +114,7 @@ fn ascii_replacement(character: char) -> Option<&'static str> {
 }
 
 /// Replaces everything that is not ASCII in the finished buffer; unknown symbols become `?`.
-pub fn replace_non_ascii(buffer: &mut Buffer) {
+pub(crate) fn replace_non_ascii(buffer: &mut Buffer) {
     for cell in &mut buffer.content {
         let symbol = cell.symbol();
         if symbol.is_ascii() {
@@ -147,6 +153,9 @@ mod tests {
             FENCED,
             SLOW,
             LOSSY,
+            LAG,
+            EXPANDED,
+            COLLAPSED,
             COMMITTED,
             ABOVE_HW,
             MISSING,

@@ -1,11 +1,11 @@
-//! The first row: tabs, the cluster, its faults, and the time.
+//! The first rows: the cluster, its faults, the time, and the tabs.
 //!
 //! ```text
-//!  kafkarium  1 Cluster   2 Partition …   local · 3 brokers   2 faults  u undo   ● LIVE  12:04:31.520
-//!  1 Cluster  2Pa 3Wi 4Gr 5To 6Qu 7Fa 8Pi 9Le 0Ac        :9092 2 faults    ● LIVE
+//!  kafkarium  local · 3 brokers   y localhost:9092–9094    2 faults  u undo   ● LIVE  12:04:31.520
+//!  1 Cluster  2 Partition  4 Groups  5 Topics  7 Faults  9 Learn  ? more
 //! ```
-//! Invariants: the open tab has its name, and so has the tab with the lessons if there is room. Active faults are shown
-//! at every width. Drawing and clicks use the same layout ([`layout_tabs`]).
+//! Invariants: every tab has its name, and the open one is always shown. Active faults are shown at every width. Drawing and
+//! clicks use the same layout ([`layout_tabs`]).
 
 use super::layout::{ScreenLayout, WidthBreakpoint};
 use super::model::Model;
@@ -14,7 +14,7 @@ use super::pen::{Pen, StyledText, styled, styled_width, width};
 use super::screen::Screen;
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use super::{attached, glyphs};
-use kafkarium_observer::view::{ClusterView, LessonView, SimulationInfo, ViewTimeMode};
+use kafkarium_view::{ClusterView, LessonView, SimulationInfo, ViewTimeMode};
 use ratatui::layout::Rect;
 
 /// A tab: its screen, its first column, and its text.
@@ -50,26 +50,11 @@ fn clock_badge(view: &ClusterView) -> (String, ColorRole) {
     }
 }
 
-/// Below this width the header of an attached cluster has no time, and no tabs of screens without data: whether the
-/// cluster may be changed comes first.
-const ATTACHED_WIDTH_MIN: u16 = 70;
-
-fn is_compact_header(view: &ClusterView, frame: ScreenLayout) -> bool {
-    view.host.attached.is_some() && frame.area.width < ATTACHED_WIDTH_MIN
-}
-
-/// Whether the bootstrap address fits only if the rest leaves room for it.
-fn must_reserve_address_width(view: &ClusterView, frame: ScreenLayout) -> bool {
-    let is_hosted = view.host.attached.is_none() && view.host.world.is_none();
-    frame.width == WidthBreakpoint::Narrow && is_hosted && !view.host.bootstrap_servers.is_empty()
-}
-
 /// The time at the right end.
 fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
-    // The address is of more use than the time of day.
-    let is_crowded = frame.width == WidthBreakpoint::Narrow && view.host.attached.is_some()
-        || must_reserve_address_width(view, frame);
-    if is_compact_header(view, frame) || is_crowded && !view.is_past() {
+    // The tabs are of more use than the time of day.
+    let is_crowded = frame.width == WidthBreakpoint::Narrow && frame.tabs == frame.header;
+    if is_crowded && view.host.world.is_none() && !view.is_past() {
         return String::new();
     }
     let decimals = match view.host.attached {
@@ -80,68 +65,65 @@ fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
     format!(" {} ", format_cluster_time(view, view.at_ms, decimals))
 }
 
-/// The tabs. If the names do not all fit beside the clock and the faults, only the open tab and the lessons have one,
-/// then only the open tab, then none. On a narrow terminal the other tabs have the first letters of their names.
+/// The order in which screens get a tab if not all fit.
+const TAB_PRIORITY: [Screen; 10] = {
+    use Screen::{Access, Cluster, Faults, Groups, Learn, Partition, Pipelines, Quorum, Topics, Wire};
+    [Cluster, Topics, Groups, Learn, Partition, Faults, Wire, Quorum, Pipelines, Access]
+};
+
+/// Stands for the screens without a tab. A click on it opens the next one of these.
+const MORE_TAB: &str = " ? more ";
+
+/// The tabs that fit.
 fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<ScreenTab> {
-    let is_narrow = frame.width == WidthBreakpoint::Narrow;
-    let from = frame.area.x + if is_narrow { 0 } else { 12 };
-    let faults = styled_width(&faults_badge(view, &model.theme, false));
-    let attached = styled_width(&attached::access_mode_badge(view, &model.theme, frame));
-    let right = width(&format_header_time(view, frame)) + width(&clock_badge(view).0) + faults + attached;
-    let available = frame.area.right().saturating_sub(from + right);
-    let is_there = |screen: &Screen| {
-        !(is_narrow && view.host.attached.is_some()) || *screen == model.screen || attached::supports_screen(*screen)
+    let mut available = frame.area.width;
+    if frame.tabs == frame.header {
+        let badges =
+            [faults_badge(view, &model.theme, false), attached::access_mode_badge(view, &model.theme, frame)].concat();
+        let time = width(&format_header_time(view, frame)) + width(&clock_badge(view).0);
+        available = available.saturating_sub(time + styled_width(&badges) + 1);
+    }
+    let label = |screen: Screen| format!(" {} {} ", screen.tab_key(), screen.name());
+    let cells = |screens: &[Screen]| screens.iter().map(|screen| width(screen.name()) + 4).sum::<u16>();
+    let mut screens = TAB_PRIORITY;
+    screens.sort_by_key(|screen| {
+        (*screen != model.screen, view.host.attached.is_some() && !attached::supports_screen(*screen))
+    });
+    let fits = |count: &usize| {
+        cells(&screens[..*count]) + if *count < screens.len() { width(MORE_TAB) } else { 0 } <= available
     };
-    let screens: Vec<Screen> = Screen::ALL.into_iter().filter(is_there).collect();
-    let texts = |named: &[Screen]| -> Vec<String> {
-        let text = |screen: Screen| match named.contains(&screen) {
-            true => format!(" {} {} ", screen.tab_key(), screen.name()),
-            false => format!(" {} ", screen.tab_key()),
-        };
-        screens.iter().copied().map(text).collect()
-    };
-    let open = [model.screen, Screen::Learn];
-    let named: &[&[Screen]] = if is_narrow { &[&open[..1], &[]] } else { &[&Screen::ALL, &open, &open[..1]] };
-    let fits = |texts: &Vec<String>| texts.iter().map(|text| width(text)).sum::<u16>() + 2 <= available;
-    let abbreviated = |(letters, reserved): (usize, u16)| {
-        let text = |screen: &Screen| match *screen == model.screen {
-            true => format!(" {} {} ", screen.tab_key(), screen.name()),
-            false => format!(" {}{}", screen.tab_key(), &screen.name()[..letters]),
-        };
-        let texts: Vec<String> = screens.iter().map(text).collect();
-        (is_narrow && texts.iter().map(|text| width(text)).sum::<u16>() + reserved <= available).then_some(texts)
-    };
-    let address = view.host.bootstrap_servers.split(',').next().filter(|_| must_reserve_address_width(view, frame));
-    let address = address.map_or(0, |address| width(address) + 2);
-    let shown = [(3, address), (2, address), (2, 0)].into_iter().find_map(abbreviated);
-    let shown = shown.or_else(|| named.iter().copied().chain([&[][..]]).map(texts).find(fits));
-    // Then the digits are close together, but the faults are visible.
-    let shown = shown.unwrap_or_else(|| screens.iter().map(|screen| format!(" {}", screen.tab_key())).collect());
-    let mut x = from;
+    let count = (1..=screens.len()).rev().find(fits);
+    let (shown, hidden) = screens.split_at_mut(count.unwrap_or(1));
+    shown.sort();
+    let next = hidden.iter().min_by_key(|screen| (**screen < model.screen, **screen)).filter(|_| count.is_some());
+    let texts =
+        shown.iter().map(|screen| (*screen, label(*screen))).chain(next.map(|screen| (*screen, MORE_TAB.to_owned())));
+    let mut x = frame.area.x;
     let tab = |(screen, text): (Screen, String)| {
         let tab = ScreenTab { screen, x, text };
         x += width(&tab.text);
         tab
     };
-    screens.iter().copied().zip(shown).map(tab).collect()
+    texts.map(tab).collect()
 }
 
 /// The key of the tab at a cell.
-pub fn tab_key_at(model: &Model, view: &ClusterView, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<&'static str> {
+pub(crate) fn tab_key_at(
+    model: &Model,
+    view: &ClusterView,
+    frame: ScreenLayout,
+    (x, y): (u16, u16),
+) -> Option<&'static str> {
     let tabs = layout_tabs(model, view, frame);
-    let is_there = |tab: &&ScreenTab| y == frame.header && (tab.x..tab.x + width(&tab.text)).contains(&x);
+    let is_there = |tab: &&ScreenTab| y == frame.tabs && (tab.x..tab.x + width(&tab.text)).contains(&x);
     tabs.iter().find(is_there).map(|tab| tab.screen.tab_key())
 }
 
-/// Draws the row.
-pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
+/// Draws the rows.
+pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
     let (x, y, end) = (frame.area.x, frame.header, frame.area.right());
     pen.set_background(Rect { y, height: 1, ..frame.area }, ThemeBackgroundRole::Raised);
-    if frame.width != WidthBreakpoint::Narrow {
-        let brand = pen.draw_text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
-        pen.draw_text(brand, y, 4, "rium", theme.bold(ColorRole::Text));
-    }
     let mut at = x;
     for tab in layout_tabs(model, view, frame) {
         let style = match tab.screen {
@@ -150,12 +132,16 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenL
             Screen::Learn if view.lesson.is_some() => theme.bold(ColorRole::Focus),
             _ => theme.fg(ColorRole::Dim),
         };
-        at = pen.draw_text(tab.x, y, width(&tab.text), &tab.text, style);
+        at = pen.draw_text(tab.x, frame.tabs, width(&tab.text), &tab.text, style);
+    }
+    if frame.tabs != frame.header {
+        let brand = pen.draw_text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
+        at = pen.draw_text(brand, y, 5, "rium ", theme.bold(ColorRole::Text));
     }
     let (chip, role) = clock_badge(view);
     let mut right = pen.draw_text_right(at, end, y, &format_header_time(view, frame), theme.bold(ColorRole::Text));
     right = pen.draw_text_right(at, right, y, &chip, theme.badge_style(role)).saturating_sub(1);
-    let has_key = frame.width >= WidthBreakpoint::Medium && model.past.is_none();
+    let has_key = (frame.width >= WidthBreakpoint::Medium || frame.tabs != frame.header) && model.past.is_none();
     let (full, bare) = (faults_badge(view, theme, has_key), faults_badge(view, theme, false));
     if let Some(chip) = [&full, &bare].into_iter().find(|chip| at + styled_width(chip) <= right) {
         right = pen.draw_styled_right(at, right, y, chip);
@@ -212,7 +198,7 @@ fn draw_sim_info(pen: &mut Pen<'_>, view: &ClusterView, world: SimulationInfo, f
             styled("  ", theme.fg(ColorRole::Dim)),
         ];
         if from + styled_width(&pieces) <= until {
-            pen.draw_styled_right(from, until, y, &pieces);
+            pen.draw_styled(from, y, until - from, &pieces);
             return;
         }
     }
@@ -254,13 +240,13 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
         }
         pieces.push(styled("  ", theme.fg(ColorRole::Dim)));
         if from + styled_width(&pieces) <= until {
-            pen.draw_styled_right(from, until, y, &pieces);
+            pen.draw_styled(from, y, until - from, &pieces);
             return;
         }
     }
     let port = first.rfind(':').map_or(first, |colon| &first[colon..]);
     if let Some(address) = [first, port].into_iter().find(|address| from + width(address) <= until) {
-        pen.draw_text_right(from, until, y, address, theme.fg(ColorRole::Client));
+        pen.draw_text(from, y, until - from, address, theme.fg(ColorRole::Client));
     }
 }
 

@@ -6,7 +6,7 @@
 
 use super::model::Model;
 use super::msg::Cmd;
-use kafkarium_observer::view::{ClusterHostView, ClusterView, ViewTimeMode};
+use kafkarium_view::{ClusterHostView, ClusterView, ViewTimeMode};
 
 /// What a key does.
 pub type KeyAction = fn(&mut Model) -> Vec<Cmd>;
@@ -151,17 +151,22 @@ pub(crate) const fn pause_hint_binding(position: u8) -> KeyBinding {
 
 impl KeyBinding {
     /// With what it needs of the host.
-    pub const fn with_requirement(self, requirement: KeyBindingRequirement) -> KeyBinding {
+    pub(crate) const fn with_requirement(self, requirement: KeyBindingRequirement) -> KeyBinding {
         KeyBinding { requirement, ..self }
     }
 
     /// With its place in the hint row.
-    pub const fn with_hint(self, position: u8, keys: &'static str, label: fn(&Model) -> &'static str) -> KeyBinding {
+    pub(crate) const fn with_hint(
+        self,
+        position: u8,
+        keys: &'static str,
+        label: fn(&Model) -> &'static str,
+    ) -> KeyBinding {
         KeyBinding { hint: Some(KeyHint { position, keys, label }), ..self }
     }
 
     /// With the commands that it stands for.
-    pub const fn with_commands(self, commands: &'static [&'static str]) -> KeyBinding {
+    pub(crate) const fn with_commands(self, commands: &'static [&'static str]) -> KeyBinding {
         KeyBinding { commands, ..self }
     }
 

@@ -222,7 +222,7 @@ pub(crate) fn key_for_command(name: &str) -> Option<&'static str> {
 mod tests {
     use super::*;
     use crate::screens::records;
-    use kafkarium_observer::view::{AttachedClusterStatus, ClusterHostView, HostCapabilities};
+    use kafkarium_view::{AttachedClusterStatus, ClusterHostView, HostCapabilities};
     use std::collections::BTreeSet;
 
     fn tables() -> impl Iterator<Item = &'static ScreenSpec> {

@@ -22,7 +22,7 @@ pub enum SelectionMove {
 
 impl SelectionMove {
     /// The index after the move, in a list of `total` items with `page` items per page.
-    pub fn target_index(self, from: usize, total: usize, page: usize) -> usize {
+    pub(crate) fn target_index(self, from: usize, total: usize, page: usize) -> usize {
         let last = total.saturating_sub(1);
         let to = match self {
             SelectionMove::Up | SelectionMove::Left => from.saturating_sub(1),
@@ -36,7 +36,7 @@ impl SelectionMove {
     }
 
     /// The move of a key in a text, or in a list without a text field.
-    pub fn from_pager_key(code: KeyCode) -> Option<SelectionMove> {
+    pub(crate) fn from_pager_key(code: KeyCode) -> Option<SelectionMove> {
         match code {
             KeyCode::Home => Some(SelectionMove::First),
             KeyCode::End => Some(SelectionMove::Last),
@@ -45,7 +45,7 @@ impl SelectionMove {
     }
 
     /// The move of a key in a dialog, where letters are text.
-    pub fn from_dialog_key(code: KeyCode) -> Option<SelectionMove> {
+    pub(crate) fn from_dialog_key(code: KeyCode) -> Option<SelectionMove> {
         Some(match code {
             KeyCode::Up => SelectionMove::Up,
             KeyCode::Down => SelectionMove::Down,
@@ -57,13 +57,13 @@ impl SelectionMove {
 }
 
 /// The first of `rows` visible rows, as close to `first` as possible, so that the one at `index` is visible.
-pub fn scroll_offset_for(first: usize, index: usize, rows: usize) -> usize {
+pub(crate) fn scroll_offset_for(first: usize, index: usize, rows: usize) -> usize {
     first.min(index).max((index + 1).saturating_sub(rows))
 }
 
 /// The visible items of a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct VisibleListRange {
+pub(crate) struct VisibleListRange {
     pub first: usize,
     pub count: usize,
     /// How many items follow: the row below the last item shows it.
@@ -72,7 +72,7 @@ pub struct VisibleListRange {
 
 /// The visible items of `total` in `rows` rows: `index` is among them, and the first is as close to `first` as
 /// possible. If more follow, the last row counts them.
-pub fn visible_range(first: usize, index: usize, rows: usize, total: usize) -> VisibleListRange {
+pub(crate) fn visible_range(first: usize, index: usize, rows: usize, total: usize) -> VisibleListRange {
     let from = scroll_offset_for(first, index, rows);
     if from + rows >= total || rows < 2 {
         return VisibleListRange { first: from, count: total.saturating_sub(from).min(rows), below: 0 };
@@ -86,7 +86,7 @@ pub fn visible_range(first: usize, index: usize, rows: usize, total: usize) -> V
 }
 
 /// The index of the item in a row of a list that shows `rows` of `total` items from `first` on.
-pub fn index_at_row(row: usize, first: usize, rows: usize, total: usize) -> Option<usize> {
+pub(crate) fn index_at_row(row: usize, first: usize, rows: usize, total: usize) -> Option<usize> {
     Some(first + row).filter(|index| row < rows && *index < total)
 }
 
@@ -125,14 +125,14 @@ impl<K> Default for ListState<K> {
 
 impl<K: PartialEq> ListState<K> {
     /// Selects the item at an index; `None` if its name is not known yet.
-    pub fn select_index(&mut self, index: usize, item: Option<K>) {
+    pub(crate) fn select_index(&mut self, index: usize, item: Option<K>) {
         self.index = index;
         self.is_item_pending = item.is_none();
         self.selected = item.or(self.selected.take());
     }
 
     /// Moves the selection in a list of `total` items, where a page is `page` of them.
-    pub fn move_selection(
+    pub(crate) fn move_selection(
         &mut self,
         to: SelectionMove,
         total: usize,
@@ -146,19 +146,19 @@ impl<K: PartialEq> ListState<K> {
     }
 
     /// Moves the selection in a list whose items are all known.
-    pub fn move_selection_in(&mut self, to: SelectionMove, mut items: Vec<K>, page: usize) {
+    pub(crate) fn move_selection_in(&mut self, to: SelectionMove, mut items: Vec<K>, page: usize) {
         self.index = self.selected_index_in(&items);
         self.move_selection(to, items.len(), page, |index| Some(items.swap_remove(index)));
     }
 
     /// Selects an item at any index.
-    pub fn select_item(&mut self, item: K) {
+    pub(crate) fn select_item(&mut self, item: K) {
         (self.selected, self.is_item_pending, self.is_index_pending) = (Some(item), false, true);
     }
 
     /// Takes the index of the selected item from a new view of `total` items. `None`: it is deleted or filtered out,
     /// and the item at its index is selected. Returns whether the window has to move.
-    pub fn sync_selection_index(
+    pub(crate) fn sync_selection_index(
         &mut self,
         total: usize,
         new_index: Option<usize>,
@@ -182,7 +182,7 @@ impl<K: PartialEq> ListState<K> {
     }
 
     /// The index of the selected item among all items; 0 if there is none.
-    pub fn selected_index_in<'a>(&self, items: impl IntoIterator<Item = &'a K>) -> usize
+    pub(crate) fn selected_index_in<'a>(&self, items: impl IntoIterator<Item = &'a K>) -> usize
     where
         K: 'a,
     {
@@ -191,7 +191,7 @@ impl<K: PartialEq> ListState<K> {
 
     /// Moves the window of `rows` rows as little as possible, so that the selection is visible. `shows` checks this
     /// for a first row, because a list may have headings.
-    pub fn scroll_to_selection(&mut self, total: usize, rows: usize, shows: impl Fn(usize) -> bool) {
+    pub(crate) fn scroll_to_selection(&mut self, total: usize, rows: usize, shows: impl Fn(usize) -> bool) {
         let last = total.saturating_sub(1);
         let index = self.index.min(last);
         self.first = scroll_offset_for(self.first.min(last), index, rows);
@@ -201,23 +201,23 @@ impl<K: PartialEq> ListState<K> {
     }
 
     /// The filter in force, also while the user types it.
-    pub fn active_filter(&self) -> &str {
+    pub(crate) fn active_filter(&self) -> &str {
         self.filter_input.as_ref().map_or(&self.filter, Input::value)
     }
 
     /// Applies a filter.
-    pub fn set_filter(&mut self, text: &str) {
+    pub(crate) fn set_filter(&mut self, text: &str) {
         self.filter = text.trim().to_owned();
         (self.first, self.index) = (0, 0);
     }
 
     /// Begins to type the filter.
-    pub fn start_filter_input(&mut self) {
+    pub(crate) fn start_filter_input(&mut self) {
         self.filter_input = Some(Input::new(self.filter.clone()));
     }
 
     /// Handles a key if the user types the filter. Returns whether that is so.
-    pub fn on_filter_key(&mut self, key: &KeyEvent) -> bool {
+    pub(crate) fn on_filter_key(&mut self, key: &KeyEvent) -> bool {
         let Some(input) = &mut self.filter_input else { return false };
         match key.code {
             KeyCode::Enter => {
@@ -235,7 +235,7 @@ impl<K: PartialEq> ListState<K> {
     }
 
     /// Pastes the first line of a text, if the user types the filter.
-    pub fn on_filter_paste(&mut self, text: &str) {
+    pub(crate) fn on_filter_paste(&mut self, text: &str) {
         if let Some(input) = &mut self.filter_input {
             insert_text(input, text.lines().next().unwrap_or_default());
         }

@@ -3,7 +3,7 @@
 //! Invariants: only [`super::update`] changes it. It stores the names of selected items, never their positions.
 
 use super::headline;
-use super::layout::{PartitionTableLine, ScreenLayout, TimelineHeight, build_table_lines};
+use super::layout::{ScreenLayout, TimelineHeight};
 use super::msg::CommandEffectPreview;
 use super::overlays::Dialog;
 use super::overlays::toast::Toast;
@@ -14,7 +14,7 @@ use super::screens::{access, cluster, faults, groups, learn, partition, pipeline
 use super::theme::{ColorDepth, Theme};
 use super::widgets::timeline::TimeAxis;
 use kafkarium_command::CommandDoc;
-use kafkarium_observer::view::{ClusterView, ExplanationSubject, PartitionRow, ViewRequest};
+use kafkarium_view::{ClusterView, ExplanationSubject, PartitionRow, ViewRequest};
 use ratatui::layout::Rect;
 use std::sync::Arc;
 
@@ -138,12 +138,13 @@ impl Model {
         self.layout_for_view(self.area, &self.view)
     }
 
-    /// The frame for a view. A ledger has a row even at 80 × 24, but not in a lesson, which needs the rows for its text.
+    /// The frame for a view. Tabs and ledger have rows even at 80 × 24, but not in a lesson, which needs the rows for its text.
     pub(crate) fn layout_for_view(&self, area: Rect, view: &ClusterView) -> Option<ScreenLayout> {
         let frame = ScreenLayout::new(area, self.timeline_height())?;
         let is_lesson = view.lesson.is_some() && self.screen == Screen::Learn;
         let has_gaps = view.host.attached.as_ref().is_some_and(|attached| !attached.missing.is_empty());
         let has_row = (view.ledger.is_some() || has_gaps) && !is_lesson;
+        let frame = if is_lesson { frame } else { frame.with_tabs_row() };
         Some(if has_row { frame.with_ledger_row() } else { frame })
     }
 
@@ -193,6 +194,7 @@ impl Model {
             filter: list.active_filter().to_owned(),
             sort: self.cluster.sort,
             opened: Some(self.cluster.expanded_topics.clone()),
+            table_rows: cluster::table_capacity(self),
             selected: list.selected.clone(),
             explain: self.overlays.iter().rev().find_map(|overlay| match overlay {
                 Dialog::Explain(about, _) => Some(about.clone()),
@@ -244,11 +246,14 @@ impl Model {
     /// The subject of `w`: a partition with a problem that the user selected, else that of the headline. If a broker is
     /// down, the headline also explains the under-replicated partitions.
     pub(crate) fn subject_to_explain(&self) -> ExplanationSubject {
-        use kafkarium_observer::view::PartitionSeverity::{Healthy, MissingCopy};
+        use kafkarium_view::PartitionSeverity::{Healthy, MissingCopy};
+        if let Some(row) = self.cluster.focused_client_row().filter(|_| self.screen == Screen::Cluster) {
+            return row.explanation_subject();
+        }
         let is_down = self.view.health.last_outage.as_ref().is_some_and(|outage| outage.back_at_ms.is_none());
         let is_partition_screen = self.screen == Screen::Partition;
         let has_chosen = self.cluster.is_chosen && (is_partition_screen || self.screen == Screen::Cluster);
-        let chosen = self.selected_partition_row().filter(|_| has_chosen);
+        let chosen = self.selected_partition_row().filter(|row| has_chosen && !row.name.is_all_of_topic());
         match chosen {
             Some(row)
                 if row.severity != Healthy && !(row.severity == MissingCopy && is_down && !is_partition_screen) =>
@@ -279,18 +284,5 @@ impl Model {
             }
             _ => None,
         }
-    }
-
-    /// Moves the window so that the selection is visible.
-    pub(crate) fn keep_selection_in_view(&mut self) {
-        let Some(frame) = self.layout() else { return };
-        let view = Arc::clone(&self.view);
-        let layout = cluster::layout(self, &view, frame);
-        let (total, attention) = (view.rows.total, view.rows.attention_total);
-        let (height, is_headed) = (layout.table.height, cluster::shows_first_heading(&layout));
-        let selected = PartitionTableLine::Row(self.cluster.list.index.min(total.saturating_sub(1)));
-        self.cluster.list.scroll_to_selection(total, height.into(), |first| {
-            build_table_lines(first, total, attention, height, is_headed).contains(&selected)
-        });
     }
 }

@@ -3,7 +3,7 @@
 use crate::input::{KeyEvent, MouseEvent};
 use crate::screen::Screen;
 use kafkarium_command::{CommandDoc, LineCompletion, ProduceFormInput, Reply};
-use kafkarium_observer::view::{
+use kafkarium_view::{
     ClusterView, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction, NewScramCredential,
     PredictedCommandEffect, SqlQueryState, TailStart, TailUpdate, TopicSummary, TopicTailRequest,
 };
@@ -159,7 +159,7 @@ pub struct DialogResponse {
 
 impl DialogResponse {
     /// The dialog stays and requests nothing.
-    pub fn stay_open() -> DialogResponse {
+    pub(crate) fn stay_open() -> DialogResponse {
         DialogResponse::default()
     }
 

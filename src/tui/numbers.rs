@@ -5,8 +5,8 @@
 //!
 //! Not here: widths and alignment.
 
-use kafkarium_observer::observation::format_time_range;
-use kafkarium_observer::view::{ClusterView, TimelineEvent};
+use kafkarium_view::format_time_range;
+use kafkarium_view::{ClusterView, TimelineEvent};
 
 /// An unknown value.
 pub(crate) const UNKNOWN: &str = "–";
@@ -128,18 +128,20 @@ pub(crate) fn format_cluster_time(view: &ClusterView, at_ms: u64, decimals: usiz
             decimals => format!("T {}.{} s", at_ms / 1_000, &thousandths[..decimals.min(3)]),
         };
     }
-    // The past may show a later time.
-    let signed = |time_ms: u64| i64::try_from(time_ms).unwrap_or(i64::MAX);
-    format_time_of_day(view.wall_ms + (signed(at_ms) - signed(view.at_ms)), view.utc_offset_s, decimals)
+    // The present continues while time is paused.
+    let wall_ms = if at_ms == view.at_ms { view.wall_ms } else { view.to_wall_ms(at_ms) };
+    format_time_of_day(wall_ms, view.utc_offset_s, decimals)
 }
 
 /// The time of an event, or the two observations from outside between which it happened.
 pub(crate) fn format_event_time(view: &ClusterView, event: &TimelineEvent) -> String {
-    let Some(since_ms) = event.since_ms else { return format_cluster_time(view, event.at_ms, 1) };
-    let second = |at_ms: u64| {
-        let ago = i64::try_from(view.at_ms).unwrap_or(i64::MAX) - i64::try_from(at_ms).unwrap_or(i64::MAX);
-        (view.wall_ms - ago).div_euclid(1_000) + i64::from(view.utc_offset_s)
+    let Some(since_ms) = event.since_ms else {
+        return match view.host.world {
+            Some(_) => format_cluster_time(view, event.at_ms, 1),
+            None => format_time_of_day(view.to_wall_ms(event.at_ms), view.utc_offset_s, 1),
+        };
     };
+    let second = |at_ms| view.to_wall_ms(at_ms).div_euclid(1_000) + i64::from(view.utc_offset_s);
     format_time_range(second(since_ms), second(event.at_ms))
 }
 

@@ -31,6 +31,11 @@ pub fn width(text: &str) -> u16 {
     u16::try_from(text.width()).unwrap_or(u16::MAX)
 }
 
+/// The first of some texts, the longest first, that fits in `cells`; else the last one.
+pub(crate) fn longest_fitting<'t>(texts: &[&'t str], cells: u16) -> &'t str {
+    texts.iter().find(|text| width(text) <= cells).or(texts.last()).copied().unwrap_or_default()
+}
+
 /// The width of pieces side by side.
 pub(crate) fn styled_width(pieces: &[StyledText<'_>]) -> u16 {
     pieces.iter().fold(0, |sum: u16, (text, _)| sum.saturating_add(width(text)))
@@ -147,7 +152,7 @@ impl Pen<'_> {
     }
 
     /// The width of a text on this terminal, in cells.
-    pub fn text_width(&self, text: &str) -> u16 {
+    pub(crate) fn text_width(&self, text: &str) -> u16 {
         width(&self.text_for_terminal(text))
     }
 
@@ -156,7 +161,7 @@ impl Pen<'_> {
     }
 
     /// Writes `text` at (`x`, `y`), cut to `cells` cells. Returns the column after it.
-    pub fn draw_text(&mut self, x: u16, y: u16, cells: u16, text: &str, style: Style) -> u16 {
+    pub(crate) fn draw_text(&mut self, x: u16, y: u16, cells: u16, text: &str, style: Style) -> u16 {
         let area = self.buffer.area;
         if y < area.top() || y >= area.bottom() || x < area.left() || x >= area.right() || cells == 0 {
             return x;
@@ -214,7 +219,7 @@ impl Pen<'_> {
     }
 
     /// Writes a text in the width of an area, from row `y` to the area's end at most. Returns the row after it.
-    pub fn draw_paragraph(&mut self, area: Rect, mut y: u16, text: &str, style: Style) -> u16 {
+    pub(crate) fn draw_paragraph(&mut self, area: Rect, mut y: u16, text: &str, style: Style) -> u16 {
         for line in wrap(text, area.width).iter().take(area.bottom().saturating_sub(y).into()) {
             self.draw_text(area.x, y, area.width, line, style);
             y += 1;
@@ -229,7 +234,7 @@ impl Pen<'_> {
     }
 
     /// Repeats a glyph over `cells` cells.
-    pub fn draw_repeated_glyph(&mut self, x: u16, y: u16, cells: u16, glyph: &str, style: Style) -> u16 {
+    pub(crate) fn draw_repeated_glyph(&mut self, x: u16, y: u16, cells: u16, glyph: &str, style: Style) -> u16 {
         let end = x.saturating_add(cells).min(self.buffer.area.right());
         for column in x..end {
             self.draw_text(column, y, 1, glyph, style);

@@ -4,7 +4,7 @@
 //!
 //! Not here: the content of the lesson (`kafkarium_lessons`), playing it ([`LessonReplayFn`]), and the file.
 
-use kafkarium_observer::view::ConsoleBackend;
+use kafkarium_view::ConsoleBackend;
 use std::time::Duration;
 
 /// Plays a lesson in the simulator. Gets the name of its file and its text, and returns the text with the cluster's

@@ -6,6 +6,7 @@
 //! Not here: the path of the file.
 
 use super::pen::width;
+use super::theme::{Theme, ThemeBackgroundRole};
 use ratatui::buffer::{Buffer, Cell};
 use ratatui::style::{Color, Modifier};
 use std::fmt::Write;
@@ -14,9 +15,9 @@ use std::fmt::Write;
 const CELL_SIZE: (u32, u32) = (9, 19);
 
 /// The buffer in the format that the name of the file has.
-pub(crate) fn render_by_extension(buffer: &Buffer, file_name: &str) -> String {
+pub(crate) fn render_by_extension(buffer: &Buffer, theme: &Theme, file_name: &str) -> String {
     match file_name.rsplit_once('.').map(|(_, ending)| ending) {
-        Some("svg") => to_svg(buffer),
+        Some("svg") => to_svg(buffer, theme),
         Some("ans") => to_ansi(buffer),
         _ => to_text(buffer),
     }
@@ -131,11 +132,19 @@ pub fn without_blank_last_rows(mut buffer: Buffer) -> Buffer {
     buffer
 }
 
-/// The buffer as a picture.
-pub fn to_svg(buffer: &Buffer) -> String {
+/// The background of a theme, in the colours that its terminal has.
+fn canvas_color(theme: &Theme) -> Color {
+    let mut sample = Buffer::empty(ratatui::layout::Rect::new(0, 0, 1, 1));
+    sample.set_style(sample.area, theme.bg(ThemeBackgroundRole::Canvas));
+    theme.reduce_colors(&mut sample);
+    sample.content[0].bg
+}
+
+/// The buffer as a picture, on the background of the theme that it was drawn in.
+pub fn to_svg(buffer: &Buffer, theme: &Theme) -> String {
     let (columns, rows) = (u32::from(buffer.area.width), u32::from(buffer.area.height));
     let (wide, high) = (columns * CELL_SIZE.0 + 16, rows * CELL_SIZE.1 + 16);
-    let canvas = buffer.content.first().map_or("#000000".into(), |cell| color_to_hex(cell.bg, true));
+    let canvas = color_to_hex(canvas_color(theme), true);
     let mut out = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {wide} {high}\" width=\"{wide}\" height=\"{high}\" \
          font-family=\"ui-monospace,SFMono-Regular,Menlo,Consolas,'DejaVu Sans Mono',monospace\" font-size=\"15\">\n\
@@ -331,14 +340,25 @@ fn write_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, colo
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::theme::ThemeName;
     use ratatui::layout::Rect;
     use ratatui::style::Style;
+
+    const DARK: Theme = Theme::new(ThemeName::Dark);
+
+    #[test]
+    fn the_frame_of_an_svg_has_the_background_of_the_theme() {
+        let mut buffer = Buffer::empty(Rect::new(0, 0, 3, 1));
+        buffer.set_string(0, 0, "tab", Style::new().bg(Color::Blue));
+        let svg = to_svg(&buffer, &DARK);
+        assert!(svg.contains("rx=\"8\" fill=\"#0e131b\""), "{svg}");
+    }
 
     #[test]
     fn an_svg_escapes_its_text_and_draws_its_blocks() {
         let mut buffer = Buffer::empty(Rect::new(0, 0, 12, 1));
         buffer.set_string(0, 0, "a<b&c ▆▆▆▂│", Style::new().fg(Color::Rgb(1, 2, 3)));
-        let svg = to_svg(&buffer);
+        let svg = to_svg(&buffer, &DARK);
         assert!(svg.contains("a&lt;b&amp;c"), "{svg}");
         // Three cells of one block are one rectangle.
         assert!(svg.contains("width=\"27\""), "{svg}");
@@ -352,7 +372,7 @@ mod tests {
         // No text contains these, but code that writes to a cell can.
         buffer[(8, 0)].set_symbol("\u{0}");
         buffer[(9, 0)].set_symbol("\u{1b}");
-        let svg = to_svg(&buffer);
+        let svg = to_svg(&buffer, &DARK);
         let is_forbidden =
             |character: char| matches!(character, '\u{FFFE}' | '\u{FFFF}') || character < ' ' && character != '\n';
         assert!(!svg.contains(is_forbidden) && svg.contains('\u{1F600}') && svg.contains('\u{FFFD}'), "{svg:?}");
@@ -362,8 +382,8 @@ mod tests {
     fn the_file_extension_selects_the_format() {
         let mut buffer = Buffer::empty(Rect::new(0, 0, 3, 1));
         buffer.set_string(0, 0, "ab", Style::new());
-        assert_eq!(render_by_extension(&buffer, "x.txt"), "ab\n");
-        assert!(render_by_extension(&buffer, "x.ans").starts_with("\x1b[0m"));
-        assert!(render_by_extension(&buffer, "x.svg").starts_with("<svg"));
+        assert_eq!(render_by_extension(&buffer, &DARK, "x.txt"), "ab\n");
+        assert!(render_by_extension(&buffer, &DARK, "x.ans").starts_with("\x1b[0m"));
+        assert!(render_by_extension(&buffer, &DARK, "x.svg").starts_with("<svg"));
     }
 }

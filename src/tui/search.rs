@@ -3,23 +3,23 @@
 //! Not here: the search for commands, which also accepts missing letters (`overlays::palette`).
 
 use kafkarium_lessons::GLOSSARY;
-use kafkarium_observer::lesson_model::Lesson;
+use kafkarium_view::lesson_model::Lesson;
 
 /// Whether each typed word is in one of the texts. An empty search matches everything.
-pub fn matches_search(query: &str, texts: &[&str]) -> bool {
+pub(crate) fn matches_search(query: &str, texts: &[&str]) -> bool {
     let texts: Vec<String> = texts.iter().map(|text| text.to_lowercase()).collect();
     query.to_lowercase().split_whitespace().all(|word| texts.iter().any(|text| text.contains(word)))
 }
 
 /// Whether a lesson matches the search: by its name, title, subject, or the titles of its steps.
-pub fn lesson_matches(lesson: &Lesson, query: &str) -> bool {
+pub(crate) fn lesson_matches(lesson: &Lesson, query: &str) -> bool {
     let scenes = lesson.scenes.iter().map(|scene| scene.title.as_str());
     let texts: Vec<&str> = [lesson.name.as_str(), &lesson.title, &lesson.teaches].into_iter().chain(scenes).collect();
     matches_search(query, &texts)
 }
 
 /// Whether the text of a lesson has the typed phrase, or the lesson explains a term that has it.
-pub fn lesson_mentions(lesson: &Lesson, query: &str) -> bool {
+pub(crate) fn lesson_mentions(lesson: &Lesson, query: &str) -> bool {
     let phrase = query.trim().to_lowercase();
     let terms = GLOSSARY.iter().filter(|term| term.lesson == lesson.name).map(|term| term.name);
     // The text of an incident has its cause.

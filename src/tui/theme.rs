@@ -281,7 +281,7 @@ impl Theme {
     }
 
     /// The theme after the terminal has reported its background.
-    pub fn with_background(self, is_light: bool) -> Theme {
+    pub(crate) fn with_background(self, is_light: bool) -> Theme {
         let follows = self.is_background_unknown && self.name == ThemeName::Dark && is_light;
         Theme { name: if follows { ThemeName::Light } else { self.name }, is_background_unknown: false, ..self }
     }
@@ -319,7 +319,7 @@ impl Theme {
     }
 
     /// A filled chip: the role's colour as ground, ink on it.
-    pub fn badge_style(&self, role: ColorRole) -> Style {
+    pub(crate) fn badge_style(&self, role: ColorRole) -> Style {
         match self.palette() {
             Some(palette) => Style::new()
                 .fg(rgb(palette.chip_text))
@@ -330,7 +330,7 @@ impl Theme {
     }
 
     /// The fill of a batch of a leader epoch, with text on it. Without colour odd epochs are reversed.
-    pub fn epoch_style(&self, epoch: i32) -> Style {
+    pub(crate) fn epoch_style(&self, epoch: i32) -> Style {
         let index = epoch.rem_euclid(6) as usize;
         match self.palette() {
             Some(palette) => Style::new().fg(rgb(DARK.chip_text)).bg(rgb(palette.epochs[index])),
@@ -440,7 +440,7 @@ fn to_ansi256(color: Color) -> Color {
 /// name.
 ///
 /// The order is `--theme`, `NO_COLOR` (any value but the empty one), `COLORTERM`, 256 colours, 16 colours.
-pub fn select_theme(
+pub(crate) fn select_theme(
     requested: Option<ThemeName>,
     no_color: &str,
     colorterm: &str,

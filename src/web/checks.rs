@@ -1,8 +1,8 @@
 //! Runs lessons and seeds without a console, so that a test can compare the module with the native program.
 
-use kafkarium_cluster::player::{IncidentPlayer, LessonPlayer, initial_timeline};
-use kafkarium_cluster::sim::run::{SimOptions, run_seed};
 use kafkarium_lessons::lessons_and_incidents;
+use kafkarium_player::{IncidentPlayer, LessonPlayer, initial_timeline};
+use kafkarium_sim::run::{SimOptions, run_seed};
 use std::sync::Arc;
 
 /// `ok NAME`, or `NO NAME` with the mismatch, for each lesson and incident.

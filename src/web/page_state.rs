@@ -2,8 +2,6 @@
 
 use crate::messages::{KeyButton, LessonText, PageState, TextSpan};
 use kafkarium_command::parse_line;
-use kafkarium_observer::lesson_model::{LessonTextSpan, Paragraph, ShownLessonPart};
-use kafkarium_observer::view::{LessonState, LessonView};
 use kafkarium_tui::headline::cluster_headline;
 use kafkarium_tui::key_binding::{ScreenKeymap, pause_key_hint};
 use kafkarium_tui::keymap::key_for_name;
@@ -12,6 +10,8 @@ use kafkarium_tui::overlays::Dialog;
 use kafkarium_tui::pen::StyledText;
 use kafkarium_tui::screen::Screen;
 use kafkarium_tui::screens::learn::text::{RenderedLesson, choice_letter};
+use kafkarium_view::lesson_model::{LessonTextSpan, Paragraph, ShownLessonPart};
+use kafkarium_view::{LessonState, LessonView};
 use ratatui::style::{Color, Modifier};
 
 /// The keys that every dialog has.

@@ -1,9 +1,9 @@
 //! The link that repeats a panic. In WebAssembly a panic aborts while the session is borrowed, so the link is kept outside it.
 
-use kafkarium_cluster::sim::interactive::{InteractiveSim, RunLink, SimOrigin};
-use kafkarium_cluster::sim::run::timeline::SimMoment;
 use kafkarium_command::Command;
 use kafkarium_engine::time::Instant;
+use kafkarium_sim::interactive::{InteractiveSim, RunLink, SimOrigin};
+use kafkarium_sim::run::timeline::SimMoment;
 use std::cell::RefCell;
 
 /// The link runs this far beyond the last known time, in virtual milliseconds: the panic comes after that time.

@@ -5,36 +5,36 @@
 
 use super::DEMO;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
-use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, ProduceOrStopCommand,
     ProduceRecordsCommandArgs, Reply,
 };
 use serde_json::json;
 
-/// What a command can do to a background consumer.
+/// What a command can do to a background consumer, besides injecting a fault.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum ConsumerControlAction {
     /// It is killed: its group learns of it when its session ends.
     Kill,
-    /// It is suspended.
-    Pause,
-    /// It continues at full speed.
-    Resume,
-    /// It reads no faster than this.
-    Slow(RecordRate),
+    /// It no longer has the `--rate` of its start.
+    RemoveRateLimit,
     /// How it acknowledges its records.
     Acknowledge(AcknowledgeTypeArg),
 }
 
 impl ConsumerControlAction {
     /// The error if there is no such consumer.
-    pub fn not_found_message(self, name: &str) -> String {
+    pub(crate) fn not_found_message(self, name: &str) -> String {
         match self {
             ConsumerControlAction::Acknowledge(_) => format!("no reader {name} of a share group runs"),
-            _ => format!("no reader {name} runs"),
+            ConsumerControlAction::Kill | ConsumerControlAction::RemoveRateLimit => format_unknown_consumer(name),
         }
     }
+}
+
+/// The error if no background consumer has this name.
+pub fn format_unknown_consumer(name: &str) -> String {
+    format!("no reader {name} runs")
 }
 
 /// Clients that commands start, on sockets or in a simulated cluster.
@@ -51,6 +51,8 @@ pub trait WorkloadLauncher {
     fn start_consumer(&mut self, options: &BackgroundConsumerSpec) -> bool;
     /// Lets the consumer with a name, or all, leave their groups. Returns their names.
     fn stop_consumers(&mut self, name: Option<&str>) -> Vec<String>;
+    /// The group of a background consumer; `None` if none with the name runs.
+    fn consumer_group(&self, name: &str) -> Option<String>;
     /// Applies an action to a consumer; false if none with the name supports it.
     fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool;
     /// Reads until the requested number of records, the end or a timeout is reached.
@@ -120,7 +122,7 @@ pub fn execute_produce(clients: &mut dyn WorkloadLauncher, command: &ProduceOrSt
     }
 }
 
-/// Executes `consume …`, and the commands for background consumers.
+/// Executes `consume …`, and the commands for background consumers. The host applies the faults that they edit.
 pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeCommand) -> Reply {
     let options = match command {
         ConsumeCommand::Records(consume) => Some(consume),
@@ -154,9 +156,13 @@ pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeComm
             return ConsumeCommand::stopped_reply(name.as_deref(), &clients.stop_consumers(name.as_deref()));
         }
         ConsumeCommand::Kill { name } => (name, ConsumerControlAction::Kill, "is dead"),
-        ConsumeCommand::Pause { name } => (name, ConsumerControlAction::Pause, "is paused"),
-        ConsumeCommand::Resume { name } => (name, ConsumerControlAction::Resume, "reads again"),
-        ConsumeCommand::Slow { name, rate } => (name, ConsumerControlAction::Slow(*rate), "is slow"),
+        ConsumeCommand::Resume { name } => (name, ConsumerControlAction::RemoveRateLimit, "reads again"),
+        ConsumeCommand::Pause { name } | ConsumeCommand::Slow { name, .. } => {
+            return match clients.consumer_group(name) {
+                Some(_) => consumer_fault_reply(command),
+                None => Reply::failed(format_unknown_consumer(name)),
+            };
+        }
         ConsumeCommand::Acknowledge { name, with } => {
             let done = match with {
                 AcknowledgeTypeArg::Accept => "accepts its records",
@@ -170,4 +176,15 @@ pub fn execute_consume(clients: &mut dyn WorkloadLauncher, command: &ConsumeComm
         return Reply::success_with_data(format!("{name} {done}"), json!({ "reader": name }));
     }
     Reply::failed(action.not_found_message(name))
+}
+
+/// The reply to `consume pause`, `consume slow` or `consume resume`.
+pub fn consumer_fault_reply(command: &ConsumeCommand) -> Reply {
+    let name = command.consumer_name().unwrap_or_default();
+    let done = match command {
+        ConsumeCommand::Pause { .. } => "is paused",
+        ConsumeCommand::Slow { .. } => "is slow",
+        _ => "reads again",
+    };
+    Reply::success_with_data(format!("{name} {done}"), json!({ "reader": name }))
 }

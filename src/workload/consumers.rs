@@ -13,8 +13,8 @@ use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, Co
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{AcknowledgeTypeArg, BackgroundConsumerSpec};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::ledger::Ledger;
-use kafkarium_observer::ledger::position_tracker::LedgerConsumerPositionTracker;
+use kafkarium_view::ledger::Ledger;
+use kafkarium_view::ledger::position_tracker::LedgerConsumerPositionTracker;
 use std::fmt::Arguments;
 use std::time::Duration;
 
@@ -86,6 +86,8 @@ pub struct RateLimitedConsumer {
     pub name: String,
     pub group: String,
     consumer: AnyConsumer,
+    /// The rate that it was started with, and returns to after a fault.
+    pub initial_rate: Option<RecordRate>,
     /// How fast it processes records, if it is slow.
     rate_limit: Option<(RecordRate, RecordPacer)>,
     is_leaving: bool,
@@ -103,6 +105,7 @@ impl RateLimitedConsumer {
             group: group.to_owned(),
             consumer,
             is_leaving: false,
+            initial_rate: None,
             rate_limit: None,
             last_polled_at: now,
             process_at: now,
@@ -114,6 +117,7 @@ impl RateLimitedConsumer {
     pub fn from_command(join: &BackgroundConsumerSpec, consumer: AnyConsumer, now: Instant) -> RateLimitedConsumer {
         let group = join.consume.membership.group.clone().unwrap_or_default();
         let mut reader = RateLimitedConsumer::new(&join.name, &group, consumer, now);
+        reader.initial_rate = join.rate;
         reader.set_rate(join.rate, now);
         reader
     }
@@ -166,9 +170,10 @@ impl RateLimitedConsumer {
     pub fn process_due_records(&mut self, now: Instant, log: &mut dyn FnMut(Arguments)) {
         let limit = match &mut self.rate_limit {
             None => usize::MAX,
-            Some((_, pacer)) => {
+            Some((rate, pacer)) => {
                 let due = pacer.take_due_count(now.duration_since(self.last_polled_at), ClockSpeed::default());
-                self.process_at = now + pacer.next_delay(TICK, ClockSpeed::default()).max(Duration::from_millis(1));
+                let tick = TICK.min(rate.interval());
+                self.process_at = now + pacer.next_delay(tick, ClockSpeed::default()).max(Duration::from_millis(1));
                 usize::try_from(due).unwrap_or(usize::MAX)
             }
         };

@@ -2,7 +2,7 @@
 //! meaning; and the members of the group that reads them.
 //!
 //! Invariants: record n is the same in every run. All records of a customer are in one partition of a topic. Topics
-//! keep at most 64 MiB per partition.
+//! keep at most 64 MiB per partition, and in a simulated cluster only their last 90 seconds.
 //!
 //! Not here: when records are written (`load`).
 
@@ -23,7 +23,7 @@ use kafkarium_protocol::codec::Request;
 use std::time::Duration;
 
 /// From one record to the next: 200 a second over all topics.
-pub(super) const INTERVAL: Duration = Duration::from_millis(5);
+pub(crate) const INTERVAL: Duration = Duration::from_millis(5);
 /// The share of each topic in twenty records.
 const SHARES: [(&str, u64); 3] = [("clicks", 11), ("orders", 6), ("payments", 3)];
 const CUSTOMERS: u64 = 240;
@@ -32,6 +32,9 @@ const PAGES: [&str; 6] = ["home", "search", "lamp", "chair", "basket", "checkout
 /// A segment, and with [`RETENTION_BYTES`] before the one that is written to, 64 MiB at most.
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 const RETENTION_BYTES: u64 = 48 * 1024 * 1024;
+/// `retention.ms` and `segment.ms` in a simulated cluster, which has all replicas in memory: about 30 MB a minute.
+const SIM_RETENTION_MS: u64 = 90_000;
+const SIM_SEGMENT_MS: u64 = 10_000;
 
 /// The group of its readers.
 pub const GROUP: &str = "orders-app";
@@ -73,9 +76,19 @@ pub fn topics() -> Vec<String> {
 
 /// The request that creates the topics. Existing ones stay as they are.
 pub fn create_topics_request() -> Request {
-    let config = |name: &str, value: u64| {
+    create_topics_with_configs(&[])
+}
+
+/// The same for a simulated cluster, with a short retention.
+pub fn create_sim_topics_request() -> Request {
+    create_topics_with_configs(&[("retention.ms", SIM_RETENTION_MS), ("segment.ms", SIM_SEGMENT_MS)])
+}
+
+fn create_topics_with_configs(extra: &[(&'static str, u64)]) -> Request {
+    let sizes = [("retention.bytes", RETENTION_BYTES), ("segment.bytes", SEGMENT_BYTES)];
+    let config = |(name, value): &(&'static str, u64)| {
         CreatableTopicConfig::default()
-            .with_name(StrBytes::from_string(name.to_owned()))
+            .with_name(StrBytes::from_static_str(name))
             .with_value(Some(StrBytes::from_string(value.to_string())))
     };
     let topic = |(name, partitions): &(&str, i32)| {
@@ -83,14 +96,14 @@ pub fn create_topics_request() -> Request {
             .with_name(to_topic_name(name))
             .with_num_partitions(*partitions)
             .with_replication_factor(-1)
-            .with_configs(vec![config("retention.bytes", RETENTION_BYTES), config("segment.bytes", SEGMENT_BYTES)])
+            .with_configs(sizes.iter().chain(extra).map(config).collect())
     };
     let topics = TOPICS.iter().map(topic).collect();
     Request::CreateTopics(CreateTopicsRequest::default().with_timeout_ms(10_000).with_topics(topics))
 }
 
 /// Record `number`, from 1.
-pub(super) fn generate_record(number: u64, timestamp_ms: i64) -> ProducerRecord {
+pub fn generate_record(number: u64, timestamp_ms: i64) -> ProducerRecord {
     let mut rng = Prng::new(number);
     let customer = rng.next_below(CUSTOMERS);
     let key = format!("{}-{}", REGIONS[usize::try_from(customer % 4).expect("below 4")], 4_400 + customer);

@@ -12,7 +12,7 @@ use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::producer::{Producer, ProducerOptions};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
+use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;
 use std::fmt::Arguments;
 use std::time::Duration;

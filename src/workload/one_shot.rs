@@ -67,7 +67,7 @@ pub struct OneShotError {
 }
 
 impl OneShotError {
-    pub(crate) fn without_code(reason: String) -> OneShotError {
+    pub fn without_code(reason: String) -> OneShotError {
         OneShotError { reason, code: None }
     }
 
@@ -147,7 +147,7 @@ impl OneShotProducer {
     ///
     /// # Errors
     /// The first error of `encode`.
-    pub(crate) fn queue_encoded_records<E>(
+    pub fn queue_encoded_records<E>(
         &mut self,
         now_ms: u64,
         wall_ms: i64,
@@ -429,7 +429,7 @@ pub fn to_display_record(read: &ConsumerRecord) -> DisplayRecord {
 }
 
 /// A copy, because a reference would keep the whole response in memory.
-pub(crate) fn copy_record_bytes(read: &ConsumerRecord) -> RawRecordFields {
+pub fn copy_record_bytes(read: &ConsumerRecord) -> RawRecordFields {
     let copy = |bytes: &Option<Bytes>| bytes.as_deref().map(<[u8]>::to_vec);
     let headers = read.record.headers.iter().map(|(name, value)| (name.clone(), copy(value))).collect();
     RawRecordFields { key: copy(&read.record.key), value: copy(&read.record.value), headers }

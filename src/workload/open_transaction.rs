@@ -34,7 +34,7 @@ pub(super) struct OpenTxnProducer {
 
 impl OpenTxnProducer {
     /// A producer of a transactional id that has begun nothing.
-    pub(super) fn new(transactional_id: &str, timeout: Option<Duration>) -> OpenTxnProducer {
+    pub(crate) fn new(transactional_id: &str, timeout: Option<Duration>) -> OpenTxnProducer {
         let to_ms = |timeout: Duration| i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX);
         let options = TxnProducerOptions {
             transactional_id: transactional_id.to_owned(),
@@ -47,7 +47,7 @@ impl OpenTxnProducer {
     }
 
     /// Begins its transaction. Records without a partition go to partition 0.
-    pub(super) fn begin(&mut self, now_ms: u64, records: impl Iterator<Item = ProducerRecord>) {
+    pub(crate) fn begin(&mut self, now_ms: u64, records: impl Iterator<Item = ProducerRecord>) {
         let mut parts: BTreeMap<TopicPartition, Vec<ProducerRecord>> = BTreeMap::new();
         for record in records {
             parts.entry(TopicPartition::new(&record.topic, record.partition.unwrap_or(0))).or_default().push(record);
@@ -60,7 +60,7 @@ impl OpenTxnProducer {
     }
 
     /// Checks its timeout.
-    pub(super) fn check_timeout(&mut self, now_ms: u64) {
+    pub(crate) fn check_timeout(&mut self, now_ms: u64) {
         self.is_timed_out = now_ms >= self.deadline_ms;
     }
 
@@ -68,7 +68,7 @@ impl OpenTxnProducer {
     ///
     /// # Errors
     /// Why they will not be.
-    pub(super) fn written_counts(&mut self) -> Result<Option<WrittenPerPartition>, DeliveryError> {
+    pub(crate) fn written_counts(&mut self) -> Result<Option<WrittenPerPartition>, DeliveryError> {
         if let Some(offsets) = self.producer.written_base_offsets() {
             let entry = |(partition, bases): (TopicPartition, Vec<i64>)| {
                 let count = self.counts.get(&partition).copied().unwrap_or(0);

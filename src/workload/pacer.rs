@@ -39,7 +39,7 @@ impl RecordPacer {
     }
 
     /// How many records are due after this much more real time.
-    pub fn take_due_count(&mut self, elapsed: Duration, speed: ClockSpeed) -> u64 {
+    pub(crate) fn take_due_count(&mut self, elapsed: Duration, speed: ClockSpeed) -> u64 {
         self.passed += elapsed.min(CATCH_UP_MAX) * speed.permille / 1_000;
         let due = self.passed.as_nanos() / self.interval.as_nanos();
         let due = u64::try_from(due).unwrap_or(u64::MAX);
@@ -50,11 +50,11 @@ impl RecordPacer {
 
     /// How long to wait: until the next record of a slow load, or `tick` for a fast one, so that its records go in
     /// batches.
-    pub fn next_delay(&self, tick: Duration, speed: ClockSpeed) -> Duration {
+    pub(crate) fn next_delay(&self, tick: Duration, speed: ClockSpeed) -> Duration {
         let left = self.interval.saturating_sub(self.passed);
         // In real time; a paused clock is checked again after a tick.
         let real = left.checked_mul(1_000).map_or(left, |left| left / speed.permille.max(1));
-        if speed.permille == 0 { tick } else { real.clamp(tick.min(self.interval), tick.max(Duration::from_secs(1))) }
+        if speed.permille == 0 { tick } else { real.clamp(tick, tick.max(Duration::from_secs(1))) }
     }
 }
 
@@ -101,6 +101,6 @@ mod tests {
         assert_eq!(slow.next_delay(tick, ClockSpeed::default()), Duration::from_millis(400));
         let mut fast = RecordPacer::new(Duration::from_millis(5));
         fast.take_due_count(Duration::ZERO, ClockSpeed::default());
-        assert!(fast.next_delay(tick, ClockSpeed::default()) <= tick);
+        assert_eq!(fast.next_delay(tick, ClockSpeed::default()), tick);
     }
 }

@@ -80,7 +80,7 @@ impl WorkloadShareConsumer {
     }
 
     /// Acknowledges the last records that were taken.
-    pub fn acknowledge_taken(&mut self) {
+    pub(crate) fn acknowledge_taken(&mut self) {
         for range in std::mem::take(&mut self.taken) {
             self.consumer.acknowledge(&range, self.ack_type);
         }
@@ -91,7 +91,7 @@ impl WorkloadShareConsumer {
     }
 
     /// Whether every acknowledgement was confirmed.
-    pub fn all_acks_confirmed(&self) -> bool {
+    pub(crate) fn all_acks_confirmed(&self) -> bool {
         !self.has_unconfirmed
     }
 

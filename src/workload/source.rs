@@ -46,7 +46,7 @@ impl LoadRecordSource {
     }
 
     /// How many records there are; `None`: no limit.
-    pub fn record_limit(&self) -> Option<u64> {
+    pub(crate) fn record_limit(&self) -> Option<u64> {
         match self {
             LoadRecordSource::Demo => None,
             LoadRecordSource::Command(produce) => produce.records.count,

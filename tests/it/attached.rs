@@ -1,28 +1,17 @@
 //! Our own brokers, attached to as a remote cluster: the picture agrees with that of their host, except for what clients cannot see.
 
-use crate::support::{ServerProcess, TIMEOUT, eventually};
-use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster, ClusterHealth};
-use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::{LiveBackend, LiveCluster};
-use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
+use crate::child_process::{ChildProcess, run_with_input};
+use crate::support::{ServerProcess, eventually, start_live_cluster};
+use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster, ClusterHealth};
 use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
+use kafkarium_config::options::ClusterOptions;
+use kafkarium_live::{LiveBackend, LiveCluster};
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::view::{
+use kafkarium_view::{
     BrokerState, ClusterView, ConsoleBackend, GroupPartitionView, GroupsViewParameters, PartitionDetailRequest,
     PartitionName, ReplicaSyncStatus, TimelineEventKind, TopicConfigSourceView, TopicsViewRequest, ViewRequest,
 };
-use std::io::Write;
-use std::process::{Child, Command, Stdio};
-
-fn start_cluster(folder: &std::path::Path) -> LiveCluster {
-    let data_location = DataDirLocation::Folder(folder.to_owned());
-    let data = DataDir::open(&data_location).expect("a data folder");
-    let durability = Durability::Process;
-    let options = ClusterOptions { first_port: 0, durability, data_location, ..ClusterOptions::default() };
-    let cluster = LiveCluster::start(options, data).expect("starts");
-    assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()));
-    cluster
-}
+use std::process::{Command, Stdio};
 
 fn execute_ok(cluster: &LiveCluster, line: &str) -> String {
     match cluster.execute(parse_line(line).expect("a command")) {
@@ -74,7 +63,7 @@ fn summarize(view: &ClusterView) -> Vec<String> {
             "{} {:?} led by {:?} epoch {} isr {isr:?} min {} from {} hw {:?}",
             row.name, row.severity, row.leader, row.leader_epoch, row.min_isr, row.log_start, row.high_watermark
         ));
-        let copy = |copy: &kafkarium_observer::view::ReplicaView| {
+        let copy = |copy: &kafkarium_view::ReplicaView| {
             // No client can ask a dead broker for its log end offset: the known one is older.
             let known = (copy.role != ReplicaSyncStatus::Dead).then_some((copy.log_end, copy.behind));
             format!("  {} {:?} end and behind {known:?}", copy.broker, copy.role)
@@ -137,13 +126,15 @@ fn wait_until_equal(live: &mut LiveBackend, attached: &mut AttachedBackend) -> V
 #[test]
 fn the_attached_view_equals_the_host_view_also_while_a_broker_is_killed() {
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = start_cluster(folder.path());
+    let cluster = start_live_cluster(folder.path(), ClusterOptions::default());
     execute_ok(&cluster, "topic create orders --partitions 3 --replicas 3 --config retention.ms=3600000");
     execute_ok(&cluster, "topic create audit --partitions 2 --replicas 2 --config min.insync.replicas=1");
     execute_ok(&cluster, "produce orders --count 300");
     execute_ok(&cluster, "consume orders --group billing --max 120");
     execute_ok(&cluster, "consume orders --group shop --name ann");
     execute_ok(&cluster, "consume orders --group shop --name ben");
+    execute_ok(&cluster, "wait members shop = 2 --within 60s");
+    execute_ok(&cluster, "wait state shop = stable --within 60s");
     let mut live = LiveBackend::open(&cluster).expect("a thread");
     let watched = attach(&cluster, false);
     let mut attached = AttachedBackend::new(&watched);
@@ -194,7 +185,7 @@ fn run_line(backend: &mut AttachedBackend, line: &str) -> Result<String, String>
 #[test]
 fn an_attached_cluster_is_changed_only_with_operate() {
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = start_cluster(folder.path());
+    let cluster = start_live_cluster(folder.path(), ClusterOptions::default());
     execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
     let (watched, operated) = (attach(&cluster, false), attach(&cluster, true));
     let (mut watched, mut operated) = (AttachedBackend::new(&watched), AttachedBackend::new(&operated));
@@ -217,7 +208,7 @@ fn an_attached_cluster_is_changed_only_with_operate() {
 #[test]
 fn a_throttled_move_of_one_process_is_shown_and_cleaned_up_by_another() {
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = start_cluster(folder.path());
+    let cluster = start_live_cluster(folder.path(), ClusterOptions::default());
     execute_ok(&cluster, "topic create orders --partitions 2 --replicas 2");
     execute_ok(&cluster, "produce orders --count 60 --size 100KB");
     let first = attach(&cluster, true);
@@ -279,11 +270,7 @@ fn status_reports_health_in_its_exit_code() {
 fn run_binary(args: &[&str], lines: &str) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
     command.args(args).env_remove("KAFKARIUM_BOOTSTRAP");
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
-    // A process that rejects its options does not read.
-    let _ = child.stdin.take().expect("a pipe").write_all(lines.as_bytes());
-    let output = child.wait_with_output().expect("it ends");
+    let output = run_with_input(&mut command, lines);
     (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
 }
 
@@ -306,7 +293,7 @@ fn plain_mode_confirms_deleting_a_group_that_was_not_polled_yet() {
     // Scripts need no confirmation for another retention.
     let (code, output) = run_binary(&operate, "config alter topic orders --set retention.ms=60000\n");
     assert!(
-        code == Some(0) && output.contains("beyond the new limit") && output.contains("1 setting changed"),
+        code == Some(0) && output.contains("records beyond it are deleted") && output.contains("1 setting changed"),
         "{output}"
     );
 }
@@ -347,21 +334,10 @@ fn reassignments_leave_no_throttle_config_behind() {
     assert_eq!(all_configs(&server, &["orders", "audit"], 3), before);
 }
 
-/// A process that does not outlive its value.
-struct ChildGuard(Child);
-
-impl Drop for ChildGuard {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-fn spawn_binary(args: &[&str]) -> ChildGuard {
+fn spawn_binary(args: &[&str]) -> ChildProcess {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
     command.args(args).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    ChildGuard(command.spawn().expect("it starts"))
+    ChildProcess::spawn(&mut command)
 }
 
 #[test]
@@ -392,13 +368,44 @@ fn copies_of_different_topics_run_concurrently_and_a_duplicate_is_rejected() {
     topics.iter().for_each(|topic| arrived(topic, 50));
     write(50);
     topics.iter().for_each(|topic| arrived(topic, 100));
-    assert!(copies.iter_mut().all(|copy| copy.0.try_wait().expect("its parent asks").is_none()), "both go on");
+    assert!(copies.iter_mut().all(|copy| copy.exit_status().is_none()), "both go on");
     let (code, output) = run_binary(&["copy", &from, &to, "--topics", "orders"], "");
     assert!(code == Some(1) && output.contains("another process runs the same copy on orders"), "{code:?} {output}");
     // After the kill it sends no heartbeats.
-    copies[0].0.kill().expect("it runs");
+    copies[0].kill().expect("it runs");
     write(50);
     let (code, output) = run_binary(&["copy", &from, &to, "--topics", "orders"], "");
     assert!(code == Some(0) && output.contains("150"), "{code:?} {output}");
     topics.iter().for_each(|topic| arrived(topic, 150));
+}
+
+#[test]
+fn a_longer_retention_is_harmless_and_a_paused_consumer_is_listed() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start_live_cluster(folder.path(), ClusterOptions::default());
+    execute_ok(&cluster, "topic create orders --config retention.ms=3600000");
+    let attached = attach(&cluster, true);
+    let mut backend = AttachedBackend::new(&attached);
+    let is_harmless = |backend: &mut AttachedBackend, change: &str| {
+        let effect = backend.predict_effect(&format!("config alter topic orders {change}")).expect("an effect");
+        effect.severity == kafkarium_view::CommandEffectSeverity::Harmless
+    };
+    assert!(!is_harmless(&mut backend, "--set retention.ms=7200000"), "the present value is not known");
+    eventually("the topic's settings", || {
+        backend.view(&view_request());
+        is_harmless(&mut backend, "--set retention.ms=7200000").then_some(())
+    });
+    for change in ["--set retention.ms=1000", "--set retention.bytes=1000", "--delete retention.ms"] {
+        assert!(!is_harmless(&mut backend, change), "{change}");
+    }
+    for (line, faults) in [
+        ("consume orders --group shop --name ann", 0),
+        ("consume pause ann", 1),
+        ("consume resume ann", 0),
+        ("consume slow ann 1/s", 1),
+        ("consume stop", 0),
+    ] {
+        assert!(attached.execute_command(parse_line(line).expect("a command")).is_success(), "{line}");
+        assert_eq!(backend.view(&view_request()).faults.len(), faults, "{line}");
+    }
 }

@@ -1,11 +1,12 @@
 //! `kafkarium check` with a service in librdkafka, which is this test program. `tests/services` has the other clients.
 
+use crate::child_process::ChildProcess;
 use crate::support::{eventually, kafkarium_command};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::util::Timeout;
 use rdkafka::{ClientConfig, Message};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use serde_json::Value;
 use std::fs;
 use std::net::TcpStream;
@@ -120,13 +121,13 @@ fn no_process_remains_after_an_interrupt_or_a_kill() {
             "-c",
             "trap '' INT TERM; echo {bootstrap} >brokers; sleep 3600 >pipe & wait",
         ]);
-        let mut process = command.stderr(Stdio::null()).spawn().expect("it runs");
+        let mut process = ChildProcess::spawn(command.stderr(Stdio::null()));
         let mut pipe = fs::File::open(home.path().join("pipe")).expect("the service opens it");
         let brokers = fs::read_to_string(home.path().join("brokers")).expect("written before");
         assert!(TcpStream::connect(brokers.split(',').next().expect("a broker")).is_ok());
-        kill_process(Pid::from_child(&process), signal).expect("it runs");
+        process.signal(signal);
         let reader = std::thread::spawn(move || std::io::copy(&mut pipe, &mut std::io::sink()));
         eventually("the end of the service", || reader.is_finished().then_some(()));
-        assert_eq!(process.wait().expect("it ends").code(), (signal == Signal::INT).then_some(5));
+        assert_eq!(process.wait_exit().code(), (signal == Signal::INT).then_some(5));
     }
 }

@@ -1,9 +1,9 @@
 //! Faults that are aimed at clients leave the state that Kafka's would, on a simulated cluster and on a live one.
 
-use kafkarium::Cluster;
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
+use crate::support::kit_builder;
 use kafkarium_command::{Reply, parse_line};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 
 /// Each line succeeds, or fails with the text after `!`.
 const ERRORS: &str = "
@@ -76,7 +76,7 @@ fn play_on_both_hosts(script: &str) {
         Reply::Done { .. } => Ok(()),
         Reply::Failed { reason, .. } => Err(format!("simulated: {reason}")),
     });
-    let live = Cluster::builder().setting("broker.session.timeout.ms", 10_000).start().expect("a cluster");
+    let live = kit_builder().start().expect("a cluster");
     play(script, |line| live.run(line).map(drop).map_err(|error| error.to_string()));
 }
 

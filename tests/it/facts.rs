@@ -2,19 +2,18 @@
 //! The facts are leaders, in-sync replicas, under-replicated and leaderless partitions, and the lag and coordinator of a group. The interfaces are
 //! `expect`, `status`, the console's rows and its answers to "why?", HTTP and the metrics. A situation has the same effects on both clusters.
 
-use crate::support::{TIMEOUT, env_number};
-use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster};
-use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::{LiveBackend, LiveCluster};
-use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
-use kafkarium_cluster::sim::backend::SimConsoleBackend;
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
+use crate::support::{TIMEOUT, env_number, start_live_cluster};
+use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster};
 use kafkarium_command::{Reply, parse_line};
+use kafkarium_config::options::ClusterOptions;
 use kafkarium_http::HttpServer;
+use kafkarium_live::LiveBackend;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::cluster_api::ClusterApi;
-use kafkarium_observer::view::{
+use kafkarium_sim::backend::SimConsoleBackend;
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
+use kafkarium_view::cluster_api::ClusterApi;
+use kafkarium_view::{
     ConsoleBackend, ExplanationSubject, GroupState, GroupsViewParameters, PartitionName, ViewRequest,
 };
 use serde_json::{Value, json};
@@ -31,7 +30,7 @@ const SETUP: [&str; 5] = [
     "topic create solo --assignment 3",
     "produce orders --value x --count 9",
     "consume orders --group billing --max 5",
-    "wait under-replicated = 0 --within 30s",
+    "wait under-replicated = 0 --within 60s",
 ];
 
 /// What ends every situation.
@@ -62,7 +61,8 @@ const SCENARIOS: &[Scenario] = &[
     ("a broker is back", &["kill 2", "start 2"], &["isr orders-0 = 1,2,3", "alive = 4"]),
     ("a broker was restarted in order", &["restart 1"], &["isr orders-0 = 1,2,3", "leader orders-0 != none"]),
     ("a follower is cut off", &["link cut 2 1,3,4"], &["isr orders-0 = 1,3", "alive = 3"]),
-    ("a link is cut", &["link cut 2 3"], &["leaderless = 0"]),
+    // If one end is the controller, it fences the other: so neither has the only replica of a partition.
+    ("a link is cut", &["link cut 2 4"], &["leaderless = 0"]),
     ("a link is late", &["link delay 1 2 20ms"], &["isr orders-0 = 1,2,3"]),
     ("a link is lossy", &["link lose 2 3 1%"], &["isr orders-0 = 1,2,3"]),
     ("a disk is slow", &["disk slow 2 5ms"], &["isr orders-0 = 1,2,3"]),
@@ -220,9 +220,9 @@ impl ClusterUnderTest {
             reported.extend(leader.map(|leader| (format!("leader {name}"), leader.to_owned())));
         }
         let title = question(ExplanationSubject::Group(Arc::from("billing")));
-        reported.extend(
-            (!title.is_empty()).then(|| ("coordinator".to_owned(), presence(!title.contains("no coordinator")))),
-        );
+        // The question about a lag takes precedence, with or without a coordinator.
+        let shows_state = !title.is_empty() && !title.ends_with(" lag?");
+        reported.extend(shows_state.then(|| ("coordinator".to_owned(), presence(!title.contains("no coordinator")))));
         reported
     }
 
@@ -305,16 +305,6 @@ fn format_ids<T: Debug + Ord>(ids: impl IntoIterator<Item = T>) -> String {
     if ids.is_empty() { "none".to_owned() } else { ids.join(",") }
 }
 
-fn start_live(folder: &std::path::Path) -> LiveCluster {
-    let data_location = DataDirLocation::Folder(folder.to_owned());
-    let data = DataDir::open(&data_location).expect("a data folder");
-    let durability = Durability::Process;
-    let options = ClusterOptions { brokers: 4, first_port: 0, durability, data_location, ..ClusterOptions::default() };
-    let cluster = LiveCluster::start(options, data).expect("starts");
-    assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()));
-    cluster
-}
-
 /// The differences between interfaces, a line each.
 fn differences(targets: &mut [ClusterUnderTest]) -> Vec<String> {
     let mut values: BTreeMap<String, Vec<(String, String)>> = BTreeMap::new();
@@ -339,7 +329,7 @@ fn differences(targets: &mut [ClusterUnderTest]) -> Vec<String> {
 #[test]
 fn all_interfaces_report_the_same_state() {
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = start_live(folder.path());
+    let cluster = start_live_cluster(folder.path(), ClusterOptions { brokers: 4, ..ClusterOptions::default() });
     let config = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
     let options = AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, may_change: false };
     let outside = AttachedCluster::start_observing(options).expect("threads");

@@ -5,7 +5,7 @@
 use crate::crash_points::{record_crash_points, sample_crash_points};
 use crate::live::crash_points::{reports_damage, start};
 use crate::support::{ServerProcess, TIMEOUT, eventually, on_all_cores};
-use kafkarium_cluster::options::ClusterOptions;
+use kafkarium_config::options::ClusterOptions;
 use rdkafka::admin::{
     AdminClient, AdminOptions, ConfigSource, NewTopic, OwnedResourceSpecifier, ResourceSpecifier, TopicReplication,
 };
@@ -28,20 +28,20 @@ pub struct StoredRecord {
     pub offset: i64,
     timestamp: Option<i64>,
     key: Option<String>,
-    value: Option<String>,
+    pub value: Option<String>,
     headers: Vec<(String, Option<String>)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionContents {
-    start: i64,
+    pub start: i64,
     pub records: Vec<StoredRecord>,
     /// The offsets that readers of committed transactions see.
     #[serde(rename = "committed")]
     read_committed: Vec<i64>,
     /// What the group has committed.
     #[serde(rename = "read_up_to")]
-    group_offset: Option<i64>,
+    pub group_offset: Option<i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -138,6 +138,9 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
 
 /// What was set for the topics themselves.
 fn topic_configs(servers: &str, topics: &[&str]) -> BTreeMap<String, BTreeMap<String, String>> {
+    if topics.is_empty() {
+        return BTreeMap::new();
+    }
     let resources: Vec<ResourceSpecifier> = topics.iter().map(|topic| ResourceSpecifier::Topic(topic)).collect();
     let admin = admin(servers);
     let described = eventually("settings", || block_on(admin.describe_configs(&resources, &AdminOptions::new())).ok());

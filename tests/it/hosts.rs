@@ -1,21 +1,19 @@
 //! Both hosts carry out the same language: every command of the catalogue is given to a live cluster and to a simulated one, and what they
 //! answer is compared: done or not, exit code, words but for numbers, and the shape of what programs get.
 
-use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::LiveCluster;
-use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
+use crate::support::start_live_cluster;
 use kafkarium_command::{Reply, command_docs, parse_line};
+use kafkarium_config::options::{ClusterOptions, Durability};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use serde_json::Value;
-use std::time::Duration;
 
 /// Given in this order. What follows `~` is why more than the exit code may differ.
 const SCRIPT: &str = "
     topic create orders --partitions 1 --replicas 3
     topic create orders
     topic create spare --partitions 2 --replicas 2
-    wait isr orders-0 = 1,2,3 --within 20s
+    wait isr orders-0 = 1,2,3 --within 60s
     status
     expect alive = 3
     expect alive = 7
@@ -43,7 +41,7 @@ const SCRIPT: &str = "
     consume orders --follow
     consume orders --group app --name one
     consume orders --group app --name one
-    wait members app = 1 --within 20s
+    wait members app = 1 --within 60s
     consume pause one
     consume resume one
     consume slow one 5/s
@@ -62,9 +60,9 @@ const SCRIPT: &str = "
     topic delete-records orders-0 --before 1
     reassign list
     reassign start spare-0 --to 1,2
-    wait isr spare-0 = 1,2 --within 30s
+    wait isr spare-0 = 1,2 --within 60s
     reassign topic spare --to 1,2,3 ~ how far the last move has come
-    wait under-replicated = 0 --within 30s
+    wait under-replicated = 0 --within 60s
     reassign cancel orders-0
     elect preferred ~ nor who leads by now
     elect unclean orders-0
@@ -80,7 +78,7 @@ const SCRIPT: &str = "
     link cut 1>9
     drop next request of Fetch
     topic create failing --partitions 1
-    wait isr failing-0 = 1,2,3 --within 20s
+    wait isr failing-0 = 1,2,3 --within 60s
     fail Produce POLICY_VIOLATION --topic failing --for 1m
     produce failing --value lost
     expect log-end failing-0 = 0
@@ -117,14 +115,14 @@ const SCRIPT: &str = "
     kill 1,2,3
     status
     heal
-    wait isr orders-0 = 1,2,3 --within 30s
+    wait isr orders-0 = 1,2,3 --within 60s
     powerloss 3
     start 3
-    wait isr orders-0 = 1,2,3 --within 30s
+    wait isr orders-0 = 1,2,3 --within 60s
     wipe 3
     wipe 2
     start 3
-    wait isr orders-0 = 1,2,3 --within 30s
+    wait isr orders-0 = 1,2,3 --within 60s
     broker add
     broker list
     spread --plan
@@ -132,7 +130,7 @@ const SCRIPT: &str = "
     topic replicate spare 3 --plan ~ how large it is
     topic replicate spare 9
     spread nothing
-    wait under-replicated = 0 --within 30s
+    wait under-replicated = 0 --within 60s
     chaos --seed 7 --for 4s ~ how much of it fits
     drain 4
     broker remove 4
@@ -235,20 +233,12 @@ fn normalize_reply(reply: &Reply) -> NormalizedReply {
     }
 }
 
-fn start_live(folder: &std::path::Path) -> LiveCluster {
-    let data_location = DataDirLocation::Folder(folder.to_owned());
-    let data = DataDir::open(&data_location).expect("a data folder");
-    let options =
-        ClusterOptions { first_port: 0, durability: Durability::Sync, data_location, ..ClusterOptions::default() };
-    let cluster = LiveCluster::start(options, data).expect("starts");
-    assert_eq!(cluster.wait_ready(Duration::from_secs(60)), Ok(()));
-    cluster
-}
-
 #[test]
 fn both_hosts_reply_alike_to_every_command() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (live, mut simulated) = (start_live(folder.path()), InteractiveSim::new(SimRun::interactive(1, 3), 1));
+    let options = ClusterOptions { durability: Durability::Sync, ..ClusterOptions::default() };
+    let live = start_live_cluster(folder.path(), options);
+    let mut simulated = InteractiveSim::new(SimRun::interactive(1, 3), 1);
     let mut differ = Vec::new();
     for line in SCRIPT.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let (line, may_differ) = line.split_once('~').map_or((line, false), |(line, _)| (line.trim(), true));

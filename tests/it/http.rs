@@ -2,7 +2,8 @@
 //!
 //! `tests/clients/run prometheus` has a real Prometheus read the same and evaluate the alert rules.
 
-use crate::support::{ServerProcess, TIMEOUT, eventually, kafkarium_command};
+use crate::child_process::ChildProcess;
+use crate::support::{ServerProcess, TIMEOUT, eventually, kafkarium_command, tolerant_flags};
 use kafkarium_http::OPENAPI_JSON;
 use kafkarium_http::metrics::METRICS;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -12,7 +13,7 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 /// What a program sends besides what it asks for.
 type Headers<'a> = &'a [(&'a str, &'a str)];
@@ -44,7 +45,10 @@ pub fn http_request(url: &str, line: &str, headers: Headers, body: &str) -> (u16
 }
 
 pub fn get_json(url: &str, path: &str) -> Value {
-    let (status, body) = http_request(url, &format!("GET {path}"), &[], "");
+    // On a busy machine, a report may take longer than the server waits for it.
+    let (status, body) = eventually(path, || {
+        Some(http_request(url, &format!("GET {path}"), &[], "")).filter(|(status, _)| *status != 503)
+    });
     assert_eq!(status, 200, "{path}: {body}");
     serde_json::from_str(&body).expect("JSON")
 }
@@ -63,30 +67,26 @@ fn metric(url: &str, name: &str) -> Option<f64> {
 }
 
 /// A program that ends with its value, and a file of what it has said.
-pub struct BackgroundProcess(Child, tempfile::TempDir);
+pub struct BackgroundProcess {
+    _child: ChildProcess,
+    home: tempfile::TempDir,
+}
 
 impl BackgroundProcess {
     pub fn start(args: &[&str]) -> BackgroundProcess {
         let home = tempfile::tempdir().expect("a temporary folder");
         let mut command: Command = kafkarium_command(home.path());
         let stderr = fs::File::create(home.path().join("said")).expect("a file");
-        let child = command.args(args).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(stderr).spawn();
-        BackgroundProcess(child.expect("it starts"), home)
+        command.args(args).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(stderr);
+        BackgroundProcess { _child: ChildProcess::spawn(&mut command), home }
     }
 
     /// The address on which it answers.
     pub fn url(&self) -> String {
         eventually("it says where it answers", || {
-            let stderr = fs::read_to_string(self.1.path().join("said")).ok()?;
+            let stderr = fs::read_to_string(self.home.path().join("said")).ok()?;
             stderr.lines().find_map(|line| line.strip_prefix("kafkarium: HTTP at ").map(str::to_owned))
         })
-    }
-}
-
-impl Drop for BackgroundProcess {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }
 
@@ -317,12 +317,15 @@ fn an_attached_cluster_has_metrics_too() {
 
 #[test]
 fn the_console_and_lessons_serve_http_too() {
-    let up = BackgroundProcess::start(&["up", "--ephemeral", "--plain", "--port", "0", "--http", "0"]);
+    let timeouts: Vec<String> = tolerant_flags().collect();
+    let mut args = vec!["up", "--ephemeral", "--plain", "--port", "0", "--http", "0"];
+    args.extend(timeouts.iter().map(String::as_str));
+    let up = BackgroundProcess::start(&args);
     let url = up.url();
     eventually("the demo load writes", || {
         metric(&url, "kafka_server_brokertopicmetrics_messagesin_total{broker=\"1\"}").filter(|in_| *in_ > 0.0)
     });
-    assert!(eventually("its ledger counts", || get_json(&url, "/ledger")["own"]["acked"].as_u64()) > 0);
+    eventually("its ledger counts", || get_json(&url, "/ledger")["own"]["acked"].as_u64().filter(|acked| *acked > 0));
     let simulated = BackgroundProcess::start(&["up", "--sim", "--seed", "7", "--plain", "--http", "0"]);
     assert_eq!(post_command(&simulated.url(), "kill 2")["ok"], json!(true));
     assert_eq!(get_json(&simulated.url(), "/brokers")[1]["state"], json!("Killed"));

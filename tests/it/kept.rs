@@ -1,28 +1,21 @@
 //! What a cluster saw, kept in a file: written by `ctl`, over HTTP and by earlier versions, and opened again.
 
+use crate::child_process::run_with_input;
 use crate::support::{ServerProcess, TIMEOUT, kafkarium_command};
 use kafkarium_cluster::recorded::PlaybackBackend;
 use kafkarium_observer::observation::file::ClusterStateRecording;
-use kafkarium_observer::view::{ClusterView, ConsoleBackend, ViewRequest};
+use kafkarium_view::{ClusterView, ConsoleBackend, ViewRequest};
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{Output, Stdio};
+use std::process::Output;
 use std::sync::Arc;
 
 /// Opens a recording with the program, as lines, and says something there.
 fn open_recording(file: &Path, input: &str) -> Output {
     let mut command = kafkarium_command(file.parent().expect("a folder"));
-    command
-        .args(["open".as_ref(), file.as_os_str()])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut child = command.spawn().expect("it starts");
-    // Whoever refuses a file does not listen.
-    let _ = child.stdin.take().expect("piped").write_all(input.as_bytes());
-    child.wait_with_output().expect("its end is told")
+    run_with_input(command.arg("open").arg(file), input)
 }
 
 /// The first moment at which something is so, from the oldest on.
@@ -67,7 +60,7 @@ fn a_recording_is_saved_and_opened_again() {
     server.ctl("topic create orders --partitions 3 --replicas 3");
     server.ctl("produce orders --value a-secret-of-somebody --count 3");
     server.ctl("kill 2");
-    server.ctl("wait alive = 2");
+    server.ctl("wait alive = 2 --within 60s");
     server.ctl("start 2");
     let file = server.folder().join("crash.krec");
     let output = server.ctl("keep crash.krec");

@@ -1,7 +1,7 @@
 //! The kit for tests in Rust, as such tests use it: with a real client, on plain threads and in tokio's runtimes.
 
 use crate::http::http_request;
-use crate::support::TIMEOUT;
+use crate::support::{TIMEOUT, kit_builder};
 use kafkarium::Cluster;
 use kafkarium::kit::{Error, Ledger, LostOffsetRange, NewRecord, RecordPosition};
 use rdkafka::ClientConfig;
@@ -30,7 +30,7 @@ fn cluster_id_at(address: &str) -> Option<String> {
 }
 
 async fn orders_survive() -> Result<(), Error> {
-    let kafka = Cluster::start()?;
+    let kafka = kit_builder().start()?;
     kafka.topic("orders", 3)?;
     let killed = kafka.killed("leader of orders-0")?;
     kafka.wait("alive = 2", TIMEOUT)?;
@@ -53,7 +53,7 @@ async fn orders_survive_in_a_test_with_several() -> Result<(), Error> {
 
 #[test]
 fn the_ledger_reports_a_loss() -> Result<(), Error> {
-    let kafka = Cluster::start()?;
+    let kafka = kit_builder().start()?;
     kafka.run("topic create orders --partitions 1 --replicas 1")?;
     assert_eq!(kafka.ledger("orders")?, Ledger::default());
     kafka.run("produce orders --count 3")?;
@@ -68,7 +68,7 @@ fn the_ledger_reports_a_loss() -> Result<(), Error> {
 
 #[test]
 fn records_are_read_as_they_were_written() -> Result<(), Error> {
-    let kafka = Cluster::start()?;
+    let kafka = kit_builder().start()?;
     kafka.topic_with("orders", 2, &[("cleanup.policy", "compact, delete")])?;
     let order = NewRecord::new(r#"{"total": 120}"#).key("zoë %n").header("source", "web").partition(1);
     let others = [NewRecord::new([255, 0]).key("bob"), NewRecord::tombstone("eve")].map(|record| record.partition(0));
@@ -86,7 +86,7 @@ fn records_are_read_as_they_were_written() -> Result<(), Error> {
 
 #[test]
 fn a_read_returns_all_committed_records_or_fails() -> Result<(), Error> {
-    let kafka = Cluster::start()?;
+    let kafka = kit_builder().start()?;
     let failure = |topic, condition, count, within| {
         kafka.wait_for_records(topic, condition, count, within).expect_err("it fails").to_string()
     };
@@ -109,7 +109,7 @@ fn a_read_returns_all_committed_records_or_fails() -> Result<(), Error> {
 
 #[test]
 fn records_are_decoded_with_the_schemas_of_the_registry() -> Result<(), Error> {
-    let kafka = Cluster::builder().brokers(1).schema_registry().start()?;
+    let kafka = kit_builder().brokers(1).schema_registry().start()?;
     let url = kafka.schema_registry().expect("it has one");
     let schema = r#"{"type": "record", "name": "Order", "fields": [{"name": "total", "type": "int"}]}"#;
     let (body, json) = (serde_json::json!({ "schema": schema }).to_string(), ("content-type", "application/json"));
@@ -122,7 +122,7 @@ fn records_are_decoded_with_the_schemas_of_the_registry() -> Result<(), Error> {
 
 #[test]
 fn a_fault_lasts_until_it_is_dropped() -> Result<(), Error> {
-    let kafka = Cluster::start()?;
+    let kafka = kit_builder().start()?;
     let hanging = kafka.suspended("controller")?;
     kafka.wait("alive = 2", TIMEOUT)?;
     drop(hanging);
@@ -142,7 +142,7 @@ fn a_fault_lasts_until_it_is_dropped() -> Result<(), Error> {
 
 #[test]
 fn errors_carry_the_reason_of_the_cluster() -> Result<(), Error> {
-    let kafka = Cluster::start()?;
+    let kafka = kit_builder().start()?;
     let refused = kafka.run("kill 9").expect_err("there are three");
     assert!(matches!(refused, Error::Refused { .. }));
     assert_eq!(refused.to_string(), "`kill 9`: there is no broker 9");
@@ -151,8 +151,8 @@ fn errors_carry_the_reason_of_the_cluster() -> Result<(), Error> {
     assert!(matches!(&late, Error::TimedOut { reason, .. } if reason.contains("alive is 3")), "{late}");
     assert_eq!(kafka.ledger("odrers").expect_err("a typo").to_string(), "there is no topic odrers");
     for (wrong, expected) in [
-        (Cluster::builder().brokers(99), "99 brokers"),
-        (Cluster::builder().setting("min.insync.replicsa", 2), "min.insync.replicsa"),
+        (kit_builder().brokers(99), "99 brokers"),
+        (kit_builder().setting("min.insync.replicsa", 2), "min.insync.replicsa"),
     ] {
         let error = wrong.start().expect_err("a mistake");
         assert!(matches!(error, Error::Start(_)) && error.to_string().contains(expected), "{error}");
@@ -162,7 +162,7 @@ fn errors_carry_the_reason_of_the_cluster() -> Result<(), Error> {
 
 #[test]
 fn a_cluster_reports_its_events_and_leaves_nothing_behind() -> Result<(), Error> {
-    let kafka = Cluster::builder().brokers(4).setting("num.partitions", 5).start()?;
+    let kafka = kit_builder().brokers(4).setting("num.partitions", 5).start()?;
     drop(kafka.killed("2")?);
     let events = kafka.facts().join("\n");
     assert!(
@@ -181,7 +181,7 @@ fn a_cluster_reports_its_events_and_leaves_nothing_behind() -> Result<(), Error>
 
 #[test]
 fn the_report_begins_with_the_faults_and_omits_internal_topics() -> Result<(), Error> {
-    let kafka = Cluster::start()?;
+    let kafka = kit_builder().start()?;
     kafka.topic("orders", 1)?;
     kafka.run("consume orders --group billing --name worker")?;
     kafka.wait("members billing = 1", TIMEOUT)?;
@@ -195,7 +195,7 @@ fn the_report_begins_with_the_faults_and_omits_internal_topics() -> Result<(), E
 
 #[test]
 fn a_short_chaos_injects_a_fault() -> Result<(), Error> {
-    let kafka = Cluster::start()?;
+    let kafka = kit_builder().start()?;
     for seed in 1..=4 {
         let reply = kafka.run(&format!("chaos --seed {seed} --for 100ms"))?;
         assert!(reply.text.starts_with("1 fault,"), "{}", reply.text);
@@ -205,7 +205,7 @@ fn a_short_chaos_injects_a_fault() -> Result<(), Error> {
 
 #[test]
 fn lost_counts_the_records_of_other_programs_beside_a_load() -> Result<(), Error> {
-    let kafka = Cluster::builder().setting("replica.lag.time.max.ms", 60_000).start()?;
+    let kafka = kit_builder().setting("replica.lag.time.max.ms", 60_000).start()?;
     kafka.run("topic create invoices --assignment 1:2:3")?;
     kafka.topic("orders", 1)?;
     kafka.wait("isr invoices-0 = 1,2,3", TIMEOUT)?;
@@ -227,7 +227,7 @@ fn lost_counts_the_records_of_other_programs_beside_a_load() -> Result<(), Error
 
 #[test]
 fn random_faults_are_healed_and_report_their_seed() -> Result<(), Error> {
-    let kafka = Cluster::start()?;
+    let kafka = kit_builder().start()?;
     kafka.topic("orders", 1)?;
     let chaos = kafka.chaos(4711);
     kafka.wait("faults > 0", TIMEOUT)?;
@@ -257,7 +257,7 @@ fn a_recording_is_saved_under_any_test_name() -> Result<(), Error> {
 fn clusters_that_start_together_are_isolated() {
     std::thread::scope(|scope| {
         let start = |number: usize| {
-            let kafka = Cluster::start()?;
+            let kafka = kit_builder().start()?;
             kafka.topic("orders", 1)?;
             kafka.run(&format!("produce orders --count {number}"))?;
             kafka.ledger("orders")

@@ -1,15 +1,21 @@
 //! The one integration-test binary: each module is an area.
+// Nothing imports a test binary.
+#![allow(unreachable_pub)]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod attached;
 mod check;
+mod child_process;
 mod cli;
 mod client_faults;
 mod console;
 mod crash_points;
 mod damage;
+mod data_folder;
 mod docs;
 mod facts;
+mod faults;
+mod file_limits;
 mod formats;
 mod hosts;
 mod http;
@@ -31,4 +37,5 @@ mod sql;
 mod storage;
 mod support;
 mod tidy;
+mod tidy_comments;
 mod wire;

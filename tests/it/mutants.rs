@@ -5,9 +5,9 @@
 //! A run ends at the first rule that breaks, and a hunt with the first run that shows its mutant.
 
 use crate::support::on_all_cores;
-use kafkarium_cluster::sim::run::SimOptions;
-use kafkarium_cluster::sim::run::mutants::{MutantTableRow, find_detecting_seed, parse_table};
 use kafkarium_engine::mutant::Mutant;
+use kafkarium_sim::run::SimOptions;
+use kafkarium_sim::run::mutants::{MutantTableRow, find_detecting_seed, parse_table};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;

@@ -1,6 +1,6 @@
 //! Records without a registry: the built program with `--schema-file`.
 
-use crate::support::{ServerProcess, free_ports, kafkarium_command};
+use crate::support::{ServerProcess, free_ports, kafkarium_command, tolerant_flags};
 use std::path::Path;
 use std::process::Command;
 
@@ -75,6 +75,7 @@ fn the_console_of_a_hosted_cluster_encodes_and_decodes() {
     write_schema_files(folder.path());
     let mut command = kafkarium_command(folder.path());
     command.args(["up", "--ephemeral", "--empty", "--brokers=1", &format!("--port={}", free_ports(1))]).args(ORDERS);
+    command.args(tolerant_flags());
     let script = r#"topic create orders --partitions 1
         produce orders --key 3 --value '{"city":{"zip":"80%n"}}'
         produce orders --escapes --value '\x08\x09'

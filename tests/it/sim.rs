@@ -1,17 +1,17 @@
 //! The simulator: a seed repeats its run to the byte, and the rules hold under faults that really happened.
 
 use crate::support::on_all_cores;
-use kafkarium_cluster::player::{self, LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
-use kafkarium_cluster::sim::faults::SimFault;
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::plan_file::FaultPlanFile;
-use kafkarium_cluster::sim::run::timeline::SimTimeline;
-use kafkarium_cluster::sim::run::{ASSERTION_RULE, SimOptions, SimPhase, SimRun, run_seed};
-use kafkarium_cluster::sim::world::ScheduledSimEvent;
 use kafkarium_command::parse_line;
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::time::Instant;
+use kafkarium_player::{LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_sim::faults::SimFault;
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::plan_file::FaultPlanFile;
+use kafkarium_sim::run::timeline::SimTimeline;
+use kafkarium_sim::run::{ASSERTION_RULE, SimOptions, SimPhase, SimRun, run_seed};
+use kafkarium_sim::world::ScheduledSimEvent;
 use std::sync::Arc;
 
 /// Planted bugs, each with a seed that shows it and the rule that it breaks there.
@@ -54,7 +54,7 @@ fn play_emitted_lesson(options: SimOptions) -> Option<LessonMismatch> {
     let file = FaultPlanFile::from_seed(options);
     let ended = file.to_run().run_and_report();
     let text = file.to_lesson(&ended);
-    let lesson = player::parse_lesson("seed.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    let lesson = kafkarium_player::parse_lesson("seed.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     let mut host = initial_timeline(&lesson);
     let mut player = LessonPlayer::new(Arc::new(lesson));
     let mismatch = std::iter::from_fn(|| player.play_next(&mut host)).find_map(Result::err);
@@ -93,7 +93,7 @@ fn an_assertion_of_the_engine_ends_its_line_of_history_before_it() {
     let at = |ms| Instant::from_millis(ms);
     let mut run = SimRun::interactive(3, 3);
     // There is no such broker.
-    run.world.schedule(at(3_000), ScheduledSimEvent::Fault(Arc::new(SimFault::Skew(BrokerId(9), 1))));
+    run.world.schedule(at(3_000), ScheduledSimEvent::Fault(Arc::new(SimFault::Resume(BrokerId(9)))));
     let mut timeline = SimTimeline::with_observer(run);
     let execute =
         |timeline: &mut SimTimeline, line| timeline.execute(parse_line(line).expect("a command")).is_success();

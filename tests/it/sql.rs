@@ -1,15 +1,17 @@
 //! SQL over topics: held against SQLite's own tables, and followed while a broker and the process itself die.
 
+use crate::child_process::{ChildProcess, run_with_input};
 use crate::support::{ServerProcess, env_number, eventually, kafkarium_command};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_sql::{RowSink, SqlQueryProgressHandle, SqlSession, ValueRef};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
+use rustix::process::Signal;
 use serde_json::json;
 use std::cell::RefCell;
 use std::collections::VecDeque;
-use std::io::{self, Write};
-use std::process::{Child, Stdio};
+use std::io::{self};
+use std::process::Stdio;
 use std::sync::Arc;
 
 /// Result sets as text, a line a row.
@@ -59,9 +61,8 @@ fn sql_command(server: &ServerProcess, args: &[&str]) -> (String, String) {
 fn produce(server: &ServerProcess, topic: &str, lines: &[String]) {
     let mut command = kafkarium_command(server.folder());
     command.args(["produce", topic, "--format", "json", "-b", &server.bootstrap()]);
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("it starts");
-    child.stdin.take().expect("piped").write_all(lines.join("\n").as_bytes()).expect("it reads");
-    assert!(child.wait().expect("it ends").success());
+    let output = run_with_input(&mut command, lines.join("\n"));
+    assert!(output.status.success(), "{output:?}");
 }
 
 /// A record: partition, timestamp, key and value.
@@ -382,29 +383,11 @@ fn cluster_events_are_a_table() {
     assert!(reason.contains("only a cluster that kafkarium hosts reports its history"), "{reason}");
 }
 
-/// A process that follows, ended with its value.
-struct FollowProcess(Child);
-
-impl FollowProcess {
-    fn start(server: &ServerProcess, query: &str) -> FollowProcess {
-        let mut command = kafkarium_command(server.folder());
-        command.args(["sql", "--follow", "--group", "big", "-b", &server.bootstrap(), query]);
-        FollowProcess(command.stderr(Stdio::null()).spawn().expect("it starts"))
-    }
-
-    /// kill -9.
-    fn kill(mut self) {
-        assert!(self.0.try_wait().expect("its state is told").is_none(), "it has ended by itself");
-        self.0.kill().expect("it runs");
-    }
-}
-
-impl Drop for FollowProcess {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// Starts a continuous query as a member of the group `big`.
+fn start_follower(server: &ServerProcess, query: &str) -> ChildProcess {
+    let mut command = kafkarium_command(server.folder());
+    command.args(["sql", "--follow", "--group", "big", "-b", &server.bootstrap(), query]);
+    ChildProcess::spawn(command.stderr(Stdio::null()))
 }
 
 #[test]
@@ -428,7 +411,7 @@ fn each_record_is_written_once_while_brokers_and_the_process_die() {
     };
     let query = "insert into big (value) select json_object('n', o.value->>'n', 'name', c.value->>'name') \
         from orders o left join customers c on c.key = o.value->>'customer' where o.value->>'n' % 2 = 0";
-    let mut followers = VecDeque::from([FollowProcess::start(&server, query), FollowProcess::start(&server, query)]);
+    let mut followers = VecDeque::from([start_follower(&server, query), start_follower(&server, query)]);
     for round in 0..rounds {
         let order = |number: u64| {
             let customer = ["a", "b", "c"][usize::try_from(number % 3).expect("small")];
@@ -440,10 +423,11 @@ fn each_record_is_written_once_while_brokers_and_the_process_die() {
         produce(&server, "orders", &first.map(order).collect::<Vec<_>>());
         // In the middle of its work, whatever that is.
         eventually("something is written", || (numbers("select count(*) from big")[0] > before).then_some(()));
-        followers.pop_front().expect("there are two").kill();
+        let status = followers.pop_front().expect("there are two").stop(Signal::KILL);
+        assert_eq!(status.code(), None, "it has ended by itself");
         let broker = round % 3 + 1;
         server.ctl(&format!("kill {broker}"));
-        followers.push_back(FollowProcess::start(&server, query));
+        followers.push_back(start_follower(&server, query));
         produce(&server, "orders", &second.map(order).collect::<Vec<_>>());
         server.ctl(&format!("start {broker}"));
     }

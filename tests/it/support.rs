@@ -1,22 +1,89 @@
-//! The built program as a server of its own: started headless on free ports, spoken to over its control socket, killed like any
-//! process.
+//! The harness for real brokers: in this process, through the kit, or as a `kafkarium serve` on free ports. All get the same
+//! tolerant timeouts.
 //!
 //! Invariants: no process and no folder outlives its value; every wait is for a condition and ends.
 
+use crate::child_process::ChildProcess;
+use kafkarium::kit::{Builder, Cluster};
+use kafkarium_command::values::KeyValueArg;
+use kafkarium_config::data_dir::{DataDir, DataDirError};
+use kafkarium_config::options::{ClusterOptions, DataDirLocation};
+use kafkarium_live::LiveCluster;
+use kafkarium_storage::files::{self, DirectoryWatchGuard, DiskSpace};
+use rustix::process::Signal;
+use std::error::Error;
 use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// How long anything may take on a machine that has other things to do.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
 
+/// The timeouts of real brokers in tests, in milliseconds. With the defaults, a thread that waits 300 ms for a core causes an election,
+/// and 600 ms fence its broker. Heartbeats and retries keep their short intervals, so only the detection of a failure takes longer.
+const TOLERANT_TIMEOUTS_MS: [(&str, u64); 6] = [
+    ("broker.session.timeout.ms", 3_000),
+    ("controller.quorum.election.timeout.ms", 400),
+    ("controller.quorum.fetch.timeout.ms", 1_500),
+    ("controller.quorum.request.timeout.ms", 1_500),
+    ("replica.lag.time.max.ms", 5_000),
+    ("replica.socket.timeout.ms", 5_000),
+];
+
+/// The tolerant timeouts as options of `serve` and `up`.
+pub fn tolerant_flags() -> impl Iterator<Item = String> {
+    TOLERANT_TIMEOUTS_MS.iter().map(|(name, timeout_ms)| format!("--set={name}={timeout_ms}"))
+}
+
+/// The tolerant timeouts as settings. A `factor` above 1 is for a test whose own load occupies the brokers for seconds.
+pub fn tolerant_settings(factor: u64) -> Vec<KeyValueArg> {
+    let settings = TOLERANT_TIMEOUTS_MS.iter().map(|(name, timeout_ms)| format!("{name}={}", timeout_ms * factor));
+    settings.map(|setting| setting.parse().expect("KEY=VALUE")).collect()
+}
+
+/// The kit's builder with the tolerant timeouts.
+pub fn kit_builder() -> Builder {
+    TOLERANT_TIMEOUTS_MS
+        .iter()
+        .fold(Cluster::builder(), |builder, (name, timeout_ms)| builder.setting(*name, timeout_ms))
+}
+
+/// Opens a data folder when the threads of the last cluster have released it.
+pub fn open_data_dir(folder: &Path) -> Result<DataDir, DataDirError> {
+    eventually("the folder's lock", || match DataDir::open(&DataDirLocation::Folder(folder.to_owned())) {
+        Err(DataDirError::InUse { .. }) => None,
+        opened => Some(opened),
+    })
+}
+
+/// Starts brokers in this process on free ports, and does not wait for them. The settings of `options` override the tolerant timeouts.
+/// The system chooses the ports only if `first_port` is 0.
+pub fn spawn_live_cluster(folder: &Path, options: ClusterOptions) -> Result<LiveCluster, Box<dyn Error>> {
+    let data_location = DataDirLocation::Folder(folder.to_owned());
+    let settings = [tolerant_settings(1), options.settings].concat();
+    // The system would give the port of a stopped broker to a client of another test.
+    let first_port = if options.first_port == 0 { 0 } else { free_ports(options.brokers.into()) };
+    let options = ClusterOptions { first_port, data_location, settings, ..options };
+    Ok(LiveCluster::start(options, open_data_dir(folder)?)?)
+}
+
+/// The same, and waits until they are ready.
+#[track_caller]
+pub fn start_live_cluster(folder: &Path, options: ClusterOptions) -> LiveCluster {
+    let cluster = spawn_live_cluster(folder, options).expect("the cluster starts");
+    assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()), "{:?}", cluster.events_after(0).0);
+    cluster
+}
+
 /// Asks again and again until there is an answer.
 ///
 /// # Panics
 /// If there is none within [`TIMEOUT`].
+#[track_caller]
 pub fn eventually<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
     let started = Instant::now();
     loop {
@@ -43,7 +110,7 @@ pub fn free_ports(count: u16) -> u16 {
     // Runs side by side begin at different places.
     let begin = u16::try_from(std::process::id() % 1_200).expect("small") * 10;
     for _ in 0..SPAN / count {
-        let first = FIRST + (begin + TAKEN.fetch_add(count + SPARE, Ordering::Relaxed)) % (SPAN - count);
+        let first = FIRST + (begin + TAKEN.fetch_add(count + SPARE, Ordering::Relaxed) % SPAN) % (SPAN - count);
         if (first..first + count).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok()) {
             return first;
         }
@@ -51,7 +118,7 @@ pub fn free_ports(count: u16) -> u16 {
     panic!("no {count} ports in a row are free");
 }
 
-/// A `kafkarium serve` process with its own folder and ports.
+/// A `kafkarium serve` process with its own folder and ports. It has the tolerant timeouts, unless its flags have `--timing`.
 pub struct ServerProcess {
     folder: PathBuf,
     brokers: u16,
@@ -59,9 +126,10 @@ pub struct ServerProcess {
     first_port: u16,
     /// Where it answers over HTTP, if it does.
     http: Option<String>,
-    child: Child,
+    child: ChildProcess,
     /// The time from the start of the process until it is ready.
     pub startup_time: Duration,
+    /// Dropped after the process, which writes to it.
     _home: tempfile::TempDir,
 }
 
@@ -135,16 +203,13 @@ impl ServerProcess {
 
     /// Kills the program with SIGKILL.
     pub fn kill_process(&mut self) {
-        self.child.kill().expect("it runs");
-        let status = self.child.wait().expect("its end is told");
+        let status = self.child.stop(Signal::KILL);
         assert_eq!(std::os::unix::process::ExitStatusExt::signal(&status), Some(9), "it ended by itself: {status}");
     }
 
     /// Stops the program, and waits for its end.
     pub fn stop_process(&mut self) {
-        let pid = rustix::process::Pid::from_child(&self.child);
-        rustix::process::kill_process(pid, rustix::process::Signal::TERM).expect("it runs");
-        let status = self.child.wait().expect("its end is told");
+        let status = self.child.stop(Signal::TERM);
         assert!(status.success(), "{status}: {}", self.stderr());
     }
 
@@ -166,10 +231,16 @@ impl ServerProcess {
         self.await_ready(started);
     }
 
+    /// The same with other flags, for a folder that has so many brokers.
+    pub fn start_process_with(&mut self, brokers: u16, flags: Vec<String>) {
+        (self.brokers, self.flags) = (brokers, flags);
+        self.start_process();
+    }
+
     fn await_ready(&mut self, started: Instant) {
         let ready = self.folder.join("ready");
         let bootstrap = eventually("the ready file", || {
-            if let Some(status) = self.child.try_wait().expect("its state is told") {
+            if let Some(status) = self.child.exit_status() {
                 panic!("kafkarium ended with {status}: {}", self.stderr());
             }
             fs::read_to_string(&ready).ok()
@@ -216,9 +287,6 @@ impl ServerProcess {
 
 impl Drop for ServerProcess {
     fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
         let narration = self.stderr();
         if std::thread::panicking() {
             eprintln!("--- kafkarium's last events\n{}\n--- and what it said\n{narration}", self.last_events());
@@ -237,12 +305,15 @@ pub fn kafkarium_command(home: &Path) -> Command {
     command
 }
 
-fn spawn(folder: &Path, brokers: u16, flags: &[String], first_port: u16) -> Child {
+fn spawn(folder: &Path, brokers: u16, flags: &[String], first_port: u16) -> ChildProcess {
     let append = |name| File::options().create(true).append(true).open(folder.join(name)).expect("a file");
     let mut command = kafkarium_command(folder);
     command.args(["serve", "--data=data", "--socket=control", "--ready-file=ready"]);
+    if !flags.iter().any(|flag| flag.starts_with("--timing")) {
+        command.args(tolerant_flags());
+    }
     command.args([format!("--brokers={brokers}"), format!("--port={first_port}")]).args(flags);
-    command.stdout(append("out")).stderr(append("err")).spawn().expect("it starts")
+    ChildProcess::spawn(command.stdout(append("out")).stderr(append("err")))
 }
 
 /// Runs `check` for each case, on all cores. One long loop would end last, and leave the other cores idle.
@@ -257,4 +328,39 @@ pub fn on_all_cores<T: Sync>(cases: &[T], check: impl Fn(&T) + Sync) {
             });
         }
     });
+}
+
+/// The space that the files below a folder take on the disk, in bytes.
+pub fn used_bytes(folder: &Path) -> u64 {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let sizes = entries.filter_map(|entry| {
+        let found = entry.metadata().ok()?;
+        Some(if found.is_dir() { used_bytes(&entry.path()) } else { files::allocated_bytes(&found) })
+    });
+    sizes.sum()
+}
+
+/// A small disk that holds one folder, for the stores of this process. Mounting a real one needs privileges.
+pub struct SimulatedDisk {
+    folder: PathBuf,
+    /// What other programs leave for the folder.
+    capacity_bytes: Arc<AtomicU64>,
+    _guard: DirectoryWatchGuard,
+}
+
+impl SimulatedDisk {
+    pub fn new(folder: &Path, total_bytes: u64) -> SimulatedDisk {
+        let capacity_bytes = Arc::new(AtomicU64::new(total_bytes));
+        let (capacity, measured) = (Arc::clone(&capacity_bytes), folder.to_owned());
+        let guard = files::simulate_disk(folder, move || DiskSpace {
+            total_bytes,
+            free_bytes: capacity.load(Ordering::SeqCst).saturating_sub(used_bytes(&measured)),
+        });
+        SimulatedDisk { folder: folder.to_owned(), capacity_bytes, _guard: guard }
+    }
+
+    /// Another program takes all but so many bytes.
+    pub fn leave_free(&self, bytes: u64) {
+        self.capacity_bytes.store(used_bytes(&self.folder) + bytes, Ordering::SeqCst);
+    }
 }

@@ -25,7 +25,7 @@ const IMPURE: &[&str] = &[
     "std::process",
 ];
 
-fn root() -> PathBuf {
+pub fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
 
@@ -51,11 +51,11 @@ fn rust_files(folder: &str) -> Vec<(PathBuf, String)> {
     found.into_iter().map(read).collect()
 }
 
-fn all_rust_files() -> Vec<(PathBuf, String)> {
+pub fn all_rust_files() -> Vec<(PathBuf, String)> {
     ["src", "tests", "benches", "examples"].into_iter().flat_map(rust_files).collect()
 }
 
-fn assert_none(kind: &str, found: &[String]) {
+pub fn assert_none(kind: &str, found: &[String]) {
     assert!(found.is_empty(), "{kind}:\n{}", found.join("\n"));
 }
 
@@ -70,14 +70,14 @@ fn modules_of_the_simulator_import_only_earlier_ones() {
     for (path, text) in rust_files("src/cluster/sim") {
         let relative = path.strip_prefix("src/cluster/sim").expect("below it");
         let name = relative.iter().next().and_then(|part| part.to_str()).expect("a name").trim_end_matches(".rs");
-        if name == "mod" || path.ends_with("tests.rs") {
+        if name == "lib" || path.ends_with("tests.rs") {
             continue;
         }
         let at = SIM_MODULES.iter().position(|module| *module == name);
         let at = at.unwrap_or_else(|| panic!("{}: `{name}` is not in the list", path.display()));
         let code = text.lines().take_while(|line| *line != "mod tests {").enumerate();
         for (number, line) in code.filter(|(_, line)| !line.trim_start().starts_with("//")) {
-            let later = SIM_MODULES[at + 1..].iter().filter(|later| line.contains(&format!("sim::{later}")));
+            let later = SIM_MODULES[at + 1..].iter().filter(|later| line.contains(&format!("crate::{later}")));
             found.extend(later.map(|later| format!("{}:{}: `{name}` imports `{later}`", path.display(), number + 1)));
         }
     }
@@ -85,27 +85,9 @@ fn modules_of_the_simulator_import_only_earlier_ones() {
 }
 
 #[test]
-fn files_that_comments_name_exist() {
-    let files: Vec<String> = all_rust_files().into_iter().map(|(path, _)| format!("/{}", path.display())).collect();
-    let mut found = Vec::new();
-    for (path, text) in all_rust_files() {
-        for (number, line) in text.lines().enumerate().filter(|(_, line)| line.trim_start().starts_with("//")) {
-            let named = line.split('`').skip(1).step_by(2).filter(|name| {
-                name.ends_with(".rs")
-                    && name.chars().all(|character| character.is_ascii_alphanumeric() || "_/.".contains(character))
-            });
-            for name in named.filter(|name| !files.iter().any(|file| file.ends_with(&format!("/{name}")))) {
-                found.push(format!("{}:{}: there is no `{name}`", path.display(), number + 1));
-            }
-        }
-    }
-    assert_none("files that are named and not there", &found);
-}
-
-#[test]
 fn the_core_is_pure() {
     let mut found = Vec::new();
-    for (path, text) in ["src/protocol", "src/engine", "src/client"].into_iter().flat_map(rust_files) {
+    for (path, text) in ["src/protocol", "src/engine", "src/client", "src/faults"].into_iter().flat_map(rust_files) {
         for (number, line) in text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//")) {
             for impure in IMPURE {
                 if line.contains(&format!("{impure}::")) || line.contains(&format!("use {impure};")) {
@@ -132,7 +114,8 @@ fn only_the_terminal_module_of_the_console_is_impure() {
 /// Otherwise the tests of crash points would miss the change.
 #[test]
 fn one_module_changes_the_files_of_a_data_folder() {
-    let users = ["src/storage", "src/cluster/security", "src/cluster/data_dir.rs", "src/cluster/live/roster.rs"];
+    let users =
+        ["src/storage", "src/cluster/config/security", "src/cluster/config/data_dir.rs", "src/cluster/live/roster.rs"];
     let calls = ["fs::write", "fs::rename", "fs::remove", "fs::create", "fs::copy", "File::create", "OpenOptions"];
     let mut found = Vec::new();
     for (path, text) in rust_files("src") {
@@ -144,6 +127,18 @@ fn one_module_changes_the_files_of_a_data_folder() {
         }
     }
     assert_none("calls that belong to storage/files.rs", &found);
+}
+
+/// A database that other code has changed does not match its checksums, and counts as damaged.
+#[test]
+fn only_storage_opens_the_files_of_a_store() {
+    let names = ["redb::", ".redb", "store.sums", "\"journal-"];
+    let mut found = Vec::new();
+    for (path, text) in rust_files("src").iter().filter(|(path, _)| !path.starts_with("src/storage")) {
+        found
+            .extend(names.iter().filter(|name| text.contains(*name)).map(|name| format!("{}: {name}", path.display())));
+    }
+    assert_none("uses of a store's files outside `storage`", &found);
 }
 
 #[test]

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -167,10 +168,13 @@ func (s *server) stop() {
 	}
 }
 
+// One of Kafka's own topics, or a partition of it.
+var internalTopic = regexp.MustCompile(`^__(consumer_offsets|transaction_state|share_group_state|cluster_metadata)(-[0-9]+)?$`)
+
 func isAboutInternalTopic(event map[string]any) bool {
 	partition, _ := event["partition"].(string)
 	topic, _ := event["topic"].(string)
-	return strings.HasPrefix(partition, "__") || strings.HasPrefix(topic, "__")
+	return internalTopic.MatchString(partition) || internalTopic.MatchString(topic)
 }
 
 // lines tells the facts as people read them: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`.

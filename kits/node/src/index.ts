@@ -22,6 +22,8 @@ export type { ConsumedRecord, NewRecord, RecordPosition };
 
 /** So many faults, and so many other events, are kept for the report of a failed test. */
 const FACTS_KEPT = 40;
+/** One of Kafka's own topics, or a partition of it. */
+const INTERNAL_TOPIC = /^__(consumer_offsets|transaction_state|share_group_state|cluster_metadata)(-[0-9]+)?$/;
 /** Whoever wants faults at random for longer than this says so by `run`. */
 const CHAOS_MAX = "1h";
 /** So many letters of a recording's name are the test's: a file's name has 255 bytes at most. */
@@ -383,7 +385,7 @@ class ServerProcess {
           this.faults.length = 0;
           this.facts.length = 0;
           resolve(fact);
-        } else if (!String(fact.partition ?? fact.topic).startsWith("__")) {
+        } else if (!INTERNAL_TOPIC.test(String(fact.partition ?? fact.topic))) {
           const kept = fact.event === "host" ? this.faults : this.facts;
           kept.push(fact);
           kept.splice(0, kept.length - FACTS_KEPT);

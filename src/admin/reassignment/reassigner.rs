@@ -120,7 +120,7 @@ impl ReassignmentStateMachine {
     }
 
     /// A reassigner without moves: it waits until all current moves have ended, and removes the throttles.
-    pub fn new_cleanup_only() -> ReassignmentStateMachine {
+    pub(crate) fn new_cleanup_only() -> ReassignmentStateMachine {
         let nothing = ReassignmentPlan { moves: Vec::new(), throttle: None, batch_size: 1, obstacles: Vec::new() };
         ReassignmentStateMachine {
             idle_polls_required: Some(IDLE_POLLS_AFTER_CANCEL),
@@ -148,17 +148,17 @@ impl ReassignmentStateMachine {
     }
 
     /// The refused moves, in a sentence.
-    pub fn rejection_summary(&self) -> Option<String> {
+    pub(crate) fn rejection_summary(&self) -> Option<String> {
         partitions::rejection_summary(&self.rejected)
     }
 
     /// The obstacles, a sentence each.
-    pub fn obstacles(&self) -> &[String] {
+    pub(crate) fn obstacles(&self) -> &[String] {
         &self.plan.obstacles
     }
 
     /// Topics with a permanent throttle, which applies to these moves too.
-    pub fn permanently_throttled_topics(&self) -> &[String] {
+    pub(crate) fn permanently_throttled_topics(&self) -> &[String] {
         self.throttled.as_ref().map_or(&[], |set| &set.permanent)
     }
 
@@ -168,7 +168,7 @@ impl ReassignmentStateMachine {
     }
 
     /// Whether it has set throttles.
-    pub fn has_set_throttles(&self) -> bool {
+    pub(crate) fn has_set_throttles(&self) -> bool {
         self.throttled.is_some()
     }
 

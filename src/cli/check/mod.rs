@@ -15,19 +15,21 @@ use kafkarium_check::{
     CheckError, CheckOptions, CheckReport, Guarantee, InputTemplates, OutputMatcher, OutputSource, Scenario, Verdict,
     run_check,
 };
-use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::{LiveBackend, LiveCluster};
-use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
-use kafkarium_cluster::player::LessonBackend;
 use kafkarium_command::values::{KeyValueArg, parse_duration};
+use kafkarium_config::data_dir::DataDir;
+use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_http::HttpServer;
+use kafkarium_live::{LiveBackend, LiveCluster};
 use kafkarium_net::config::SchemaRegistryClientConfig;
-use kafkarium_observer::cluster_api::ClusterApi;
+use kafkarium_player::LessonBackend;
 use kafkarium_schemas::Json;
 use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_schemas::registry::{RegisterSchemaRequest, SchemaRegistry};
 use kafkarium_schemas::{ParsedSchema, SchemaType};
+use kafkarium_sql::repeating_query::RepeatingQuery;
+use kafkarium_text::FileSizeLimit;
 use kafkarium_tui::terminal::run;
+use kafkarium_view::cluster_api::ClusterApi;
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
 use std::net::Ipv4Addr;
@@ -37,8 +39,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
-/// The largest file of input records or of a schema, in bytes.
-const FILE_BYTES_MAX: u64 = 16 << 20;
 /// No write with acks=all is lost with these, and a busy machine fences no broker.
 const BROKER_SETTINGS: [(&str, &str); 3] =
     [("min.insync.replicas", "2"), ("broker.session.timeout.ms", "2000"), ("replica.lag.time.max.ms", "5000")];
@@ -67,7 +67,7 @@ enum GuaranteeArg {
 /// Arguments of `check`.
 #[derive(Debug, Args)]
 #[command(after_long_help = LONG_HELP, group = ArgGroup::new("results").args(["writes", "finished"]).required(true))]
-pub struct CheckArgs {
+pub(crate) struct CheckArgs {
     /// The topic that the service reads; without it, the service only produces
     #[arg(long, value_name = "TOPIC", help_heading = "Service")]
     reads: Option<String>,
@@ -149,13 +149,6 @@ impl From<CheckError> for CliError {
     }
 }
 
-fn read_file(path: &Path) -> Result<String, CliError> {
-    if fs::metadata(path).is_ok_and(|file| file.len() > FILE_BYTES_MAX) {
-        return Err(CliError::at_path(ExitStatus::Usage, path, "the limit is 16 MiB"));
-    }
-    Ok(input::read_text_file(path)?.text)
-}
-
 /// Registers the schema of a file. Returns an example value, or why there is none.
 fn register_schema(path: &Path, subject: &str, registry: &SchemaRegistry) -> Result<Result<String, String>, CliError> {
     let invalid = |reason: String| CliError::at_path(ExitStatus::Usage, path, reason);
@@ -166,7 +159,7 @@ fn register_schema(path: &Path, subject: &str, registry: &SchemaRegistry) -> Res
             Some("json") => SchemaType::Json,
             _ => return Err(invalid("a schema's file ends with .avsc, .proto or .json".to_owned())),
         };
-    let text = read_file(path)?;
+    let text = input::read_text_file(path, FileSizeLimit::SCHEMA)?.text;
     let body = Json::from_fields([("schemaType", kind.name().into()), ("schema", text.as_str().into())]);
     let request = RegisterSchemaRequest::from_json(&body, false).map_err(|error| invalid(error.message))?;
     let schema = ParsedSchema::parse(&mut request.source.clone(), &[], false).map_err(invalid)?;
@@ -187,7 +180,7 @@ fn save_recording(api: &dyn ClusterApi) -> Result<PathBuf, String> {
 
 impl CheckArgs {
     /// Runs the check, and prints its report.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         if self.reads.is_some() && self.reads == self.writes {
             return Err(CliError::usage("--reads and --writes name the same topic"));
         }
@@ -253,7 +246,7 @@ impl CheckArgs {
         cancel: &AtomicBool,
     ) -> Result<CheckReport, CliError> {
         let port = self.registry_port;
-        let listener = kafkarium_cluster::live::bind_port((Ipv4Addr::LOCALHOST, port).into());
+        let listener = kafkarium_live::bind_port((Ipv4Addr::LOCALHOST, port).into());
         let listener = listener
             .map_err(|error| CliError::new(ExitStatus::PortInUse, format!("--registry-port {port}: {error}")))?;
         let registry = cluster.open_schema_registry()?;
@@ -269,7 +262,7 @@ impl CheckArgs {
             };
             return Ok(run_check(cluster, api, &options, cancel, &on_progress)?);
         }
-        let backend = LessonBackend::new(LiveBackend::open(cluster)?);
+        let backend = LessonBackend::new(LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start));
         std::thread::scope(|scope| {
             let console = ConsoleArgs::default().options();
             let has_ended = Arc::clone(&console.quit_flag);
@@ -296,7 +289,8 @@ impl CheckArgs {
         let schemas = SchemaCache::new(Arc::new(config)).map_err(CliError::internal)?;
         let mut templates: Vec<String> = self.value.iter().cloned().collect();
         if let Some(path) = &self.input {
-            templates = read_file(path)?.lines().filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
+            let text = input::read_text_file(path, FileSizeLimit::RECORD_VALUES)?.text;
+            templates = text.lines().filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
             if templates.is_empty() {
                 return Err(CliError::at_path(ExitStatus::Usage, path, "it has no records"));
             }

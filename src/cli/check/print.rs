@@ -15,7 +15,7 @@ use std::path::Path;
 const WIDTH: usize = 80;
 
 #[derive(Serialize)]
-pub struct JsonReport<'a> {
+pub(crate) struct JsonReport<'a> {
     #[serde(flatten)]
     pub report: &'a CheckReport,
     pub recording: Option<&'a Path>,
@@ -76,7 +76,7 @@ fn format_summary(report: &CheckReport) -> String {
 }
 
 /// The scenarios, the first finding of each cause, and the verdict.
-pub fn format_report(report: &CheckReport, recording: Option<&Path>) -> String {
+pub(crate) fn format_report(report: &CheckReport, recording: Option<&Path>) -> String {
     let has_started = report.scenarios[0].verdict != Verdict::NotChecked;
     let shown = if has_started { &report.scenarios[..] } else { &report.scenarios[..1] };
     let table: Vec<String> = shown.iter().map(|result| format_scenario(result, &report.findings)).collect();
@@ -132,7 +132,7 @@ fn write_test_case(
 }
 
 /// Writes a test suite with a test case for each scenario.
-pub fn write_junit(report: &CheckReport, recording: Option<&Path>, file: impl Write) -> io::Result<()> {
+pub(crate) fn write_junit(report: &CheckReport, recording: Option<&Path>, file: impl Write) -> io::Result<()> {
     let count = |verdict| report.scenarios.iter().filter(|result| result.verdict == verdict).count();
     let errors = usize::from(report.scenarios[0].verdict == Verdict::NotChecked);
     let counts = [

@@ -26,7 +26,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What has changed since the copy was planned.
 #[derive(Debug, Default)]
-pub struct CopySourceChanges {
+pub(crate) struct CopySourceChanges {
     needs_restart: AtomicBool,
     /// Stops the running copy.
     stop_flag: Mutex<Option<Arc<AtomicBool>>>,
@@ -41,23 +41,23 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl CopySourceChanges {
     /// Whether the copy has to restart.
-    pub fn needs_restart(&self) -> bool {
+    pub(crate) fn needs_restart(&self) -> bool {
         self.needs_restart.load(Ordering::Acquire)
     }
 
     /// Stops the running copy, so that it restarts with the new topics or partitions.
-    pub fn request_restart(&self) {
+    pub(crate) fn request_restart(&self) {
         self.needs_restart.store(true, Ordering::Release);
         lock(&self.stop_flag).iter().for_each(|ending| ending.store(true, Ordering::Release));
     }
 
     /// Returns whether a restart was requested, and clears the request.
-    pub fn take_restart_request(&self) -> bool {
+    pub(crate) fn take_restart_request(&self) -> bool {
         self.needs_restart.swap(false, Ordering::AcqRel)
     }
 
     /// Whether this command has already written to the target topic.
-    pub fn has_written_to(&self, to: &str) -> bool {
+    pub(crate) fn has_written_to(&self, to: &str) -> bool {
         lock(&self.copied).contains(to)
     }
 
@@ -72,7 +72,7 @@ impl CopySourceChanges {
 ///
 /// # Errors
 /// If some are gone, unless that is allowed: then the copy continues after them.
-pub fn check_source_data_loss(
+pub(crate) fn check_source_data_loss(
     partitions: &mut BTreeMap<TopicPartition, PartitionCopySpec>,
     allows_gaps: bool,
     from: &ConnectionArgs,
@@ -116,7 +116,7 @@ pub fn check_source_data_loss(
 }
 
 /// Adds partitions to the topics of the copy, as many as the source has.
-pub fn add_target_partitions(plan: &CrossClusterCopyPlan, target: &ConnectionArgs) -> CliResult {
+pub(crate) fn add_target_partitions(plan: &CrossClusterCopyPlan, target: &ConnectionArgs) -> CliResult {
     for topic in plan.topics.iter().filter(|topic| topic.lacks_partitions) {
         let (name, partitions) = (topic.to.clone(), i32::try_from(topic.partition_count).ok());
         let command = Command::Topic(TopicCommand::Alter { name, partitions, config: Vec::new() });
@@ -132,14 +132,14 @@ pub fn add_target_partitions(plan: &CrossClusterCopyPlan, target: &ConnectionArg
 }
 
 /// Observes the topics of the source until it is dropped, and ends the copy when there is more to copy.
-pub struct CopySourceWatcher {
+pub(crate) struct CopySourceWatcher {
     /// The thread, and the channel whose end stops it; `None` if the copy does not follow.
     thread: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
 }
 
 impl CopySourceWatcher {
     /// Starts, if the copy follows.
-    pub fn start(
+    pub(crate) fn start(
         copy: &CopyArgs,
         plan: &CrossClusterCopyPlan,
         from: &ConnectionArgs,

@@ -9,6 +9,7 @@ use super::patterns::WildcardNamePattern;
 use super::plan::CrossClusterCopyPlan;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
+use crate::cli::name_hints::{UsedName, unknown_name};
 use kafkarium_admin::groups::offsets;
 use kafkarium_client::copying::PartitionCopySpec;
 use kafkarium_client::metadata::TopicPartition;
@@ -26,10 +27,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// An offset of each partition.
 type Offsets = BTreeMap<TopicPartition, i64>;
 /// The committed offsets of groups in one of the clusters.
-pub type OffsetsByGroup = BTreeMap<String, Offsets>;
+pub(crate) type OffsetsByGroup = BTreeMap<String, Offsets>;
 
 /// The committed offsets of the groups that are copied. With `retries` it waits until a dead broker is replaced.
-pub fn fetch_group_offsets(
+pub(crate) fn fetch_group_offsets(
     patterns: &[WildcardNamePattern],
     plan: &CrossClusterCopyPlan,
     from: &ConnectionArgs,
@@ -43,7 +44,7 @@ pub fn fetch_group_offsets(
     if let Some(name) =
         patterns.iter().filter_map(WildcardNamePattern::as_literal).find(|name| !names.iter().any(|n| n == name))
     {
-        return Err(CliError::failed(format!("there is no group {name}")));
+        return Err(unknown_name("group", name, &names));
     }
     let selected: Vec<String> =
         names.into_iter().filter(|name| patterns.iter().any(|pattern| pattern.matches(name))).collect();
@@ -52,7 +53,8 @@ pub fn fetch_group_offsets(
         // A connection tries again for a while, and no longer.
         let mut transport = transport()?;
         for name in names {
-            let mut found = offsets::fetch_committed_offsets(name, &mut transport).map_err(CliError::failed)?;
+            let mut found = offsets::fetch_committed_offsets(name, &mut transport)
+                .map_err(|reason| from.explain_names(CliError::failed(reason), &[UsedName::ConsumerGroup(name)]))?;
             found.retain(|at, _| plan.offset_ranges.contains_key(at));
             if !found.is_empty() {
                 groups.insert(name.clone(), found);
@@ -63,7 +65,7 @@ pub fn fetch_group_offsets(
 }
 
 /// The offsets in the copy for offsets of the source.
-pub fn translate_offsets<'a>(
+pub(crate) fn translate_offsets<'a>(
     committed: &Offsets,
     partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopySpec>,
 ) -> Offsets {
@@ -91,7 +93,7 @@ enum OffsetTranslationRequestState {
 
 /// Updates the positions of groups in the copy as long as the copy follows.
 #[derive(Debug, Default)]
-pub struct GroupOffsetSync {
+pub(crate) struct GroupOffsetSync {
     slot: Mutex<OffsetTranslationRequestState>,
     changed: Condvar,
 }
@@ -102,7 +104,10 @@ impl GroupOffsetSync {
     }
 
     /// Called by the copy: returns the offsets for the groups that the sync thread has requested.
-    pub fn translate_pending<'a>(&self, partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopySpec>) {
+    pub(crate) fn translate_pending<'a>(
+        &self,
+        partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopySpec>,
+    ) {
         let mut slot = self.lock_state();
         if let OffsetTranslationRequestState::Requested(groups) = &*slot {
             let translated =
@@ -113,13 +118,13 @@ impl GroupOffsetSync {
     }
 
     /// The copy has ended.
-    pub fn on_copy_ended(&self) {
+    pub(crate) fn on_copy_ended(&self) {
         *self.lock_state() = OffsetTranslationRequestState::Closed;
         self.changed.notify_all();
     }
 
     /// Updates the positions until the copy has ended. Failures are retried the next time, and reported at the end.
-    pub fn run(&self, fetch: impl Fn() -> Result<OffsetsByGroup, CliError>, to: &ConnectionArgs) {
+    pub(crate) fn run(&self, fetch: impl Fn() -> Result<OffsetsByGroup, CliError>, to: &ConnectionArgs) {
         let mut put = OffsetsByGroup::new();
         loop {
             let is_open =
@@ -160,7 +165,7 @@ impl GroupOffsetSync {
 }
 
 /// Ends the updates when the copy ends, for any reason.
-pub struct OffsetSyncStopGuard<'a>(pub Option<&'a GroupOffsetSync>);
+pub(crate) struct OffsetSyncStopGuard<'a>(pub Option<&'a GroupOffsetSync>);
 
 impl Drop for OffsetSyncStopGuard<'_> {
     fn drop(&mut self) {

@@ -11,7 +11,7 @@ use crate::cli::output;
 use kafkarium_admin::groups::offsets::{self, OffsetsAndMetadata};
 use kafkarium_admin::topic_copy;
 use kafkarium_net::topic_lock::{GroupBackedTopicLock, TopicLockAcquireError};
-use kafkarium_workload::transfer::TRANSACTION_TIMEOUT_MS;
+use kafkarium_tasks::transfer::TRANSACTION_TIMEOUT_MS;
 use std::time::{Duration, Instant};
 
 /// The pause between two checks whether a transaction has ended.
@@ -20,7 +20,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const NOTICE_DELAY: Duration = Duration::from_secs(3);
 
 /// The exclusive lock of a copy: a lock on the target's partitions, and the fenced transactional id.
-pub struct TopicCopyLock {
+pub(crate) struct TopicCopyLock {
     /// The lock on the target's partitions.
     pub topic_lock: GroupBackedTopicLock,
     /// The transactional id that is written with.
@@ -32,7 +32,7 @@ impl TopicCopyLock {
     ///
     /// # Errors
     /// If another copy holds some of them.
-    pub fn acquire(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Result<TopicCopyLock, CliError> {
+    pub(crate) fn acquire(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Result<TopicCopyLock, CliError> {
         let topic_lock =
             GroupBackedTopicLock::acquire(to.connection_config()?, &plan.group_id, &plan.target_partitions()).map_err(
                 |error| {
@@ -68,7 +68,7 @@ impl TopicCopyLock {
     ///
     /// # Errors
     /// If another copy has taken over meanwhile.
-    pub fn renew(self, plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Result<TopicCopyLock, CliError> {
+    pub(crate) fn renew(self, plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Result<TopicCopyLock, CliError> {
         if self.topic_lock.is_held() {
             TopicCopyLock::fence_previous_copy(self.topic_lock, plan, to)
         } else {
@@ -78,7 +78,10 @@ impl TopicCopyLock {
 }
 
 /// The stored progress of each partition. Waits for the end of a transaction that another copy has left open.
-pub fn fetch_stored_progress(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Result<OffsetsAndMetadata, CliError> {
+pub(crate) fn fetch_stored_progress(
+    plan: &CrossClusterCopyPlan,
+    to: &ConnectionArgs,
+) -> Result<OffsetsAndMetadata, CliError> {
     let (started_at, mut is_reported) = (Instant::now(), false);
     loop {
         if let Some(progress) =

@@ -3,7 +3,7 @@
 //! Invariants: each record is written once, however often the copy is interrupted and resumed. The command changes nothing else: an existing topic
 //! keeps its settings, and a group with members keeps its offsets.
 //!
-//! Not here: which topics and records are copied (`plan`), reading and writing (`workload::transfer`).
+//! Not here: which topics and records are copied (`plan`), reading and writing (`tasks::transfer`).
 
 mod changes;
 mod groups;
@@ -29,8 +29,8 @@ use kafkarium_command::Reply;
 use kafkarium_command::record_filter::{self, RecordFilter};
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_net::wall_ms;
-use kafkarium_workload::transfer::CopyOrResendOutcome;
-use kafkarium_workload::transfer::copy::{self, TopicCopyOptions, TopicCopyTaskStatus};
+use kafkarium_tasks::transfer::CopyOrResendOutcome;
+use kafkarium_tasks::transfer::copy::{self, TopicCopyOptions, TopicCopyTaskStatus};
 use lock::{TopicCopyLock, fetch_stored_progress};
 use patterns::{TopicRenameRule, WildcardNamePattern};
 use plan::{CrossClusterCopyPlan, TopicCopyPlan};
@@ -54,7 +54,7 @@ twice. Keys, headers, timestamps and partitions stay the same, offsets do not. R
 /// Arguments of `copy`.
 #[derive(Debug, Args)]
 #[command(after_long_help = LONG_HELP)]
-pub struct CopyArgs {
+pub(crate) struct CopyArgs {
     /// The source cluster: a name from `kafkarium clusters`, or bootstrap servers
     #[arg(value_name = "FROM")]
     from: String,
@@ -130,7 +130,7 @@ struct SourceAndTargetClusters {
 impl CopyArgs {
     /// Copies until the end or an interrupt. With `--follow` it restarts after its records when the source gets new
     /// partitions or topics.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         self.run_once()?;
         while self.changes.take_restart_request() {
             output::print_notice(

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 /// A name, or a pattern with one `*` wildcard.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WildcardNamePattern {
+pub(crate) struct WildcardNamePattern {
     prefix: String,
     /// What follows the star; `None` without one.
     suffix: Option<String>,
@@ -24,7 +24,7 @@ impl FromStr for WildcardNamePattern {
 
 impl WildcardNamePattern {
     /// The name, if the pattern has no wildcard.
-    pub fn as_literal(&self) -> Option<&str> {
+    pub(crate) fn as_literal(&self) -> Option<&str> {
         self.suffix.is_none().then_some(&self.prefix)
     }
 
@@ -37,14 +37,14 @@ impl WildcardNamePattern {
     }
 
     /// Whether a name fits.
-    pub fn matches(&self, name: &str) -> bool {
+    pub(crate) fn matches(&self, name: &str) -> bool {
         self.wildcard_capture(name).is_some()
     }
 }
 
 /// A rule `OLD=NEW` that maps source topic names to target names.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TopicRenameRule {
+pub(crate) struct TopicRenameRule {
     from: WildcardNamePattern,
     to: WildcardNamePattern,
 }
@@ -63,7 +63,7 @@ impl FromStr for TopicRenameRule {
 
 impl TopicRenameRule {
     /// The new name, if the rule matches.
-    pub fn apply(&self, name: &str) -> Option<String> {
+    pub(crate) fn apply(&self, name: &str) -> Option<String> {
         let star = self.from.wildcard_capture(name)?;
         Some(format!("{}{star}{}", self.to.prefix, self.to.suffix.as_deref().unwrap_or_default()))
     }

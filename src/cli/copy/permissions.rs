@@ -6,7 +6,11 @@ use crate::cli::connection::ConnectionArgs;
 use kafkarium_admin::permissions::{self, RequiredAcl};
 
 /// Adds the topic and the missing ACL to an authorization error.
-pub fn explain_missing_acl(plan: &CrossClusterCopyPlan, clusters: &SourceAndTargetClusters, reason: String) -> String {
+pub(crate) fn explain_missing_acl(
+    plan: &CrossClusterCopyPlan,
+    clusters: &SourceAndTargetClusters,
+    reason: String,
+) -> String {
     let lacks = |side: &ConnectionArgs, rights: Vec<RequiredAcl>| {
         let lacking = permissions::find_missing_acl(rights, &mut side.open_retrying_transport().ok()?)?;
         Some(side.connection_config().ok()?.denial_message(&lacking))

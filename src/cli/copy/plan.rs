@@ -6,6 +6,7 @@ use super::CopyArgs;
 use super::patterns::WildcardNamePattern;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
+use crate::cli::name_hints::unknown_name;
 use crate::cli::output;
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicConfigs, TopicCopyClusterInfo};
 use kafkarium_client::copying::CopyCheckpoint;
@@ -20,7 +21,7 @@ type Offsets = BTreeMap<TopicPartition, i64>;
 
 /// A topic to be copied.
 #[derive(Debug, Clone)]
-pub struct TopicCopyPlan {
+pub(crate) struct TopicCopyPlan {
     /// Its name in the source.
     pub from: String,
     /// Its name in the target.
@@ -40,7 +41,7 @@ pub struct TopicCopyPlan {
 
 /// The topics and the offset ranges of a copy, and the names under which it writes.
 #[derive(Debug, Clone)]
-pub struct CrossClusterCopyPlan {
+pub(crate) struct CrossClusterCopyPlan {
     pub topics: Vec<TopicCopyPlan>,
     /// First offset, and the one after the last, of each partition that is copied.
     pub offset_ranges: BTreeMap<TopicPartition, (i64, i64)>,
@@ -52,7 +53,7 @@ pub struct CrossClusterCopyPlan {
 
 impl CrossClusterCopyPlan {
     /// Queries both clusters, and changes nothing.
-    pub fn build(
+    pub(crate) fn build(
         copy: &CopyArgs,
         from: &ConnectionArgs,
         to: &ConnectionArgs,
@@ -120,12 +121,12 @@ impl CrossClusterCopyPlan {
     }
 
     /// The copy's partitions.
-    pub fn target_partitions(&self) -> Vec<TopicPartition> {
+    pub(crate) fn target_partitions(&self) -> Vec<TopicPartition> {
         self.partition_pairs().map(|(_, to, _)| to).collect()
     }
 
     /// Each partition of the original with the copy's, and the topic.
-    pub fn partition_pairs(&self) -> impl Iterator<Item = (&TopicPartition, TopicPartition, &TopicCopyPlan)> {
+    pub(crate) fn partition_pairs(&self) -> impl Iterator<Item = (&TopicPartition, TopicPartition, &TopicCopyPlan)> {
         let topics: BTreeMap<&str, &TopicCopyPlan> =
             self.topics.iter().map(|topic| (topic.from.as_str(), topic)).collect();
         self.offset_ranges.keys().map(move |from| {
@@ -135,7 +136,7 @@ impl CrossClusterCopyPlan {
     }
 
     /// The progress of each partition, from the group in the target; new ones start at their first offset.
-    pub fn resolve_checkpoints(
+    pub(crate) fn resolve_checkpoints(
         &self,
         stored: &BTreeMap<TopicPartition, (i64, String)>,
     ) -> BTreeMap<TopicPartition, (CopyCheckpoint, bool)> {
@@ -153,7 +154,7 @@ impl CrossClusterCopyPlan {
     }
 
     /// Fails if the target topic has records that this copy has not written.
-    pub fn check_target_empty(
+    pub(crate) fn check_target_empty(
         &self,
         progress: &BTreeMap<TopicPartition, (CopyCheckpoint, bool)>,
         copy: &CopyArgs,
@@ -189,7 +190,7 @@ fn select_topics(copy: &CopyArgs, source: &TopicCopyClusterInfo) -> Result<Vec<S
     if let Some(name) =
         copy.topics.iter().filter_map(WildcardNamePattern::as_literal).find(|name| !source.topics.contains_key(*name))
     {
-        return Err(CliError::failed(format!("there is no topic {name}")));
+        return Err(unknown_name("topic", name, source.topics.keys()));
     }
     let is_selected = |name: &str| copy.topics.is_empty() || copy.topics.iter().any(|pattern| pattern.matches(name));
     let found = source.topics.iter().filter(|(name, topic)| !topic.is_internal && is_selected(name));

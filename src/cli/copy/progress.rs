@@ -2,10 +2,10 @@
 
 use crate::cli::progress::{CliProgressPrinter, CliStallNotifier, format_eta, format_rate, reporting_interval};
 use kafkarium_client::copying::PartitionCopySpec;
-use kafkarium_workload::transfer::copy::TopicCopyTaskStatus;
+use kafkarium_tasks::transfer::copy::TopicCopyTaskStatus;
 
 /// Prints the progress of a copy to standard error.
-pub struct CopyProgressPrinter {
+pub(crate) struct CopyProgressPrinter {
     timer: CliProgressPrinter,
     stall: CliStallNotifier,
     /// The offsets that were already copied at the start.
@@ -21,13 +21,13 @@ fn copied_and_total_offsets(copy: &PartitionCopySpec, start: i64) -> (u64, u64) 
 
 impl CopyProgressPrinter {
     /// Nothing was shown yet.
-    pub fn new() -> CopyProgressPrinter {
+    pub(crate) fn new() -> CopyProgressPrinter {
         let (timer, stall) = (CliProgressPrinter::new(reporting_interval()), CliStallNotifier::new("Nothing has come"));
         CopyProgressPrinter { timer, stall, initial_done: u64::MAX }
     }
 
     /// Prints the progress, if it is time. `start` is the first offset of each partition.
-    pub fn print_if_due(
+    pub(crate) fn print_if_due(
         &mut self,
         status: TopicCopyTaskStatus<'_>,
         start: impl Fn(&PartitionCopySpec) -> i64,

@@ -15,7 +15,7 @@ const DECIMAL_SIGN_HINT: &str = "use --decimal-sign comma or --decimal-sign poin
 
 /// `--decimal-sign`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum DecimalSign {
+pub(crate) enum DecimalSign {
     /// 1200.5
     #[value(alias = ".")]
     Point,
@@ -57,7 +57,7 @@ fn comma_reading(cell: &str) -> Option<String> {
 
 impl CellConverter {
     /// A converter for a column of these types, in a file with this separator. `sign` is the user's choice.
-    pub fn new(types: ValueTypes, separator: u8, sign: Option<DecimalSign>) -> CellConverter {
+    pub(crate) fn new(types: ValueTypes, separator: u8, sign: Option<DecimalSign>) -> CellConverter {
         let fixed_sign = sign.or((!b";\t".contains(&separator)).then_some(DecimalSign::Point));
         let stats = CsvNumberStats::default();
         CellConverter { types, separator, fixed_sign, stats, has_comma_number: false, used_sign: None }
@@ -72,7 +72,7 @@ impl CellConverter {
     }
 
     /// Whether its cells decide its decimal sign.
-    pub fn detects_sign(&self) -> bool {
+    pub(crate) fn detects_sign(&self) -> bool {
         self.fixed_sign.is_none() && self.takes_numbers()
     }
 
@@ -85,12 +85,12 @@ impl CellConverter {
     }
 
     /// Whether its cells have shown decimal commas.
-    pub fn has_decimal_commas(&self) -> bool {
+    pub(crate) fn has_decimal_commas(&self) -> bool {
         self.observed_sign() == ObservedSign::Comma
     }
 
     /// Whether it has read a cell such as `1.200` with a decimal point, although all of its cells fit a decimal comma too.
-    pub fn has_assumed_point(&self) -> bool {
+    pub(crate) fn has_assumed_point(&self) -> bool {
         self.used_sign == Some(ObservedSign::Point) && self.stats.fits_decimal_comma()
     }
 
@@ -98,7 +98,7 @@ impl CellConverter {
     ///
     /// # Errors
     /// If it changes the sign with which earlier cells were converted.
-    pub fn observe(&mut self, cell: &str) -> Result<bool, String> {
+    pub(crate) fn observe(&mut self, cell: &str) -> Result<bool, String> {
         let is_dependent = self.detects_sign() && comma_reading(cell).is_some();
         // Among numbers, `NaN` shows no sign, and the schema refuses other text.
         if !self.detects_sign() || !self.takes_text() && !is_dependent && Decimal::parse(cell).is_none() {
@@ -118,7 +118,7 @@ impl CellConverter {
     ///
     /// # Errors
     /// If the cell can be two numbers.
-    pub fn read_number(&mut self, cell: &str, has_file_commas: bool) -> Result<Option<String>, String> {
+    pub(crate) fn read_number(&mut self, cell: &str, has_file_commas: bool) -> Result<Option<String>, String> {
         if !self.takes_numbers() {
             return Ok(None);
         }
@@ -161,7 +161,7 @@ impl CellConverter {
     ///
     /// # Errors
     /// If the cell can be two numbers.
-    pub fn convert(&mut self, cell: &str, has_file_commas: bool) -> Result<Option<String>, String> {
+    pub(crate) fn convert(&mut self, cell: &str, has_file_commas: bool) -> Result<Option<String>, String> {
         let types = self.types;
         if cell.is_empty() {
             let empty = [(ValueTypes::NULL, "null"), (ValueTypes::TEXT, "\"\"")];

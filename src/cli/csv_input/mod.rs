@@ -12,7 +12,7 @@
 
 mod cells;
 
-pub use cells::DecimalSign;
+pub(crate) use cells::DecimalSign;
 
 use super::output;
 use super::records::{InputRecordParser, parse_headers_cell};
@@ -76,7 +76,7 @@ struct CsvRecordBuilder<'a> {
 ///
 /// # Errors
 /// At the first row that is no record, with its place.
-pub fn read_records(
+pub(crate) fn read_records(
     input: impl Read + Send + 'static,
     parser: &InputRecordParser,
     now_ms: impl Fn() -> i64,

@@ -7,7 +7,7 @@ use kafkarium_http::metrics::METRICS;
 use std::fmt::Write as _;
 
 /// The table of endpoints.
-pub fn endpoints_table() -> String {
+pub(crate) fn endpoints_table() -> String {
     let mut text = "| request | answer |\n|---|---|\n".to_owned();
     for (request, summary) in list_endpoints() {
         // Writing into a string cannot fail.
@@ -17,7 +17,7 @@ pub fn endpoints_table() -> String {
 }
 
 /// Every metric.
-pub fn metrics_table() -> String {
+pub(crate) fn metrics_table() -> String {
     let mut text = "| metric | labels | what it says |\n|---|---|---|\n".to_owned();
     for metric in METRICS {
         let labels = metric.labels.iter().map(|label| format!("`{label}`")).collect::<Vec<_>>().join(", ");

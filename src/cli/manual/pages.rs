@@ -6,7 +6,7 @@
 
 use super::{http, keys, reference, settings, terms};
 use crate::cli::exit::{CliError, ExitStatus};
-use std::fs;
+use kafkarium_text::{FileSizeLimit, read_utf8_file};
 use std::path::{Path, PathBuf};
 
 /// A part of a page: the page's file, the name in its markers, and what makes the text.
@@ -39,7 +39,7 @@ pub fn generate_pages(folder: &Path) -> Result<Vec<(PathBuf, String)>, CliError>
         let at = match pages.iter().position(|(page, _)| *page == path) {
             Some(at) => at,
             None => {
-                let page = fs::read_to_string(&path);
+                let page = read_utf8_file(&path, FileSizeLimit::COMMANDS);
                 let page = page.map_err(|error| CliError::at_path(ExitStatus::Io, &path, error))?;
                 pages.push((path.clone(), page));
                 pages.len() - 1

@@ -16,6 +16,9 @@ const HEAD: &str = "# Commands
 Every command, option, exit code and variable, in the groups of `kafkarium --help`. `kafkarium` alone is `kafkarium up`.
 Bold rows are commands; the rows below them are their options. Options that several commands have are in [Shared
 options](#shared-options).
+
+In every command `--set` is a setting, `--dry-run` a preview, `--within` a timeout, `-t` the topic, `-n` a count, `-f` follow
+and `-o` the output. `topics`, `groups` and `brokers` alone list. The usual forms of Kafka's scripts, kcat and kubectl work too.
 ";
 
 /// Commands with a page of their own, which has the texts below their `--help`.
@@ -48,7 +51,8 @@ const LANGUAGE_INTRO: &str = "
 
 These commands control a cluster: its brokers, faults, topics and loads. They work after `kafkarium ctl`, at the
 console's `:` prompt, in [plain mode](console.md#plain-mode), in [lessons](lessons.md), over [HTTP](http.md) and in the
-[test kits](testing.md). The [operations](#operate-a-cluster) are also commands of `kafkarium` itself.
+[test kits](testing.md). In a shell, `ctl` is optional: `kafkarium kill 2`. A line that is also a valid command of the program
+keeps that meaning: `kafkarium produce stop` without a name writes to the topic `stop`.
 
 An argument in brackets is optional: without it, `produce stop`, `spread` and similar commands apply to everything. The
 examples show the arguments, and `kafkarium ctl COMMAND --help` describes them.
@@ -60,7 +64,7 @@ examples show the arguments, and `kafkarium ctl COMMAND --help` describes them.
 ";
 
 /// The whole page.
-pub fn render_page(grammar: &Command) -> String {
+pub(crate) fn render_page(grammar: &Command) -> String {
     let mut text = HEAD.to_owned();
     let of_section = |section: &ManualSection| -> Vec<&Command> {
         section.commands.iter().filter_map(|name| grammar.find_subcommand(name)).collect()

@@ -23,7 +23,7 @@ pub(super) struct ChartPrinter<'a> {
 }
 
 impl<'a> ChartPrinter<'a> {
-    pub fn new(ticker: &'a QueryProgressPrinter) -> ChartPrinter<'a> {
+    pub(crate) fn new(ticker: &'a QueryProgressPrinter) -> ChartPrinter<'a> {
         ChartPrinter { out: SqlStdout::new(ticker), columns: Vec::new(), points: Vec::new() }
     }
 }

@@ -3,7 +3,7 @@
 //! Invariants: results go to standard output, messages to standard error. An interrupted query prints the rows that it has, and reports that they are
 //! incomplete.
 //!
-//! Not here: SQL (`cluster::sql`).
+//! Not here: SQL (`kafkarium_sql`).
 
 mod chart;
 mod print;
@@ -12,7 +12,8 @@ mod progress;
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
 use super::formulas::{CsvFormulaEscaper, EXACT_CELLS_HELP};
-use super::input::BomDecodingReader;
+use super::input;
+use super::name_hints::UsedName;
 use super::output;
 use super::progress::reporting_interval;
 use super::schema_files::SchemaFileArgs;
@@ -22,13 +23,13 @@ use chart::ChartPrinter;
 use clap::{Args, ValueEnum};
 use kafkarium_client::consumer::OffsetResetStrategy;
 use kafkarium_cluster::control_socket::ControlSocketClient;
-use kafkarium_cluster::data_dir;
 use kafkarium_command::AutoOffsetReset;
 use kafkarium_command::values::format_counted_noun;
+use kafkarium_config::data_dir;
 use kafkarium_sql::decoding::SqlValueDecoder;
 use kafkarium_sql::follow::StreamQueryProgress;
 use kafkarium_sql::{QueryError, RowSink, SqlQueryProgressHandle, SqlSession};
-use kafkarium_text::saved_queries;
+use kafkarium_text::{FileSizeLimit, saved_queries};
 use print::{CsvRowPrinter, JsonRowPrinter, TableRowPrinter};
 use progress::QueryProgressPrinter;
 use serde_json::Value;
@@ -49,7 +50,7 @@ with dots or dashes in double quotes, and text in single quotes. value->>'city' 
 
 /// How results are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
-pub enum SqlOutputFormat {
+pub(crate) enum SqlOutputFormat {
     /// A table for people
     #[default]
     Text,
@@ -63,7 +64,7 @@ pub enum SqlOutputFormat {
 #[derive(Debug, Args)]
 #[group(skip)]
 #[command(after_long_help = LONG_HELP)]
-pub struct SqlArgs {
+pub(crate) struct SqlArgs {
     /// SQL statements, separated by semicolons [default: read from standard input]
     #[arg(value_name = "QUERY")]
     query: Option<String>,
@@ -100,7 +101,7 @@ pub struct SqlArgs {
 
 impl SqlArgs {
     /// Runs the statements.
-    pub fn run(&self) -> CliResult {
+    pub(crate) fn run(&self) -> CliResult {
         let sql = self.read_statements()?;
         let monitor = Arc::new(SqlQueryProgressHandle::new(register_shutdown_flag().map_err(CliError::internal)?));
         let config = self.cluster.connection_config()?;
@@ -110,7 +111,10 @@ impl SqlArgs {
         let mut session = opened.map_err(CliError::failed)?;
         session.set_event_source(Arc::new(fetch_events));
         if self.follow {
-            return self.run_follow(&mut session, &sql);
+            let group = self.group.as_deref().map(UsedName::ConsumerGroup);
+            return self
+                .run_follow(&mut session, &sql)
+                .map_err(|failure| self.cluster.explain_names(failure, group.as_slice()));
         }
         let ticker = QueryProgressPrinter::start(Arc::clone(&monitor)).map_err(CliError::internal)?;
         let mut formulas = CsvFormulaEscaper::new(self.exact_cells);
@@ -175,7 +179,7 @@ impl SqlArgs {
         let sql = match &self.query {
             Some(query) if query != "-" => query.clone(),
             _ if io::stdin().is_terminal() => String::new(),
-            _ => io::read_to_string(BomDecodingReader::new(io::stdin()))?,
+            _ => input::read_stdin_text(FileSizeLimit::SQL)?,
         };
         match sql.trim() {
             "" => Err(CliError::usage("no query: kafkarium sql \"select * from orders limit 10\"")),

@@ -23,19 +23,19 @@ pub(super) struct SqlStdout<'a> {
 }
 
 impl<'a> SqlStdout<'a> {
-    pub fn new(ticker: &'a QueryProgressPrinter) -> SqlStdout<'a> {
+    pub(crate) fn new(ticker: &'a QueryProgressPrinter) -> SqlStdout<'a> {
         SqlStdout { ticker, stdout: BufWriter::with_capacity(1 << 16, escape::sanitized_stdout()) }
     }
 
     /// Writes, after the progress line was cleared.
-    pub fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub(crate) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         if self.stdout.buffer().is_empty() {
             self.ticker.clear_for_output();
         }
         self.stdout.write_all(bytes)
     }
 
-    pub fn flush(&mut self) -> io::Result<()> {
+    pub(crate) fn flush(&mut self) -> io::Result<()> {
         self.stdout.flush()
     }
 }
@@ -58,7 +58,7 @@ pub(super) struct TableRowPrinter<'a> {
 }
 
 impl<'a> TableRowPrinter<'a> {
-    pub fn new(ticker: &'a QueryProgressPrinter) -> TableRowPrinter<'a> {
+    pub(crate) fn new(ticker: &'a QueryProgressPrinter) -> TableRowPrinter<'a> {
         let (widths, are_numbers, buffered) = (Vec::new(), Vec::new(), Vec::new());
         TableRowPrinter { out: SqlStdout::new(ticker), widths, are_numbers, buffered, is_measured: false }
     }
@@ -130,7 +130,7 @@ pub(super) struct JsonRowPrinter<'a> {
 }
 
 impl<'a> JsonRowPrinter<'a> {
-    pub fn new(ticker: &'a QueryProgressPrinter) -> JsonRowPrinter<'a> {
+    pub(crate) fn new(ticker: &'a QueryProgressPrinter) -> JsonRowPrinter<'a> {
         JsonRowPrinter { out: SqlStdout::new(ticker), columns: Vec::new() }
     }
 }
@@ -191,7 +191,7 @@ pub(super) struct CsvRowPrinter<'a> {
 }
 
 impl<'a> CsvRowPrinter<'a> {
-    pub fn new(ticker: &'a QueryProgressPrinter, formulas: &'a mut CsvFormulaEscaper) -> CsvRowPrinter<'a> {
+    pub(crate) fn new(ticker: &'a QueryProgressPrinter, formulas: &'a mut CsvFormulaEscaper) -> CsvRowPrinter<'a> {
         CsvRowPrinter { out: SqlStdout::new(ticker), formulas }
     }
 

@@ -11,7 +11,7 @@ use std::time::Instant;
 
 /// A thread that prints the progress of a query to standard error.
 #[derive(Debug)]
-pub struct QueryProgressPrinter {
+pub(crate) struct QueryProgressPrinter {
     /// Rows are printed to the same screen, so no progress line follows.
     is_suppressed: Arc<AtomicBool>,
     /// Dropped when it is over.
@@ -33,7 +33,7 @@ impl QueryProgressPrinter {
     ///
     /// # Errors
     /// If there is no thread for it.
-    pub fn start(monitor: Arc<SqlQueryProgressHandle>) -> io::Result<QueryProgressPrinter> {
+    pub(crate) fn start(monitor: Arc<SqlQueryProgressHandle>) -> io::Result<QueryProgressPrinter> {
         let (stop, ended) = mpsc::channel();
         let is_suppressed = Arc::new(AtomicBool::new(false));
         let (suppressed, started_at) = (Arc::clone(&is_suppressed), Instant::now());
@@ -49,7 +49,7 @@ impl QueryProgressPrinter {
     }
 
     /// Rows are about to be written.
-    pub fn clear_for_output(&self) {
+    pub(crate) fn clear_for_output(&self) {
         if io::stdout().is_terminal() {
             self.is_suppressed.store(true, Ordering::Release);
         }
@@ -57,7 +57,7 @@ impl QueryProgressPrinter {
     }
 
     /// The query is over.
-    pub fn stop(self) {
+    pub(crate) fn stop(self) {
         drop(self.stop);
         // This module only prints the progress line.
         let _ = self.thread.join();

@@ -19,7 +19,7 @@ const SLOW_MS: u64 = 2_000;
 
 /// Adapts the size of fetches to the speed of the network, and rotates the first partition.
 #[derive(Debug, Clone)]
-pub struct AdaptiveFetchSize {
+pub(crate) struct AdaptiveFetchSize {
     limit: u32,
     bytes_max: u32,
     /// The partition that comes first in the next request.
@@ -28,7 +28,7 @@ pub struct AdaptiveFetchSize {
 
 impl AdaptiveFetchSize {
     /// The sizer of a new connection, with the maximum of the limit.
-    pub fn new(bytes_max: u32) -> AdaptiveFetchSize {
+    pub(crate) fn new(bytes_max: u32) -> AdaptiveFetchSize {
         // Before every partition that there is.
         AdaptiveFetchSize {
             limit: INITIAL_BYTES.min(bytes_max),
@@ -38,17 +38,17 @@ impl AdaptiveFetchSize {
     }
 
     /// The current limit, in bytes.
-    pub fn limit(&self) -> u32 {
+    pub(crate) fn limit(&self) -> u32 {
         self.limit
     }
 
     /// The first partition of a request, or the first one after it.
-    pub fn first_partition_to_fetch(&self) -> &TopicPartition {
+    pub(crate) fn first_partition_to_fetch(&self) -> &TopicPartition {
         &self.first_partition
     }
 
     /// Adapts the limit to a response with its size and duration; `served` is the first partition with records in it.
-    pub fn on_response(&mut self, latency_ms: u64, bytes: usize, served: Option<&TopicPartition>) {
+    pub(crate) fn on_response(&mut self, latency_ms: u64, bytes: usize, served: Option<&TopicPartition>) {
         if bytes < self.limit as usize / 2 {
             return;
         }
@@ -63,7 +63,7 @@ impl AdaptiveFetchSize {
     }
 
     /// Adapts the limit to a timeout.
-    pub fn on_timeout(&mut self) {
+    pub(crate) fn on_timeout(&mut self) {
         self.limit = (self.limit / 2).max(MIN_BYTES.min(self.bytes_max));
     }
 }

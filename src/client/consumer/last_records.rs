@@ -50,7 +50,7 @@ impl LastRecordsSearch {
     }
 
     /// The log begins at this offset.
-    pub fn set_log_start(&mut self, offset: i64) {
+    pub(crate) fn set_log_start(&mut self, offset: i64) {
         self.log_start = offset;
         self.range.start = self.range.start.max(offset).min(self.range.end);
         self.next = self.next.max(offset);

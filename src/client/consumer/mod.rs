@@ -286,11 +286,6 @@ impl Consumer {
         self.positions.contains_key(partition)
     }
 
-    /// Sets what to do when an offset is out of range.
-    pub fn set_reset_strategy(&mut self, reset: OffsetResetStrategy) {
-        self.options.reset = reset;
-    }
-
     /// The position in a partition: the next offset, and the leader epoch of the record before it (−1 if unknown).
     pub fn position(&self, partition: &TopicPartition) -> Option<(i64, i32)> {
         let position = self.positions.get(partition)?;

@@ -9,8 +9,8 @@
 //!
 //! Not here: fetching and producing (`consumer`, `transaction`), connections, and the list of partitions.
 
-pub mod offset_map;
-pub mod packing;
+pub(crate) mod offset_map;
+pub(crate) mod packing;
 
 use crate::consumer::FetchedBatch;
 use crate::member::OffsetAndEpoch;

@@ -79,13 +79,13 @@ impl CopyOffsetMap {
     }
 
     /// The end offset of the copied records in the copy.
-    pub fn target_end(&self) -> Option<i64> {
+    pub(crate) fn target_end(&self) -> Option<i64> {
         self.runs.last().map(CopiedOffsetRange::target_end)
     }
 
     /// Removes runs until at most `max_runs` are left: old ones before new ones, and every second one before complete
     /// ranges. Those that `pinned` (ascending) need go last. The first and the last run stay.
-    pub fn shrink_to(&mut self, pinned: &[i64], max_runs: usize) {
+    pub(crate) fn shrink_to(&mut self, pinned: &[i64], max_runs: usize) {
         let max_runs = max_runs.max(2);
         let mut keeps_pinned = true;
         while self.runs.len() > max_runs {

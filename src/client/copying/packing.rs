@@ -18,11 +18,11 @@ const JOINED_BYTES: usize = 256 * 1024;
 const OVERHEAD_BYTES: usize = 128;
 
 /// The filter for records.
-pub type RecordPredicate<'a> = &'a dyn Fn(&ConsumerRecord) -> bool;
+pub(crate) type RecordPredicate<'a> = &'a dyn Fn(&ConsumerRecord) -> bool;
 
 /// A batch to write, with the source of its records: first offset and count of each run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TopicCopyBatch {
+pub(crate) struct TopicCopyBatch {
     pub batch: Batch,
     /// The runs.
     pub sources: Vec<(i64, i64)>,
@@ -36,7 +36,7 @@ struct CopyBatchBuilder {
 }
 
 /// Prepares the fetched records of a partition for writing.
-pub struct CopyBatchPacker<'a> {
+pub(crate) struct CopyBatchPacker<'a> {
     filter: Option<RecordPredicate<'a>>,
     /// The largest batch that the topic accepts, in bytes.
     bytes_max: usize,
@@ -49,7 +49,7 @@ pub struct CopyBatchPacker<'a> {
 
 impl<'a> CopyBatchPacker<'a> {
     /// A packer for all records, or for those that match a filter, up to `remaining`; batches have at most `bytes_max` bytes.
-    pub fn new(filter: Option<RecordPredicate<'a>>, remaining: u64, bytes_max: usize) -> CopyBatchPacker<'a> {
+    pub(crate) fn new(filter: Option<RecordPredicate<'a>>, remaining: u64, bytes_max: usize) -> CopyBatchPacker<'a> {
         CopyBatchPacker { filter, bytes_max, remaining, record_count: 0, open: None, packed: Vec::new() }
     }
 
@@ -57,7 +57,7 @@ impl<'a> CopyBatchPacker<'a> {
     ///
     /// # Errors
     /// If the batch cannot be read: its position and the reason.
-    pub fn add_batch(&mut self, read: &FetchedBatch, end: i64) -> Result<i64, String> {
+    pub(crate) fn add_batch(&mut self, read: &FetchedBatch, end: i64) -> Result<i64, String> {
         let header = &read.batch.header;
         let wrong = |reason: String| format!("{} at {}: {reason}", read.partition, header.base_offset);
         if !read.batch.crc_is_valid() {
@@ -133,12 +133,12 @@ impl<'a> CopyBatchPacker<'a> {
     }
 
     /// The number of added records.
-    pub fn record_count(&self) -> u64 {
+    pub(crate) fn record_count(&self) -> u64 {
         self.record_count
     }
 
     /// Whether the limit is reached.
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.remaining == 0
     }
 
@@ -146,7 +146,7 @@ impl<'a> CopyBatchPacker<'a> {
     ///
     /// # Errors
     /// If a codec refuses.
-    pub fn finish(mut self) -> Result<Vec<TopicCopyBatch>, String> {
+    pub(crate) fn finish(mut self) -> Result<Vec<TopicCopyBatch>, String> {
         self.close_batch().map_err(|error| error.to_string())?;
         Ok(self.packed)
     }

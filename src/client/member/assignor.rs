@@ -43,7 +43,7 @@ impl ClientSideAssignor {
     }
 
     /// Whether members keep their partitions during a rebalance.
-    pub fn is_cooperative(self) -> bool {
+    pub(crate) fn is_cooperative(self) -> bool {
         self == ClientSideAssignor::CooperativeSticky
     }
 

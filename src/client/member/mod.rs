@@ -300,7 +300,8 @@ impl GroupMember {
     }
 
     /// Commits processed offsets as soon as possible.
-    pub fn request_commit(&mut self) {
+    #[cfg(test)]
+    pub(crate) fn request_commit(&mut self) {
         self.is_commit_requested = true;
     }
 

@@ -7,8 +7,8 @@
 use super::handle::AttachedCluster;
 use super::status::ClusterHealth;
 use kafkarium_command::{Command, Reply};
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;

@@ -6,13 +6,13 @@
 
 use super::execute::unsupported_reason;
 use super::handle::{AttachedCluster, STALE_MS};
-use crate::requests::{ConsoleClientTasks, SIM_ONLY_COMMANDS};
 use kafkarium_command::{
     Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, RunCommandDuration,
     command_docs, complete, parse_line,
 };
-use kafkarium_observer::cluster_api::ClusterApi;
-use kafkarium_observer::view::{
+use kafkarium_tasks::console::{ConsoleClientTasks, SIM_ONLY_COMMANDS, StartSqlQuery};
+use kafkarium_view::cluster_api::ClusterApi;
+use kafkarium_view::{
     ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, NewScramCredential, PredictedCommandEffect,
     SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
     ViewRequest, ViewTimeMode,
@@ -57,6 +57,12 @@ impl AttachedBackend {
             paused_at_ms: None,
             shown_age_s: None,
         }
+    }
+
+    /// The same with queries in SQL.
+    pub fn with_sql(mut self, start: StartSqlQuery) -> AttachedBackend {
+        self.requests.start_sql = Some(start);
+        self
     }
 
     /// The age of the view, in full seconds.

@@ -11,6 +11,7 @@ use kafkarium_admin::Transport;
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
+use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsumeCommand, ElectCommand, ProduceOrStopCommand,
@@ -18,7 +19,6 @@ use kafkarium_command::{
 };
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
-use kafkarium_observer::view::NewScramCredential;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_workload::commands::{self, WorkloadLauncher};
@@ -62,7 +62,7 @@ pub fn unsupported_reason(command: &Command) -> Option<&'static str> {
         Command::Plant { .. } | Command::Url { .. } | Command::Elect(ElectCommand::Align) => {
             "only a simulated world can do that"
         }
-        Command::Heal | Command::Undo => "kafkarium has injected no fault there",
+        Command::Heal | Command::Undo { .. } => "kafkarium has injected no fault there",
         Command::Demo => "demo data are for a cluster that kafkarium hosts: `produce` writes records",
         _ => return None,
     })
@@ -163,7 +163,7 @@ impl AttachedCluster {
                 }
                 (reply, _) => reply,
             },
-            Command::Consume(command) => match (commands::execute_consume(&mut clients, command), command) {
+            Command::Consume(command) => match (self.execute_consume(command), command) {
                 (reply, ConsumeCommand::Records(consume)) => self.explain_missing_acl(
                     reply,
                     RequiredAcl::topic_read(&consume.topic),

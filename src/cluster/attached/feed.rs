@@ -18,8 +18,8 @@ use kafkarium_engine::observe::{
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::{ClusterTime, HostEventDescription, Observer};
-use kafkarium_observer::view::{BrokerState, TimelineEventKind as TimelineKind, ViewTimeMode};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::{BrokerState, TimelineEventKind as TimelineKind, ViewTimeMode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -76,7 +76,7 @@ impl PolledClusterEventEmitter {
         wall_ms: i64,
     ) {
         let clock = ViewTimeMode::Live { speed_permille: 1_000 };
-        observer.set_time(ClusterTime { at_ms: now_ms, wall_ms, clock });
+        observer.set_real_time(ClusterTime { at_ms: now_ms, wall_ms, clock });
         self.report_nodes(&poller.remote, observer);
         self.report_liveness(poller, observer);
         let has_changed = self.report_metadata_if_new(poller, observer, now_ms);
@@ -101,11 +101,15 @@ impl PolledClusterEventEmitter {
         for broker in &responding {
             self.report_rebalances(&poller.remote, observer, *broker);
         }
+        self.forget_deleted_groups(&poller.remote);
         let groups = responding.iter().filter_map(|broker| poller.remote.groups.get(broker)).flatten();
         let offset_times = groups.filter_map(|(name, group)| Some((Arc::clone(name), group.offsets_ms?)));
         observer.set_offsets_reported_at(offset_times.collect());
         let snapshots: Vec<_> =
             responding.iter().map(|broker| self.build_broker_snapshot(&poller.remote, *broker, now_ms)).collect();
+        if let Some(broker) = responding.first() {
+            observer.set_offsets_period_ms(poller.offsets_period_ms(*broker, now_ms));
+        }
         observer.apply_snapshots(&snapshots);
         for broker in updated {
             if let Some(disk) = poller.remote.disks.get(&broker) {
@@ -328,6 +332,13 @@ impl PolledClusterEventEmitter {
         }
     }
 
+    /// Drops the rebalances of groups that no broker has, once there are more of them than groups.
+    fn forget_deleted_groups(&mut self, remote: &PolledClusterState) {
+        if self.rebalances.len() > remote.groups.values().map(BTreeMap::len).sum() {
+            self.rebalances.retain(|name, _| remote.groups.values().any(|groups| groups.contains_key(name)));
+        }
+    }
+
     /// A broker's snapshot, as far as clients can request it.
     fn build_broker_snapshot(&self, remote: &PolledClusterState, broker: BrokerId, now_ms: u64) -> BrokerSnapshot {
         let log_detail = remote
@@ -366,5 +377,18 @@ impl PolledClusterEventEmitter {
             io: BrokerIoMetrics::default(),
             next_wake: None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rebalances_of_deleted_groups_are_dropped() {
+        let rebalances = [(Arc::from("billing"), 1_000)].into();
+        let mut emitter = PolledClusterEventEmitter { rebalances, ..PolledClusterEventEmitter::default() };
+        emitter.forget_deleted_groups(&PolledClusterState::default());
+        assert!(emitter.rebalances.is_empty());
     }
 }

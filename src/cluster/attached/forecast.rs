@@ -5,8 +5,9 @@
 //! Not here: predictions from known data (`observation::forecast`).
 
 use super::handle::{AttachedCluster, AttachedObserverState};
-use kafkarium_command::{Command, GroupCommand, TopicCommand};
-use kafkarium_observer::view::{CommandEffectSeverity, PredictedCommandEffect};
+use kafkarium_command::retention::Retention;
+use kafkarium_command::{Command, ConfigResourceArg, GroupCommand, TopicCommand};
+use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect};
 
 impl AttachedCluster {
     /// What a command would do now, or why it is refused.
@@ -30,8 +31,15 @@ impl AttachedObserverState {
     fn unknown_data_warning(&self, command: &Command) -> Option<(CommandEffectSeverity, String)> {
         match command {
             command if command.may_expire_records() => {
-                let text = "The cluster then deletes records beyond the new limit. Nothing restores them.";
-                Some((CommandEffectSeverity::Severe, text.to_owned()))
+                let (severity, text) = match self.deletes_records(command) {
+                    Some(false) => (CommandEffectSeverity::Harmless, Retention::KEEPS_RECORDS),
+                    Some(true) => (CommandEffectSeverity::Severe, Retention::DELETES_RECORDS),
+                    None => (
+                        CommandEffectSeverity::Severe,
+                        "If the new limit is lower, records beyond it are deleted for good.",
+                    ),
+                };
+                Some((severity, text.to_owned()))
             }
             Command::Group(group) if group.is_mutating() => self.unknown_group_warning(group),
             Command::Topic(
@@ -43,6 +51,20 @@ impl AttachedObserverState {
             }
             _ => None,
         }
+    }
+
+    /// Whether new settings delete records; `None` if that is not known. Only the settings of topics in view are up to
+    /// date, and they do not include the default behind an override.
+    fn deletes_records(&self, command: &Command) -> Option<bool> {
+        let (ConfigResourceArg::Topic(topic), set, delete) = command.config_changes()? else { return None };
+        let settings = self.coverage.settings.get(&topic).filter(|_| self.scope.topics.contains(&topic))?;
+        let before = |name: &str| settings.iter().find(|setting| setting.name == name)?.value.as_deref();
+        let after = |name: &str| match set.iter().rfind(|setting| setting.key == name) {
+            _ if delete.iter().any(|key| key == name) => None,
+            Some(setting) => Some(setting.value.as_str()),
+            None => before(name),
+        };
+        Some(Retention::from_settings(after)?.deletes_more_than(Retention::from_settings(before)?))
     }
 
     fn unknown_group_warning(&self, command: &GroupCommand) -> Option<(CommandEffectSeverity, String)> {

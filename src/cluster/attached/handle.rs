@@ -8,6 +8,7 @@ use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind};
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::config::{ClusterConfig, Timing};
+use kafkarium_faults::FaultSet;
 use kafkarium_net::address::{BrokerAddress, format_host_port};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -15,13 +16,13 @@ use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_observer::observation::{AttachedGroupLag, HostEventDescription, ObservedClusterInfo, Observer};
-use kafkarium_observer::view::{
-    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupState, GroupsScreenData, HostCapabilities,
-    TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView, ViewRequest,
-};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_schemas::TopicSchemaFile;
-use kafkarium_workload::WorkloadTasks;
+use kafkarium_tasks::WorkloadTasks;
+use kafkarium_view::{
+    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupState, HostCapabilities,
+    TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView, ViewRequest,
+};
 use kafkarium_workload::commands::WorkloadLauncher;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -62,7 +63,7 @@ pub(super) struct AttachedClusterPollStatus {
     pub(super) missing_rights: BTreeMap<AttachedClusterDataKind, RequiredAcl>,
     /// When a broker last answered.
     pub(super) last_response_ms: Option<u64>,
-    settings: BTreeMap<String, Arc<[TopicConfigRow]>>,
+    pub(super) settings: BTreeMap<String, Arc<[TopicConfigRow]>>,
     /// Groups whose members are known.
     pub(super) described_groups: BTreeSet<Arc<str>>,
     /// Groups whose committed offsets are known, or that have none.
@@ -81,6 +82,8 @@ pub(super) struct AttachedClusterPollStatus {
     pub(super) request_count: u64,
     /// Every broker in the metadata has answered once, or counts as silent.
     pub(super) is_complete: bool,
+    /// Every broker that answers has reported the space of its disks, if it can.
+    pub(super) knows_disks: bool,
     /// Every address has failed: no broker answers there, or none accepts us.
     is_unreachable: bool,
 }
@@ -92,9 +95,13 @@ pub(super) struct AttachedObserverState {
     recorder: ClusterStateRecorder,
     feed: PolledClusterEventEmitter,
     pub(super) coverage: AttachedClusterPollStatus,
-    scope: AttachedClusterPollScope,
+    pub(super) scope: AttachedClusterPollScope,
+    /// The faults of the program's own background consumers.
+    pub(super) consumer_faults: FaultSet,
     /// The groups in view are those with the greatest lag.
     sorts_by_lag: bool,
+    /// The rates of whole topics are in view.
+    shows_topic_rates: bool,
     /// Everything is counted, in view or not: another program may ask.
     pub(super) polls_everything: bool,
     /// All groups are requested until then: the user may delete what they use.
@@ -205,7 +212,9 @@ impl AttachedCluster {
                 ..AttachedClusterPollStatus::default()
             },
             scope: AttachedClusterPollScope::default(),
+            consumer_faults: FaultSet::default(),
             sorts_by_lag: false,
+            shows_topic_rates: false,
             polls_everything: false,
             all_groups_until_ms: 0,
             previewed_group: None,
@@ -328,6 +337,7 @@ impl AttachedObserverState {
             && (remote.quorum.is_some() || remote.unavailable.contains_key(&AttachedClusterDataKind::Quorum))
             && (remote.reassignment_count.is_some()
                 || remote.unavailable.contains_key(&AttachedClusterDataKind::Reassignments));
+        coverage.knows_disks |= coverage.is_complete && poller.has_polled_log_dirs();
         coverage.is_unreachable = coverage.last_response_ms.is_none() && poller.is_unreachable();
         coverage.settings.clone_from(&remote.settings);
         let groups = remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());
@@ -397,9 +407,9 @@ impl AttachedObserverState {
         let offscreen = if self.sorts_by_lag { self.observer.group_names(usize::MAX) } else { Vec::new() };
         let offscreen_groups: Vec<Arc<str>> =
             offscreen.into_iter().filter(|name| !groups.iter().flatten().any(|shown| shown == name)).collect();
-        let ends = match offscreen_groups.is_empty() {
+        let ends = match offscreen_groups.is_empty() && !self.shows_topic_rates {
             true => self.observer.partitions_read_by(groups.as_deref().unwrap_or(&[])),
-            // The greatest lag follows only from the ends of all logs.
+            // The greatest lag and the rates of topics follow only from the ends of all logs.
             false => self.observer.partition_ids(),
         };
         AttachedClusterPollScope {
@@ -428,7 +438,14 @@ impl AttachedObserverState {
         if is_present {
             self.record_data_in_view(request, &view);
         }
-        view.groups.iter_mut().for_each(|groups| self.mask_unknown_group_values(groups, is_present));
+        let summaries = view.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows).map(|group| &mut group.row);
+        self.mask_unknown_group_values(
+            view.groups.iter_mut().flat_map(|groups| &mut groups.rows).chain(summaries),
+            is_present,
+        );
+        if !can_poll_all_ends(&view) {
+            view.rows.rows.iter_mut().filter(|row| row.summary.is_some()).for_each(|row| row.records_per_s = None);
+        }
         view.topics.iter_mut().for_each(|topics| self.mask_unknown_topic_values(topics));
         if let Some(xray) = &mut view.partition_detail {
             // If the cluster does not return `min.insync.replicas`, it counts as 0.
@@ -452,7 +469,14 @@ impl AttachedObserverState {
             names.into_iter().collect()
         });
         let groups = groups.or_else(|| request.pipelines.map(|_| self.observer.group_names(GROUPS_MAX)));
-        self.sorts_by_lag = request.groups.as_ref().is_some_and(|request| request.by_lag);
+        // An open transaction can be the cause of a lag.
+        let transactions = groups.is_some() || view.health.lagging.is_some();
+        let groups = groups.or_else(|| {
+            let rows = &view.group_summaries.as_ref()?.rows;
+            Some(rows.iter().map(|group| Arc::clone(&group.row.name)).collect::<BTreeSet<_>>().into_iter().collect())
+        });
+        self.shows_topic_rates = request.group_summaries.is_some() && can_poll_all_ends(view);
+        self.sorts_by_lag = self.shows_topic_rates || request.groups.as_ref().is_some_and(|request| request.by_lag);
         let topics = view.topics.iter().flat_map(|topics| {
             let detail = topics.detail.iter().map(|detail| detail.row.name.to_string());
             detail.chain(topics.rows.iter().map(|row| row.name.to_string()))
@@ -468,7 +492,7 @@ impl AttachedObserverState {
                 };
                 self.observer.partition_id(&named)
             }),
-            transactions: groups.is_some(),
+            transactions,
             groups,
             topics: topics.collect(),
             quorum: request.quorum,
@@ -480,10 +504,10 @@ impl AttachedObserverState {
     }
 
     /// Removes unknown values of groups, which would show as zeros.
-    fn mask_unknown_group_values(&self, groups: &mut GroupsScreenData, is_present: bool) {
+    fn mask_unknown_group_values<'a>(&self, rows: impl Iterator<Item = &'a mut GroupRow>, is_present: bool) {
         let is_denied = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
         let is_available = !is_denied(AttachedClusterDataKind::Groups) && !is_denied(AttachedClusterDataKind::Offsets);
-        for row in &mut groups.rows {
+        for row in rows {
             if is_present {
                 let has_offsets = self.coverage.groups_with_offsets.contains(&row.name);
                 let lag = if has_offsets { self.observer.group_lag(&row.name) } else { AttachedGroupLag::Pending };
@@ -524,6 +548,13 @@ impl AttachedObserverState {
             };
         }
     }
+}
+
+/// Whether the ends of all logs can be requested every few seconds. In a larger cluster that would delay the rows in view.
+fn can_poll_all_ends(view: &ClusterView) -> bool {
+    const PARTITIONS_MAX: u32 = 15_000;
+    const BROKERS_MAX: usize = 20;
+    view.totals.partitions <= PARTITIONS_MAX && view.brokers.len() <= BROKERS_MAX
 }
 
 /// The brokers that do not answer, and why.

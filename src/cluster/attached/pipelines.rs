@@ -1,9 +1,9 @@
 //! Which groups read which topics of an attached cluster. Clients cannot see its producers.
 
 use super::handle::AttachedCluster;
-use crate::execute::pipelines;
+use kafkarium_cluster::execute::pipelines;
 use kafkarium_command::{Reply, ShowPipelineRecordsArgs};
-use kafkarium_observer::view::TopicTailRequest;
+use kafkarium_view::TopicTailRequest;
 
 /// How long all groups are requested, in milliseconds.
 const POLL_GROUPS_MS: u64 = 10_000;
@@ -24,6 +24,6 @@ impl AttachedCluster {
         self.wait_for_responses();
         let observed = self.inner.lock_state().observer.pipeline_graph(0);
         let read = &mut |request: &TopicTailRequest, max| self.inner.workload.read_existing_records(request, max);
-        pipelines::execute_pipelines(&observed, name, records_args, read).unwrap_or_else(|failed| failed)
+        pipelines::execute_pipelines(&observed, name, records_args, read).unwrap_or_else(Reply::from)
     }
 }

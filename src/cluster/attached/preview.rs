@@ -6,11 +6,11 @@
 use super::handle::{AttachedCluster, AttachedObserverState};
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{
-    AclCommand, Command, ConfigCommand, ConfigResourceArg, ElectCommand, GroupCommand, PartitionArg, QuotaCommand,
-    ScramUserCommand, TopicCommand, TransactionCommand, UserLoginFaultCommand,
+    AclCommand, Command, ConfigResourceArg, ElectCommand, GroupCommand, PartitionArg, QuotaCommand, ScramUserCommand,
+    TopicCommand, TransactionCommand, UserLoginFaultCommand,
 };
 use kafkarium_observer::observation::Observer;
-use kafkarium_observer::view::{AttachedClusterDataKind, DeleteCommandPreview};
+use kafkarium_view::{AttachedClusterDataKind, DeleteCommandPreview};
 
 /// How long all groups are requested after the preview of a destructive command, in milliseconds.
 const POLL_GROUPS_MS: u64 = 60_000;
@@ -45,13 +45,7 @@ fn format_controller_route(observer: &Observer) -> String {
 
 /// New settings that may make the cluster delete records.
 fn preview_config_change(command: &Command, observer: &Observer, server: &str) -> Option<DeleteCommandPreview> {
-    let (entity, set, delete) = match command {
-        Command::Config(ConfigCommand::Alter { entity, set, delete }) => (entity.clone(), set, delete.as_slice()),
-        Command::Topic(TopicCommand::Alter { name, config, .. }) => {
-            (ConfigResourceArg::Topic(name.clone()), config, &[][..])
-        }
-        _ => return None,
-    };
+    let (entity, set, delete) = command.config_changes()?;
     let (name, kind, entity_name) = match &entity {
         ConfigResourceArg::Topic(name) => (name.clone(), "topics", format!("--entity-name {name}")),
         ConfigResourceArg::Group(name) => (name.clone(), "groups", format!("--entity-name {name}")),

@@ -1,21 +1,22 @@
 //! `kafkarium status`: the health of a cluster in a few lines, and as one word for scripts.
 
 use super::handle::AttachedCluster;
-use crate::execute::{ClusterStatus, LAG_TREND, STALL_TREND_MS, StatusPartitionCounts, with_http_url};
+use kafkarium_cluster::execute::{ClusterStatus, LAG_TREND, STALL_TREND_MS, StatusPartitionCounts, with_http_url};
 use kafkarium_command::Reply;
 use kafkarium_command::placement::format_bytes;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
 use kafkarium_command::values::format_counted_noun;
-use kafkarium_observer::view::{
-    AttachedClusterStatus, BrokerState, PartitionHealthCounts, UnavailableClusterData, ViewRequest,
-};
+use kafkarium_view::{AttachedClusterStatus, BrokerState, PartitionHealthCounts, UnavailableClusterData, ViewRequest};
 use serde_json::{Value, json};
 use std::time::Duration;
+
+/// How long `status` waits for the space of the disks. In a large cluster it knows only some by then.
+const DISKS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The health of a cluster, in one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClusterHealth {
-    /// Every broker answers, and every partition has a leader and all its replicas in sync.
+    /// Every broker answers and has space, and every partition has a leader and all its replicas in sync.
     Healthy,
     /// Something is wrong.
     Degraded,
@@ -43,9 +44,11 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     let up = view.brokers.iter().filter(|card| card.state == BrokerState::Running).count();
     // A broker that has not answered yet is not silent: another has named it.
     let is_silent = view.brokers.iter().all(|card| card.state.is_dead());
+    let full_disks = cluster.inner.lock_state().observer.brokers_with_full_disk();
     let health = match () {
         () if attached.last_response_age_ms.is_none() || is_silent => ClusterHealth::Unreachable,
         () if up < view.brokers.len() || totals.all_in_sync < totals.partitions => ClusterHealth::Degraded,
+        () if !full_disks.is_empty() => ClusterHealth::Degraded,
         () => ClusterHealth::Healthy,
     };
     let (controller, under_replicated) = {
@@ -71,6 +74,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     let status = ClusterStatus {
         brokers: view.brokers.iter().map(|card| (card.id, &card.state, card.rack.as_deref())).collect(),
         controller,
+        full_disks,
         partitions: (health != ClusterHealth::Unreachable).then_some(counts),
     };
     let (mut lines, mut data) = status.describe(headline, describe_state);
@@ -126,6 +130,8 @@ fn describe_unavailable_data(cluster: &AttachedCluster, attached: &AttachedClust
 impl AttachedCluster {
     /// The cluster's health, and a summary.
     pub fn status(&self) -> (ClusterHealth, Reply) {
+        self.inner
+            .wait_until(DISKS_TIMEOUT, |observed| observed.coverage.knows_disks || !observed.coverage.is_complete);
         cluster_status(self)
     }
 

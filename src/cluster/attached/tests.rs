@@ -20,14 +20,14 @@ use kafkarium_client::{
 };
 use kafkarium_command::timeouts::kafka_default_config;
 use kafkarium_observer::observation::{AttachedGroupLag, ObservedClusterInfo, Observer};
-use kafkarium_observer::view::{
-    AttachedClusterDataKind, BrokerState, ClusterView, ExplanationSubject, PartitionRow, PartitionSeverity,
-    TimelineEventKind, ViewRequest,
-};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{
+    AttachedClusterDataKind, BrokerState, ClusterView, ExplanationSubject, PartitionRow, PartitionSeverity,
+    TimelineEventKind, ViewRequest,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -4,11 +4,11 @@
 //!
 //! Not here: connections (`connection.rs`).
 
-use crate::live::connection::ClientConnection;
-use crate::live::connection_tasks::serve_connection;
-use crate::live::extra_listener::ExtraListenerEndpoint;
-use crate::live::history::HostHistoryEvent;
-use crate::live::socket_server::SocketServer;
+use crate::connection::ClientConnection;
+use crate::connection_tasks::serve_connection;
+use crate::extra_listener::ExtraListenerEndpoint;
+use crate::history::HostHistoryEvent;
+use crate::socket_server::SocketServer;
 use kafkarium_protocol::ids::ConnectionId;
 use std::io;
 use std::net::TcpListener as StdListener;
@@ -21,7 +21,7 @@ use tokio::net::TcpListener;
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The bound ports of a broker.
-pub struct BrokerSockets {
+pub(crate) struct BrokerSockets {
     /// The one that the cluster knows.
     pub first: StdListener,
     /// Those of its other listeners.
@@ -38,7 +38,7 @@ struct ListeningSocket {
 ///
 /// # Errors
 /// If the runtime cannot watch the socket.
-pub fn start_accepting(
+pub(crate) fn start_accepting(
     port: StdListener,
     service: &Arc<SocketServer>,
     endpoint: Option<ExtraListenerEndpoint>,
@@ -93,10 +93,10 @@ async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::client_link::BrokerClientNetworkLink;
-    use crate::live::flow_control::PERMIT_BYTES;
-    use crate::live::host::LiveHostState;
-    use crate::live::ports::{bind, reserve_port};
+    use crate::client_link::BrokerClientNetworkLink;
+    use crate::flow_control::PERMIT_BYTES;
+    use crate::host::LiveHostState;
+    use crate::ports::{bind, reserve_port};
     use kafkarium_protocol::frame::FrameSplitter;
     use kafkarium_protocol::ids::BrokerId;
     use std::net::SocketAddr;

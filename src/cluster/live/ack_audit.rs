@@ -10,8 +10,8 @@
 //!
 //! Not here: the program's own producers, whose ledger also finds duplicated and reordered records.
 
-use crate::live::mailbox::PriorityMailboxMessage;
-use crate::live::supervisor::Supervisor;
+use crate::mailbox::PriorityMailboxMessage;
+use crate::supervisor::Supervisor;
 use kafka_protocol::messages::ProduceResponse;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;
@@ -19,13 +19,13 @@ use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::EventKind;
-use kafkarium_observer::cluster_api::{LostOffsetRange, TopicLedger};
-use kafkarium_observer::ledger::{AckedRecordLoss, LedgerReport};
-use kafkarium_observer::view::LedgerView;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_storage::BrokerStore;
+use kafkarium_view::LedgerView;
+use kafkarium_view::cluster_api::{LostOffsetRange, TopicLedger};
+use kafkarium_view::ledger::{AckedRecordLoss, LedgerReport};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -68,13 +68,21 @@ impl BatchOffsetsAndChecksum {
 
 /// What a broker has written as leader and not acknowledged yet.
 #[derive(Debug, Default)]
-pub struct AckAuditPendingBatches(BTreeMap<PartitionId, VecDeque<BatchOffsetsAndChecksum>>);
+pub(crate) struct AckAuditPendingBatches {
+    partitions: BTreeMap<PartitionId, VecDeque<BatchOffsetsAndChecksum>>,
+    /// With more partitions than this, deleted ones are dropped.
+    prune_above: usize,
+}
 
 impl AckAuditPendingBatches {
-    /// Handles an event of a leader.
-    pub fn on_event(&mut self, event: &EventKind) {
+    /// Handles an event of a leader that has this metadata.
+    pub(crate) fn on_event(&mut self, event: &EventKind, image: &MetadataImage) {
         let EventKind::Appended { partition, first, last, crc, .. } = event else { return };
-        let batches = self.0.entry(*partition).or_default();
+        if self.partitions.len() > self.prune_above {
+            self.partitions.retain(|id, _| image.partition(*id).is_some());
+            self.prune_above = 2 * self.partitions.len();
+        }
+        let batches = self.partitions.entry(*partition).or_default();
         // Later batches of an earlier leadership were truncated.
         while batches.back().is_some_and(|batch| batch.base_offset >= *first) {
             batches.pop_back();
@@ -91,14 +99,14 @@ impl AckAuditPendingBatches {
 
     /// Removes the acknowledged batch at an offset.
     fn remove(&mut self, id: PartitionId, base_offset: i64) -> Option<BatchOffsetsAndChecksum> {
-        let batches = self.0.get_mut(&id)?;
+        let batches = self.partitions.get_mut(&id)?;
         let at = batches.binary_search_by_key(&base_offset, |batch| batch.base_offset).ok()?;
         batches.remove(at)
     }
 
     /// Records the batches that a response acknowledges. A batch of an earlier request, perhaps to a leader that failed
     /// before it answered, is read from the log.
-    pub fn acknowledge(
+    pub(crate) fn acknowledge(
         &mut self,
         audit: &AckAudit,
         (broker, store): (&Broker, &BrokerStore),
@@ -117,7 +125,7 @@ impl AckAuditPendingBatches {
                 let repeated =
                     || batch_at(broker, store, id, partition.base_offset).filter(|it| !audit.was_batch_acked(id, *it));
                 if let Some(fingerprint) = own.or_else(repeated) {
-                    audit.track_batch(id, fingerprint, acks);
+                    audit.track_batch(id, fingerprint, acks, broker.metadata_image());
                 }
             }
         }
@@ -139,8 +147,8 @@ struct PartitionAckAudit {
     epoch: i32,
     /// A producer has written to it with acks=1.
     has_leader_acks: bool,
-    /// The metadata has named the partition: if it no longer does, it was deleted.
-    is_known: bool,
+    /// The end of the leader's metadata at the first acknowledgement. If metadata this new lacks the partition, it was deleted.
+    metadata_offset: i64,
 }
 
 impl PartitionAckAudit {
@@ -169,12 +177,14 @@ impl PartitionAckAudit {
 
 /// Tracks the batches that were acknowledged to producers, to check that their leaders still have them.
 #[derive(Debug, Default)]
-pub struct AckAudit {
+pub(crate) struct AckAudit {
     /// A partition has another leader since the last complete check: only that loses records.
     has_leader_changed: AtomicBool,
     partitions: Mutex<BTreeMap<PartitionId, PartitionAckAudit>>,
     /// Batches added since the last clean-up, in case no check follows.
     added_since_prune: AtomicUsize,
+    /// With more partitions than this, deleted ones are dropped. It is twice what was left, so the cost for each stays constant.
+    prune_above: AtomicUsize,
     /// One check at a time.
     checking: Mutex<()>,
 }
@@ -200,7 +210,7 @@ type AuditRequest = Vec<(PartitionId, Vec<BatchOffsetsAndChecksum>)>;
 
 impl AckAudit {
     /// Handles an event of any broker.
-    pub fn on_event(&self, event: &EventKind) {
+    pub(crate) fn on_event(&self, event: &EventKind) {
         if matches!(event, EventKind::BecameLeader { .. } | EventKind::BecameFollower { .. }) {
             self.has_leader_changed.store(true, Ordering::Relaxed);
         }
@@ -220,9 +230,14 @@ impl AckAudit {
         })
     }
 
-    fn track_batch(&self, id: PartitionId, fingerprint: BatchOffsetsAndChecksum, acks: Acks) {
+    fn track_batch(&self, id: PartitionId, fingerprint: BatchOffsetsAndChecksum, acks: Acks, image: &MetadataImage) {
         let mut partitions = self.lock_partitions();
-        let audit = partitions.entry(id).or_default();
+        // Without an observer, no check drops them.
+        if partitions.len() > self.prune_above.load(Ordering::Relaxed) {
+            self.forget_deleted_partitions(&mut partitions, image);
+        }
+        let new = || PartitionAckAudit { metadata_offset: image.end_offset, ..PartitionAckAudit::default() };
+        let audit = partitions.entry(id).or_insert_with(new);
         audit.has_leader_acks |= acks == Acks::Leader;
         audit.acked += fingerprint.record_count();
         audit.unchecked.push_back(fingerprint);
@@ -248,12 +263,17 @@ impl AckAudit {
     /// Drops batches beyond the limit, and partitions that were deleted.
     fn prune(&self, image: &MetadataImage) {
         let mut partitions = self.lock_partitions();
-        partitions.retain(|id, audit| {
-            let is_there = image.partition(*id).is_some();
-            audit.is_known |= is_there;
-            is_there || !audit.is_known
-        });
+        self.forget_deleted_partitions(&mut partitions, image);
         self.evict_oldest(&mut partitions);
+    }
+
+    fn forget_deleted_partitions(
+        &self,
+        partitions: &mut BTreeMap<PartitionId, PartitionAckAudit>,
+        image: &MetadataImage,
+    ) {
+        partitions.retain(|id, audit| image.partition(*id).is_some() || image.end_offset < audit.metadata_offset);
+        self.prune_above.store(2 * partitions.len(), Ordering::Relaxed);
     }
 
     /// The batches that each leader checks next. `all`: also for partitions where none wait, which may have a new leader. `silent`: partitions to leave out.
@@ -465,6 +485,8 @@ impl Supervisor {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kafkarium_engine::controller::image::TopicImage;
+    use kafkarium_engine::controller::record::PartitionState;
     use kafkarium_protocol::batch::HEADER_SIZE;
 
     fn fingerprint(base_offset: i64, crc: u32) -> BatchOffsetsAndChecksum {
@@ -478,6 +500,30 @@ mod tests {
             record_count: 10,
             crc,
             ..BatchHeader::parse(&[0; HEADER_SIZE])
+        }
+    }
+
+    /// Metadata with a single partition.
+    fn image_with(id: PartitionId, end_offset: i64) -> MetadataImage {
+        let partitions = [(id.partition, PartitionState::new(vec![BrokerId(1)], vec![BrokerId(1)]))].into();
+        let topic = TopicImage { name: "orders".to_owned(), id: id.topic, partitions };
+        MetadataImage { topics: [(id.topic, topic.into())].into(), end_offset, ..MetadataImage::default() }
+    }
+
+    fn partition_of_topic(number: i64) -> PartitionId {
+        PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u64_pair(1, number.unsigned_abs())), 0)
+    }
+
+    fn appended(partition: PartitionId, first: i64) -> EventKind {
+        EventKind::Appended {
+            partition,
+            leader_epoch: 0,
+            first,
+            last: first + 9,
+            producer_id: -1,
+            producer_epoch: -1,
+            base_sequence: -1,
+            crc: 7,
         }
     }
 
@@ -533,8 +579,9 @@ mod tests {
     fn an_audit_that_never_runs_evicts_the_oldest_batches() {
         let audit = AckAudit::default();
         let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
+        let image = image_with(partition, 1);
         for first in 0..2 * TRACKED_MAX as i64 + 10 {
-            audit.track_batch(partition, fingerprint(first * 10, 1), Acks::All);
+            audit.track_batch(partition, fingerprint(first * 10, 1), Acks::All, &image);
         }
         let partitions = audit.lock_partitions();
         assert!(partitions[&partition].len() <= 2 * TRACKED_MAX);
@@ -546,18 +593,33 @@ mod tests {
         let mut written = AckAuditPendingBatches::default();
         let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
         for first in [0, 10, 20] {
-            written.on_event(&EventKind::Appended {
-                partition,
-                leader_epoch: 0,
-                first,
-                last: first + 9,
-                producer_id: -1,
-                producer_epoch: -1,
-                base_sequence: -1,
-                crc: 7,
-            });
+            written.on_event(&appended(partition, first), &image_with(partition, 1));
         }
         assert_eq!((written.remove(partition, 10), written.remove(partition, 10)), (Some(fingerprint(10, 7)), None));
         assert_eq!(written.remove(partition, 0), Some(fingerprint(0, 7)));
+    }
+
+    #[test]
+    fn deleted_partitions_are_dropped_even_if_no_check_has_seen_them() {
+        let audit = AckAudit::default();
+        for number in 1..=100 {
+            let id = partition_of_topic(number);
+            audit.track_batch(id, fingerprint(0, 1), Acks::All, &image_with(id, number));
+            assert!(audit.lock_partitions().len() <= 3);
+        }
+        audit.prune(&image_with(partition_of_topic(99), 99));
+        assert!(audit.lock_partitions().contains_key(&partition_of_topic(100)), "older metadata deletes nothing");
+        audit.prune(&image_with(partition_of_topic(101), 101));
+        assert!(audit.lock_partitions().is_empty());
+    }
+
+    #[test]
+    fn pending_batches_of_deleted_partitions_are_dropped() {
+        let mut written = AckAuditPendingBatches::default();
+        for number in 1..=100 {
+            let id = partition_of_topic(number);
+            written.on_event(&appended(id, 0), &image_with(id, number));
+            assert_eq!(written.partitions.len(), 1);
+        }
     }
 }

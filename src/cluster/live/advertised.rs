@@ -5,13 +5,13 @@
 //!
 //! Invariant: every response with a broker's address is changed, and no other response is copied.
 
-use crate::live::extra_listener::ExtraListener;
+use crate::extra_listener::ExtraListener;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 
 /// The response with a listener's addresses; `None`: unchanged.
-pub fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Option<Response> {
+pub(crate) fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Option<Response> {
     let has_address = match response {
         Response::Metadata(_) | Response::FindCoordinator(_) | Response::DescribeCluster(_) => true,
         Response::DescribeQuorum(quorum) => !quorum.nodes.is_empty(),
@@ -82,7 +82,6 @@ pub fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Option<Res
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::ExtraAdvertisedListener;
     use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
     use kafka_protocol::messages::describe_quorum_response::{Listener, Node};
     use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -93,6 +92,7 @@ mod tests {
         MetadataResponse, ProduceResponse, ShareAcknowledgeResponse, ShareFetchResponse, share_acknowledge_response,
         share_fetch_response,
     };
+    use kafkarium_config::options::ExtraAdvertisedListener;
     use kafkarium_protocol::error::ErrorCode;
     use kafkarium_protocol::fetch::{ClientFetchResponse, NodeEndpoint};
 

@@ -5,16 +5,16 @@
 //!
 //! Not here: the data (`cluster_api`), and the format of events (`events.rs`).
 
-use crate::live::ack_audit::AUDIT_TIMEOUT;
-use crate::live::backend::ObserverThread;
-use crate::live::events::JsonEventEncoder;
-use crate::live::handle::LiveCluster;
+use crate::ack_audit::AUDIT_TIMEOUT;
+use crate::backend::ObserverThread;
+use crate::events::JsonEventEncoder;
+use crate::handle::LiveCluster;
 use kafkarium_command::{Command, DisplayRecord, Reply};
 use kafkarium_net::address::format_host_port;
-use kafkarium_observer::cluster_api::{
+use kafkarium_view::cluster_api::{
     ClusterApi, ClusterEventJson, ClusterReport, ClusterReportScope, EventPage, ReportItemSelection, TopicLedger,
 };
-use kafkarium_observer::record_access::{RecordAccessError, RecordPosition, RecordQuery, RecordToProduce};
+use kafkarium_view::record_access::{RecordAccessError, RecordPosition, RecordQuery, RecordToProduce};
 use serde_json::Value;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};

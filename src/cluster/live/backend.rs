@@ -1,23 +1,22 @@
 //! [`LiveBackend`]: the console's access to a live cluster.
 //!
-//! Invariants: no call waits for a broker. A thread requests snapshots while a port exists, commands run on threads of
+//! Invariants: no call waits for a broker. A thread requests snapshots while the backend exists, commands run on threads of
 //! their own and reply through [`ConsoleBackend::take_replies`], and the runtime of the sockets reads records.
 //!
 //! Not here: the view (`observation`), and commands (`execute.rs`).
 
-use crate::live::LiveCluster;
-use crate::live::execute::PAUSED_ERROR;
-use crate::live::lesson::LiveLesson;
-use crate::requests::{ConsoleClientTasks, SIM_ONLY_COMMANDS};
+use crate::LiveCluster;
+use kafkarium_cluster::execute::CommandError;
 use kafkarium_command::{
     CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, command_docs, complete, parse_line,
     resolve_selector,
 };
-use kafkarium_observer::command_history::ClusterCommandHistory;
-use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, NewScramCredential, PredictedCommandEffect,
-    SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
-    ViewRequest, ViewTimeMode,
+use kafkarium_tasks::console::{ConsoleClientTasks, SIM_ONLY_COMMANDS, StartSqlQuery};
+use kafkarium_view::command_history::ClusterCommandHistory;
+use kafkarium_view::{
+    ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, LessonView, NewScramCredential,
+    PredictedCommandEffect, SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
+    ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -31,6 +30,16 @@ const SNAPSHOT_MIN_INTERVAL: Duration = Duration::from_millis(40);
 /// The least time between two runs of the same query.
 const SQL_MIN_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A lesson that another thread plays on a live cluster.
+pub trait LiveLessonDriver: Send {
+    /// Takes an action of the reader. It waits while another one is executed.
+    fn send_action(&self, action: LessonReaderAction);
+    /// Returns the present view, and marks it as read.
+    fn take_view(&self) -> LessonView;
+    /// Whether the view has changed since it was last read.
+    fn has_changed(&self) -> bool;
+}
+
 /// The console's backend for a live cluster.
 pub struct LiveBackend {
     cluster: LiveCluster,
@@ -40,7 +49,7 @@ pub struct LiveBackend {
     /// Whether messages are recorded for it.
     captures_messages: bool,
     /// The lesson that is played on it.
-    lesson: Option<LiveLesson>,
+    lesson: Option<Box<dyn LiveLessonDriver>>,
 }
 
 impl LiveBackend {
@@ -63,9 +72,15 @@ impl LiveBackend {
         })
     }
 
+    /// The same with queries in SQL.
+    pub fn with_sql(mut self, start: StartSqlQuery) -> LiveBackend {
+        self.requests.start_sql = Some(start);
+        self
+    }
+
     /// The same with a lesson that is played on this cluster.
-    pub fn with_lesson(mut self, lesson: LiveLesson) -> LiveBackend {
-        self.lesson = Some(lesson);
+    pub fn with_lesson(mut self, lesson: impl LiveLessonDriver + 'static) -> LiveBackend {
+        self.lesson = Some(Box::new(lesson));
         self
     }
 
@@ -88,7 +103,7 @@ impl Drop for LiveBackend {
 }
 
 /// Requests the brokers' snapshots regularly and records them, until it is dropped.
-pub struct ObserverThread(Arc<AtomicBool>);
+pub(crate) struct ObserverThread(Arc<AtomicBool>);
 
 impl Drop for ObserverThread {
     fn drop(&mut self) {
@@ -199,7 +214,7 @@ impl ConsoleBackend for LiveBackend {
             topics,
             brokers: inner.options.brokers,
             seed: None,
-            entries: inner.lock_faults().command_history().to_vec(),
+            entries: inner.lock_commands().command_history().to_vec(),
             now: Duration::from_millis(inner.host.clock.now().as_millis()),
         })
     }
@@ -218,7 +233,7 @@ impl ConsoleBackend for LiveBackend {
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
         let inner = &self.cluster.inner;
-        let rejection = inner.host.clock.is_paused().then(|| PAUSED_ERROR.to_owned());
+        let rejection = inner.host.clock.is_paused().then(|| CommandError::Paused.to_string());
         self.requests.produce(&inner.workload, draft, rejection)
     }
 

@@ -7,16 +7,15 @@
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
-use crate::live::ack_audit::AckAuditPendingBatches;
-use crate::live::connection::ClientConnection;
-use crate::live::faults::LiveDiskFaultState;
-use crate::live::history::{BrokerExitReason, HostHistoryEvent};
-use crate::live::host::LiveHostState;
-use crate::live::interceptor::{InterceptedRequest, RequestAction};
-use crate::live::mailbox::{BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage};
-use crate::live::socket_server::SocketServer;
-use crate::live::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
-use crate::live::wire_capture::{CapturedRequest, CapturedResponse};
+use crate::ack_audit::AckAuditPendingBatches;
+use crate::connection::ClientConnection;
+use crate::history::{BrokerExitReason, HostHistoryEvent};
+use crate::host::LiveHostState;
+use crate::interceptor::{InterceptedRequest, RequestAction};
+use crate::mailbox::{BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage};
+use crate::socket_server::SocketServer;
+use crate::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
+use crate::wire_capture::{CapturedRequest, CapturedResponse};
 use kafka_protocol::messages::DescribeLogDirsResponse;
 use kafkarium_command::Acks;
 use kafkarium_engine::broker::Broker;
@@ -26,12 +25,13 @@ use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, StoreLog
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::quota::image::QuotaImage;
+use kafkarium_faults::DiskFaults;
 use kafkarium_observer::client_counters::ClientTrafficCounters;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::{
-    BrokerStore, CrashKind, MemoryStore, StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions,
+    BrokerStore, CrashKind, MemoryStore, StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, files,
     panic_message,
 };
 use std::collections::{HashMap, VecDeque};
@@ -45,7 +45,7 @@ use std::time::{Duration, Instant};
 const TIMER_CHECK_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Where a broker's store is.
-pub enum StoreLocation {
+pub(crate) enum StoreLocation {
     Directory(PathBuf),
     /// In memory, kept by the host.
     Memory(Box<MemoryStore>),
@@ -67,12 +67,15 @@ impl StoreCapacity {
         }
     }
 
-    /// Adds the total and the usable bytes (KIP-827), which the engine does not know. A broker's log directories share them.
+    /// Adds the total and the usable bytes (KIP-827), which the engine does not know. The disk's reserve is not usable.
     fn add_to(&self, response: &mut DescribeLogDirsResponse, store: &BrokerStore) {
         let sizes = match self {
-            StoreCapacity::Disk(directory) => rustix::fs::statvfs(directory)
-                .ok()
-                .map(|disk| [disk.f_blocks, disk.f_bavail].map(|blocks| blocks.saturating_mul(disk.f_frsize))),
+            StoreCapacity::Disk(directory) => {
+                let usable = store.fault_control().usable_bytes().min();
+                usable
+                    .map(|usable| [files::disk_space(directory).total_bytes, usable])
+                    .filter(|[total, _]| *total < u64::MAX)
+            }
             StoreCapacity::Memory(Some(limit)) => {
                 Some([*limit, limit.saturating_sub(store.fault_control().store_size_bytes())])
             }
@@ -92,7 +95,7 @@ impl StoreCapacity {
 }
 
 /// What a broker starts with.
-pub struct BrokerThreadSetup {
+pub(crate) struct BrokerThreadSetup {
     /// The broker's configuration.
     pub config: BrokerConfig,
     /// Its store.
@@ -112,13 +115,13 @@ pub struct BrokerThreadSetup {
     /// By how much its wall clock is wrong, in milliseconds.
     pub skew_ms: Arc<AtomicI64>,
     /// What is wrong with its disk.
-    pub disk: LiveDiskFaultState,
+    pub disk: DiskFaults,
     /// The event that started it.
     pub cause: Option<CausalEventId>,
 }
 
 /// What the thread of a broker returns when it ends.
-pub struct BrokerThreadResult {
+pub(crate) struct BrokerThreadResult {
     pub reason: BrokerExitReason,
     /// Its store, if that was in memory.
     pub memory: Option<MemoryStore>,
@@ -129,7 +132,7 @@ pub struct BrokerThreadResult {
 }
 
 /// Runs a broker. Call on a thread of its own; `ready` is called once it takes part.
-pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThreadResult {
+pub(crate) fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThreadResult {
     let BrokerThreadSetup {
         config,
         location,
@@ -178,6 +181,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         unacked: AckAuditPendingBatches::default(),
         client_counters: ClientTrafficCounters::default(),
         persisted: None,
+        is_disk_full: false,
         failure: None,
         is_done: false,
         quotas: Arc::default(),
@@ -254,6 +258,8 @@ struct BrokerThread {
     client_counters: ClientTrafficCounters,
     /// Persisted at once, and reported next.
     persisted: Option<u64>,
+    /// Whether the last event reported a full disk.
+    is_disk_full: bool,
     failure: Option<String>,
     is_done: bool,
     /// The quotas that its port knows.
@@ -362,6 +368,9 @@ impl BrokerThread {
                     self.offer_to_interceptor(pending);
                 }
             }
+            BrokerMailboxItem::InjectionStarted { api, error } => {
+                self.step(None, Input::InjectionStarted { api, error })
+            }
             BrokerMailboxItem::Rebalance { group, evicted, done } => {
                 self.step(None, Input::Rebalance { group, evicted });
                 // The caller may have given up.
@@ -398,6 +407,7 @@ impl BrokerThread {
                     }
                 }
             }
+            BrokerMailboxItem::Store(StorageThreadEvent::DiskSpaceChanged) => self.report_disk_space(),
             BrokerMailboxItem::Store(StorageThreadEvent::Failed { reason }) => self.on_storage_failed(reason),
             BrokerMailboxItem::ControlledShutdown { cause } => self.step(cause, Input::ControlledShutdown),
         }
@@ -435,8 +445,7 @@ impl BrokerThread {
             RequestAction::Hold => return self.held.push(pending),
             RequestAction::Discard => return pending.connection.close(true),
             RequestAction::Fail(error) => Some(error),
-            RequestAction::Execute => (self.host)
-                .take_injected_error((self.id, self.broker().metadata_image()), (&pending.header, &pending.request)),
+            RequestAction::Execute => self.host.take_injected_error(self.broker(), &pending.header, &pending.request),
         };
         self.accept_request(pending);
     }
@@ -482,6 +491,17 @@ impl BrokerThread {
         if let (Some(started_at), Some(broker)) = (started_at, &mut self.broker) {
             let elapsed = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
             broker.record_request_time(self.host.clock.now(), connection, elapsed);
+        }
+    }
+
+    /// Emits an event when the first log directory is full, and when the last one has space again.
+    fn report_disk_space(&mut self) {
+        let shortage = self.store.as_ref().and_then(|store| store.fault_control().disk_shortage());
+        if std::mem::replace(&mut self.is_disk_full, shortage.is_some()) != shortage.is_some() {
+            self.host.emit(match shortage {
+                Some(shortage) => HostHistoryEvent::DiskFull { broker: self.id, shortage },
+                None => HostHistoryEvent::DiskHasSpace { broker: self.id },
+            });
         }
     }
 
@@ -568,7 +588,9 @@ impl BrokerThread {
                     if let EventKind::AuthenticationFailed { error, .. } = &event.kind {
                         self.host.jwks.on_login_error(*error);
                     }
-                    self.unacked.on_event(&event.kind);
+                    if let Some(broker) = &self.broker {
+                        self.unacked.on_event(&event.kind, broker.metadata_image());
+                    }
                     self.host.ack_audit.on_event(&event.kind);
                     has_events |= self.host.history.add_broker_event(event);
                 }
@@ -609,12 +631,11 @@ impl BrokerThread {
 
     fn record_response(&mut self, connection: ConnectionId, token: RequestToken, response: Option<&Response>) {
         if let Some(broker) = &self.broker {
-            self.client_counters.on_response(
-                (connection, token),
-                response,
-                broker.metadata_image(),
-                self.host.clock.now(),
-            );
+            let (image, now) = (broker.metadata_image(), self.host.clock.now());
+            self.client_counters.on_response((connection, token), response, image, now);
+            for error in self.client_counters.errors_in(connection, self.id, response, image) {
+                self.host.lock_client_errors().record(error, now);
+            }
         }
     }
 

@@ -9,18 +9,18 @@
 //! Not here: opening a connection, which the kernel does, so it works over a cut link too; and closing it: when a
 //! broker's process ends, its connections are reset.
 
-use crate::live::flow_control::SocketReadPause;
-use crate::live::host::LiveHostState;
-use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
+use crate::flow_control::SocketReadPause;
+use crate::host::LiveHostState;
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::{CLIENTS, LinkFaults};
 use kafkarium_protocol::ids::BrokerId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The network link between one broker and its clients, with its injected faults.
-pub struct BrokerClientNetworkLink {
+pub(crate) struct BrokerClientNetworkLink {
     host: Arc<LiveHostState>,
-    broker: BrokerId,
+    pub broker: BrokerId,
     is_faulty: AtomicBool,
     is_outbound_stopped: AtomicBool,
     inbound: SocketReadPause,
@@ -28,7 +28,7 @@ pub struct BrokerClientNetworkLink {
 
 impl BrokerClientNetworkLink {
     /// The link of a broker that starts, with the active faults.
-    pub fn new(host: Arc<LiveHostState>, broker: BrokerId) -> BrokerClientNetworkLink {
+    pub(crate) fn new(host: Arc<LiveHostState>, broker: BrokerId) -> BrokerClientNetworkLink {
         let link = BrokerClientNetworkLink {
             host,
             broker,
@@ -41,7 +41,7 @@ impl BrokerClientNetworkLink {
     }
 
     /// Reads the faults again.
-    pub fn reload_faults(&self) {
+    pub(crate) fn reload_faults(&self) {
         let (inbound, outbound) = self
             .host
             .with_link_faults(|links| (links.faults((CLIENTS, self.broker)), links.faults((self.broker, CLIENTS))));
@@ -52,37 +52,37 @@ impl BrokerClientNetworkLink {
     }
 
     /// Whether the link may have a fault.
-    pub fn is_faulty(&self) -> bool {
+    pub(crate) fn is_faulty(&self) -> bool {
         self.is_faulty.load(Ordering::SeqCst)
     }
 
     /// Waits until bytes of clients can arrive.
-    pub async fn wait_readable(&self) {
+    pub(crate) async fn wait_readable(&self) {
         self.inbound.wait_open().await;
     }
 
     /// Whether bytes to clients can leave.
-    pub fn is_writable(&self) -> bool {
+    pub(crate) fn is_writable(&self) -> bool {
         !self.is_outbound_stopped.load(Ordering::SeqCst)
     }
 
     /// When a client's frame of this size arrives if it is sent now.
-    pub fn request_arrival_time(&self, bytes: usize) -> Instant {
+    pub(crate) fn request_arrival_time(&self, bytes: usize) -> Instant {
         self.host.client_frame_arrival_time((CLIENTS, self.broker), bytes)
     }
 
     /// When a frame of this size reaches its client if it is sent now.
-    pub fn response_arrival_time(&self, bytes: usize) -> Instant {
+    pub(crate) fn response_arrival_time(&self, bytes: usize) -> Instant {
         self.host.client_frame_arrival_time((self.broker, CLIENTS), bytes)
     }
 
     /// Cluster time now.
-    pub fn now(&self) -> Instant {
+    pub(crate) fn now(&self) -> Instant {
         self.host.clock.now()
     }
 
     /// The real moment of a moment of cluster time; `None` while time is paused.
-    pub fn real_deadline(&self, at: Instant) -> Option<std::time::Instant> {
+    pub(crate) fn real_deadline(&self, at: Instant) -> Option<std::time::Instant> {
         self.host.clock.real_deadline(at)
     }
 }

@@ -27,11 +27,11 @@ const SCAN_BACKOFF_FACTOR: u32 = 50;
 const NAME_MAX: usize = 64;
 
 /// The two ends of a connection, the client's first.
-pub type ConnectionAddrs = (SocketAddr, SocketAddr);
+pub(crate) type ConnectionAddrs = (SocketAddr, SocketAddr);
 
 /// Maps client connections to the local processes that opened them.
 #[derive(Debug, Default)]
-pub struct ClientProcessResolver {
+pub(crate) struct ClientProcessResolver {
     known: BTreeMap<ConnectionId, Option<LocalProcess>>,
     /// What connections did whose processes were not searched yet.
     waiting: Vec<ConnectionTrafficReport>,
@@ -40,7 +40,7 @@ pub struct ClientProcessResolver {
 
 impl ClientProcessResolver {
     /// Adds connection reports. Returns those of connections whose process is known, or cannot be found.
-    pub fn resolve_reports(
+    pub(crate) fn resolve_reports(
         &mut self,
         activity: Vec<ConnectionTrafficReport>,
         addrs: &BTreeMap<ConnectionId, ConnectionAddrs>,
@@ -68,12 +68,12 @@ impl ClientProcessResolver {
     }
 
     /// Whether reports wait for the next search.
-    pub fn has_pending_reports(&self) -> bool {
+    pub(crate) fn has_pending_reports(&self) -> bool {
         !self.waiting.is_empty()
     }
 
     /// The process of a connection, if it is known.
-    pub fn process_of(&self, connection: ConnectionId) -> Option<LocalProcess> {
+    pub(crate) fn process_of(&self, connection: ConnectionId) -> Option<LocalProcess> {
         self.known.get(&connection).cloned().flatten()
     }
 }

@@ -11,15 +11,15 @@ use std::sync::{PoisonError, RwLock};
 use std::time::{Duration, Instant as RealInstant};
 
 /// How often the supervisor ticks.
-pub const TICK_INTERVAL: Duration = Duration::from_millis(50);
+pub(crate) const TICK_INTERVAL: Duration = Duration::from_millis(50);
 /// A tick that is late by more than this means that the machine was stalled.
-pub const STALL_THRESHOLD: Duration = Duration::from_millis(100);
+pub(crate) const STALL_THRESHOLD: Duration = Duration::from_millis(100);
 /// Thousandths: as fast as real time.
 const NORMAL_SPEED: u32 = 1_000;
 
 /// The clock of a live cluster.
 #[derive(Debug)]
-pub struct LiveClock {
+pub(crate) struct LiveClock {
     state: RwLock<LiveClockState>,
 }
 
@@ -78,17 +78,17 @@ impl LiveClock {
     }
 
     /// Cluster time now.
-    pub fn now(&self) -> Instant {
+    pub(crate) fn now(&self) -> Instant {
         self.state().time_at(RealInstant::now())
     }
 
     /// Wall time now, `skew_ms` milliseconds off.
-    pub fn wall_time(&self, skew_ms: i64) -> WallTime {
+    pub(crate) fn wall_time(&self, skew_ms: i64) -> WallTime {
         WallTime(kafkarium_net::wall_ms().saturating_add(skew_ms))
     }
 
     /// The real moment at which cluster time will be `at`, if its speed does not change; `None` while time is paused.
-    pub fn real_deadline(&self, at: Instant) -> Option<RealInstant> {
+    pub(crate) fn real_deadline(&self, at: Instant) -> Option<RealInstant> {
         let state = self.state();
         if state.is_paused {
             return None;
@@ -99,7 +99,7 @@ impl LiveClock {
     }
 
     /// Pauses or resumes time. False if nothing changes.
-    pub fn set_paused(&self, is_paused: bool) -> bool {
+    pub(crate) fn set_paused(&self, is_paused: bool) -> bool {
         self.update(|state, now| {
             let changes = state.is_paused != is_paused;
             if changes {
@@ -111,7 +111,7 @@ impl LiveClock {
     }
 
     /// Whether time is paused.
-    pub fn is_paused(&self) -> bool {
+    pub(crate) fn is_paused(&self) -> bool {
         self.state().is_paused
     }
 
@@ -119,7 +119,7 @@ impl LiveClock {
     ///
     /// # Panics
     /// If it is zero: that is what pausing is for.
-    pub fn set_speed(&self, permille: u32) {
+    pub(crate) fn set_speed(&self, permille: u32) {
         assert!(permille > 0, "time that does not run is paused");
         self.update(|state, now| {
             state.rebase(now);
@@ -128,12 +128,12 @@ impl LiveClock {
     }
 
     /// The speed in thousandths of real time.
-    pub fn speed_permille(&self) -> u32 {
+    pub(crate) fn speed_permille(&self) -> u32 {
         self.state().speed_permille
     }
 
     /// To be called each [`TICK_INTERVAL`]. Returns how long the machine was stalled, if it was.
-    pub fn detect_stall(&self) -> Option<Duration> {
+    pub(crate) fn detect_stall(&self) -> Option<Duration> {
         self.update(|state, now| {
             let delay = now.saturating_duration_since(state.last_tick).saturating_sub(TICK_INTERVAL);
             let stalled = (delay > STALL_THRESHOLD).then_some(delay);

@@ -8,14 +8,14 @@
 //!
 //! Not here: the meaning of requests.
 
-use crate::live::advertised;
-use crate::live::client_link::BrokerClientNetworkLink;
-use crate::live::extra_listener::ExtraListenerEndpoint;
-use crate::live::login::{self, BrokerConnectionSaslState};
-use crate::live::quotas::ConnectionMuteDeadline;
-use crate::live::request_metrics::RequestMetrics;
-use crate::live::tls::TlsSession;
+use crate::advertised;
+use crate::client_link::BrokerClientNetworkLink;
+use crate::extra_listener::ExtraListenerEndpoint;
+use crate::login::{self, BrokerConnectionSaslState};
 use crate::procfs::canonical_address;
+use crate::quotas::ConnectionMuteDeadline;
+use crate::request_metrics::RequestMetrics;
+use crate::tls::TlsSession;
 use bytes::{Buf, Bytes, BytesMut};
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::time::Instant;
@@ -88,7 +88,7 @@ impl ResponseQueue {
 }
 
 /// A client's connection.
-pub struct ClientConnection {
+pub(crate) struct ClientConnection {
     pub id: ConnectionId,
     pub(super) peer: SocketAddr,
     /// The client id of its first request.
@@ -118,7 +118,7 @@ pub struct ClientConnection {
 
 impl ClientConnection {
     /// A connection that was accepted.
-    pub fn new(
+    pub(crate) fn new(
         id: ConnectionId,
         peer: SocketAddr,
         stream: TcpStream,
@@ -158,37 +158,42 @@ impl ClientConnection {
     }
 
     /// Lets delayed responses check the clock again.
-    pub fn wake_writer(&self) {
+    pub(crate) fn wake_writer(&self) {
         self.write_needed.notify_one();
+    }
+
+    /// Whether it uses TLS, and the handshake is not complete.
+    pub(super) fn is_handshaking(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| tls.is_handshaking())
     }
 
     /// The step that the client has to complete before it is served; `None`: there is none left.
     pub(super) fn pending_setup_step(&self) -> Option<&'static str> {
-        if self.tls.as_ref().is_some_and(|tls| tls.is_handshaking()) {
+        if self.is_handshaking() {
             return Some("TLS handshake");
         }
         self.login.is_pending().then_some("login")
     }
 
     /// Its two ends, the client's first. `listen_addr` is where its broker does.
-    pub fn socket_addrs(&self, listen_addr: SocketAddr) -> (SocketAddr, SocketAddr) {
+    pub(crate) fn socket_addrs(&self, listen_addr: SocketAddr) -> (SocketAddr, SocketAddr) {
         (canonical_address(self.peer), canonical_address(self.stream.local_addr().unwrap_or(listen_addr)))
     }
 
     /// The requests that wait for their answers.
-    pub fn in_flight_tokens(&self) -> Vec<RequestToken> {
+    pub(crate) fn in_flight_tokens(&self) -> Vec<RequestToken> {
         self.lock_response_queue().slots.iter().map(|slot| slot.token).collect()
     }
 
     /// The header of a request that waits for its answer.
-    pub fn in_flight_header(&self, token: RequestToken) -> Option<RequestHeader> {
+    pub(crate) fn in_flight_header(&self, token: RequestToken) -> Option<RequestHeader> {
         let state = self.lock_response_queue();
         let at = state.slots.binary_search_by_key(&token, |slot| slot.token).ok()?;
         state.slots[at].header.clone()
     }
 
     /// Answers a request; `None`: it has no response. The connection closes if the version cannot express the response.
-    pub fn respond(&self, token: RequestToken, response: Option<&Response>) {
+    pub(crate) fn respond(&self, token: RequestToken, response: Option<&Response>) {
         let endpoint_response = self.endpoint.as_ref().zip(response);
         let renamed = endpoint_response
             .and_then(|(endpoint, response)| advertised::rewrite_addresses(&endpoint.listener, response));
@@ -284,13 +289,13 @@ impl ClientConnection {
     }
 
     /// Its client has used up a quota: nothing more is read from it for some milliseconds.
-    pub fn mute(&self, milliseconds: u64) {
+    pub(crate) fn mute(&self, milliseconds: u64) {
         self.mute.mute_for(self.link.now(), milliseconds);
     }
 
     /// Ends the connection after the last response. One that logs in is closed a moment later, as in Kafka
     /// (`connection.failed.authentication.delay.ms`): a client that gets both at once may miss the reason.
-    pub fn close_after_response(&self) {
+    pub(crate) fn close_after_response(&self) {
         if self.endpoint.is_none() {
             return self.close(false);
         }
@@ -299,7 +304,7 @@ impl ClientConnection {
     }
 
     /// Ends the connection: with a reset, as the end of a process does it, or in the usual way.
-    pub fn close(&self, with_reset: bool) {
+    pub(crate) fn close(&self, with_reset: bool) {
         if self.is_closed.swap(true, Ordering::SeqCst) {
             return;
         }

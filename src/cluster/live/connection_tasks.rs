@@ -4,11 +4,11 @@
 //! connection, and is reported with the peer and the reason. An idle connection has no buffer and no thread, and uses no CPU
 //! time until its idle timeout.
 
-use crate::live::connection::{ClientConnection, ResponseReadiness, ResponseSlot};
-use crate::live::history::HostHistoryEvent;
-use crate::live::login::{self};
-use crate::live::mailbox::BrokerMailboxItem;
-use crate::live::socket_server::SocketServer;
+use crate::connection::{ClientConnection, ResponseReadiness, ResponseSlot};
+use crate::history::HostHistoryEvent;
+use crate::login::{self};
+use crate::mailbox::BrokerMailboxItem;
+use crate::socket_server::SocketServer;
 use bytes::{Bytes, BytesMut};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::RequestHeader;
@@ -34,7 +34,7 @@ const CLOSE_DELAY: Duration = Duration::from_millis(100);
 const LARGE_FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Serves a connection until it ends.
-pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<ClientConnection>) {
+pub(crate) async fn serve_connection(service: Arc<SocketServer>, connection: Arc<ClientConnection>) {
     service.lock_connections().insert(connection.id, Arc::clone(&connection));
     let writing = write_loop(&connection);
     let reading = read_loop(&service, &connection);
@@ -67,6 +67,10 @@ pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<Client
         _ => encode_error,
     };
     if let Some(reason) = reason {
+        if connection.is_handshaking() {
+            let (client, now) = (connection.peer.ip().to_canonical().to_string(), service.host.clock.now());
+            service.host.lock_client_errors().record_failed_handshake(&client, service.link.broker, &reason, now);
+        }
         service.host.emit(HostHistoryEvent::ClientRefused { peer: connection.peer, reason });
     }
     connection.close(false);
@@ -318,9 +322,9 @@ impl ClientConnection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::client_link::BrokerClientNetworkLink;
-    use crate::live::flow_control::PERMIT_BYTES;
-    use crate::live::host::LiveHostState;
+    use crate::client_link::BrokerClientNetworkLink;
+    use crate::flow_control::PERMIT_BYTES;
+    use crate::host::LiveHostState;
     use kafka_protocol::messages::ElectLeadersResponse;
     use kafkarium_engine::io::RequestToken;
     use kafkarium_protocol::codec::{RequestHeader, Response};

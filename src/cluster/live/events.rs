@@ -9,10 +9,13 @@
 //!
 //! Not here: the source of events.
 
-use crate::event_json::name_and_fields;
-use crate::live::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, FaultCategory, HostHistoryEvent, LiveCluster};
+use crate::history::EVENTS_MAX;
+use crate::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveCluster};
+use kafkarium_cluster::event_json::name_and_fields;
+use kafkarium_command::placement::format_bytes;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::FaultCategory;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
 use kafkarium_protocol::peer::CausalEventId;
 use serde_json::{Value, json};
@@ -23,8 +26,12 @@ use std::time::Duration;
 /// Encodes events with the names of their topics, even if a topic was deleted in the meantime.
 #[derive(Debug, Default)]
 pub struct JsonEventEncoder {
-    /// Of all topics seen so far.
+    /// Of the topics that existed at the last rotation, or were seen since.
     names: BTreeMap<TopicId, String>,
+    /// `names` before the last rotation. The history can still have events of these topics.
+    previous_names: BTreeMap<TopicId, String>,
+    /// The number of the event at which `names` was last rotated.
+    rotated_at: u64,
 }
 
 impl JsonEventEncoder {
@@ -47,6 +54,11 @@ impl JsonEventEncoder {
         // The brokers are asked once for all names that are missing: a topic may be gone.
         let fetched = OnceCell::new();
         for event in events {
+            // A deleted topic is forgotten by the second rotation, when the history has dropped its events.
+            if event.number >= self.rotated_at + EVENTS_MAX as u64 {
+                self.previous_names = std::mem::replace(&mut self.names, fetched.get_or_init(&fetch_names).clone());
+                self.rotated_at = event.number;
+            }
             if let BrokerOrHostEvent::Broker(EventKind::TopicCreated { topic, id, .. }) = &event.kind {
                 // No broker knows its name yet when its first leaders are reported.
                 self.names.insert(*id, topic.clone());
@@ -54,7 +66,7 @@ impl JsonEventEncoder {
             let line = match &event.kind {
                 BrokerOrHostEvent::Broker(kind) => {
                     broker_event_json((event.id, event.cause, event.at), kind, &|topic| {
-                        let known = self.names.get(&topic);
+                        let known = self.names.get(&topic).or_else(|| self.previous_names.get(&topic));
                         known.or_else(|| fetched.get_or_init(&fetch_names).get(&topic)).map(String::as_str)
                     })
                 }
@@ -129,7 +141,12 @@ fn host_event_name_and_fields(event: &HostHistoryEvent) -> (&'static str, Value)
         HostHistoryEvent::Suspended { broker } => ("broker_suspended", json!({"subject": broker})),
         HostHistoryEvent::Resumed { broker } => ("broker_resumed", json!({"subject": broker})),
         HostHistoryEvent::Wiped { broker } => ("broker_wiped", json!({"subject": broker})),
-        HostHistoryEvent::FaultBegan { category, text, brokers } => {
+        HostHistoryEvent::DiskFull { broker, shortage } => (
+            "disk_full",
+            json!({"subject": broker, "free_bytes": shortage.free_bytes, "needed_bytes": shortage.needed_bytes}),
+        ),
+        HostHistoryEvent::DiskHasSpace { broker } => ("disk_has_space", json!({"subject": broker})),
+        HostHistoryEvent::FaultBegan { category, text, brokers, .. } => {
             ("fault_began", json!({"sort": fault_name(*category), "text": text, "brokers": brokers}))
         }
         HostHistoryEvent::FaultEnded { text, broker } => ("fault_ended", json!({"subject": broker, "text": text})),
@@ -163,7 +180,9 @@ fn legacy_what_field(event: &HostHistoryEvent) -> String {
         HostHistoryEvent::Suspended { broker } => ("Suspended", format!("broker: {}", id(broker))),
         HostHistoryEvent::Resumed { broker } => ("Resumed", format!("broker: {}", id(broker))),
         HostHistoryEvent::Wiped { broker } => ("Wiped", format!("broker: {}", id(broker))),
-        HostHistoryEvent::FaultBegan { category, text, brokers } => {
+        HostHistoryEvent::DiskFull { broker, .. } => ("DiskFull", format!("broker: {}", id(broker))),
+        HostHistoryEvent::DiskHasSpace { broker } => ("DiskHasSpace", format!("broker: {}", id(broker))),
+        HostHistoryEvent::FaultBegan { category, text, brokers, .. } => {
             let capitalized = |word: &str| word[..1].to_uppercase() + &word[1..];
             let category: String = fault_name(*category).split('_').map(capitalized).collect();
             let brokers = brokers.iter().map(id).collect::<Vec<_>>().join(", ");
@@ -194,6 +213,7 @@ fn fault_name(category: FaultCategory) -> &'static str {
         FaultCategory::DiskFault => "disk_fault",
         FaultCategory::Clock => "clock",
         FaultCategory::Access => "access",
+        FaultCategory::Consumer => "consumer",
     }
 }
 
@@ -205,6 +225,25 @@ fn broker_id_json(broker: BrokerId) -> Value {
 /// `2:17`, the seventeenth event of broker 2; the host's begin with 0.
 fn event_id_json(id: CausalEventId) -> Value {
     json!(format!("{}:{}", id.broker, id.seq))
+}
+
+/// The sentence for an event of the host that an operator has to see, if it is one.
+pub fn format_host_notice(event: &HostHistoryEvent) -> Option<String> {
+    Some(match event {
+        HostHistoryEvent::Warning { text } => format!("warning: {text}"),
+        HostHistoryEvent::BrokerEnded { broker, reason: BrokerExitReason::Crashed { message } } => {
+            format!("broker {broker} crashed: {message}. `kafkarium ctl start {broker}` starts it again")
+        }
+        HostHistoryEvent::DiskFull { broker, shortage } => format!(
+            "the disk is full: broker {broker} refuses records until {} are free (now {}). Delete a topic or other files",
+            format_bytes(shortage.needed_bytes),
+            format_bytes(shortage.free_bytes)
+        ),
+        HostHistoryEvent::DiskHasSpace { broker } => {
+            format!("the disk has space: broker {broker} accepts records again")
+        }
+        _ => return None,
+    })
 }
 
 /// The sentence for records that a disk has lost, which people see too.
@@ -331,6 +370,7 @@ mod tests {
                     category: FaultCategory::LinkCut,
                     text: text(),
                     brokers: vec![one, BrokerId(2)],
+                    ids: Vec::new(),
                 },
                 r#"FaultBegan { sort: LinkCut, text: "a \"b\"", brokers: [BrokerId(1), BrokerId(2)] }"#,
             ),
@@ -341,6 +381,30 @@ mod tests {
             (HostHistoryEvent::MachineStalled { by: Duration::from_millis(1_200) }, "MachineStalled { by: 1.2s }"),
         ] {
             assert_eq!(legacy_what_field(&event), what);
+        }
+    }
+
+    #[test]
+    fn a_name_is_kept_as_long_as_the_history_has_events_of_its_topic() {
+        let topic = |number: u64| TopicId(Uuid::from_u128(u128::from(number) + 100));
+        let event = |number: u64, kind: EventKind| {
+            let (id, cause, at) = HEAD;
+            [ClusterEvent { number, id, cause, at, kind: BrokerOrHostEvent::Broker(kind) }]
+        };
+        let (mut encoder, last) = (JsonEventEncoder::default(), 3 * EVENTS_MAX as u64);
+        for number in 1..=last {
+            let created = EventKind::TopicCreated { topic: format!("t{number}"), id: topic(number), partitions: 1 };
+            let existing = || [(topic(0), "t0".to_owned())].into();
+            encoder.encode_each_with(existing, &event(number, created), |_, _| true);
+            assert!(encoder.names.len() + encoder.previous_names.len() <= 2 * (EVENTS_MAX + 1));
+        }
+        let oldest = last + 1 - EVENTS_MAX as u64;
+        for number in [0, oldest, last] {
+            let refused = EventKind::NotEnoughReplicas { partition: PartitionId::new(topic(number), 0) };
+            encoder.encode_each_with(BTreeMap::new, &event(last, refused), |_, line| {
+                assert_eq!(line.expect("a fact")["partition"], json!(format!("t{number}-0")));
+                true
+            });
         }
     }
 }

@@ -1,36 +1,35 @@
-//! The live host's part of commands (`cluster/execute`).
+//! The live host's part of commands (`cluster/common/execute`).
 //!
 //! Invariants: a command that needs time is refused while the cluster is paused. A command can be undone only after it
 //! has succeeded.
 //!
-//! Not here: the commands and their replies (`cluster/execute`), and the brokers' processes (`supervisor.rs`).
+//! Not here: the commands and their replies (`cluster/common/execute`), and the brokers' processes (`supervisor.rs`).
 
-use crate::execute::{
-    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, DiskFault, execute,
-    required_report_scope, with_http_url,
-};
-use crate::execute::{LAG_TREND, STALL_TREND_MS};
-use crate::live::ack_audit::AUDIT_TIMEOUT;
-use crate::live::handle::LiveCluster;
-use crate::live::history::BrokerExitReason;
-use crate::live::status::BrokerThreadLifecycleState;
-use crate::live::supervisor::is_broker_alive;
-use crate::options::Durability;
+use crate::ack_audit::AUDIT_TIMEOUT;
+use crate::handle::LiveCluster;
+use crate::history::BrokerExitReason;
+use crate::status::BrokerThreadLifecycleState;
+use crate::supervisor::is_broker_alive;
 use kafkarium_admin::Transport;
-use kafkarium_command::client_faults::{ClientRequestCounts, FailRequestsArgs};
+use kafkarium_cluster::execute::{
+    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError, ExecutedCommand,
+    FaultEvent, execute_undoable, required_report_scope, with_http_url,
+};
+use kafkarium_cluster::execute::{LAG_TREND, STALL_TREND_MS};
+use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkFaultCommand, Reply,
-    RunCommandDuration, UserLoginFaultCommand, resolve_selector,
+    BrokerSelector, ClusterPredicate, Command, DisplayRecord, Reply, RunCommandDuration, resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_faults::{FaultSet, FaultTarget, UndoStack};
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
-use kafkarium_observer::cluster_api::ClusterReportScope;
-use kafkarium_observer::command_history::CommandHistoryEntry;
 use kafkarium_observer::observation::ClusterDiagnosisReport;
-use kafkarium_observer::view::{BrokerCard, NewScramCredential, PipelineGraph, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
+use kafkarium_view::cluster_api::ClusterReportScope;
+use kafkarium_view::command_history::CommandHistoryEntry;
+use kafkarium_view::{BrokerCard, NewScramCredential, PipelineGraph, TopicTailRequest};
 use kafkarium_workload::commands::WorkloadLauncher;
 use serde_json::Value;
 use std::sync::{Arc, PoisonError};
@@ -44,15 +43,13 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const RATES_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How often a predicate is checked while no event arrives.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
-/// The error of a command that needs time while time is paused.
-pub(super) const PAUSED_ERROR: &str = "paused: `run` continues";
 
 impl LiveCluster {
     /// Executes a command, and blocks until it is done.
     pub fn execute(&self, command: Command) -> Reply {
         let supervisor = &self.inner;
         if command.needs_running_clock() && supervisor.host.clock.is_paused() {
-            return Reply::failed(PAUSED_ERROR);
+            return CommandError::Paused.into();
         }
         let mut host = self.clone();
         let command = match resolve_selector(command, |selector| host.resolve_brokers(selector)) {
@@ -60,7 +57,7 @@ impl LiveCluster {
             Err(reason) => return Reply::failed(reason),
         };
         let started_at = supervisor.host.clock.now();
-        let reply = execute(&mut host, &command);
+        let ExecutedCommand { reply, opposite } = execute_undoable(&mut host, &command);
         if matches!(command, Command::Status { .. }) {
             let url = supervisor.host.lock_observer().observer.http_url().map(str::to_owned);
             return with_http_url(reply, url.as_deref());
@@ -68,18 +65,13 @@ impl LiveCluster {
         if !reply.is_success() {
             return reply;
         }
-        supervisor.lock_faults().drop_obsolete_undo(&command);
-        let is_undoable = !matches!(command, Command::Undo | Command::Run { .. } | Command::Resume { .. });
-        if let Some(undo) = command.undo_command().filter(|_| is_undoable) {
-            supervisor.lock_faults().push_undo(undo);
-        }
         if !command.is_query() {
             let so_far = |moment: kafkarium_engine::time::Instant| Duration::from_millis(moment.as_millis());
             let ended_at = so_far(supervisor.host.clock.now());
-            supervisor.lock_faults().record_command(CommandHistoryEntry {
+            supervisor.lock_commands().record_command(CommandHistoryEntry {
                 started_at: so_far(started_at),
                 ended_at,
-                command: command.redacted(),
+                command: opposite.unwrap_or(command).redacted(),
             });
         }
         reply
@@ -101,7 +93,7 @@ impl LiveCluster {
     /// Sets a user's SCRAM password.
     pub(super) fn set_scram_password(&self, new: &NewScramCredential) -> Reply {
         if self.inner.host.clock.is_paused() {
-            return Reply::failed(PAUSED_ERROR);
+            return CommandError::Paused.into();
         }
         self.tcp_transport()
             .map_or_else(Reply::failed, |transport| transport.set_scram_password(new, DEFAULT_ITERATIONS))
@@ -227,6 +219,12 @@ impl ClusterCommandHost for LiveCluster {
         }))
     }
 
+    fn brokers_with_full_disk(&mut self) -> Vec<BrokerId> {
+        let slots = self.inner.lock_brokers();
+        let stores = slots.iter().filter_map(|(id, slot)| Some((*id, slot.status.storage_fault_control()?)));
+        stores.filter(|(_, store)| store.disk_shortage().is_some()).map(|(id, _)| id).collect()
+    }
+
     fn pipeline_graph(&mut self) -> PipelineGraph {
         self.poll_until(RATES_TIMEOUT, |cluster| {
             cluster.inner.refresh_group_snapshots(None);
@@ -237,7 +235,7 @@ impl ClusterCommandHost for LiveCluster {
 
     fn read_records(&mut self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         if self.inner.host.clock.is_paused() {
-            return Err(PAUSED_ERROR.to_owned());
+            return Err(CommandError::Paused.to_string());
         }
         self.inner.workload.read_existing_records(request, max)
     }
@@ -265,6 +263,10 @@ impl ClusterCommandHost for LiveCluster {
     fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
         let directory = self.inner.lock_brokers().get(&id)?.member.directory;
         Some((directory, self.inner.lock_manifest().initial_voters().contains_key(&id)))
+    }
+
+    fn broker_ids(&mut self) -> Vec<BrokerId> {
+        self.inner.lock_brokers().keys().copied().collect()
     }
 
     fn list_brokers(&mut self) -> Vec<BrokerListCommandRow> {
@@ -306,22 +308,19 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.start_stopped_broker(id).map(drop).map_err(|error| error.to_string())
     }
 
-    fn wait_serving(&mut self, id: BrokerId) -> Result<(), Reply> {
+    fn wait_serving(&mut self, id: BrokerId) -> Result<(), CommandError> {
         if LiveCluster::wait_broker_serving(self, id, START_TIMEOUT) {
             return Ok(());
         }
         let phase = self.inner.lock_brokers().get(&id).map(|slot| slot.status.phase());
         Err(match phase {
             Some(BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message })) => {
-                Reply::failed(format!("broker {id} crashed: {message}"))
+                CommandError::Failed(format!("broker {id} crashed: {message}"))
             }
             Some(BrokerThreadLifecycleState::Ended(_)) | None => {
-                Reply::failed(format!("broker {id} was ended before it was up"))
+                CommandError::Failed(format!("broker {id} was ended before it was up"))
             }
-            _ => Reply::timed_out(format!(
-                "broker {id} runs and is still fenced after {} s: is there a controller?",
-                START_TIMEOUT.as_secs()
-            )),
+            _ => CommandError::StillFenced { broker: id, after: START_TIMEOUT },
         })
     }
 
@@ -335,18 +334,6 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.remove_broker(id).map(drop).map_err(|error| error.to_string())
     }
 
-    fn apply_link_command(&mut self, command: &LinkFaultCommand) {
-        self.inner.apply_link_command(command);
-    }
-
-    fn drop_next_messages(&mut self, command: &DropMessageCommand) {
-        self.inner.drop_next_messages(command);
-    }
-
-    fn fail_requests(&mut self, args: &FailRequestsArgs) {
-        self.inner.fail_requests(args);
-    }
-
     fn close_client_connections(&mut self, client: &str, broker: Option<BrokerId>) -> usize {
         self.inner.disconnect_clients(client, broker)
     }
@@ -355,32 +342,21 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.group_member_ids(coordinator, group)
     }
 
-    fn force_rebalance(&mut self, coordinator: BrokerId, group: &str, evicted: Vec<Arc<str>>) -> Result<(), String> {
+    fn force_rebalance(
+        &mut self,
+        coordinator: BrokerId,
+        group: &str,
+        evicted: Vec<Arc<str>>,
+    ) -> Result<(), CommandError> {
         if self.inner.host.clock.is_paused() {
-            return Err(PAUSED_ERROR.to_owned());
+            return Err(CommandError::TimedOut(CommandError::Paused.to_string()));
         }
         let is_done = self.inner.force_rebalance(coordinator, group, evicted);
-        if is_done { Ok(()) } else { Err(format!("broker {coordinator} does not respond")) }
+        if is_done { Ok(()) } else { Err(CommandError::NoResponse(coordinator)) }
     }
 
     fn request_counts(&mut self) -> ClientRequestCounts {
         self.inner.host.lock_request_counts().clone()
-    }
-
-    fn check_has_disks(&self) -> Result<(), String> {
-        if self.inner.options.durability == Durability::Memory {
-            return Err("the brokers use no disk in mode `memory` (--ephemeral)".to_owned());
-        }
-        Ok(())
-    }
-
-    fn set_disk_fault(&mut self, id: BrokerId, fault: DiskFault) {
-        match fault {
-            DiskFault::Slow(by) => self.inner.slow_disk(id, by),
-            DiskFault::Full => self.inner.fill_disk(id),
-            DiskFault::Failing => self.inner.fail_disk(id),
-            DiskFault::None => self.inner.heal_disk(id),
-        }
     }
 
     fn corrupt_data(
@@ -392,28 +368,8 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.corrupt_disk(id, partition, offset)
     }
 
-    fn skew_clock(&mut self, id: BrokerId, ms: i64) {
-        self.inner.skew_clock(id, ms);
-    }
-
-    fn reissue_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
-        self.inner.reissue_certificates(ids, is_expired)
-    }
-
-    fn apply_user_command(&mut self, command: &UserLoginFaultCommand) -> Result<(), String> {
-        self.inner.apply_user_command(command)
-    }
-
-    fn restore_user_logins(&mut self) -> Result<(), String> {
-        self.inner.restore_user_logins()
-    }
-
-    fn heal(&mut self) {
-        self.inner.heal();
-    }
-
     fn heal_count(&mut self) -> u64 {
-        self.inner.lock_faults().heal_count
+        self.inner.lock_commands().heal_count
     }
 
     fn cluster_time(&self) -> kafkarium_engine::time::Instant {
@@ -422,22 +378,33 @@ impl ClusterCommandHost for LiveCluster {
 
     fn sleep_unless_healed(&mut self, time: Duration, heals: u64) -> bool {
         !self.poll_until(time, |cluster| {
-            let is_healed = cluster.inner.lock_faults().heal_count > heals;
+            let is_healed = cluster.inner.lock_commands().heal_count > heals;
             (is_healed, is_healed)
         })
     }
 
-    fn take_undo_command(&mut self) -> Result<Option<Command>, String> {
-        let mut faults = self.inner.lock_faults();
-        let needs_time = faults.peek_undo().is_some_and(Command::needs_running_clock);
-        if needs_time && self.inner.host.clock.is_paused() {
-            return Err(PAUSED_ERROR.to_owned());
-        }
-        Ok(faults.pop_undo())
+    fn interrupt_chaos(&mut self) {
+        self.inner.lock_commands().heal_count += 1;
     }
 
-    fn clear_undo_stack(&mut self) {
-        self.inner.lock_faults().clear_undo_stack();
+    fn is_paused(&self) -> bool {
+        self.inner.host.clock.is_paused()
+    }
+
+    fn with_faults<T>(&mut self, access: impl FnOnce(&mut FaultSet) -> T) -> T {
+        self.inner.host.with_faults(access)
+    }
+
+    fn apply_faults(&mut self, target: &FaultTarget) -> Result<(), CommandError> {
+        self.inner.apply_faults(target)
+    }
+
+    fn report_fault_event(&mut self, event: FaultEvent) {
+        self.inner.report_fault_event(event);
+    }
+
+    fn with_undo_stack<T>(&mut self, access: impl FnOnce(&mut UndoStack) -> T) -> T {
+        access(&mut self.inner.lock_commands().undo)
     }
 
     fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_> {

@@ -5,12 +5,12 @@
 //!
 //! Not here: connections (`connection.rs`), and the changed responses (`advertised.rs`).
 
-use crate::live::ports;
-use crate::live::start_error::ClusterStartError;
-use crate::live::tls::TlsSession;
-use crate::options::{ClusterOptions, ExtraAdvertisedListener, ExtraListenerOptions};
-use crate::security::authority::CertAuthority;
-use crate::security::cert_resolver::CertResolver;
+use crate::ports;
+use crate::start_error::ClusterStartError;
+use crate::tls::TlsSession;
+use kafkarium_config::options::{ClusterOptions, ExtraAdvertisedListener, ExtraListenerOptions};
+use kafkarium_config::security::authority::CertAuthority;
+use kafkarium_config::security::cert_resolver::CertResolver;
 use kafkarium_engine::access::{ListenerAuth, SecuredConnectionInfo};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// An additional listener of all brokers, with its advertised host, its ports and its security.
 #[derive(Debug)]
-pub struct ExtraListener {
+pub(crate) struct ExtraListener {
     /// The advertised host of the brokers.
     pub host: String,
     /// Broker 1's port, the others follow; 0: each has a free one.
@@ -52,7 +52,7 @@ struct ExtraListenerPort {
 
 /// One broker's end of a listener: the listener, and the broker's certificate there.
 #[derive(Debug, Clone)]
-pub struct ExtraListenerEndpoint {
+pub(crate) struct ExtraListenerEndpoint {
     pub listener: Arc<ExtraListener>,
     cert_resolver: Option<Arc<CertResolver>>,
 }
@@ -83,12 +83,15 @@ fn is_host_name(host: &str) -> bool {
 
 impl ExtraListener {
     /// Second ports, whose clients know the cluster by another name.
-    pub fn from_advertised(name: &ExtraAdvertisedListener) -> ExtraListener {
+    pub(crate) fn from_advertised(name: &ExtraAdvertisedListener) -> ExtraListener {
         ExtraListener { host: name.host.clone(), first_port: name.first_port, security: None, ports: Mutex::default() }
     }
 
     /// All listeners of the options. `authority` signs the certificates where TLS is spoken.
-    pub fn from_options(options: &ClusterOptions, authority: Option<&Arc<CertAuthority>>) -> Vec<Arc<ExtraListener>> {
+    pub(crate) fn from_options(
+        options: &ClusterOptions,
+        authority: Option<&Arc<CertAuthority>>,
+    ) -> Vec<Arc<ExtraListener>> {
         let second = options.advertised_listener.as_ref().map(ExtraListener::from_advertised);
         let further = options.listeners.iter().map(|listener| ExtraListener {
             host: listener.host.clone().unwrap_or_else(|| options.advertised_host()),
@@ -114,17 +117,17 @@ impl ExtraListener {
     }
 
     /// Its options; `None`: it is a second port of the plain listener.
-    pub fn options(&self) -> Option<&ExtraListenerOptions> {
+    pub(crate) fn options(&self) -> Option<&ExtraListenerOptions> {
         self.security.as_ref().map(|security| &security.options)
     }
 
     /// Whether it has TLS or a login.
-    pub fn is_secured(&self) -> bool {
+    pub(crate) fn is_secured(&self) -> bool {
         self.options().is_some_and(ExtraListenerOptions::is_secured)
     }
 
     /// A broker's port; 0 if it has none.
-    pub fn port_of(&self, broker: BrokerId) -> u16 {
+    pub(crate) fn port_of(&self, broker: BrokerId) -> u16 {
         if self.first_port > 0 {
             return ExtraAdvertisedListener { host: String::new(), first_port: self.first_port }.port_of(broker);
         }
@@ -132,7 +135,7 @@ impl ExtraListener {
     }
 
     /// The port of a broker that clients receive.
-    pub fn advertised_port_of(&self, broker: BrokerId) -> u16 {
+    pub(crate) fn advertised_port_of(&self, broker: BrokerId) -> u16 {
         match self.options().and_then(|options| options.advertised_port) {
             Some(first_port) => ExtraAdvertisedListener { host: String::new(), first_port }.port_of(broker),
             None => self.port_of(broker),
@@ -143,7 +146,7 @@ impl ExtraListener {
     ///
     /// # Errors
     /// If it is in use, or cannot be bound for another reason.
-    pub fn bind(&self, listen: IpAddr, broker: BrokerId) -> Result<TcpListener, ClusterStartError> {
+    pub(crate) fn bind(&self, listen: IpAddr, broker: BrokerId) -> Result<TcpListener, ClusterStartError> {
         let listen = self.options().and_then(|options| options.listen).unwrap_or(listen);
         let mut address = SocketAddr::new(listen, self.port_of(broker));
         if address.port() == 0
@@ -159,18 +162,18 @@ impl ExtraListener {
     }
 
     /// The [`ExtraListenerEndpoint`] of connections to a broker's port.
-    pub fn for_broker(self: &Arc<Self>, broker: BrokerId) -> ExtraListenerEndpoint {
+    pub(crate) fn for_broker(self: &Arc<Self>, broker: BrokerId) -> ExtraListenerEndpoint {
         ExtraListenerEndpoint { listener: Arc::clone(self), cert_resolver: self.ensure_cert_resolver(broker) }
     }
 
     /// The host names in its certificates; `None`: it speaks plain text.
-    pub fn certificate_host_names(&self) -> Option<&[String]> {
+    pub(crate) fn certificate_host_names(&self) -> Option<&[String]> {
         let ListenerSecurity { tls: Some(_), names, .. } = self.security.as_ref()? else { return None };
         Some(names)
     }
 
     /// A broker's certificate there; `None`: it speaks plain text.
-    pub fn ensure_cert_resolver(&self, broker: BrokerId) -> Option<Arc<CertResolver>> {
+    pub(crate) fn ensure_cert_resolver(&self, broker: BrokerId) -> Option<Arc<CertResolver>> {
         let ListenerSecurity { tls: Some(authority), options, names, .. } = self.security.as_ref()? else {
             return None;
         };
@@ -191,17 +194,21 @@ impl ExtraListener {
 
 impl ExtraListenerEndpoint {
     /// The session of a new connection; `None`: it speaks plain text.
-    pub fn new_tls_session(&self) -> Option<TlsSession> {
+    pub(crate) fn new_tls_session(&self) -> Option<TlsSession> {
         self.cert_resolver.as_ref().map(|cert_resolver| TlsSession::new(cert_resolver.server_config()))
     }
 
     /// Whether clients have to log in with SASL.
-    pub fn uses_sasl(&self) -> bool {
+    pub(crate) fn uses_sasl(&self) -> bool {
         self.listener.options().is_some_and(|listener| listener.protocol.uses_sasl())
     }
 
     /// The announcement of a client to the broker; `None`: there is none.
-    pub fn connection_info(&self, host: IpAddr, certificate: Option<String>) -> Option<Arc<SecuredConnectionInfo>> {
+    pub(crate) fn connection_info(
+        &self,
+        host: IpAddr,
+        certificate: Option<String>,
+    ) -> Option<Arc<SecuredConnectionInfo>> {
         let ListenerSecurity { listener_name, login, .. } = self.listener.security.as_ref()?;
         Some(Arc::new(SecuredConnectionInfo {
             listener: listener_name.clone(),

@@ -1,23 +1,18 @@
-//! Injects and removes faults of links, messages, disks and clocks, and lists the active ones.
-//!
-//! Invariants: `Supervisor::active_faults` lists exactly the active faults, each with the command that removes it.
+//! The physical effects of faults in a live cluster, and interventions on clients and stored data.
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
-use crate::live::faults::LiveDiskFaultState;
-use crate::live::history::{BrokerExitReason, FaultCategory, HostHistoryEvent};
-use crate::live::mailbox::{BrokerMailboxItem, PriorityMailboxMessage};
-use crate::live::status::BrokerThreadLifecycleState;
-use crate::live::supervisor::{Supervisor, is_broker_alive};
-use kafkarium_command::client_faults::{ClientFaultCommand, FailRequestsArgs, matches_id};
-use kafkarium_command::link_faults::{CLIENTS, LinkFaults, MessageDropRule};
-use kafkarium_command::values::{LinkSelector, SkewMillis, format_duration_arg};
-use kafkarium_command::{Command, DropMessageCommand, DroppedMessageDirection, LinkFaultCommand, parse_line};
+use crate::history::HostHistoryEvent;
+use crate::mailbox::{BrokerMailboxItem, PriorityMailboxMessage};
+use crate::status::BrokerThreadLifecycleState;
+use crate::supervisor::{Supervisor, is_broker_alive};
+use kafkarium_cluster::execute::{CommandError, FaultEvent};
+use kafkarium_command::Command;
+use kafkarium_command::client_faults::{ClientFaultCommand, matches_id};
+use kafkarium_config::options::Durability;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::observe::BrokerSnapshotScope;
-use kafkarium_observer::observation::DisplayedFault;
-use kafkarium_observer::observation::active_faults::{self, ActiveFaultDescription};
-use kafkarium_observer::view::FaultGlyphKind;
+use kafkarium_faults::{CLIENTS, DiskFaults, Fault, FaultCategory, FaultTarget};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_storage::{BrokerStore, CorruptedBatch, StoreFaultControl};
 use std::collections::BTreeMap;
@@ -29,67 +24,77 @@ use std::time::Duration;
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Supervisor {
-    /// Executes a command about links.
-    pub(super) fn apply_link_command(&self, command: &LinkFaultCommand) {
-        for link in command.link_selector().directed_links() {
-            self.host.update_link_faults(link, |faults| command.apply_to(faults));
-        }
-        let touches_clients =
-            command.link_selector().directed_links().iter().any(|(from, to)| [*from, *to].contains(&CLIENTS));
-        for service in self.lock_brokers().values().filter_map(|slot| slot.service.as_ref()).filter(|_| touches_clients)
-        {
-            service.reload_link_faults();
-        }
-        let category = match command {
-            LinkFaultCommand::Cut { .. } => FaultCategory::LinkCut,
-            LinkFaultCommand::Delay { .. } | LinkFaultCommand::Throttle { .. } => FaultCategory::LinkSlow,
-            _ => FaultCategory::LinkLossy,
-        };
-        let text = Command::Link(command.clone()).to_string();
-        self.host.lock_observer().end_faults(|fault| self.has_link_fault_ended(fault));
-        self.emit(match command {
-            LinkFaultCommand::Release { .. } | LinkFaultCommand::Heal { .. } => {
-                HostHistoryEvent::FaultEnded { text, broker: None }
+    /// Makes a target behave as the active faults describe it.
+    pub(super) fn apply_faults(&self, target: &FaultTarget) -> Result<(), CommandError> {
+        match target {
+            FaultTarget::Link(link) => {
+                self.host.apply_link_faults(*link);
+                if let (CLIENTS, id) | (id, CLIENTS) = *link
+                    && let Some(service) = self.lock_brokers().get(&id).and_then(|slot| slot.service.as_ref())
+                {
+                    service.reload_link_faults();
+                }
             }
-            _ => {
-                let LinkSelector { from, to, .. } = command.link_selector();
-                HostHistoryEvent::FaultBegan { category, text, brokers: from.iter().chain(to).copied().collect() }
+            FaultTarget::Messages => self.host.enable_fault_checks(),
+            FaultTarget::Requests(api) => {
+                self.host.enable_fault_checks();
+                let now = self.host.clock.now();
+                for (id, slot) in self.lock_brokers().iter() {
+                    for error in self.host.with_faults(|faults| faults.errors_for_waiting_fetches(*id, *api, now)) {
+                        slot.mailbox.push(BrokerMailboxItem::InjectionStarted { api: *api, error });
+                    }
+                }
             }
-        });
+            FaultTarget::Disk(id) => {
+                let slots = self.lock_brokers();
+                let faults = self.host.with_faults(|faults| faults.disk_faults(*id));
+                if self.options.durability == Durability::Memory && faults != DiskFaults::default() {
+                    return Err(CommandError::NoDisks);
+                }
+                if let Some(store) = slots.get(id).and_then(|slot| slot.status.storage_fault_control()) {
+                    store.set_disk_delay(faults.delay);
+                    store.set_disk_full(faults.is_full);
+                    store.set_disk_failing(faults.is_failing);
+                }
+            }
+            FaultTarget::Clock(id) => {
+                if let Some(slot) = self.lock_brokers().get(id) {
+                    slot.skew_ms.store(self.host.with_faults(|faults| faults.clock_skew_ms(*id)), Ordering::Relaxed);
+                }
+            }
+            FaultTarget::Certificate(id) => self.reissue_certificate(*id)?,
+            FaultTarget::User(name) => self.update_credentials(name)?,
+            FaultTarget::Consumer(name) => {
+                let faults = self.host.with_faults(|faults| faults.consumer_faults(name));
+                self.workload.set_consumer_faults(name, faults.is_paused, faults.rate);
+            }
+            // The supervisor starts and ends processes.
+            FaultTarget::Process(_) => {}
+        }
+        Ok(())
     }
 
-    /// Whether the link fault that a command began has ended, by any command.
-    pub(super) fn has_link_fault_ended(&self, fault: &str) -> bool {
-        self.host.with_link_faults(|links| match parse_line(fault) {
-            Ok(Command::Link(began)) => began
-                .link_selector()
-                .directed_links()
-                .into_iter()
-                .all(|link| links.faults(link) == LinkFaults::default()),
-            Ok(Command::Drop(DropMessageCommand::Next { traffic, broker, .. })) => {
-                let (of_responses, api) =
-                    (traffic.direction == DroppedMessageDirection::Response, traffic.api.to_string());
-                let acts = |drops: &MessageDropRule| {
-                    (drops.drops_responses, &drops.api, drops.sender) == (of_responses, &api, broker)
-                };
-                !links.pending_drop_rules().iter().any(acts)
+    /// Adds a command's event to the history, and ends the events of the faults that the command has ended.
+    pub(super) fn report_fault_event(&self, event: FaultEvent) {
+        self.emit(match event {
+            FaultEvent::Began { category, text, brokers, ids } => {
+                HostHistoryEvent::FaultBegan { category, text, brokers, ids }
             }
-            Ok(Command::ClientFault(ClientFaultCommand::Fail(args))) => {
-                !links.error_rules.active(self.host.clock.now()).any(|rule| rule.args == args)
-            }
-            _ => false,
-        })
+            FaultEvent::Ended { text, broker } => HostHistoryEvent::FaultEnded { text, broker },
+        });
+        self.observe_process_faults();
+        self.host.lock_observer().observer.set_faults(self.host.list_faults());
     }
 
-    /// Begins or ends errors of clients' requests.
-    pub(super) fn fail_requests(&self, args: &FailRequestsArgs) {
-        self.host.fail_requests(args);
-        let text = Command::ClientFault(ClientFaultCommand::Fail(args.clone())).to_string();
-        let (category, brokers) = (FaultCategory::LinkLossy, args.broker.into_iter().collect());
-        self.emit(match args.error.is_none() {
-            true => HostHistoryEvent::FaultEnded { text, broker: None },
-            false => HostHistoryEvent::FaultBegan { category, text, brokers },
+    /// Lists the brokers that are down or suspended among the active faults.
+    pub(super) fn observe_process_faults(&self) {
+        let slots = self.lock_brokers();
+        let found = slots.iter().filter_map(|(id, slot)| match slot.status.phase() {
+            BrokerThreadLifecycleState::Ended(reason) => Some(Fault::Down(*id, reason.to_exit())),
+            _ => slot.status.is_suspended().then_some(Fault::Suspended(*id)),
         });
+        let found = found.collect();
+        self.host.with_faults(|faults| faults.set_observed(found, self.host.clock.now()));
     }
 
     /// Resets the connections of the clients whose ids match a pattern, at one broker or at all. Returns their number.
@@ -128,74 +133,6 @@ impl Supervisor {
         receiver.recv_timeout(COORDINATOR_TIMEOUT).is_ok()
     }
 
-    /// Drops the next messages of a kind.
-    pub(super) fn drop_next_messages(&self, command: &DropMessageCommand) {
-        let DropMessageCommand::Next { traffic, broker, count } = command;
-        let drops_responses = traffic.direction == DroppedMessageDirection::Response;
-        let api = traffic.api.to_string();
-        self.host.drop_next_messages(MessageDropRule { drops_responses, api, sender: *broker, remaining: *count });
-        let text = Command::Drop(command.clone()).to_string();
-        self.emit(HostHistoryEvent::FaultBegan {
-            category: FaultCategory::LinkLossy,
-            text,
-            brokers: broker.iter().copied().collect(),
-        });
-    }
-
-    /// Makes a disk slow.
-    pub(super) fn slow_disk(&self, id: BrokerId, delay: Duration) {
-        self.update_disk_faults(
-            id,
-            FaultCategory::DiskSlow,
-            Some(format!("disk slow {id} {}", format_duration_arg(delay))),
-            |faults| {
-                faults.delay = delay;
-            },
-        );
-    }
-
-    /// Makes a disk full.
-    pub(super) fn fill_disk(&self, id: BrokerId) {
-        self.update_disk_faults(id, FaultCategory::DiskFault, Some(format!("disk full {id}")), |faults| {
-            faults.is_full = true
-        });
-    }
-
-    /// Lets every read and write of a disk fail.
-    pub(super) fn fail_disk(&self, id: BrokerId) {
-        self.update_disk_faults(id, FaultCategory::DiskFault, Some(format!("disk fail {id}")), |faults| {
-            faults.is_failing = true
-        });
-    }
-
-    /// Ends all faults of a disk.
-    pub(super) fn heal_disk(&self, id: BrokerId) {
-        self.update_disk_faults(id, FaultCategory::DiskFault, None, |faults| *faults = LiveDiskFaultState::default());
-    }
-
-    fn update_disk_faults(
-        &self,
-        id: BrokerId,
-        category: FaultCategory,
-        begins: Option<String>,
-        change: impl FnOnce(&mut LiveDiskFaultState),
-    ) {
-        let faults = self.lock_faults().update_disk_faults(id, change);
-        if let Some(store) = self.lock_brokers().get(&id).and_then(|slot| slot.status.storage_fault_control()) {
-            store.set_disk_delay(faults.delay);
-            store.set_disk_full(faults.is_full);
-            store.set_disk_failing(faults.is_failing);
-        }
-        self.emit(match begins {
-            Some(text) => HostHistoryEvent::FaultBegan { category, text, brokers: vec![id] },
-            None => {
-                let ended = ["slow", "full", "fail"].map(|fault| format!("disk {fault} {id}"));
-                self.host.lock_observer().end_faults(|fault| ended.iter().any(|ended| fault.starts_with(ended)));
-                HostHistoryEvent::FaultEnded { text: format!("disk heal {id}"), broker: Some(id) }
-            }
-        });
-    }
-
     /// Damages data that a broker has stored, and returns which.
     ///
     /// # Errors
@@ -206,7 +143,7 @@ impl Supervisor {
         partition: Option<PartitionId>,
         offset: Option<i64>,
     ) -> Result<String, String> {
-        if self.options.durability == crate::options::Durability::Memory {
+        if self.options.durability == Durability::Memory {
             return Err("there are no files to damage in mode `memory`".to_owned());
         }
         let store = match self.lock_brokers().get(&id) {
@@ -219,7 +156,12 @@ impl Supervisor {
             None => self.corrupt_stopped_broker(id, partition, offset)?,
         };
         let text = format!("disk corrupt {id}");
-        self.emit(HostHistoryEvent::FaultBegan { category: FaultCategory::DiskFault, text, brokers: vec![id] });
+        self.emit(HostHistoryEvent::FaultBegan {
+            category: FaultCategory::DiskFault,
+            text,
+            brokers: vec![id],
+            ids: Vec::new(),
+        });
         Ok(match damaged {
             Some(CorruptedBatch { topic, partition, base_offset }) => format!(
                 "On the disk of {id} the batch of {topic}-{partition} at offset {base_offset} is damaged: its next \
@@ -283,120 +225,5 @@ impl Supervisor {
             Some(damaged) => Ok(Some(damaged)),
             None => Err(format!("no such batch is flushed on the disk of {id}")),
         }
-    }
-
-    /// Sets how far a broker's wall clock is wrong; zero corrects it.
-    pub(super) fn skew_clock(&self, id: BrokerId, milliseconds: i64) {
-        if let Some(slot) = self.lock_brokers().get(&id) {
-            slot.skew_ms.store(milliseconds, Ordering::Relaxed);
-        }
-        let text = format!("clock skew {id} {}", SkewMillis { millis: milliseconds });
-        let before = format!("clock skew {id} ");
-        self.host.lock_observer().end_faults(|fault| fault.starts_with(&before));
-        self.emit(if milliseconds == 0 {
-            HostHistoryEvent::FaultEnded { text, broker: Some(id) }
-        } else {
-            HostHistoryEvent::FaultBegan { category: FaultCategory::Clock, text, brokers: vec![id] }
-        });
-    }
-
-    /// Ends every fault of links, messages, disks and clocks, and resumes suspended brokers.
-    pub(super) fn heal(&self) {
-        self.lock_faults().heal_count += 1;
-        let links: Vec<_> = self.host.with_link_faults(|links| links.faulty_links().map(|(link, _)| link).collect());
-        for link in links {
-            self.host.update_link_faults(link, |faults| *faults = LinkFaults::default());
-        }
-        for service in self.lock_brokers().values().filter_map(|slot| slot.service.as_ref()) {
-            service.reload_link_faults();
-        }
-        self.host.clear_message_rules();
-        let disks: Vec<BrokerId> = self.lock_faults().faulty_disks().map(|(id, _)| id).collect();
-        for id in disks {
-            self.heal_disk(id);
-        }
-        let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
-        for id in &ids {
-            self.resume_broker(*id);
-            let skew = self.lock_brokers().get(id).map_or(0, |slot| slot.skew_ms.load(Ordering::Relaxed));
-            if skew != 0 {
-                self.skew_clock(*id, 0);
-            }
-        }
-        self.renew_expired_certs();
-        self.host.lock_observer().end_all_faults();
-        self.emit(HostHistoryEvent::FaultEnded { text: "everything healed".to_owned(), broker: None });
-    }
-
-    /// Every active fault, the newest first, with its text on the brokers' cards.
-    pub(super) fn active_faults(&self) -> Vec<DisplayedFault> {
-        let mut found = self.active_process_faults();
-        let now = self.host.clock.now();
-        found.extend(self.host.with_link_faults(|links| active_faults::describe_link_faults(links, now)));
-        for (id, disk) in self.lock_faults().faulty_disks() {
-            let undo = format!("disk heal {id}");
-            if disk.is_full {
-                found.push(
-                    ActiveFaultDescription::new(FaultGlyphKind::Disk, format!("disk of {id} full"), &undo)
-                        .with_broker_label(id, "full"),
-                );
-            }
-            if disk.is_failing {
-                found.push(
-                    ActiveFaultDescription::new(FaultGlyphKind::Disk, format!("disk of {id} failing"), &undo)
-                        .with_broker_label(id, "failing"),
-                );
-            }
-            if !disk.delay.is_zero() {
-                let by = active_faults::format_delay(disk.delay);
-                found.push(
-                    ActiveFaultDescription::new(FaultGlyphKind::Slow, format!("disk of {id} {by}"), &undo)
-                        .with_broker_label(id, &by),
-                );
-            }
-        }
-        found.extend(self.auth_faults());
-        let mut faults = self.lock_faults();
-        let names: Vec<String> = found.iter().map(|found| found.text.clone()).collect();
-        faults.prune_start_times(&names);
-        let since = |text: &str| faults.get_or_insert_start_time(text, now).as_millis();
-        active_faults::to_displayed_faults(found, since)
-    }
-
-    fn active_process_faults(&self) -> Vec<ActiveFaultDescription> {
-        let mut found = Vec::new();
-        for (id, slot) in self.lock_brokers().iter() {
-            let down = match slot.status.phase() {
-                BrokerThreadLifecycleState::Ended(BrokerExitReason::Stopped) => Some("stopped"),
-                BrokerThreadLifecycleState::Ended(BrokerExitReason::Killed) => Some("killed"),
-                BrokerThreadLifecycleState::Ended(BrokerExitReason::PowerLost) => Some("without power"),
-                BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { .. }) => Some("crashed"),
-                _ => None,
-            };
-            if let Some(state) = down {
-                found.push(ActiveFaultDescription::new(
-                    FaultGlyphKind::Down,
-                    format!("broker {id} {state}"),
-                    &format!("start {id}"),
-                ));
-            } else if slot.status.is_suspended() {
-                let undo = format!("resume {id}");
-                found.push(ActiveFaultDescription::new(
-                    FaultGlyphKind::Suspended,
-                    format!("broker {id} suspended"),
-                    &undo,
-                ));
-            }
-            let skew = slot.skew_ms.load(Ordering::Relaxed);
-            if skew != 0 {
-                let by = active_faults::format_signed_ms(skew);
-                let undo = format!("clock skew {id} +0s");
-                found.push(
-                    ActiveFaultDescription::new(FaultGlyphKind::Clock, format!("clock of {id} {by}"), &undo)
-                        .with_broker_label(*id, &by),
-                );
-            }
-        }
-        found
     }
 }

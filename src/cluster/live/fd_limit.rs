@@ -18,7 +18,7 @@ const RESERVED_FOR_PLAINTEXT: usize = 64;
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The connections that all brokers of a cluster may have open.
-pub struct ClusterConnectionLimit {
+pub(crate) struct ClusterConnectionLimit {
     permits: Arc<Semaphore>,
     /// Clients without credentials cannot use these up, so the console and `ctl` can still connect.
     reserved: usize,
@@ -27,24 +27,24 @@ pub struct ClusterConnectionLimit {
 
 impl ClusterConnectionLimit {
     /// A limit of `count` connections.
-    pub fn new(count: usize) -> ClusterConnectionLimit {
+    pub(crate) fn new(count: usize) -> ClusterConnectionLimit {
         let reserved = RESERVED_FOR_PLAINTEXT.min(count / 8);
         ClusterConnectionLimit { permits: Arc::new(Semaphore::new(count)), reserved, last_warning: Mutex::default() }
     }
 
     /// A permit for a client's connection, held until it closes; `None` if there are too many.
-    pub fn try_acquire(&self, is_secured: bool) -> Option<OwnedSemaphorePermit> {
+    pub(crate) fn try_acquire(&self, is_secured: bool) -> Option<OwnedSemaphorePermit> {
         let permit = Arc::clone(&self.permits).try_acquire_owned().ok()?;
         (!is_secured || self.permits.available_permits() >= self.reserved).then_some(permit)
     }
 
     /// Reserves up to `max` connections for others than clients, and a quarter of what is left at most. Returns how many.
-    pub fn reserve_for_api(&self, max: usize) -> usize {
+    pub(crate) fn reserve_for_api(&self, max: usize) -> usize {
         self.permits.forget_permits(max.min(self.permits.available_permits() / 4))
     }
 
     /// The warning about a refused connection; `None` if there was one recently.
-    pub fn take_rejection_warning(&self) -> Option<String> {
+    pub(crate) fn take_rejection_warning(&self) -> Option<String> {
         let mut last = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
         if last.is_some_and(|last| last.elapsed() < WARNING_INTERVAL) {
             return None;
@@ -59,7 +59,7 @@ impl ClusterConnectionLimit {
 
 /// Raises the process's limit for open files as far as possible, as the JVM does. Returns how many of them may be
 /// connections.
-pub fn raise_fd_limit() -> usize {
+pub(crate) fn raise_fd_limit() -> usize {
     let limit = getrlimit(Resource::Nofile);
     for most in [limit.maximum, Some(limit.maximum.map_or(OPEN_MAX, |most| most.min(OPEN_MAX)))] {
         if setrlimit(Resource::Nofile, Rlimit { current: most, ..limit }).is_ok() {

@@ -7,26 +7,26 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 /// The bytes in a unit of the budget.
-pub const PERMIT_BYTES: usize = 1024;
+pub(crate) const PERMIT_BYTES: usize = 1024;
 
 /// The bytes of requests that all connections of a broker may hold. Announced frames have a second budget of the same size, so a client that announces much and
 /// sends nothing does not delay others.
 #[derive(Debug, Clone)]
-pub struct RequestMemoryPool {
+pub(crate) struct RequestMemoryPool {
     units: Arc<Semaphore>,
     reservations: Arc<Semaphore>,
     total: u32,
 }
 
 impl RequestMemoryPool {
-    pub fn new(bytes: usize) -> RequestMemoryPool {
+    pub(crate) fn new(bytes: usize) -> RequestMemoryPool {
         let total = u32::try_from((bytes / PERMIT_BYTES).max(1)).unwrap_or(u32::MAX >> 3);
         let pool = || Arc::new(Semaphore::new(total as usize));
         RequestMemoryPool { units: pool(), reservations: pool(), total }
     }
 
     /// Whether there is capacity for a request now.
-    pub fn has_capacity(&self, bytes: usize) -> bool {
+    pub(crate) fn has_capacity(&self, bytes: usize) -> bool {
         self.units.available_permits() * PERMIT_BYTES >= bytes
     }
 
@@ -36,26 +36,26 @@ impl RequestMemoryPool {
     }
 
     /// Waits for capacity for a request.
-    pub async fn acquire(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+    pub(crate) async fn acquire(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.units).acquire_many_owned(self.permits_for(bytes)).await.ok()
     }
 
     /// Waits for capacity for a frame that was announced.
-    pub async fn reserve_for_frame(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+    pub(crate) async fn reserve_for_frame(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.reservations).acquire_many_owned(self.permits_for(bytes)).await.ok()
     }
 }
 
 /// Holds reading back while a broker or its time is paused.
 #[derive(Debug, Default)]
-pub struct SocketReadPause {
+pub(crate) struct SocketReadPause {
     is_closed: AtomicBool,
     opened: Notify,
 }
 
 impl SocketReadPause {
     /// Opens or shuts it.
-    pub fn set_closed(&self, is_closed: bool) {
+    pub(crate) fn set_closed(&self, is_closed: bool) {
         self.is_closed.store(is_closed, Ordering::SeqCst);
         if !is_closed {
             self.opened.notify_waiters();
@@ -63,12 +63,12 @@ impl SocketReadPause {
     }
 
     /// Whether it is shut.
-    pub fn is_closed(&self) -> bool {
+    pub(crate) fn is_closed(&self) -> bool {
         self.is_closed.load(Ordering::SeqCst)
     }
 
     /// Waits until it is open.
-    pub async fn wait_open(&self) {
+    pub(crate) async fn wait_open(&self) {
         loop {
             let opened = self.opened.notified();
             if !self.is_closed() {

@@ -5,20 +5,20 @@
 //!
 //! Not here: the work (`supervisor.rs`), and commands (`execute.rs`).
 
-use crate::data_dir::DataDir;
-use crate::live::history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent};
-use crate::live::jwks;
-use crate::live::start_error::ClusterStartError;
-use crate::live::status::BrokerThreadLifecycleState;
-use crate::live::supervisor::Supervisor;
-use crate::options::ClusterOptions;
+use crate::history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent};
+use crate::jwks;
+use crate::start_error::ClusterStartError;
+use crate::status::BrokerThreadLifecycleState;
+use crate::supervisor::Supervisor;
 use kafkarium_command::Command;
+use kafkarium_config::data_dir::DataDir;
+use kafkarium_config::options::ClusterOptions;
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
 use kafkarium_net::config::SchemaRegistryClientConfig;
-use kafkarium_observer::command_history::CommandHistoryEntry;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
 use kafkarium_schemas::TopicSchemaFile;
 use kafkarium_schemas::registry::SchemaRegistry;
+use kafkarium_view::command_history::CommandHistoryEntry;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -178,7 +178,7 @@ impl LiveCluster {
 
     /// Waits until a broker answers on its port and is unfenced. False if that took longer than `limit`, or it has
     /// ended.
-    pub fn wait_broker_serving(&self, id: BrokerId, limit: Duration) -> bool {
+    pub(crate) fn wait_broker_serving(&self, id: BrokerId, limit: Duration) -> bool {
         let is_serving = || self.inner.lock_brokers().get(&id).is_some_and(|slot| slot.status.is_serving());
         let has_ended = || {
             self.inner
@@ -207,7 +207,7 @@ impl LiveCluster {
         let is_new = self.inner.workload.start_demo();
         if is_new {
             let started_at = Duration::from_millis(self.now_ms());
-            self.inner.lock_faults().record_command(CommandHistoryEntry {
+            self.inner.lock_commands().record_command(CommandHistoryEntry {
                 started_at,
                 ended_at: started_at,
                 command: Command::Demo,
@@ -217,7 +217,7 @@ impl LiveCluster {
     }
 
     /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest broker's step.
-    pub fn fetch_topic_names(&self) -> BTreeMap<TopicId, String> {
+    pub(crate) fn fetch_topic_names(&self) -> BTreeMap<TopicId, String> {
         let ids: Vec<BrokerId> = self.inner.lock_brokers().keys().copied().collect();
         let none = BrokerSnapshotScope { partitions: Some(Vec::new()), log_range: None, groups: Some(Vec::new()) };
         let snapshots = self.inner.fetch_snapshots(&ids.into_iter().map(|id| (id, none.clone())).collect());

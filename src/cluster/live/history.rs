@@ -7,15 +7,17 @@
 
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::event_buffer::{NumberedEvent, RecentEventBuffer};
+use kafkarium_faults::{BrokerExit, FaultCategory, FaultId};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
+use kafkarium_storage::DiskShortage;
+use kafkarium_view::event_buffer::{NumberedEvent, RecentEventBuffer};
 use std::net::SocketAddr;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// How many events are kept.
-pub const EVENTS_MAX: usize = 20_000;
+pub(crate) const EVENTS_MAX: usize = 20_000;
 
 /// How a broker ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,17 +35,15 @@ pub enum BrokerExitReason {
     },
 }
 
-/// What a fault or intervention acts on, for its glyph and lane.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
-pub enum FaultCategory {
-    LinkCut,
-    LinkSlow,
-    LinkLossy,
-    DiskSlow,
-    DiskFault,
-    Clock,
-    Access,
+impl BrokerExitReason {
+    pub(super) fn to_exit(&self) -> BrokerExit {
+        match self {
+            BrokerExitReason::Stopped => BrokerExit::Stopped,
+            BrokerExitReason::Killed => BrokerExit::Killed,
+            BrokerExitReason::PowerLost => BrokerExit::PowerLost,
+            BrokerExitReason::Crashed { .. } => BrokerExit::Crashed,
+        }
+    }
 }
 
 /// What the host itself did or saw.
@@ -64,8 +64,12 @@ pub enum HostHistoryEvent {
     Resumed { broker: BrokerId },
     /// A broker's disk was replaced by an empty one.
     Wiped { broker: BrokerId },
+    /// A broker refuses Produce requests, because its real disk has only the reserve left.
+    DiskFull { broker: BrokerId, shortage: DiskShortage },
+    /// It accepts them again.
+    DiskHasSpace { broker: BrokerId },
     /// A fault begins. `text` is its command; a link's fault has the brokers at both ends.
-    FaultBegan { category: FaultCategory, text: String, brokers: Vec<BrokerId> },
+    FaultBegan { category: FaultCategory, text: String, brokers: Vec<BrokerId>, ids: Vec<FaultId> },
     /// A fault has ended.
     FaultEnded { text: String, broker: Option<BrokerId> },
     /// The machine was stalled; the brokers' time was paused meanwhile.
@@ -119,7 +123,7 @@ struct LiveEventHistoryState {
 
 /// The recent events of all brokers and of the host, in one order.
 #[derive(Debug, Default)]
-pub struct LiveClusterEventHistory {
+pub(crate) struct LiveClusterEventHistory {
     buffer: Mutex<LiveEventHistoryState>,
     changed: Condvar,
 }
@@ -132,7 +136,7 @@ impl LiveClusterEventHistory {
     /// Adds an event of a broker, unless it is progress. Returns whether it was added: then
     /// [`LiveClusterEventHistory::notify_waiters`] has to follow, once for many.
     #[must_use]
-    pub fn add_broker_event(&self, event: BrokerEvent) -> bool {
+    pub(crate) fn add_broker_event(&self, event: BrokerEvent) -> bool {
         let is_stored = event.kind.is_state_change();
         if is_stored {
             self.add(event.id, event.cause, event.at, BrokerOrHostEvent::Broker(event.kind));
@@ -141,12 +145,12 @@ impl LiveClusterEventHistory {
     }
 
     /// Wakes callers that wait for changes.
-    pub fn notify_waiters(&self) {
+    pub(crate) fn notify_waiters(&self) {
         self.changed.notify_all();
     }
 
     /// Adds an event of the host, with an id that the observer gave.
-    pub fn add_host_event(
+    pub(crate) fn add_host_event(
         &self,
         id: CausalEventId,
         at: Instant,
@@ -165,25 +169,25 @@ impl LiveClusterEventHistory {
     }
 
     /// Reports a change that is no event, but that a caller may wait for.
-    pub fn mark_changed(&self) {
+    pub(crate) fn mark_changed(&self) {
         self.lock().version += 1;
         self.notify_waiters();
     }
 
     /// The number of changes, to be compared.
-    pub fn change_count(&self) -> u64 {
+    pub(crate) fn change_count(&self) -> u64 {
         self.lock().version
     }
 
     /// Waits until something has changed since `last_version`, or for `limit`. Returns the new number.
-    pub fn wait_for_change(&self, last_version: u64, limit: Duration) -> u64 {
+    pub(crate) fn wait_for_change(&self, last_version: u64, limit: Duration) -> u64 {
         let buffer = self.lock();
         let waited = self.changed.wait_timeout_while(buffer, limit, |buffer| buffer.version == last_version);
         waited.unwrap_or_else(PoisonError::into_inner).0.version
     }
 
     /// Events after a number, oldest first, and whether some in between are no longer kept.
-    pub fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
+    pub(crate) fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
         let buffer = self.lock();
         (buffer.events.events_after(number).cloned().collect(), buffer.events.missed_count_after(number) > 0)
     }

@@ -5,22 +5,23 @@
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
-use crate::live::ack_audit::AckAudit;
-use crate::live::clock::LiveClock;
-use crate::live::fd_limit::{self, ClusterConnectionLimit};
-use crate::live::history::{HostHistoryEvent, LiveClusterEventHistory};
-use crate::live::interceptor::RequestInterceptor;
-use crate::live::jwks::JwksCache;
-use crate::live::mailbox::{BrokerMailbox, BrokerMailboxItem};
-use crate::live::observer_feed::LiveObserver;
-use crate::live::wire_capture::{WireRecorder, peer_message_key};
-use kafkarium_command::client_faults::{ClientRequestCounts, FailRequestsArgs};
-use kafkarium_command::link_faults::{Link, LinkDeliveryDecision, LinkFaultTable, LinkFaults, MessageDropRule};
-use kafkarium_engine::controller::image::MetadataImage;
+use crate::ack_audit::AckAudit;
+use crate::clock::LiveClock;
+use crate::fd_limit::{self, ClusterConnectionLimit};
+use crate::history::{HostHistoryEvent, LiveClusterEventHistory};
+use crate::interceptor::RequestInterceptor;
+use crate::jwks::JwksCache;
+use crate::mailbox::{BrokerMailbox, BrokerMailboxItem};
+use crate::observer_feed::LiveObserver;
+use crate::wire_capture::{WireRecorder, peer_message_key};
+use kafkarium_command::client_faults::ClientRequestCounts;
+use kafkarium_engine::broker::Broker;
 use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::{ActiveFault, FaultSet, Link, LinkDeliveryDecision, LinkFaultTable};
+use kafkarium_observer::client_errors::ClientErrorLog;
 use kafkarium_observer::messages::InFlightMessageKey;
 use kafkarium_observer::observation::Observer;
 use kafkarium_protocol::codec::{Request, RequestHeader};
@@ -31,13 +32,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 
 /// The state that all brokers of a live cluster share: the clock, the links, the event history and counters.
-pub struct LiveHostState {
+pub(crate) struct LiveHostState {
     /// Time.
     pub clock: LiveClock,
     /// What has happened.
     pub history: LiveClusterEventHistory,
     live_observer: Mutex<LiveObserver>,
-    links: Mutex<(LinkFaultTable, Prng)>,
+    faults: Mutex<LiveFaults>,
+    client_errors: Mutex<ClientErrorLog>,
     /// Whether a link may have a fault: only then are links checked.
     has_faults: AtomicBool,
     peers: RwLock<PeerMailboxes>,
@@ -52,6 +54,15 @@ pub struct LiveHostState {
     pub ack_audit: AckAudit,
     pub interceptor: OnceLock<Arc<dyn RequestInterceptor>>,
     request_counts: Mutex<ClientRequestCounts>,
+    /// Bytes that all brokers have read from their files.
+    pub cold_read_bytes: Arc<AtomicU64>,
+}
+
+/// The active faults, the links that they act on, and the random numbers of both.
+struct LiveFaults {
+    faults: FaultSet,
+    links: LinkFaultTable,
+    rng: Prng,
 }
 
 /// The brokers that can be reached.
@@ -64,7 +75,7 @@ struct PeerMailboxes {
 
 impl LiveHostState {
     /// Emits warnings from another thread, without keeping the host alive.
-    pub fn warning_sink(self: &Arc<Self>) -> impl Fn(String) + Send + use<> {
+    pub(crate) fn warning_sink(self: &Arc<Self>) -> impl Fn(String) + Send + use<> {
         let host = Arc::downgrade(self);
         move |text| {
             if let Some(host) = host.upgrade() {
@@ -74,12 +85,13 @@ impl LiveHostState {
     }
 
     /// A host without brokers.
-    pub fn new(rng: Prng, observer: Observer) -> LiveHostState {
+    pub(crate) fn new(rng: Prng, observer: Observer) -> LiveHostState {
         LiveHostState {
             clock: LiveClock::default(),
             history: LiveClusterEventHistory::default(),
             live_observer: Mutex::new(LiveObserver::new(observer)),
-            links: Mutex::new((LinkFaultTable::default(), rng)),
+            faults: Mutex::new(LiveFaults { faults: FaultSet::default(), links: LinkFaultTable::default(), rng }),
+            client_errors: Mutex::default(),
             has_faults: AtomicBool::new(false),
             peers: RwLock::default(),
             next_id: AtomicU64::new(1),
@@ -89,26 +101,27 @@ impl LiveHostState {
             ack_audit: AckAudit::default(),
             interceptor: OnceLock::new(),
             request_counts: Mutex::default(),
+            cold_read_bytes: Arc::default(),
         }
     }
 
     /// Returns a new unique number.
-    pub fn next_unique_id(&self) -> u64 {
+    pub(crate) fn next_unique_id(&self) -> u64 {
         self.next_id.fetch_add(1, Ordering::Relaxed)
     }
 
     /// Returns a new request token; the tokens of one connection increase.
-    pub fn next_request_token(&self) -> RequestToken {
+    pub(crate) fn next_request_token(&self) -> RequestToken {
         RequestToken(self.next_unique_id())
     }
 
     /// Reports an event of the host. Returns its id, to be the cause of others.
-    pub fn emit(&self, event: HostHistoryEvent) -> CausalEventId {
+    pub(crate) fn emit(&self, event: HostHistoryEvent) -> CausalEventId {
         self.emit_with_cause(event, None)
     }
 
     /// Reports an event of the host, with its cause.
-    pub fn emit_with_cause(&self, event: HostHistoryEvent, cause: Option<CausalEventId>) -> CausalEventId {
+    pub(crate) fn emit_with_cause(&self, event: HostHistoryEvent, cause: Option<CausalEventId>) -> CausalEventId {
         let mut observer = self.lock_observer();
         observer.observe_new_events(&self.clock, &self.history, None);
         let id = observer.on_host_event(&event, cause);
@@ -117,19 +130,19 @@ impl LiveHostState {
     }
 
     /// The observer and its state, to read or to update.
-    pub fn lock_observer(&self) -> MutexGuard<'_, LiveObserver> {
+    pub(crate) fn lock_observer(&self) -> MutexGuard<'_, LiveObserver> {
         self.live_observer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds a broker that starts.
-    pub fn add_broker(&self, broker: BrokerId, mailbox: Arc<BrokerMailbox>) {
+    pub(crate) fn add_broker(&self, broker: BrokerId, mailbox: Arc<BrokerMailbox>) {
         let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
         peers.without_power.remove(&broker);
         peers.running.insert(broker, mailbox);
     }
 
     /// Removes a broker that has ended. With a reset the others notice at once, and its messages in flight are lost.
-    pub fn remove_broker(&self, broker: BrokerId, with_reset: bool, cause: Option<CausalEventId>) {
+    pub(crate) fn remove_broker(&self, broker: BrokerId, with_reset: bool, cause: Option<CausalEventId>) {
         let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
         if peers.running.remove(&broker).is_none() {
             return;
@@ -139,7 +152,7 @@ impl LiveHostState {
         }
         let others: Vec<Arc<BrokerMailbox>> = peers.running.values().cloned().collect();
         drop(peers);
-        self.lock_link_faults().0.reset_broker_connections(broker);
+        self.lock_faults().links.reset_broker_connections(broker);
         for other in others {
             other.drop_delayed_from(broker);
             if with_reset {
@@ -156,12 +169,12 @@ impl LiveHostState {
         self.peers.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn lock_link_faults(&self) -> MutexGuard<'_, (LinkFaultTable, Prng)> {
-        self.links.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_faults(&self) -> MutexGuard<'_, LiveFaults> {
+        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A broker sends a message to another.
-    pub fn send_to_peer(&self, from: BrokerId, to: BrokerId, message: PeerMessage) {
+    pub(crate) fn send_to_peer(&self, from: BrokerId, to: BrokerId, message: PeerMessage) {
         let key = self.wire.is_enabled().then(|| {
             self.wire.record_peer_sent(self.clock.now(), from, to, &message);
             peer_message_key(from, to, &message)
@@ -174,10 +187,13 @@ impl LiveHostState {
             return mailbox.push_peer_message(from, message, &self.clock);
         }
         let now = self.clock.now();
-        let mut guard = self.lock_link_faults();
-        let (links, rng) = &mut *guard;
-        if links.are_all_links_healthy(now) {
+        let mut guard = self.lock_faults();
+        let LiveFaults { faults, links, rng } = &mut *guard;
+        if links.are_all_links_healthy(now) && faults.message_rule_count(now) == 0 {
             self.has_faults.store(false, Ordering::Release);
+        }
+        if faults.take_peer_drop(from, &message) {
+            return self.record_lost_message(key, from, "lost on the link");
         }
         // Under the lock, so that two messages of a link keep their order.
         match links.decide_delivery((from, to), message, now, rng) {
@@ -192,7 +208,7 @@ impl LiveHostState {
 
     /// Refuses a connection, because there is no process. The machine does so if it has power and the links let it.
     fn refuse_peer_connection(&self, from: BrokerId, to: BrokerId) {
-        let is_stopped = |link| self.lock_link_faults().0.faults(link).is_blocked();
+        let is_stopped = |link| self.lock_faults().links.faults(link).is_blocked();
         let has_faults = self.has_faults.load(Ordering::Acquire);
         if has_faults && (is_stopped((from, to)) || is_stopped((to, from))) {
             return;
@@ -211,16 +227,17 @@ impl LiveHostState {
         }
     }
 
-    pub fn running_brokers(&self) -> BTreeSet<BrokerId> {
+    pub(crate) fn running_brokers(&self) -> BTreeSet<BrokerId> {
         self.peer_mailboxes().running.keys().copied().collect()
     }
 
-    /// Changes a link's faults; what it held arrives if it holds no longer.
-    pub fn update_link_faults(&self, link: Link, change: impl FnOnce(&mut LinkFaults)) {
-        let mut guard = self.lock_link_faults();
-        let released = guard.0.update_faults(link, change);
+    /// Gives a link its active faults; what it held arrives if it holds no longer.
+    pub(crate) fn apply_link_faults(&self, link: Link) {
+        let mut guard = self.lock_faults();
+        let faults = guard.faults.link_faults(link);
+        let released = guard.links.set_faults(link, faults);
         self.has_faults.store(true, Ordering::Release);
-        if guard.0.faults(link).is_cut
+        if faults.is_cut
             && let Some(mailbox) = self.mailbox(link.1)
         {
             mailbox.drop_delayed_from(link.0);
@@ -232,57 +249,65 @@ impl LiveHostState {
         }
     }
 
-    /// Drops the next messages of a kind.
-    pub fn drop_next_messages(&self, drops: MessageDropRule) {
-        self.lock_link_faults().0.add_drop_rule(drops);
+    /// Compares messages with the active faults from now on, until none is left.
+    pub(crate) fn enable_fault_checks(&self) {
+        // Senders clear the flag under this lock.
+        let _guard = self.lock_faults();
         self.has_faults.store(true, Ordering::Release);
     }
 
-    /// Begins or ends errors of clients' requests.
-    pub fn fail_requests(&self, args: &FailRequestsArgs) {
-        let mut links = self.lock_link_faults();
-        links.0.error_rules.apply(args, self.clock.now());
-        self.has_faults.store(true, Ordering::Release);
+    pub(crate) fn with_faults<T>(&self, access: impl FnOnce(&mut FaultSet) -> T) -> T {
+        access(&mut self.lock_faults().faults)
+    }
+
+    /// The active faults, the newest first.
+    pub(crate) fn list_faults(&self) -> Vec<ActiveFault> {
+        let state = self.lock_faults();
+        state.faults.list(&state.links, self.clock.now())
     }
 
     /// The error that a request gets at a broker, if there is one.
-    pub fn take_injected_error(
+    pub(crate) fn take_injected_error(
         &self,
-        broker: (BrokerId, &MetadataImage),
-        request: (&RequestHeader, &Request),
+        broker: &Broker,
+        header: &RequestHeader,
+        request: &Request,
     ) -> Option<InjectedError> {
         if !self.has_faults.load(Ordering::Acquire) {
             return None;
         }
-        let (links, rng) = &mut *self.lock_link_faults();
-        links.error_rules.take_error(broker, request, self.clock.now(), rng)
+        let LiveFaults { faults, rng, .. } = &mut *self.lock_faults();
+        let applies = |error: &InjectedError| error.applies_to(broker, header.version, request);
+        faults.take_error((broker.config().broker, header), applies, self.clock.now(), rng)
     }
 
-    pub fn lock_request_counts(&self) -> MutexGuard<'_, ClientRequestCounts> {
+    pub(crate) fn lock_request_counts(&self) -> MutexGuard<'_, ClientRequestCounts> {
         self.request_counts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Ends the effect of [`LiveHostState::drop_next_messages`] and [`LiveHostState::fail_requests`].
-    pub fn clear_message_rules(&self) {
-        self.lock_link_faults().0.clear_message_rules();
     }
 
     /// Whether a client's message has to be dropped. `by` is the broker that receives the request or sends the
     /// response.
-    pub fn consume_client_drop_rule(&self, by: BrokerId, is_response: bool, api: &str) -> bool {
-        self.has_faults.load(Ordering::Acquire) && self.lock_link_faults().0.apply_drop_rule(by, is_response, api)
+    pub(crate) fn consume_client_drop_rule(&self, by: BrokerId, is_response: bool, api: &str) -> bool {
+        self.has_faults.load(Ordering::Acquire) && self.lock_faults().faults.take_drop(by, is_response, api)
     }
 
     /// When a frame of this size between a broker and a client arrives if it is sent now.
-    pub fn client_frame_arrival_time(&self, link: Link, bytes: usize) -> Instant {
+    pub(crate) fn client_frame_arrival_time(&self, link: Link, bytes: usize) -> Instant {
         let now = self.clock.now();
-        let mut guard = self.lock_link_faults();
-        let (links, rng) = &mut *guard;
-        links.reserve_arrival(link, u64::try_from(bytes).unwrap_or(u64::MAX), now, rng)
+        let mut guard = self.lock_faults();
+        let LiveFaults { links, rng, .. } = &mut *guard;
+        let arrives_at = links.reserve_arrival(link, u64::try_from(bytes).unwrap_or(u64::MAX), now, rng);
+        self.lock_client_errors().record_transit(link, now, arrives_at);
+        arrives_at
+    }
+
+    /// The errors that clients have received. No other lock is taken while this one is held.
+    pub(crate) fn lock_client_errors(&self) -> MutexGuard<'_, ClientErrorLog> {
+        self.client_errors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Messages and bytes that brokers sent each other so far and that were not lost, by sender and receiver.
-    pub fn link_traffic(&self) -> BTreeMap<Link, (u64, u64)> {
+    pub(crate) fn link_traffic(&self) -> BTreeMap<Link, (u64, u64)> {
         let peers = self.peer_mailboxes();
         let received = |(to, mailbox): (&BrokerId, &Arc<BrokerMailbox>)| (*to, mailbox.received_traffic());
         let received: Vec<_> = peers.running.iter().map(received).collect();
@@ -293,12 +318,12 @@ impl LiveHostState {
             .collect()
     }
 
-    pub fn with_link_faults<R>(&self, inspect: impl FnOnce(&LinkFaultTable) -> R) -> R {
-        inspect(&self.lock_link_faults().0)
+    pub(crate) fn with_link_faults<R>(&self, inspect: impl FnOnce(&LinkFaultTable) -> R) -> R {
+        inspect(&self.lock_faults().links)
     }
 
     /// Lets every broker check the clock again, after time was paused, resumed or changed its speed.
-    pub fn wake_all(&self) {
+    pub(crate) fn wake_all(&self) {
         for mailbox in self.peer_mailboxes().running.values() {
             mailbox.wake_up();
         }
@@ -310,13 +335,14 @@ impl LiveHostState {
 mod tests {
     use super::*;
     use kafkarium_engine::config::{ClusterConfig, Timing};
+    use kafkarium_faults::{Fault, FaultEdit, LinkFault};
     use kafkarium_observer::observation::ObservedClusterInfo;
-    use kafkarium_observer::view::HostCapabilities;
     use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerMessageBody, PeerRequest};
+    use kafkarium_view::HostCapabilities;
 
     impl LiveHostState {
         /// Without brokers and faults.
-        pub(in crate::live) fn for_tests() -> LiveHostState {
+        pub(crate) fn for_tests() -> LiveHostState {
             let setup = ObservedClusterInfo {
                 name: "local".to_owned(),
                 bootstrap_servers: String::new(),
@@ -345,9 +371,13 @@ mod tests {
             matches!(items[..], [BrokerMailboxItem::LinkDown { peer: BrokerId(2), .. }])
         };
         assert!(gets_link_down(), "it was never started");
-        host.update_link_faults((two, one), |faults| faults.is_cut = true);
+        let edit = |edit: fn(Fault) -> FaultEdit| {
+            host.with_faults(|faults| faults.apply(&[edit(Fault::Link((two, one), LinkFault::Cut))], Instant::ZERO));
+            host.apply_link_faults((two, one));
+        };
+        edit(FaultEdit::Set);
         assert!(!gets_link_down(), "the refusal is lost");
-        host.update_link_faults((two, one), |faults| faults.is_cut = false);
+        edit(FaultEdit::Remove);
         host.add_broker(two, receiver);
         assert!(!gets_link_down(), "it lives");
         host.remove_broker(two, false, None);

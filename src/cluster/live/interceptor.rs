@@ -3,9 +3,9 @@
 //! Invariants: the calls come from a broker's thread, before the broker acts. The requests of a connection keep their
 //! order, also when one is held.
 
-use crate::live::LiveCluster;
-use crate::live::history::HostHistoryEvent;
-use crate::live::mailbox::BrokerMailboxItem;
+use crate::LiveCluster;
+use crate::history::HostHistoryEvent;
+use crate::mailbox::BrokerMailboxItem;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::RequestToken;

@@ -6,8 +6,8 @@
 //!
 //! Not here: the request (`security/jwks.rs`), and the checks of a token (`engine/access/jwt.rs`).
 
-use crate::live::start_error::ClusterStartError;
-use crate::security::jwks;
+use crate::start_error::ClusterStartError;
+use kafkarium_config::security::jwks;
 use kafkarium_engine::access::failure::LoginError;
 use kafkarium_engine::access::jwt::JwtValidator;
 use kafkarium_engine::config::ClusterConfig;
@@ -23,7 +23,7 @@ const REFRESH_MS: u64 = 3_600_000;
 
 /// The latest keys, for all brokers of a cluster.
 #[derive(Default)]
-pub struct JwksCache {
+pub(crate) struct JwksCache {
     /// `None` until the first refresh: the brokers have the keys of the start.
     latest: Mutex<Option<Arc<JwtValidator>>>,
     /// Wakes the thread that fetches. The thread ends when this is dropped.
@@ -32,12 +32,12 @@ pub struct JwksCache {
 
 impl JwksCache {
     /// The keys of the last refresh.
-    pub fn latest_validator(&self) -> Option<Arc<JwtValidator>> {
+    pub(crate) fn latest_validator(&self) -> Option<Arc<JwtValidator>> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Requests a fetch if a new key could explain a refused login. A provider may keep the key id, or use none.
-    pub fn on_login_error(&self, error: LoginError) {
+    pub(crate) fn on_login_error(&self, error: LoginError) {
         if let (LoginError::UnknownKey | LoginError::WrongSignature, Some(refresh)) = (error, self.refresh.get()) {
             // A full channel has a request already.
             let _ = refresh.try_send(());
@@ -49,7 +49,7 @@ impl JwksCache {
 ///
 /// # Errors
 /// If they cannot be read, or none is supported.
-pub fn load_initial_keys(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, ClusterStartError> {
+pub(crate) fn load_initial_keys(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, ClusterStartError> {
     let refused = |reason| ClusterStartError::Setting { name: jwks::JWKS_URL_KEY.to_owned(), reason };
     let keys = jwks::load_validator(config).map_err(refused)?;
     if keys.as_ref().is_some_and(JwtValidator::is_empty) {
@@ -62,7 +62,7 @@ pub fn load_initial_keys(config: &ClusterConfig) -> Result<Option<Arc<JwtValidat
 ///
 /// # Errors
 /// If the operating system gives no thread.
-pub fn start_refresh(
+pub(crate) fn start_refresh(
     keys: &Arc<JwksCache>,
     config: &ClusterConfig,
     warn: impl Fn(String) + Send + 'static,

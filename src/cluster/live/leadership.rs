@@ -5,10 +5,10 @@
 //! Not here: a single broker that restarts. Then the leaders stay, as in Kafka, until `elect preferred` or the next
 //! check.
 
-use crate::execute::ClusterCommandHost;
-use crate::live::handle::LiveCluster;
-use crate::live::history::{BrokerOrHostEvent, HostHistoryEvent};
-use crate::live::mailbox::PriorityMailboxMessage;
+use crate::handle::LiveCluster;
+use crate::history::{BrokerOrHostEvent, HostHistoryEvent};
+use crate::mailbox::PriorityMailboxMessage;
+use kafkarium_cluster::execute::ClusterCommandHost;
 use kafkarium_command::values::PartitionArg;
 use kafkarium_command::{Command, ElectCommand};
 use kafkarium_engine::broker::Broker;

@@ -17,18 +17,18 @@ use std::time::Duration;
 
 /// The time for the TLS handshake and the login together. Kafka's clients give up after the same time
 /// (`socket.connection.setup.timeout.ms`).
-pub const TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a connection checks its progress during that time.
 const CHECKS: u32 = 20;
 
 /// A new key for the nonces and the ids of delegation tokens.
-pub fn random_key() -> SecureRandomKey {
+pub(crate) fn random_key() -> SecureRandomKey {
     SecureRandomKey(generate(&SystemRandom::new()).expect("the system has randomness").expose())
 }
 
 /// The SASL login of a connection.
 #[derive(Debug)]
-pub struct BrokerConnectionSaslState {
+pub(crate) struct BrokerConnectionSaslState {
     is_pending: AtomicBool,
     /// The client has sent SaslHandshake version 0, so its SASL messages have no Kafka header.
     is_raw: AtomicBool,
@@ -36,23 +36,23 @@ pub struct BrokerConnectionSaslState {
 
 impl BrokerConnectionSaslState {
     /// The state of a new connection; `is_required`: its listener has SASL.
-    pub fn new(is_required: bool) -> BrokerConnectionSaslState {
+    pub(crate) fn new(is_required: bool) -> BrokerConnectionSaslState {
         BrokerConnectionSaslState { is_pending: AtomicBool::new(is_required), is_raw: AtomicBool::new(false) }
     }
 
     /// Whether the client still has to log in.
-    pub fn is_pending(&self) -> bool {
+    pub(crate) fn is_pending(&self) -> bool {
         self.is_pending.load(Ordering::Acquire)
     }
 
     /// Marks the login as accepted by the broker. Call it before the last response is sent.
-    pub fn complete(&self) {
+    pub(crate) fn complete(&self) {
         self.is_raw.store(false, Ordering::Release);
         self.is_pending.store(false, Ordering::Release);
     }
 
     /// Whether the next frame is a SASL message without a header.
-    pub fn expects_raw_sasl(&self) -> bool {
+    pub(crate) fn expects_raw_sasl(&self) -> bool {
         self.is_raw.load(Ordering::Acquire)
     }
 
@@ -60,7 +60,7 @@ impl BrokerConnectionSaslState {
     ///
     /// # Errors
     /// If the frame is no request that is served.
-    pub fn decode_request(&self, frame: Bytes) -> Result<(RequestHeader, Request), RequestDecodeError> {
+    pub(crate) fn decode_request(&self, frame: Bytes) -> Result<(RequestHeader, Request), RequestDecodeError> {
         if self.expects_raw_sasl() {
             let api = ApiKey::SaslAuthenticate;
             let header = RequestHeader { api, version: 0, correlation_id: 0, client_id: None, client_host: None };
@@ -75,7 +75,7 @@ impl BrokerConnectionSaslState {
 }
 
 /// The response to a raw SASL message; `None` for a refusal, which the client sees only as a closed connection.
-pub fn encode_raw_sasl_response(response: &Response) -> Option<EncodedKafkaFrame> {
+pub(crate) fn encode_raw_sasl_response(response: &Response) -> Option<EncodedKafkaFrame> {
     let Response::SaslAuthenticate(response) = response else { return None };
     let length = u32::try_from(response.auth_bytes.len()).ok().filter(|_| response.error_code == 0)?;
     Some(EncodedKafkaFrame { chunks: vec![[&length.to_be_bytes()[..], &response.auth_bytes].concat().into()] })
@@ -83,7 +83,7 @@ pub fn encode_raw_sasl_response(response: &Response) -> Option<EncodedKafkaFrame
 
 /// Waits until a connection has used up `timeout`, and returns the step that it has not completed. It never returns once
 /// `pending_step` is `None`. Time does not count while the broker or its link `is_delayed`.
-pub async fn wait_login_timeout(
+pub(crate) async fn wait_login_timeout(
     timeout: Duration,
     pending_step: impl Fn() -> Option<&'static str>,
     is_delayed: impl Fn() -> bool,

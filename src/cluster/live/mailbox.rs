@@ -7,14 +7,16 @@
 //!
 //! Not here: the processing of inputs.
 
-use crate::live::clock::LiveClock;
-use crate::live::connection::ClientConnection;
-use kafkarium_command::link_faults::estimated_size;
+use crate::clock::LiveClock;
+use crate::connection::ClientConnection;
 use kafkarium_engine::access::SecuredConnectionInfo;
 use kafkarium_engine::broker::Broker;
+use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::estimated_size;
+use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, RequestHeader};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{CausalEventId, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
@@ -26,7 +28,7 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 /// An input of a broker.
-pub enum BrokerMailboxItem {
+pub(crate) enum BrokerMailboxItem {
     /// A client's request.
     Request {
         /// The connection for the response.
@@ -49,6 +51,8 @@ pub enum BrokerMailboxItem {
     },
     /// Offer the held requests to the interceptor again.
     RetryHeldRequests,
+    /// Requests of an API fail from now on.
+    InjectionStarted { api: ApiKey, error: InjectedError },
     /// Start a rebalance without the evicted members, and report that it is done.
     Rebalance { group: String, evicted: Vec<Arc<str>>, done: std::sync::mpsc::Sender<()> },
     /// A message of the store.
@@ -61,7 +65,7 @@ pub enum BrokerMailboxItem {
 }
 
 /// Inputs that bypass the queue.
-pub enum PriorityMailboxMessage {
+pub(crate) enum PriorityMailboxMessage {
     /// Send the broker's state.
     Snapshot {
         scope: BrokerSnapshotScope,
@@ -75,11 +79,11 @@ pub enum PriorityMailboxMessage {
 }
 
 /// A function that runs on a broker's thread to read the broker and its store.
-pub type InspectBrokerFn = Box<dyn FnOnce(&Broker, &BrokerStore) + Send>;
+pub(crate) type InspectBrokerFn = Box<dyn FnOnce(&Broker, &BrokerStore) + Send>;
 
 /// How the host ends a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BrokerTerminationRequest {
+pub(crate) enum BrokerTerminationRequest {
     /// As `kill -9`.
     Kill,
     /// As the loss of its machine's power.
@@ -175,7 +179,7 @@ impl BrokerInputQueueState {
 
 /// A broker's mailbox.
 #[derive(Default)]
-pub struct BrokerMailbox {
+pub(crate) struct BrokerMailbox {
     inner: Mutex<BrokerInputQueueState>,
     wake: Condvar,
     has_control: AtomicBool,
@@ -195,7 +199,7 @@ impl BrokerMailbox {
     }
 
     /// Adds an input.
-    pub fn push(&self, item: BrokerMailboxItem) {
+    pub(crate) fn push(&self, item: BrokerMailboxItem) {
         let mut inner = self.lock();
         if !inner.is_closed {
             self.enqueue(&mut inner, item);
@@ -213,7 +217,7 @@ impl BrokerMailbox {
     }
 
     /// Adds inputs, after delayed ones that are due.
-    pub fn push_all(&self, items: &mut Vec<BrokerMailboxItem>, clock: &LiveClock) {
+    pub(crate) fn push_all(&self, items: &mut Vec<BrokerMailboxItem>, clock: &LiveClock) {
         let mut inner = self.lock();
         if inner.is_closed {
             items.clear();
@@ -227,7 +231,7 @@ impl BrokerMailbox {
     }
 
     /// Adds a peer's message, after delayed inputs that are due.
-    pub fn push_peer_message(&self, from: BrokerId, message: PeerMessage, clock: &LiveClock) {
+    pub(crate) fn push_peer_message(&self, from: BrokerId, message: PeerMessage, clock: &LiveClock) {
         let mut inner = self.lock();
         if inner.is_closed {
             return;
@@ -241,12 +245,12 @@ impl BrokerMailbox {
     }
 
     /// Messages and bytes that came from each peer so far.
-    pub fn received_traffic(&self) -> BTreeMap<BrokerId, (u64, u64)> {
+    pub(crate) fn received_traffic(&self) -> BTreeMap<BrokerId, (u64, u64)> {
         self.lock().received.clone()
     }
 
     /// Adds a message that arrives at a given time.
-    pub fn push_delayed(&self, at: Instant, item: BrokerMailboxItem) {
+    pub(crate) fn push_delayed(&self, at: Instant, item: BrokerMailboxItem) {
         let mut inner = self.lock();
         if !inner.is_closed {
             inner.last_number += 1;
@@ -260,7 +264,7 @@ impl BrokerMailbox {
     }
 
     /// Sends a control to the thread at once. False if the thread has ended.
-    pub fn send_control(&self, control: PriorityMailboxMessage) -> bool {
+    pub(crate) fn send_control(&self, control: PriorityMailboxMessage) -> bool {
         let mut inner = self.lock();
         if inner.is_closed {
             return false;
@@ -272,27 +276,27 @@ impl BrokerMailbox {
     }
 
     /// Suspends or resumes the broker: while it is suspended it processes only controls.
-    pub fn set_suspended(&self, is_suspended: bool) {
+    pub(crate) fn set_suspended(&self, is_suspended: bool) {
         let mut inner = self.lock();
         inner.is_suspended = is_suspended;
         self.notify(inner);
     }
 
     /// Lets the thread check the clock again, after time was paused, resumed or changed its speed.
-    pub fn wake_up(&self) {
+    pub(crate) fn wake_up(&self) {
         let inner = self.lock();
         self.notify(inner);
     }
 
     /// Drops the delayed messages of a peer.
-    pub fn drop_delayed_from(&self, peer: BrokerId) {
+    pub(crate) fn drop_delayed_from(&self, peer: BrokerId) {
         self.lock()
             .delayed
             .retain(|Reverse(delayed)| !matches!(&delayed.item, BrokerMailboxItem::Peer { from, .. } if *from == peer));
     }
 
     /// Returns new controls without waiting, between two steps.
-    pub fn take_control_messages(&self) -> Vec<PriorityMailboxMessage> {
+    pub(crate) fn take_control_messages(&self) -> Vec<PriorityMailboxMessage> {
         if !self.has_control.load(Ordering::Acquire) {
             return Vec::new();
         }
@@ -302,7 +306,7 @@ impl BrokerMailbox {
     }
 
     /// Returns urgent inputs without waiting, between two steps.
-    pub fn take_urgent(&self) -> Vec<BrokerMailboxItem> {
+    pub(crate) fn take_urgent(&self) -> Vec<BrokerMailboxItem> {
         if !self.has_urgent.load(Ordering::Acquire) {
             return Vec::new();
         }
@@ -315,13 +319,13 @@ impl BrokerMailbox {
     }
 
     /// Whether something has arrived since the last [`BrokerMailbox::receive`].
-    pub fn has_items(&self) -> bool {
+    pub(crate) fn has_items(&self) -> bool {
         let inner = self.lock();
         !inner.items.is_empty() || !inner.urgent.is_empty()
     }
 
     /// Waits for inputs, or until `wake_at`, and moves them into `items`.
-    pub fn receive(&self, items: &mut Vec<BrokerMailboxItem>, wake_at: Option<Instant>, clock: &LiveClock) {
+    pub(crate) fn receive(&self, items: &mut Vec<BrokerMailboxItem>, wake_at: Option<Instant>, clock: &LiveClock) {
         let mut inner = self.lock();
         loop {
             if !inner.controls.is_empty() {
@@ -361,7 +365,7 @@ impl BrokerMailbox {
     }
 
     /// Drops everything: the broker has ended.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         let mut inner = self.lock();
         *inner = BrokerInputQueueState { is_closed: true, ..BrokerInputQueueState::default() };
     }

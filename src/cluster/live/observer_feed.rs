@@ -5,66 +5,56 @@
 //!
 //! Not here: the resulting view (`observation`).
 
-use crate::live::client_processes::ClientProcessResolver;
-use crate::live::clock::LiveClock;
-use crate::live::history::{
-    BrokerExitReason, BrokerOrHostEvent, ClusterEvent, FaultCategory, HostHistoryEvent, LiveClusterEventHistory,
-};
-use crate::live::status::BrokerThreadLifecycleState;
-use crate::live::supervisor::Supervisor;
-use crate::options::Durability;
+use crate::client_processes::ClientProcessResolver;
+use crate::clock::LiveClock;
+use crate::history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveClusterEventHistory};
+use crate::status::BrokerThreadLifecycleState;
+use crate::supervisor::Supervisor;
+use kafkarium_config::options::Durability;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshotScope, EventKind as BrokerEventKind};
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
-use kafkarium_observer::cluster_api::ClusterReportScope;
 use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_observer::observation::{ClusterTime, DiskUsage, HostEventDescription, Observer, active_faults};
-use kafkarium_observer::view::{BrokerState, ClusterView, TimelineEventKind, ViewRequest, ViewTimeMode};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
+use kafkarium_view::cluster_api::ClusterReportScope;
+use kafkarium_view::{BrokerState, ClusterView, TimelineEventKind, ViewRequest, ViewTimeMode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// The observer, and how far it has been fed.
-pub struct LiveObserver {
+pub(crate) struct LiveObserver {
     /// Builds every view.
     pub observer: Observer,
     /// Its earlier states, once recording has begun.
     recorder: Option<ClusterStateRecorder>,
     last_event: u64,
-    /// Active faults, by their text.
-    active_faults: BTreeMap<String, CausalEventId>,
     /// The logs of dead brokers that were reported, and the end of the metadata then.
     reported_dead_logs: Vec<(Arc<[StoreLogSummary]>, i64)>,
 }
 
 impl LiveObserver {
     /// An observer without events.
-    pub fn new(observer: Observer) -> LiveObserver {
-        LiveObserver {
-            observer,
-            recorder: None,
-            last_event: 0,
-            active_faults: BTreeMap::new(),
-            reported_dead_logs: Vec::new(),
-        }
+    pub(crate) fn new(observer: Observer) -> LiveObserver {
+        LiveObserver { observer, recorder: None, last_event: 0, reported_dead_logs: Vec::new() }
     }
 
     /// Records the states of the observer from now on.
-    pub fn begin_recording(&mut self) {
+    pub(crate) fn begin_recording(&mut self) {
         self.recorder.get_or_insert_default();
     }
 
     /// The recording up to now.
-    pub fn recording(&self) -> Option<ClusterStateRecording> {
+    pub(crate) fn recording(&self) -> Option<ClusterStateRecording> {
         self.recorder.as_ref().map(|recorder| recorder.to_recording(&self.observer))
     }
 
     /// The present, or the moment of the recording that is wanted.
-    pub fn view(&mut self, request: &ViewRequest) -> ClusterView {
+    pub(crate) fn view(&mut self, request: &ViewRequest) -> ClusterView {
         let LiveObserver { observer, recorder, .. } = self;
         let past = match (recorder.as_mut(), request.at_ms) {
             (Some(recorder), Some(at_ms)) => recorder.view_at(observer, request, at_ms),
@@ -77,7 +67,7 @@ impl LiveObserver {
     }
 
     /// Reports the time and all new broker events to the observer. `newest` is the newest known metadata: events about a topic without a name wait for it.
-    pub fn observe_new_events(
+    pub(crate) fn observe_new_events(
         &mut self,
         clock: &LiveClock,
         history: &LiveClusterEventHistory,
@@ -89,7 +79,7 @@ impl LiveObserver {
             ViewTimeMode::Live { speed_permille: clock.speed_permille() }
         };
         let moment = ClusterTime { at_ms: clock.now().as_millis(), wall_ms: clock.wall_time(0).0, clock: mode };
-        self.observer.set_time(moment);
+        self.observer.set_real_time(moment);
         let (mut events, has_gap) = history.events_after(self.last_event);
         if let Some(index) = events.iter().position(|event| self.has_unknown_topic(event)) {
             let known = self.observer.metadata_image();
@@ -124,7 +114,7 @@ impl LiveObserver {
     }
 
     /// Records an event of the host, and returns its id.
-    pub fn on_host_event(&mut self, event: &HostHistoryEvent, cause: Option<CausalEventId>) -> CausalEventId {
+    pub(crate) fn on_host_event(&mut self, event: &HostHistoryEvent, cause: Option<CausalEventId>) -> CausalEventId {
         let mut state = |broker: BrokerId, state: BrokerState| self.observer.set_broker_state(broker, state, cause);
         match event {
             HostHistoryEvent::BrokerStarting { broker } => state(*broker, BrokerState::Starting),
@@ -134,57 +124,44 @@ impl LiveObserver {
             HostHistoryEvent::BrokerStopping { broker } => state(*broker, BrokerState::Stopping),
             HostHistoryEvent::Suspended { broker } => state(*broker, BrokerState::Suspended),
             HostHistoryEvent::BrokerEnded { broker, reason: how } => state(*broker, state_after_exit(how)),
-            HostHistoryEvent::Wiped { broker } => self.record_host_note(
-                TimelineEventKind::DiskFault,
-                format!("broker {broker}'s disk replaced"),
-                Some(*broker),
-                cause,
-                false,
-            ),
-            HostHistoryEvent::FaultBegan { category, text, brokers } => {
-                let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
-                let note = HostEventDescription {
-                    kind: fault_event_kind(*category),
-                    text: text.clone(),
-                    broker,
-                    cause,
-                    is_ongoing: true,
-                };
-                let id = self.observer.record_host_event(note);
-                if let Some(again) = self.active_faults.insert(text.clone(), id) {
-                    self.observer.end_host_event(again);
-                }
-                id
+            HostHistoryEvent::Wiped { broker } => self.observer.record_disk_replacement(*broker),
+            HostHistoryEvent::DiskFull { broker, .. } => {
+                let text = format!("broker {broker}'s disk is full");
+                self.record_host_note(TimelineEventKind::DiskFault, text, Some(*broker), cause)
+            }
+            HostHistoryEvent::DiskHasSpace { broker } => {
+                let text = format!("broker {broker}'s disk has space");
+                self.record_host_note(TimelineEventKind::Healed, text, Some(*broker), cause)
+            }
+            HostHistoryEvent::FaultBegan { category, text, brokers, ids } => {
+                self.observer.record_fault_event(*category, text.clone(), brokers, ids.clone())
             }
             HostHistoryEvent::FaultEnded { text, broker } => {
                 // The active faults show which ones are over.
-                self.record_host_note(TimelineEventKind::Healed, text.clone(), *broker, cause, false)
+                self.record_host_note(TimelineEventKind::Healed, text.clone(), *broker, cause)
             }
             HostHistoryEvent::MachineStalled { by } => {
                 let text = format!("machine stalled {:.1} s", by.as_secs_f64());
                 self.observer.set_machine_notice(Some(text.clone()));
-                self.record_host_note(TimelineEventKind::Clock, text, None, cause, false)
+                self.record_host_note(TimelineEventKind::Clock, text, None, cause)
             }
             HostHistoryEvent::Paused { is_paused } => {
                 let text = if *is_paused { "time is paused" } else { "time runs" };
-                self.record_host_note(TimelineEventKind::Clock, text.to_owned(), None, cause, false)
+                self.record_host_note(TimelineEventKind::Clock, text.to_owned(), None, cause)
             }
             HostHistoryEvent::Speed { permille } => {
                 let text = format!("speed {}", f64::from(*permille) / 1_000.0);
-                self.record_host_note(TimelineEventKind::Clock, text, None, cause, false)
+                self.record_host_note(TimelineEventKind::Clock, text, None, cause)
             }
-            HostHistoryEvent::ClientRefused { peer, reason } => self.record_host_note(
-                TimelineEventKind::Mark,
-                format!("client {peer} refused: {reason}"),
-                None,
-                cause,
-                false,
-            ),
+            HostHistoryEvent::ClientRefused { peer, reason } => {
+                let text = format!("client {peer} refused: {reason}");
+                self.record_host_note(TimelineEventKind::Mark, text, None, cause)
+            }
             HostHistoryEvent::Note { text } => {
-                self.record_host_note(TimelineEventKind::Mark, text.clone(), None, cause, false)
+                self.record_host_note(TimelineEventKind::Mark, text.clone(), None, cause)
             }
             HostHistoryEvent::Warning { text } => {
-                self.record_host_note(TimelineEventKind::Mark, format!("warning: {text}"), None, cause, false)
+                self.record_host_note(TimelineEventKind::Mark, format!("warning: {text}"), None, cause)
             }
         }
     }
@@ -195,26 +172,8 @@ impl LiveObserver {
         text: String,
         broker: Option<BrokerId>,
         cause: Option<CausalEventId>,
-        is_ongoing: bool,
     ) -> CausalEventId {
-        self.observer.record_host_event(HostEventDescription { kind, text, broker, cause, is_ongoing })
-    }
-
-    /// Ends all faults that were reported so far.
-    pub fn end_all_faults(&mut self) {
-        for id in std::mem::take(&mut self.active_faults).into_values() {
-            self.observer.end_host_event(id);
-        }
-    }
-
-    /// Ends the faults whose text `has_ended` accepts.
-    pub fn end_faults(&mut self, has_ended: impl Fn(&str) -> bool) {
-        let over: Vec<String> = self.active_faults.keys().filter(|text| has_ended(text)).cloned().collect();
-        for text in over {
-            if let Some(id) = self.active_faults.remove(&text) {
-                self.observer.end_host_event(id);
-            }
-        }
+        self.observer.record_host_event(HostEventDescription { kind, text, broker, cause, is_ongoing: false })
     }
 }
 
@@ -224,18 +183,6 @@ fn state_after_exit(reason: &BrokerExitReason) -> BrokerState {
         BrokerExitReason::Killed => BrokerState::Killed,
         BrokerExitReason::PowerLost => BrokerState::PowerLost,
         BrokerExitReason::Crashed { message } => BrokerState::Crashed { message: message.clone() },
-    }
-}
-
-fn fault_event_kind(category: FaultCategory) -> TimelineEventKind {
-    match category {
-        FaultCategory::LinkCut => TimelineEventKind::LinkCut,
-        FaultCategory::LinkSlow => TimelineEventKind::LinkSlow,
-        FaultCategory::LinkLossy => TimelineEventKind::LinkLossy,
-        FaultCategory::DiskSlow => TimelineEventKind::DiskSlow,
-        FaultCategory::DiskFault => TimelineEventKind::DiskFault,
-        FaultCategory::Clock => TimelineEventKind::Clock,
-        FaultCategory::Access => TimelineEventKind::Access,
     }
 }
 
@@ -282,9 +229,13 @@ impl Supervisor {
             if matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)) && !slot.logs.is_empty() {
                 dead.push((*id, Arc::clone(&slot.logs)));
             }
-            disks.extend(slot.status.storage_fault_control().map(|store| (*id, store.store_size_bytes())));
+            disks.extend(
+                slot.status
+                    .storage_fault_control()
+                    .map(|store| (*id, store.store_size_bytes(), store.disk_shortage().is_some())),
+            );
         }
-        let faults = self.active_faults();
+        self.observe_process_faults();
         let passed = self.host.link_traffic();
         let links = self.host.with_link_faults(|links| active_faults::link_reports(links, &passed));
         let report = self.workload.ledger_report();
@@ -294,15 +245,12 @@ impl Supervisor {
         let newest =
             snapshots.iter().map(|snapshot| &snapshot.image).max_by_key(|image| (image.epoch, image.end_offset));
         observed.observe_new_events(&self.host.clock, &self.host.history, newest);
-        // The last message that was to be dropped or to fail may have come.
-        observed.end_faults(|fault| {
-            (fault.starts_with("drop ") || fault.starts_with("fail ")) && self.has_link_fault_ended(fault)
-        });
         let LiveObserver { observer, reported_dead_logs, .. } = &mut *observed;
         for snapshot in &snapshots {
             observer.apply_snapshot(snapshot);
         }
         observer.apply_client_counts(&activity, |connection| owners.process_of(connection));
+        observer.set_client_errors(self.host.lock_client_errors().clone());
         // Repeated only after new metadata, which may have more partitions.
         let end_offset = observer.metadata_image().end_offset;
         let reported = std::mem::take(reported_dead_logs);
@@ -312,10 +260,11 @@ impl Supervisor {
             }
             reported_dead_logs.push((logs, end_offset));
         }
-        for (id, bytes) in disks {
-            observer.set_disk_usage(id, DiskUsage { bytes, limit: limit.map(|limit| limit.0 / count) });
+        for (id, bytes, is_full) in disks {
+            observer.set_disk_usage(id, DiskUsage { bytes, limit: limit.map(|limit| limit.0 / count), is_full });
         }
-        observer.set_faults(faults);
+        // Read under the observer's lock: an older list would end the event of a new fault.
+        observer.set_faults(self.host.list_faults());
         observer.set_links(links);
         let deleted = observer.take_deleted_topics();
         if deleted.is_empty() {

@@ -36,13 +36,13 @@ fn has_listener(address: SocketAddr) -> bool {
 
 /// A port that a broker keeps while it is down, so that a program that asks for a free port gets another one. Nothing listens there, so clients are refused.
 #[derive(Debug)]
-pub struct ReservedPort {
+pub(crate) struct ReservedPort {
     _socket: Socket,
     pub address: SocketAddr,
 }
 
 /// Keeps a port, 0 a free one, before a broker listens on it. `None` if the operating system would then refuse the broker.
-pub fn reserve_port(address: SocketAddr) -> Option<ReservedPort> {
+pub(crate) fn reserve_port(address: SocketAddr) -> Option<ReservedPort> {
     if !cfg!(target_os = "linux") {
         return None;
     }

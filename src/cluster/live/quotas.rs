@@ -5,7 +5,7 @@
 //!
 //! Not here: which client has to wait, and for how long (`engine/quota`).
 
-use crate::live::client_link::BrokerClientNetworkLink;
+use crate::client_link::BrokerClientNetworkLink;
 use kafkarium_engine::quota::connections::ConnectionQuotas;
 use kafkarium_engine::quota::image::QuotaImage;
 use kafkarium_engine::quota::limit::QuotaType;
@@ -21,21 +21,21 @@ const PAUSED_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Until when a connection is not read, in cluster time; 0: it is.
 #[derive(Debug, Default)]
-pub struct ConnectionMuteDeadline(AtomicU64);
+pub(crate) struct ConnectionMuteDeadline(AtomicU64);
 
 impl ConnectionMuteDeadline {
     /// Stops reading for some milliseconds.
-    pub fn mute_for(&self, now: Instant, milliseconds: u64) {
+    pub(crate) fn mute_for(&self, now: Instant, milliseconds: u64) {
         self.0.fetch_max(now.plus_millis(milliseconds).0, Ordering::Relaxed);
     }
 
     /// Whether it is not read, or was not a moment ago.
-    pub fn is_muted(&self) -> bool {
+    pub(crate) fn is_muted(&self) -> bool {
         self.0.load(Ordering::Relaxed) != 0
     }
 
     /// Waits until it is read again.
-    pub async fn wait_unmuted(&self, link: &BrokerClientNetworkLink) {
+    pub(crate) async fn wait_unmuted(&self, link: &BrokerClientNetworkLink) {
         loop {
             let until = self.0.load(Ordering::Relaxed);
             if until == 0 {
@@ -55,21 +55,21 @@ impl ConnectionMuteDeadline {
 
 /// How many connections to a broker each address may open.
 #[derive(Debug, Default)]
-pub struct ConnectionRateLimiter {
+pub(crate) struct ConnectionRateLimiter {
     is_limited: AtomicBool,
     state: Mutex<(Arc<QuotaImage>, QuotaWindows, ConnectionQuotas)>,
 }
 
 impl ConnectionRateLimiter {
     /// Applies new quotas.
-    pub fn update(&self, quotas: &Arc<QuotaImage>, windows: QuotaWindows) {
+    pub(crate) fn update(&self, quotas: &Arc<QuotaImage>, windows: QuotaWindows) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         (state.0, state.1) = (Arc::clone(quotas), windows);
         self.is_limited.store(quotas.has_quota_of_type(QuotaType::ConnectionCreationRate), Ordering::Relaxed);
     }
 
     /// An address has opened a connection. How long it is held before it is closed; `None`: it is served.
-    pub fn record_connection(&self, now: Instant, address: IpAddr) -> Option<Duration> {
+    pub(crate) fn record_connection(&self, now: Instant, address: IpAddr) -> Option<Duration> {
         if !self.is_limited.load(Ordering::Relaxed) {
             return None;
         }

@@ -6,8 +6,8 @@
 //!
 //! Not here: the metrics (`http/metrics`).
 
-use kafkarium_observer::cluster_api::ResponseLatency;
 use kafkarium_protocol::api::ApiKey;
+use kafkarium_view::cluster_api::ResponseLatency;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -102,7 +102,7 @@ fn bucket_upper_bound(bucket: usize) -> Duration {
 
 /// The request counts and response times of a broker, by API.
 #[derive(Debug)]
-pub struct RequestMetrics {
+pub(crate) struct RequestMetrics {
     counts: [AtomicU64; API_KEYS],
     latencies: [OnceLock<Box<LatencyHistogram>>; API_KEYS],
     started_at: Instant,
@@ -117,25 +117,25 @@ impl Default for RequestMetrics {
 
 impl RequestMetrics {
     /// Counts a request.
-    pub fn record_request(&self, api: ApiKey) {
+    pub(crate) fn record_request(&self, api: ApiKey) {
         self.counts[api as usize].fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts the response time of a request.
-    pub fn record_response(&self, api: ApiKey, received_at: Instant) {
+    pub(crate) fn record_response(&self, api: ApiKey, received_at: Instant) {
         let now = Instant::now();
         let window = (now - self.started_at).as_secs() / WINDOW_S;
         self.latencies[api as usize].get_or_init(|| LatencyHistogram::new(window)).record(now - received_at, window);
     }
 
     /// The number of requests of each API, if any.
-    pub fn counts_by_api(&self) -> BTreeMap<&'static str, u64> {
+    pub(crate) fn counts_by_api(&self) -> BTreeMap<&'static str, u64> {
         let counted = ApiKey::ALL.iter().map(|api| (api.name(), self.counts[*api as usize].load(Ordering::Relaxed)));
         counted.filter(|(_, count)| *count > 0).collect()
     }
 
     /// The response times of each API.
-    pub fn latency_by_api(&self) -> BTreeMap<&'static str, ResponseLatency> {
+    pub(crate) fn latency_by_api(&self) -> BTreeMap<&'static str, ResponseLatency> {
         let window = self.started_at.elapsed().as_secs() / WINDOW_S;
         let latency = |api: &ApiKey| Some((api.name(), self.latencies[*api as usize].get()?.quantiles(window)));
         ApiKey::ALL.iter().filter_map(latency).collect()

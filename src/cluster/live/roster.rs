@@ -6,8 +6,8 @@
 //!
 //! Not here: the brokers' data.
 
-use crate::options::ClusterOptions;
-use crate::racks::Racks;
+use kafkarium_command::racks::Racks;
+use kafkarium_config::options::ClusterOptions;
 use kafkarium_engine::prng::Prng;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_storage::durable_file;
@@ -37,7 +37,7 @@ pub enum ClusterManifestError {
 
 /// A broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ManifestBroker {
+pub(crate) struct ManifestBroker {
     pub id: BrokerId,
     pub port: u16,
     /// Its log directory.
@@ -67,7 +67,7 @@ fn is_one(count: &u8) -> bool {
 
 /// The cluster id, the brokers and the initial voters of a cluster, stored in `cluster.json`.
 #[derive(Debug)]
-pub struct ClusterMembershipFile {
+pub(crate) struct ClusterMembershipFile {
     path: Option<PathBuf>,
     contents: StoredClusterRoster,
     voters: BTreeMap<BrokerId, DirectoryId>,
@@ -79,7 +79,7 @@ impl ClusterMembershipFile {
     ///
     /// # Errors
     /// If the file cannot be read or written.
-    pub fn open(
+    pub(crate) fn open(
         folder: &Path,
         keeps_files: bool,
         options: &ClusterOptions,
@@ -127,22 +127,22 @@ impl ClusterMembershipFile {
         Ok(manifest)
     }
 
-    pub fn cluster_id(&self) -> &str {
+    pub(crate) fn cluster_id(&self) -> &str {
         &self.contents.cluster_id
     }
 
     /// How many log directories each broker has.
-    pub fn log_dir_count(&self) -> u8 {
+    pub(crate) fn log_dir_count(&self) -> u8 {
         self.contents.log_dirs
     }
 
     /// The brokers, by id.
-    pub fn brokers(&self) -> &[ManifestBroker] {
+    pub(crate) fn brokers(&self) -> &[ManifestBroker] {
         &self.contents.brokers
     }
 
     /// The voters of the quorum when the cluster was made.
-    pub fn initial_voters(&self) -> &BTreeMap<BrokerId, DirectoryId> {
+    pub(crate) fn initial_voters(&self) -> &BTreeMap<BrokerId, DirectoryId> {
         &self.voters
     }
 
@@ -150,7 +150,7 @@ impl ClusterMembershipFile {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn add(&mut self, member: ManifestBroker) -> Result<(), ClusterManifestError> {
+    pub(crate) fn add(&mut self, member: ManifestBroker) -> Result<(), ClusterManifestError> {
         self.contents.brokers.push(member);
         self.save()
     }
@@ -159,7 +159,7 @@ impl ClusterMembershipFile {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn remove(&mut self, id: BrokerId) -> Result<(), ClusterManifestError> {
+    pub(crate) fn remove(&mut self, id: BrokerId) -> Result<(), ClusterManifestError> {
         self.contents.brokers.retain(|member| member.id != id);
         self.save()
     }
@@ -169,7 +169,7 @@ impl ClusterMembershipFile {
     ///
     /// # Errors
     /// If the files cannot be removed, or the manifest cannot be written.
-    pub fn replace_disk(&mut self, id: BrokerId, directory: DirectoryId) -> Result<(), ClusterManifestError> {
+    pub(crate) fn replace_disk(&mut self, id: BrokerId, directory: DirectoryId) -> Result<(), ClusterManifestError> {
         let Some(path) = self.path.clone() else {
             return self.update_broker(id, |member| member.directory = directory);
         };
@@ -184,7 +184,7 @@ impl ClusterMembershipFile {
     }
 
     /// Stores a broker's port. A failure does no harm: the next start chooses a port again.
-    pub fn set_port(&mut self, id: BrokerId, port: u16) {
+    pub(crate) fn set_port(&mut self, id: BrokerId, port: u16) {
         if self.contents.brokers.iter().any(|member| member.id == id && member.port != port) {
             drop(self.update_broker(id, |member| member.port = port));
         }
@@ -207,7 +207,7 @@ impl ClusterMembershipFile {
 }
 
 /// Where a broker keeps what it stores.
-pub fn broker_directory(folder: &Path, id: BrokerId) -> PathBuf {
+pub(crate) fn broker_directory(folder: &Path, id: BrokerId) -> PathBuf {
     folder.join(format!("broker-{id}"))
 }
 

@@ -2,29 +2,25 @@
 //!
 //! Not here: ACLs (`engine/access`), and connections (`tls.rs`).
 
-use crate::execute::NOT_SECURED_ERROR;
-use crate::live::extra_listener::ExtraListener;
-use crate::live::handle::LiveCluster;
-use crate::live::history::{FaultCategory, HostHistoryEvent};
-use crate::live::supervisor::Supervisor;
-use crate::security::cert_resolver::{CertExpiryStatus, CertResolver, ListenerStores, SslClientAuth};
-use crate::security::{client_files, users};
-use kafkarium_command::{ClientLibrary, Command, UserLoginFaultCommand};
+use crate::extra_listener::ExtraListener;
+use crate::handle::LiveCluster;
+use crate::history::HostHistoryEvent;
+use crate::supervisor::Supervisor;
+use kafkarium_cluster::execute::CommandError;
+use kafkarium_command::ClientLibrary;
+use kafkarium_config::security::cert_resolver::{CertExpiryStatus, CertResolver, ListenerStores, SslClientAuth};
+use kafkarium_config::security::{client_files, users};
+use kafkarium_faults::{FaultCategory, LoginFault};
 use kafkarium_net::address::format_host_port;
 use kafkarium_net::blocking::BlockingConnection;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties, SecurityProtocol};
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::observation::active_faults::ActiveFaultDescription;
-use kafkarium_observer::view::FaultGlyphKind;
 use kafkarium_protocol::ids::BrokerId;
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-
-/// The fault that no client can log in as a user.
-const LOCKED: &str = "locked";
 
 /// TLS for an HTTP server beside the cluster.
 pub struct HttpsConfig {
@@ -37,7 +33,7 @@ pub struct HttpsConfig {
 impl Supervisor {
     /// `HOST:PORT,…` of the listener that the settings are for: the first with the cluster's CA, and with a login if there are users.
     /// `None`: there is none.
-    pub fn secure_bootstrap_servers(&self) -> Option<String> {
+    pub(crate) fn secure_bootstrap_servers(&self) -> Option<String> {
         let has_users = self.security.as_ref().is_some_and(|security| !security.passwords.is_empty());
         let protocol = |listener: &ExtraListener| {
             listener.options().filter(|options| options.stores.is_empty()).map(|options| options.protocol)
@@ -78,7 +74,7 @@ impl LiveCluster {
     /// # Errors
     /// If the cluster has no such user.
     pub fn set_workload_user(&self, user: &str) -> Result<(), String> {
-        let (_, folder) = self.secure_bootstrap_and_config_dir().ok_or(NOT_SECURED_ERROR)?;
+        let (_, folder) = self.secure_bootstrap_and_config_dir().ok_or_else(|| CommandError::NotSecured.to_string())?;
         let settings = ClientProperties::from_file(&folder.join(user).join(ClientLibrary::Java.settings_file_name()))?;
         let options =
             ClientConfigOverrides { servers: None, fallback_servers: None, client_id: "kafkarium", is_insecure: false };
@@ -116,6 +112,7 @@ impl LiveCluster {
                 category: FaultCategory::Access,
                 text: text.clone(),
                 brokers: Vec::new(),
+                ids: Vec::new(),
             });
             text
         })
@@ -123,131 +120,43 @@ impl LiveCluster {
 }
 
 impl Supervisor {
-    /// Gives brokers new certificates, which have expired or not: all, or those with these ids.
+    /// Gives a broker a new certificate, which has expired if that fault is active.
     ///
     /// # Errors
-    /// If no listener speaks TLS.
-    pub(super) fn reissue_certificates(&self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
-        let all: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
-        let ids = ids.unwrap_or(&all);
-        let shown = if is_expired { CertExpiryStatus::Expired } else { CertExpiryStatus::Valid };
-        let mut is_done = false;
-        let is_issued = |listener: &&Arc<ExtraListener>| {
-            listener.options().is_some_and(|options| options.stores.uses_issued_certificates())
-        };
-        let listeners = self.extra_listeners.iter().filter(is_issued);
-        for (listener, id) in listeners.flat_map(|listener| ids.iter().map(move |id| (listener, *id))) {
-            if let Some(resolver) = listener.ensure_cert_resolver(id) {
-                resolver.reissue(shown);
-                is_done = true;
-            }
+    /// If no listener uses the cluster's certificates.
+    pub(super) fn reissue_certificate(&self, id: BrokerId) -> Result<(), CommandError> {
+        let is_expired = self.host.with_faults(|faults| faults.is_cert_expired(id));
+        let status = if is_expired { CertExpiryStatus::Expired } else { CertExpiryStatus::Valid };
+        let resolvers: Vec<_> = (self.extra_listeners.iter())
+            .filter(|listener| listener.options().is_some_and(|options| options.stores.uses_issued_certificates()))
+            .filter_map(|listener| listener.ensure_cert_resolver(id))
+            .collect();
+        if resolvers.is_empty() {
+            return Err(CommandError::NoIssuedCertificates);
         }
-        if !is_done {
-            return Err("no listener uses TLS with the cluster's own CA: start it with --secure".to_owned());
-        }
-        for id in ids {
-            let expired = format!("cert expire {id}");
-            self.host.lock_observer().end_faults(|fault| fault == expired);
-            self.emit(if is_expired {
-                HostHistoryEvent::FaultBegan { category: FaultCategory::Access, text: expired, brokers: vec![*id] }
-            } else {
-                HostHistoryEvent::FaultEnded { text: format!("cert renew {id}"), broker: Some(*id) }
-            });
-        }
+        resolvers.iter().for_each(|resolver| resolver.reissue(status));
         Ok(())
     }
 
-    /// The brokers that show a certificate that has expired.
-    fn brokers_with_expired_certs(&self) -> Vec<BrokerId> {
-        let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
-        let shows = |id: &BrokerId| {
-            let mut resolvers = self.extra_listeners.iter().filter_map(|listener| listener.ensure_cert_resolver(*id));
-            resolvers.any(|resolver| resolver.expiry_status() == CertExpiryStatus::Expired)
-        };
-        ids.into_iter().filter(shows).collect()
-    }
-
-    /// Replaces the brokers' expired certificates.
-    pub(super) fn renew_expired_certs(&self) {
-        let expired = self.brokers_with_expired_certs();
-        if !expired.is_empty() {
-            // They have one.
-            let _ = self.reissue_certificates(Some(&expired), false);
-        }
-    }
-
-    /// Begins or ends a fault of a user.
+    /// Gives a user the credentials of its active fault, or else the password that its clients have.
     ///
     /// # Errors
-    /// If there is no such user, or the brokers do not do it.
-    pub(super) fn apply_user_command(&self, command: &UserLoginFaultCommand) -> Result<(), String> {
-        let name = command.user_name();
+    /// If there is no such user, or the brokers refuse.
+    pub(super) fn update_credentials(&self, name: &str) -> Result<(), CommandError> {
         let passwords = self.security.as_ref().map(|security| &security.passwords);
-        let passwords = passwords.filter(|passwords| !passwords.is_empty());
-        let passwords = passwords.ok_or("the cluster has no users: start it with --secure")?;
+        let passwords = passwords.filter(|passwords| !passwords.is_empty()).ok_or(CommandError::NoUsers)?;
         let known = || passwords.keys().cloned().collect::<Vec<_>>().join(", ");
         let own = passwords.get(name).ok_or_else(|| format!("there is no user {name}, but {}", known()))?;
         let connection = &mut self.connect_plaintext()?;
-        let fault = match command {
-            UserLoginFaultCommand::Lock { .. } => {
-                if self.lock_faults().users.get(name) != Some(&LOCKED) {
-                    users::delete_credentials(name, connection)?;
-                }
-                Some(LOCKED)
-            }
-            UserLoginFaultCommand::Password { .. } => {
+        match self.host.with_faults(|faults| faults.login_fault(name)) {
+            Some(LoginFault::Locked) => {
+                // Brokers refuse to delete credentials that are missing, as after an earlier lock.
                 users::set_credentials(name, &users::generate_password(), connection)?;
-                Some("has another password")
+                users::delete_credentials(name, connection)?;
             }
-            UserLoginFaultCommand::Restore { .. } => {
-                users::set_credentials(name, own, connection)?;
-                None
-            }
-            UserLoginFaultCommand::Scram(_) => {
-                return Err(format!("`{}` is not a fault", Command::User(command.clone())));
-            }
-        };
-        let text = Command::User(command.clone()).to_string();
-        let began = ["lock", "password"].map(|verb| format!("user {verb} {name}"));
-        self.host.lock_observer().end_faults(|fault| began.iter().any(|began| began == fault));
-        match fault {
-            Some(fault) => {
-                self.lock_faults().users.insert(name.to_owned(), fault);
-                self.emit(HostHistoryEvent::FaultBegan { category: FaultCategory::Access, text, brokers: Vec::new() });
-            }
-            None => {
-                self.lock_faults().users.remove(name);
-                self.emit(HostHistoryEvent::FaultEnded { text, broker: None });
-            }
+            Some(LoginFault::PasswordChanged) => users::set_credentials(name, &users::generate_password(), connection)?,
+            None => users::set_credentials(name, own, connection)?,
         }
         Ok(())
-    }
-
-    /// Lets every user log in again as its clients do.
-    ///
-    /// # Errors
-    /// If the brokers do not do it.
-    pub(super) fn restore_user_logins(&self) -> Result<(), String> {
-        let names: Vec<String> = self.lock_faults().users.keys().cloned().collect();
-        names.into_iter().try_for_each(|name| self.apply_user_command(&UserLoginFaultCommand::Restore { name }))
-    }
-
-    /// Faults that keep clients out.
-    pub(super) fn auth_faults(&self) -> Vec<ActiveFaultDescription> {
-        let certificate = |id: &BrokerId| {
-            let text = format!("certificate of {id} expired");
-            ActiveFaultDescription::new(FaultGlyphKind::Access, text, &format!("cert renew {id}"))
-                .with_broker_label(*id, "expired")
-        };
-        let mut found: Vec<ActiveFaultDescription> =
-            self.brokers_with_expired_certs().iter().map(certificate).collect();
-        found.extend(self.lock_faults().users.iter().map(|(name, fault)| {
-            ActiveFaultDescription::new(
-                FaultGlyphKind::Access,
-                format!("user {name} {fault}"),
-                &format!("user restore {name}"),
-            )
-        }));
-        found
     }
 }

@@ -2,13 +2,13 @@
 //!
 //! Not here: reading and writing (`connection.rs`).
 
-use crate::live::client_link::BrokerClientNetworkLink;
-use crate::live::connection::ClientConnection;
-use crate::live::flow_control::{RequestMemoryPool, SocketReadPause};
-use crate::live::host::LiveHostState;
-use crate::live::mailbox::BrokerMailbox;
-use crate::live::quotas::ConnectionRateLimiter;
-use crate::live::request_metrics::RequestMetrics;
+use crate::client_link::BrokerClientNetworkLink;
+use crate::connection::ClientConnection;
+use crate::flow_control::{RequestMemoryPool, SocketReadPause};
+use crate::host::LiveHostState;
+use crate::mailbox::BrokerMailbox;
+use crate::quotas::ConnectionRateLimiter;
+use crate::request_metrics::RequestMetrics;
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_protocol::frame::FrameSplitter;
@@ -25,13 +25,13 @@ const CLOSE_TIME: Duration = Duration::from_secs(5);
 const LOGIN_FRAME_BYTES: usize = 512 * 1024;
 
 /// The splitter for the frames of a client that has not logged in.
-pub fn login_frame_splitter(config: &ClusterConfig) -> FrameSplitter {
+pub(crate) fn login_frame_splitter(config: &ClusterConfig) -> FrameSplitter {
     let limit = config.properties.get("sasl.server.max.receive.size").and_then(|bytes| bytes.parse().ok());
     FrameSplitter::new(limit.unwrap_or(LOGIN_FRAME_BYTES))
 }
 
 /// The ports and connections of one broker, with its mailbox and its limits.
-pub struct SocketServer {
+pub(crate) struct SocketServer {
     pub host: Arc<LiveHostState>,
     /// The broker's mailbox.
     pub mailbox: Arc<BrokerMailbox>,
@@ -60,7 +60,7 @@ pub struct SocketServer {
 
 impl SocketServer {
     /// What a broker's connections share until it ends.
-    pub fn new(
+    pub(crate) fn new(
         host: Arc<LiveHostState>,
         mailbox: Arc<BrokerMailbox>,
         link: Arc<BrokerClientNetworkLink>,
@@ -86,35 +86,35 @@ impl SocketServer {
     }
 
     /// The connections, to look at or change.
-    pub fn lock_connections(&self) -> MutexGuard<'_, HashMap<ConnectionId, Arc<ClientConnection>>> {
+    pub(crate) fn lock_connections(&self) -> MutexGuard<'_, HashMap<ConnectionId, Arc<ClientConnection>>> {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds what its clients did.
-    pub fn add_client_reports(&self, mut client_reports: Vec<ConnectionTrafficReport>) {
+    pub(crate) fn add_client_reports(&self, mut client_reports: Vec<ConnectionTrafficReport>) {
         self.client_reports.lock().unwrap_or_else(PoisonError::into_inner).append(&mut client_reports);
     }
 
     /// What its clients did since the last call.
-    pub fn take_client_reports(&self) -> Vec<ConnectionTrafficReport> {
+    pub(crate) fn take_client_reports(&self) -> Vec<ConnectionTrafficReport> {
         std::mem::take(&mut *self.client_reports.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Reads the faults of the link to the clients again.
-    pub fn reload_link_faults(&self) {
+    pub(crate) fn reload_link_faults(&self) {
         self.link.reload_faults();
         self.wake_writers();
     }
 
     /// Lets delayed responses check the clock again.
-    pub fn wake_writers(&self) {
+    pub(crate) fn wake_writers(&self) {
         for connection in self.lock_connections().values() {
             connection.wake_writer();
         }
     }
 
     /// Adds a task that accepts on a port, to be ended with the rest. `closed` is disconnected when the port is closed.
-    pub fn add_acceptor(&self, task: AbortHandle, closed: Receiver<()>) {
+    pub(crate) fn add_acceptor(&self, task: AbortHandle, closed: Receiver<()>) {
         self.lock_acceptors().push((task, closed));
     }
 
@@ -123,7 +123,7 @@ impl SocketServer {
     }
 
     /// Waits until the ports of a service that was shut are closed: the runtime does that in its own time.
-    pub fn wait_ports_closed(&self) {
+    pub(crate) fn wait_ports_closed(&self) {
         for (_, closed) in std::mem::take(&mut *self.lock_acceptors()) {
             // Nothing is ever sent: it ends with the sender, or the port is reported as in use.
             let _ = closed.recv_timeout(CLOSE_TIME);
@@ -131,7 +131,7 @@ impl SocketServer {
     }
 
     /// Closes the ports and every connection: with resets, as the end of a process does it, or in the usual way.
-    pub fn shut_down(&self, with_resets: bool) {
+    pub(crate) fn shut_down(&self, with_resets: bool) {
         for (task, _) in self.lock_acceptors().iter() {
             task.abort();
         }
@@ -142,7 +142,7 @@ impl SocketServer {
     }
 
     /// Stops reading and writing, like a machine without power. Its clients do not notice.
-    pub fn stop_io(&self) {
+    pub(crate) fn stop_io(&self) {
         self.read_gate.set_closed(true);
     }
 }

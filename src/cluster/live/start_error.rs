@@ -1,7 +1,7 @@
 //! Why a live cluster does not start.
 
-use crate::data_dir::DataDirError;
-use crate::live::roster::ClusterManifestError;
+use crate::roster::ClusterManifestError;
+use kafkarium_config::data_dir::DataDirError;
 use kafkarium_protocol::ids::BrokerId;
 use std::io;
 use std::net::SocketAddr;

@@ -4,7 +4,7 @@
 //!
 //! Not here: the broker's data, which is in its snapshot.
 
-use crate::live::history::BrokerExitReason;
+use crate::history::BrokerExitReason;
 use kafkarium_storage::StoreFaultControl;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -30,7 +30,7 @@ struct LiveBrokerStatusFields {
 
 /// The state of a broker's process, which other threads read without waiting for the broker.
 #[derive(Default)]
-pub struct SharedBrokerStatus {
+pub(crate) struct SharedBrokerStatus {
     inner: Mutex<LiveBrokerStatusFields>,
 }
 
@@ -40,7 +40,7 @@ impl SharedBrokerStatus {
     }
 
     /// Marks it as running. True if anything is new.
-    pub fn set_running(&self, is_fenced: bool, is_controller: bool) -> bool {
+    pub(crate) fn set_running(&self, is_fenced: bool, is_controller: bool) -> bool {
         let mut inner = self.lock();
         let is_new = inner.phase != BrokerThreadLifecycleState::Running
             || (inner.is_fenced, inner.is_controller) != (is_fenced, is_controller);
@@ -50,7 +50,7 @@ impl SharedBrokerStatus {
     }
 
     /// Sets the state of its process.
-    pub fn set_phase(&self, phase: BrokerThreadLifecycleState) {
+    pub(crate) fn set_phase(&self, phase: BrokerThreadLifecycleState) {
         let mut inner = self.lock();
         if phase != BrokerThreadLifecycleState::Running {
             inner.is_controller = false;
@@ -63,33 +63,33 @@ impl SharedBrokerStatus {
     }
 
     /// The state of its process.
-    pub fn phase(&self) -> BrokerThreadLifecycleState {
+    pub(crate) fn phase(&self) -> BrokerThreadLifecycleState {
         self.lock().phase.clone()
     }
 
     /// It runs, is not fenced and not suspended.
-    pub fn is_serving(&self) -> bool {
+    pub(crate) fn is_serving(&self) -> bool {
         let inner = self.lock();
         inner.phase == BrokerThreadLifecycleState::Running && !inner.is_fenced && !inner.is_suspended
     }
 
     /// Marks it as suspended, or not.
-    pub fn set_suspended(&self, is_suspended: bool) {
+    pub(crate) fn set_suspended(&self, is_suspended: bool) {
         self.lock().is_suspended = is_suspended;
     }
 
     /// It is frozen.
-    pub fn is_suspended(&self) -> bool {
+    pub(crate) fn is_suspended(&self) -> bool {
         self.lock().is_suspended
     }
 
     /// Its store is open.
-    pub fn set_store_fault_control(&self, store: StoreFaultControl) {
+    pub(crate) fn set_store_fault_control(&self, store: StoreFaultControl) {
         self.lock().store = Some(store);
     }
 
     /// Its store, while it is open.
-    pub fn storage_fault_control(&self) -> Option<StoreFaultControl> {
+    pub(crate) fn storage_fault_control(&self) -> Option<StoreFaultControl> {
         self.lock().store.clone()
     }
 }

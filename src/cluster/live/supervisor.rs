@@ -6,27 +6,27 @@
 //! Not here: the command language (`execute.rs`), faults of links, disks and clocks (`faults.rs`), views
 //! (`observer_feed.rs`).
 
-use crate::data_dir::DataDir;
-use crate::live::acceptor::{self, BrokerSockets};
-use crate::live::backend::ObserverThread;
-use crate::live::broker_thread::{BrokerThreadResult, BrokerThreadSetup, StoreLocation, run_broker};
-use crate::live::client_link::BrokerClientNetworkLink;
-use crate::live::client_processes::ClientProcessResolver;
-use crate::live::clock::TICK_INTERVAL;
-use crate::live::extra_listener::{ExtraListener, ExtraListenerEndpoint};
-use crate::live::faults::LiveFaultState;
-use crate::live::history::{BrokerExitReason, HostHistoryEvent};
-use crate::live::host::LiveHostState;
-use crate::live::mailbox::{BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage};
-use crate::live::roster::{self, ClusterMembershipFile, ManifestBroker};
-use crate::live::socket_server::{SocketServer, login_frame_splitter};
-use crate::live::start_error::ClusterStartError;
-use crate::live::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
-use crate::live::{jwks, login, ports};
-use crate::options::{ClusterOptions, DataDirLocation, Durability};
-use crate::racks::Racks;
-use crate::security::state::{ClusterSecrets, SECURE_DEFAULTS, add_anonymous_super_user};
+use crate::acceptor::{self, BrokerSockets};
+use crate::backend::ObserverThread;
+use crate::broker_thread::{BrokerThreadResult, BrokerThreadSetup, StoreLocation, run_broker};
+use crate::client_link::BrokerClientNetworkLink;
+use crate::client_processes::ClientProcessResolver;
+use crate::clock::TICK_INTERVAL;
+use crate::command_state::LiveCommandState;
+use crate::extra_listener::{ExtraListener, ExtraListenerEndpoint};
+use crate::history::{BrokerExitReason, HostHistoryEvent};
+use crate::host::LiveHostState;
+use crate::mailbox::{BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage};
+use crate::roster::{self, ClusterMembershipFile, ManifestBroker};
+use crate::socket_server::{SocketServer, login_frame_splitter};
+use crate::start_error::ClusterStartError;
+use crate::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
+use crate::{jwks, login, ports};
+use kafkarium_command::racks::Racks;
 use kafkarium_command::values::KeyValueArg;
+use kafkarium_config::data_dir::DataDir;
+use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
+use kafkarium_config::security::state::{ClusterSecrets, SECURE_DEFAULTS, add_anonymous_super_user};
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
 use kafkarium_engine::controller::static_config::{set_static_config, validate_timeouts};
 use kafkarium_engine::io::{StoreLogSummary, WriteAndEventSequences};
@@ -35,11 +35,11 @@ use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_net::address::format_host_port;
 use kafkarium_observer::observation::{ObservedClusterInfo, Observer};
-use kafkarium_observer::view::HostCapabilities;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::{MemoryStore, StoreOptions};
-use kafkarium_workload::WorkloadTasks;
+use kafkarium_tasks::WorkloadTasks;
+use kafkarium_view::HostCapabilities;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
 use std::io;
@@ -89,7 +89,7 @@ pub struct Supervisor {
     /// The CA, and the users that may log in; `None`: nothing of the cluster is secured.
     pub(super) security: Option<ClusterSecrets>,
     pub(super) config: ClusterConfig,
-    pub(super) faults: Mutex<LiveFaultState>,
+    pub(super) commands: Mutex<LiveCommandState>,
     pub(super) slots: Mutex<BTreeMap<BrokerId, BrokerHandle>>,
     /// The processes of clients. Locked while all brokers are asked for snapshots.
     pub(super) client_processes: Mutex<ClientProcessResolver>,
@@ -145,7 +145,7 @@ impl Supervisor {
         let supervisor = Arc::new(Supervisor {
             host,
             config,
-            faults: Mutex::default(),
+            commands: Mutex::default(),
             slots: Mutex::default(),
             client_processes: Mutex::default(),
             external_clients: AtomicUsize::new(0),
@@ -179,8 +179,8 @@ impl Supervisor {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn lock_faults(&self) -> MutexGuard<'_, LiveFaultState> {
-        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn lock_commands(&self) -> MutexGuard<'_, LiveCommandState> {
+        self.commands.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn lock_manifest(&self) -> MutexGuard<'_, ClusterMembershipFile> {
@@ -259,7 +259,7 @@ impl Supervisor {
                 Some(store) => StoreLocation::Memory(Box::new(store)),
                 None => StoreLocation::Directory(self.broker_directory(id)),
             },
-            options: store_options(&self.options, self.config.log_dirs),
+            options: self.store_options(),
             host: Arc::clone(&self.host),
             mailbox: Arc::clone(&slot.mailbox),
             service: Arc::clone(&service),
@@ -267,7 +267,7 @@ impl Supervisor {
             seqs: slot.seqs.clone(),
             rng: rng.fork("broker"),
             skew_ms: Arc::clone(&slot.skew_ms),
-            disk: self.lock_faults().disk_faults(id),
+            disk: self.host.with_faults(|faults| faults.disk_faults(id)),
             cause: Some(cause),
         };
         drop(rng);
@@ -344,6 +344,17 @@ impl Supervisor {
         }
     }
 
+    fn store_options(&self) -> StoreOptions {
+        StoreOptions {
+            durability: self.options.durability,
+            log_dirs: self.config.log_dirs,
+            brokers_on_disk: u8::try_from(self.lock_manifest().brokers().len()).unwrap_or(u8::MAX),
+            data_folder: Some(self.data.folder().to_owned()),
+            cold_read_bytes: Arc::clone(&self.host.cold_read_bytes),
+            ..StoreOptions::default()
+        }
+    }
+
     pub(super) fn broker_directory(&self, id: BrokerId) -> PathBuf {
         roster::broker_directory(self.data.folder(), id)
     }
@@ -368,12 +379,12 @@ impl Supervisor {
     }
 
     /// Ends a broker as `kill -9` does. False if it is down.
-    pub fn kill_broker(&self, id: BrokerId) -> bool {
+    pub(crate) fn kill_broker(&self, id: BrokerId) -> bool {
         self.end_broker(id, BrokerTerminationRequest::Kill, BrokerExitReason::Killed)
     }
 
     /// Simulates a power loss. False if the broker is down.
-    pub fn cut_power(&self, id: BrokerId) -> bool {
+    pub(crate) fn cut_power(&self, id: BrokerId) -> bool {
         self.end_broker(id, BrokerTerminationRequest::PowerLoss, BrokerExitReason::PowerLost)
     }
 
@@ -396,7 +407,7 @@ impl Supervisor {
     }
 
     /// Stops a broker by a controlled shutdown, and returns when it has ended. False if it is down.
-    pub fn stop_broker(&self, id: BrokerId) -> bool {
+    pub(crate) fn stop_broker(&self, id: BrokerId) -> bool {
         let status = {
             let slots = self.lock_brokers();
             let Some(slot) = slots.get(&id).filter(|slot| is_broker_alive(slot)) else { return false };
@@ -415,7 +426,7 @@ impl Supervisor {
     }
 
     /// Suspends a broker. False if it is down or suspended.
-    pub fn suspend_broker(&self, id: BrokerId) -> bool {
+    pub(crate) fn suspend_broker(&self, id: BrokerId) -> bool {
         let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot) && !slot.status.is_suspended()) else {
             return false;
@@ -431,7 +442,7 @@ impl Supervisor {
     }
 
     /// Resumes a suspended broker. False if it is not suspended.
-    pub fn resume_broker(&self, id: BrokerId) -> bool {
+    pub(crate) fn resume_broker(&self, id: BrokerId) -> bool {
         let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot) && slot.status.is_suspended()) else {
             return false;
@@ -450,7 +461,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// If its port was taken meanwhile.
-    pub fn start_stopped_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
+    pub(crate) fn start_stopped_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
         let mut slots = self.lock_brokers();
         let port_count = slots.len();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else { return Ok(false) };
@@ -476,7 +487,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// If it is running, or the files cannot be removed.
-    pub fn wipe_disk(&self, id: BrokerId) -> io::Result<()> {
+    pub(crate) fn wipe_disk(&self, id: BrokerId) -> io::Result<()> {
         let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else {
             return Err(io::Error::other(format!("broker {id} lives")));
@@ -497,7 +508,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// If there are as many as there can be, or no port is free.
-    pub fn add_broker(&self) -> Result<BrokerId, ClusterStartError> {
+    pub(crate) fn add_broker(&self) -> Result<BrokerId, ClusterStartError> {
         let _one_at_a_time = self.add_broker_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let last = self.lock_brokers().values().map(|slot| (slot.member.id, slot.address.port())).max();
         let (last_id, last_port) = last.unwrap_or((BrokerId(0), self.options.first_port));
@@ -528,7 +539,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// If the files cannot be removed.
-    pub fn remove_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
+    pub(crate) fn remove_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
         let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else { return Ok(false) };
         self.join_thread(slot);
@@ -549,7 +560,7 @@ impl Supervisor {
     }
 
     /// Pauses or resumes time. False if nothing changes.
-    pub fn set_time_paused(&self, is_paused: bool) -> bool {
+    pub(crate) fn set_time_paused(&self, is_paused: bool) -> bool {
         if !self.host.clock.set_paused(is_paused) {
             return false;
         }
@@ -581,7 +592,7 @@ impl Supervisor {
     }
 
     /// Sets the speed of time, in thousandths.
-    pub fn set_speed(&self, permille: u32) {
+    pub(crate) fn set_speed(&self, permille: u32) {
         self.host.clock.set_speed(permille);
         self.host.emit(HostHistoryEvent::Speed { permille });
         self.update_workload_speed();
@@ -748,10 +759,6 @@ fn observer_config(options: &ClusterOptions, config: &ClusterConfig) -> Observed
 fn idle_timeout(config: &ClusterConfig) -> Option<Duration> {
     let set = config.properties.get("connections.max.idle.ms").and_then(|value| value.parse::<i64>().ok());
     u64::try_from(set.unwrap_or(IDLE_MAX_MS)).ok().map(|idle_max_ms| Duration::from_millis(idle_max_ms.max(1)))
-}
-
-fn store_options(options: &ClusterOptions, log_dirs: u8) -> StoreOptions {
-    StoreOptions { durability: options.durability, log_dirs, ..StoreOptions::default() }
 }
 
 /// Binds a broker's ports of the listeners beside the plain one.

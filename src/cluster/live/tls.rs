@@ -5,9 +5,10 @@
 //!
 //! Not here: certificates (`security/cert_resolver.rs`).
 
-use crate::security::subject::distinguished_name;
 use bytes::BytesMut;
+use kafkarium_config::security::subject::distinguished_name;
 use kafkarium_net::x509::{self, SUPPORTED_KEYS};
+use kafkarium_observer::client_errors::CERTIFICATE_EXPIRED;
 use rustls::{AlertDescription, Error, ServerConfig, ServerConnection};
 use std::cell::RefCell;
 use std::io::{self, BufRead, IoSlice, Write};
@@ -23,7 +24,7 @@ thread_local! {
 }
 
 /// The server side of the TLS session on one client connection.
-pub struct TlsSession {
+pub(crate) struct TlsSession {
     session: Mutex<ServerConnection>,
 }
 
@@ -46,7 +47,7 @@ impl Write for NonBlockingSocketWriter<'_> {
 
 impl TlsSession {
     /// A session that begins with the client's message.
-    pub fn new(config: Arc<ServerConfig>) -> TlsSession {
+    pub(crate) fn new(config: Arc<ServerConfig>) -> TlsSession {
         let session = ServerConnection::new(config).expect("no fragments of a size of ours");
         TlsSession { session: Mutex::new(session) }
     }
@@ -59,7 +60,7 @@ impl TlsSession {
     ///
     /// # Errors
     /// Of the socket; `InvalidData` with a description if the client breaks TLS' rules or does not accept ours.
-    pub fn try_read(&self, stream: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
+    pub(crate) fn try_read(&self, stream: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
         READ_BUFFER.with_borrow_mut(|input| {
             input.resize(READ_BYTES, 0);
             let read = stream.try_read(input)?;
@@ -80,7 +81,7 @@ impl TlsSession {
     ///
     /// # Errors
     /// Of the socket; `WouldBlock` if the buffer is full.
-    pub fn try_write_vectored(&self, stream: &TcpStream, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
+    pub(crate) fn try_write_vectored(&self, stream: &TcpStream, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
         let mut session = self.lock();
         let encrypted = session.writer().write_vectored(pieces)?;
         let is_out = flush_tls(&mut session, stream)?;
@@ -92,12 +93,12 @@ impl TlsSession {
     }
 
     /// Whether the handshake is not complete yet.
-    pub fn is_handshaking(&self) -> bool {
+    pub(crate) fn is_handshaking(&self) -> bool {
         self.lock().is_handshaking()
     }
 
     /// Whether encrypted data was not written yet.
-    pub fn wants_write(&self) -> bool {
+    pub(crate) fn wants_write(&self) -> bool {
         self.lock().wants_write()
     }
 
@@ -105,19 +106,19 @@ impl TlsSession {
     ///
     /// # Errors
     /// Of the socket.
-    pub fn flush(&self, stream: &TcpStream) -> io::Result<bool> {
+    pub(crate) fn flush(&self, stream: &TcpStream) -> io::Result<bool> {
         flush_tls(&mut self.lock(), stream)
     }
 
     /// Sends `close_notify`, if the socket takes it.
-    pub fn send_close_notify(&self, stream: &TcpStream) {
+    pub(crate) fn send_close_notify(&self, stream: &TcpStream) {
         let mut session = self.lock();
         session.send_close_notify();
         drop(flush_tls(&mut session, stream));
     }
 
     /// The subject of the client's certificate; `None`: it has sent none.
-    pub fn client_subject(&self) -> Option<String> {
+    pub(crate) fn client_subject(&self) -> Option<String> {
         distinguished_name(self.lock().peer_certificates()?.first()?)
     }
 }
@@ -161,7 +162,7 @@ fn describe_tls_error(error: &Error) -> String {
     match error {
         Error::AlertReceived(alert) => match alert {
             AlertDescription::UnknownCA => "it does not trust this cluster's authority".to_owned(),
-            AlertDescription::CertificateExpired => "it found this broker's certificate expired".to_owned(),
+            AlertDescription::CertificateExpired => CERTIFICATE_EXPIRED.to_owned(),
             alert => format!("it does not accept this broker's certificate ({alert:?})"),
         },
         Error::InvalidMessage(_) => "it speaks no TLS on a port of TLS".to_owned(),

@@ -6,19 +6,19 @@
 //! emptied accepts none, and both are counted. Messages with many records are stored without them, so that they do not
 //! use memory.
 //!
-//! Not here: the display of messages (`picture::messages`), and the time when a client sent a request, which is
+//! Not here: the display of messages (`observer::messages`), and the time when a client sent a request, which is
 //! unknown.
 
-use kafkarium_command::link_faults::estimated_size;
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::estimated_size;
 use kafkarium_observer::messages::{
     CapturedMessageBody, CapturedMessageHeader, InFlightMessageKey, MessageCaptureRing, RpcDirection,
 };
-use kafkarium_observer::view::{CapturedMessageEndpoint, NetworkMessagesRequest, NetworkMessagesView};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
+use kafkarium_view::{CapturedMessageEndpoint, NetworkMessagesRequest, NetworkMessagesView};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, TryLockError};
@@ -77,7 +77,7 @@ struct CapturedMessages {
 
 /// Captures the messages of a live cluster for the Wire screen.
 #[derive(Default)]
-pub struct WireRecorder {
+pub(crate) struct WireRecorder {
     watchers: AtomicU32,
     queues: RwLock<BTreeMap<BrokerId, Arc<WireCaptureQueue>>>,
     captured: Mutex<CapturedMessages>,
@@ -86,7 +86,7 @@ pub struct WireRecorder {
 impl WireRecorder {
     /// Whether messages are recorded.
     #[inline]
-    pub fn is_enabled(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.watchers.load(Ordering::Relaxed) > 0
     }
 
@@ -95,12 +95,12 @@ impl WireRecorder {
     }
 
     /// Starts recording for a reader.
-    pub fn add_watcher(&self) {
+    pub(crate) fn add_watcher(&self) {
         self.watchers.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Ends recording for a reader. The last one deletes what was recorded.
-    pub fn remove_watcher(&self) {
+    pub(crate) fn remove_watcher(&self) {
         if self.watchers.fetch_sub(1, Ordering::Relaxed) == 1 {
             self.queues.write().unwrap_or_else(PoisonError::into_inner).clear();
             *self.lock_messages() = CapturedMessages::default();
@@ -117,7 +117,7 @@ impl WireRecorder {
     }
 
     /// A broker sends a message to another. Call only while [`WireRecorder::is_enabled`].
-    pub fn record_peer_sent(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
+    pub(crate) fn record_peer_sent(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
         let body = match estimated_size(message) {
             0..=BODY_BYTES_MAX_U64 => CapturedMessageBody::Peer(message.clone()),
             size => CapturedMessageBody::Outline(CapturedMessageHeader::from_peer(message, size)),
@@ -131,17 +131,17 @@ impl WireRecorder {
     }
 
     /// A broker's message is lost.
-    pub fn record_peer_lost(&self, at: Instant, from: BrokerId, key: InFlightMessageKey, reason: &'static str) {
+    pub(crate) fn record_peer_lost(&self, at: Instant, from: BrokerId, key: InFlightMessageKey, reason: &'static str) {
         self.push(from, WireCaptureEvent { at, key, kind: CaptureEventKind::Lost(reason) });
     }
 
     /// A link holds a broker's message.
-    pub fn record_peer_held(&self, at: Instant, from: BrokerId, key: InFlightMessageKey) {
+    pub(crate) fn record_peer_held(&self, at: Instant, from: BrokerId, key: InFlightMessageKey) {
         self.push(from, WireCaptureEvent { at, key, kind: CaptureEventKind::Held });
     }
 
     /// A broker receives a message of another one.
-    pub fn record_peer_arrived(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
+    pub(crate) fn record_peer_arrived(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
         self.push(
             to,
             WireCaptureEvent { at, key: peer_message_key(from, to, message), kind: CaptureEventKind::Arrived },
@@ -149,7 +149,7 @@ impl WireRecorder {
     }
 
     /// A broker receives a client's request, or it is lost.
-    pub fn record_request(
+    pub(crate) fn record_request(
         &self,
         at: Instant,
         broker: BrokerId,
@@ -174,7 +174,7 @@ impl WireRecorder {
     }
 
     /// A broker responds to a client, or its response is lost.
-    pub fn record_response(
+    pub(crate) fn record_response(
         &self,
         at: Instant,
         broker: BrokerId,
@@ -199,7 +199,7 @@ impl WireRecorder {
     }
 
     /// The captured messages that a reader requests. `running` are the brokers that can still receive some.
-    pub fn view(
+    pub(crate) fn view(
         &self,
         request: &NetworkMessagesRequest,
         now: Instant,
@@ -260,13 +260,13 @@ impl CapturedMessages {
 
 /// A client's request with its header.
 #[derive(Clone, Copy)]
-pub struct CapturedRequest<'a> {
+pub(crate) struct CapturedRequest<'a> {
     pub header: &'a RequestHeader,
     pub request: &'a Request,
 }
 
 #[derive(Clone, Copy)]
-pub struct CapturedResponse<'a> {
+pub(crate) struct CapturedResponse<'a> {
     /// The header of its request.
     pub header: &'a RequestHeader,
     /// Its body.
@@ -274,7 +274,7 @@ pub struct CapturedResponse<'a> {
 }
 
 /// Names a message between brokers.
-pub fn peer_message_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> InFlightMessageKey {
+pub(crate) fn peer_message_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> InFlightMessageKey {
     let direction = if matches!(message.body, PeerMessageBody::Response(_)) {
         RpcDirection::Response
     } else {

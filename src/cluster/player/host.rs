@@ -3,15 +3,14 @@
 //!
 //! Not here: the sequence of a lesson (`play`).
 
-use crate::racks::Racks;
-use crate::sim::run::SimRun;
-use crate::sim::run::plan_file::FaultPlanFile;
-use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
+use kafkarium_command::racks::Racks;
 use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_engine::controller::static_config::set_static_config;
-use kafkarium_observer::lesson_model::{Lesson, LessonScriptLine};
-use std::collections::BTreeSet;
+use kafkarium_sim::run::SimRun;
+use kafkarium_sim::run::plan_file::FaultPlanFile;
+use kafkarium_sim::run::timeline::SimTimeline;
+use kafkarium_view::lesson_model::{Lesson, LessonScriptLine};
 use std::time::Duration;
 
 /// How long the output of live brokers may take to match the lesson's.
@@ -55,7 +54,7 @@ pub fn lesson_racks(lesson: &Lesson) -> Racks {
 }
 
 /// The simulated run in which a lesson starts.
-pub fn initial_sim_run(lesson: &Lesson) -> SimRun {
+pub(crate) fn initial_sim_run(lesson: &Lesson) -> SimRun {
     let mut run = match &lesson.plan {
         Some(plan) => FaultPlanFile::parse(plan).expect("a plan that was read with its demo").to_run(),
         None => SimRun::interactive_with_config(
@@ -72,7 +71,7 @@ pub fn initial_sim_run(lesson: &Lesson) -> SimRun {
         ),
     };
     if lesson.is_secure {
-        run.world.expired_certs = Some(BTreeSet::new());
+        run.world.uses_tls = true;
     }
     run
 }

@@ -7,7 +7,7 @@
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer};
 use kafkarium_command::{Command, ElectCommand};
-use kafkarium_observer::lesson_model::{Incident, Lesson, LessonCommandBlock, LessonScriptAction};
+use kafkarium_view::lesson_model::{Incident, Lesson, LessonCommandBlock, LessonScriptAction};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ const INVESTIGATION_TIME: Duration = Duration::from_secs(20);
 /// Why a learner must not run a command before the incident is solved; `None`: an operator has such a command.
 pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
     match command {
-        Command::Heal | Command::Undo => {
+        Command::Heal | Command::Undo { .. } => {
             Some("an operator has no such command: repair the broker, disk, link or client itself")
         }
         Command::Status { why: true } => Some("in an incident, the cause is yours to find"),
@@ -76,7 +76,7 @@ impl IncidentPlayer {
     }
 
     /// The first requirement that the cluster does not meet.
-    pub fn unmet_requirement(&self, host: &mut dyn LessonHost) -> Option<UnmetRepairRequirement> {
+    pub(crate) fn unmet_requirement(&self, host: &mut dyn LessonHost) -> Option<UnmetRepairRequirement> {
         let mut copy = host.fork();
         let host = copy.as_mut().map_or(host, |copy| copy);
         self.incident().checks.iter().find_map(|check| {

@@ -1,10 +1,10 @@
 //! Tests lessons as a reader plays them.
 
 use super::{LessonPlayer, build_interactive_sim, initial_timeline};
-use crate::sim::interactive::InteractiveSim;
 use kafkarium_command::parse_line;
 use kafkarium_lessons::{BUILTIN_LESSONS, lessons, parse_builtin};
-use kafkarium_observer::view::{ConsoleBackend, LessonReaderAction, LessonState, ViewRequest, ViewTimeMode};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_view::{ConsoleBackend, LessonReaderAction, LessonState, ViewRequest, ViewTimeMode};
 use std::sync::Arc;
 use std::time::Duration;
 

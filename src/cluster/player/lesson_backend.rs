@@ -4,16 +4,16 @@
 //!
 //! Not here: the text of a lesson (`sim_lesson`), and the display.
 
-use crate::player::build_interactive_sim;
-#[cfg(not(target_family = "wasm"))]
-use crate::sim::backend::SimConsoleBackend;
-use crate::sim::interactive::InteractiveSim;
+use crate::build_interactive_sim;
 use kafkarium_command::{Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_lessons::{lesson, reseed_incident};
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
-use kafkarium_observer::command_history::ClusterCommandHistory;
-use kafkarium_observer::lesson_model::Lesson;
-use kafkarium_observer::view::{
+#[cfg(not(target_family = "wasm"))]
+use kafkarium_sim::backend::SimConsoleBackend;
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
+use kafkarium_view::command_history::ClusterCommandHistory;
+use kafkarium_view::lesson_model::Lesson;
+use kafkarium_view::{
     ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction, NewScramCredential,
     PredictedCommandEffect, SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
     ViewChangeLevel, ViewRequest,
@@ -330,7 +330,7 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::run::SimRun;
+    use kafkarium_sim::run::SimRun;
 
     #[test]
     fn a_lesson_has_its_own_cluster_and_leaving_returns_to_the_base_cluster() {

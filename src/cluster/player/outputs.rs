@@ -39,12 +39,12 @@ pub fn fill_in_outputs(file: &str, text: &str) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::interactive::InteractiveSim;
-    use crate::sim::run::SimRun;
     use kafkarium_command::{Command, TopicCommand, parse_line};
     use kafkarium_lessons::OUTPUT_PLACEHOLDER;
-    use kafkarium_observer::command_history::ClusterCommandHistory;
-    use kafkarium_observer::view::ConsoleBackend;
+    use kafkarium_sim::interactive::InteractiveSim;
+    use kafkarium_sim::run::SimRun;
+    use kafkarium_view::ConsoleBackend;
+    use kafkarium_view::command_history::ClusterCommandHistory;
     use std::time::Duration;
 
     /// What was done in a simulated cluster of three brokers, half a second apart.

@@ -8,7 +8,7 @@
 
 use super::host::LessonHost;
 use kafkarium_command::{Command, Reply};
-use kafkarium_observer::lesson_model::{
+use kafkarium_view::lesson_model::{
     Lesson, LessonCommandBlock, LessonSceneElement, LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph,
     ShownLessonPart,
 };
@@ -81,7 +81,7 @@ enum LessonStepIndex {
 #[derive(Debug, Clone)]
 pub struct LessonPlayer {
     lesson: Arc<Lesson>,
-    steps: Vec<LessonStepIndex>,
+    steps: Arc<[LessonStepIndex]>,
     /// Scene and part of each aside, after how many steps.
     asides: Vec<(usize, usize, usize)>,
     play_next: usize,
@@ -108,7 +108,7 @@ impl LessonPlayer {
                 }
             }
         }
-        LessonPlayer { lesson, steps, asides, play_next: 0, records_outputs: false, outputs: Vec::new() }
+        LessonPlayer { lesson, steps: steps.into(), asides, play_next: 0, records_outputs: false, outputs: Vec::new() }
     }
 
     /// A player that records the cluster's outputs for [`LessonPlayer::updated_source`] instead of comparing them.
@@ -117,7 +117,7 @@ impl LessonPlayer {
     }
 
     /// The same without asides, which would delay a reader: only a check of the lesson needs them.
-    pub fn without_asides(lesson: Arc<Lesson>) -> LessonPlayer {
+    pub(crate) fn without_asides(lesson: Arc<Lesson>) -> LessonPlayer {
         LessonPlayer { asides: Vec::new(), ..LessonPlayer::new(lesson) }
     }
 
@@ -131,7 +131,7 @@ impl LessonPlayer {
     }
 
     /// The kind of the next step.
-    pub fn next_step_kind(&self) -> LessonStepKind<'_> {
+    pub(crate) fn next_step_kind(&self) -> LessonStepKind<'_> {
         let Some(step) = self.steps.get(self.play_next) else { return LessonStepKind::End };
         match *step {
             LessonStepIndex::Scene(_) => LessonStepKind::Scene,
@@ -153,7 +153,7 @@ impl LessonPlayer {
     }
 
     /// The index of the scene of the last played step.
-    pub fn scene_index(&self) -> usize {
+    pub(crate) fn scene_index(&self) -> usize {
         match self.steps[self.play_next.saturating_sub(1)] {
             LessonStepIndex::Scene(scene) | LessonStepIndex::Part(scene, _) | LessonStepIndex::Line(scene, ..) => scene,
         }
@@ -163,7 +163,10 @@ impl LessonPlayer {
     ///
     /// # Errors
     /// If a rule was broken meanwhile.
-    pub fn mark_line_played(&mut self, host: &dyn LessonHost) -> Option<Result<ShownLessonPart, LessonMismatch>> {
+    pub(crate) fn mark_line_played(
+        &mut self,
+        host: &dyn LessonHost,
+    ) -> Option<Result<ShownLessonPart, LessonMismatch>> {
         let LessonStepKind::Line(line) = self.next_step_kind() else { return None };
         let shown = ShownLessonPart::Command { line: line.clone(), output: String::new() };
         self.play_next += 1;
@@ -363,7 +366,7 @@ fn line_number(shown: &ShownLessonPart) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::player::{initial_timeline, is_same_output};
+    use crate::{initial_timeline, is_same_output};
 
     const LESSON: &str = "---\ntitle: The leader dies\nteaches: election\nneeds: 3 brokers\nseed: 7\n---\n\
         Every partition has one leader.\n\n```kafkarium\ntopic create orders --partitions 1 --replicas 3\n\

@@ -3,21 +3,22 @@
 //! Invariants: the text appears up to the next pause: before a command, at a question, and before a new scene. A
 //! question counts once for the score, when its answer is shown.
 //!
-//! Not here: how time passes during a command (`sim_lesson`, `live_lesson`).
+//! Not here: how time passes during a command (`sim_lesson`, `live_lesson.rs`).
 
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer, LessonStepKind};
 use kafkarium_command::{BrokerSelector, Command};
-use kafkarium_observer::lesson_model::{Lesson, LessonFocus, LessonScriptAction, LessonScriptLine, ShownLessonPart};
-use kafkarium_observer::view::{LessonPage, LessonState, LessonView, PartitionName};
+use kafkarium_sim::world::chunked_list::ChunkedList;
+use kafkarium_view::lesson_model::{Lesson, LessonFocus, LessonScriptAction, LessonScriptLine, ShownLessonPart};
+use kafkarium_view::{LessonPage, LessonState, LessonView, PartitionName};
 use std::sync::Arc;
 
 /// A reader's progress in a lesson: the pages so far, the state and the score.
 #[derive(Debug, Clone)]
 pub struct LessonSession {
     player: LessonPlayer,
-    /// The text so far, with its scene.
-    pages: Vec<(usize, LessonPage)>,
+    /// The text so far, with its scene. The copies at earlier stops share it.
+    pages: ChunkedList<(usize, LessonPage)>,
     state: LessonState,
     score: (u32, u32),
     focus: LessonFocus,
@@ -32,7 +33,7 @@ impl LessonSession {
         LessonSession {
             focus: initial_focus(&lesson),
             player: LessonPlayer::without_asides(lesson),
-            pages: Vec::new(),
+            pages: ChunkedList::default(),
             state: LessonState::Waiting,
             score: (0, 0),
             pace_permille: 1_000,
@@ -45,17 +46,17 @@ impl LessonSession {
     }
 
     /// How fast time should pass for the reader, in thousandths.
-    pub fn pace_permille(&self) -> u32 {
+    pub(crate) fn pace_permille(&self) -> u32 {
         self.pace_permille
     }
 
     /// Marks everything so far as read.
-    pub fn mark_all_read(&mut self) {
+    pub(crate) fn mark_all_read(&mut self) {
         self.has_unread = false;
     }
 
     /// The reader chooses an answer.
-    pub fn choose_answer(&mut self, choice: usize) {
+    pub(crate) fn choose_answer(&mut self, choice: usize) {
         if let (LessonState::Asking, Some((_, page))) = (&self.state, self.pages.last_mut())
             && let ShownLessonPart::Question(question) = &page.part
             && choice < question.choices.len()
@@ -65,7 +66,7 @@ impl LessonSession {
     }
 
     /// Shows the right answer.
-    pub fn reveal_answer(&mut self) {
+    pub(crate) fn reveal_answer(&mut self) {
         if let Some((_, page)) = self.pages.last_mut()
             && let ShownLessonPart::Question(question) = &page.part
         {
@@ -79,7 +80,7 @@ impl LessonSession {
     }
 
     /// Begins the next line, and returns it; `None` if text comes next.
-    pub fn begin_line(&mut self) -> Option<LessonScriptLine> {
+    pub(crate) fn begin_line(&mut self) -> Option<LessonScriptLine> {
         let LessonStepKind::Line(line) = self.player.next_step_kind() else { return None };
         let line = line.clone();
         match &line.action {
@@ -92,24 +93,24 @@ impl LessonSession {
     }
 
     /// Whether a line is being executed.
-    pub fn is_line_running(&self) -> bool {
+    pub(crate) fn is_line_running(&self) -> bool {
         matches!(self.state, LessonState::Running(_))
     }
 
     /// Plays the line that was begun.
-    pub fn play_line(&mut self, host: &mut dyn LessonHost) {
+    pub(crate) fn play_line(&mut self, host: &mut dyn LessonHost) {
         let step = self.player.play_next(host);
         self.record_step(step);
     }
 
     /// Marks the line that was begun as played: the caller has let its time pass.
-    pub fn mark_line_played(&mut self, host: &dyn LessonHost) {
+    pub(crate) fn mark_line_played(&mut self, host: &dyn LessonHost) {
         let step = self.player.mark_line_played(host);
         self.record_step(step);
     }
 
     /// Shows text up to the next stop. True if there is nothing to read: the lesson continues with the next line.
-    pub fn show_text_until_stop(&mut self, host: &mut dyn LessonHost) -> bool {
+    pub(crate) fn show_text_until_stop(&mut self, host: &mut dyn LessonHost) -> bool {
         loop {
             match self.player.next_step_kind() {
                 LessonStepKind::Line(_) => {

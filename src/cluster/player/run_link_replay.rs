@@ -5,11 +5,11 @@
 //! Not here: the format of a link (`sim::interactive`).
 
 use super::sim_lesson::build_interactive_sim;
-use crate::sim::interactive::{InteractiveSim, RunLink, SimOrigin};
-use crate::sim::run::{SimOptions, SimRun};
 use kafkarium_command::{Command, RunCommandDuration};
 use kafkarium_lessons::{parse_builtin, reseed_incident};
-use kafkarium_observer::view::{LessonReaderAction, LessonState};
+use kafkarium_sim::interactive::{InteractiveSim, RunLink, SimOrigin};
+use kafkarium_sim::run::{SimOptions, SimRun};
+use kafkarium_view::{LessonReaderAction, LessonState};
 use std::sync::Arc;
 
 /// The most events in one call of [`RunLinkReplay::advance`], so that a front end can show the progress.
@@ -163,8 +163,7 @@ mod tests {
 
     #[test]
     fn a_lesson_from_a_file_has_no_link() {
-        let lesson =
-            crate::player::parse_lesson("leader-failover.md", "```kafkarium\nkill 1\n```\n").expect("a lesson");
+        let lesson = crate::parse_lesson("leader-failover.md", "```kafkarium\nkill 1\n```\n").expect("a lesson");
         assert!(!execute(&mut build_interactive_sim(Arc::new(lesson)), "url").is_success());
     }
 }

@@ -6,12 +6,12 @@
 //! Not here: the blocks and checks of an incident (`incident`).
 
 use super::incident::{IncidentPlayer, UnmetRepairRequirement, refusal_in_incident};
-use crate::sim::interactive::SimLessonDriver;
-use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::Command;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::lesson_model::{LessonFocus, LessonScriptAction, LessonTextSpan, Paragraph, ShownLessonPart};
-use kafkarium_observer::view::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView};
+use kafkarium_sim::interactive::SimLessonDriver;
+use kafkarium_sim::run::timeline::SimTimeline;
+use kafkarium_view::lesson_model::{LessonFocus, LessonScriptAction, LessonTextSpan, Paragraph, ShownLessonPart};
+use kafkarium_view::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -3,19 +3,19 @@
 //! Invariants: no time passes while it waits. The states are exactly those of `play --check`, at any speed and after
 //! any faults of the reader. Going back restores the cluster, its view and the text.
 //!
-//! Not here: live clusters, which cannot go back (`live_lesson`).
+//! Not here: live clusters, which cannot go back (`live_lesson.rs`).
 
 use super::host::initial_sim_run;
 use super::incident::IncidentPlayer;
 use super::progress::LessonSession;
 use super::sim_incident::SimIncidentSession;
-use crate::sim::interactive::{InteractiveSim, SimLessonDriver};
-use crate::sim::run::SimPhase;
-use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::{ClusterPredicate, Command};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::lesson_model::{Lesson, LessonScriptAction};
-use kafkarium_observer::view::{LessonReaderAction, LessonState, LessonView};
+use kafkarium_sim::interactive::{InteractiveSim, SimLessonDriver};
+use kafkarium_sim::run::SimPhase;
+use kafkarium_sim::run::timeline::{SimSavepoint, SimTimeline};
+use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
+use kafkarium_view::{LessonReaderAction, LessonState, LessonView};
 use std::sync::Arc;
 
 /// A line runs at its own speed for this much virtual time, in milliseconds; after that, ever faster.
@@ -24,9 +24,9 @@ const SPEEDUP_AFTER_MS: u64 = 2_500;
 const SPEED_MAX_PERMILLE: u64 = 64_000;
 
 /// A point where the lesson waited for its reader.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 struct LessonRewindPoint {
-    timeline: SimTimeline,
+    cluster: SimSavepoint,
     progress: LessonSession,
 }
 
@@ -45,6 +45,8 @@ pub struct SimLesson {
     /// When the running line began.
     line_started_at: Instant,
     checkpoints: Vec<LessonRewindPoint>,
+    /// Whether its reader can go back, which takes a copy of the cluster for each stop.
+    keeps_checkpoints: bool,
     /// The cluster as the lesson left it, while its reader is at another time or tries something out.
     saved_timeline: Option<Box<SimTimeline>>,
     /// Whether its reader may change the cluster at a stop.
@@ -60,6 +62,13 @@ pub fn build_interactive_sim(lesson: Arc<Lesson>) -> InteractiveSim {
     })
 }
 
+/// Creates an interactive simulation that plays a lesson, not an incident, and cannot return to earlier stops.
+pub fn build_forward_only_sim(lesson: Arc<Lesson>) -> InteractiveSim {
+    InteractiveSim::with_lesson(initial_sim_run(&lesson), lesson.seed, |timeline| {
+        Box::new(SimLesson { keeps_checkpoints: false, ..SimLesson::open(lesson, timeline) })
+    })
+}
+
 impl SimLesson {
     /// A lesson at its beginning; it runs up to its first stop at once.
     pub fn open(definition: Arc<Lesson>, timeline: &mut SimTimeline) -> SimLesson {
@@ -68,6 +77,7 @@ impl SimLesson {
             pending: None,
             line_started_at: timeline.now(),
             checkpoints: Vec::new(),
+            keeps_checkpoints: true,
             saved_timeline: None,
             allows_changes: false,
         };
@@ -78,12 +88,14 @@ impl SimLesson {
     }
 
     fn save_checkpoint(&mut self, timeline: &SimTimeline) {
-        self.checkpoints.push(LessonRewindPoint { timeline: timeline.clone(), progress: self.progress.clone() });
+        if self.keeps_checkpoints {
+            self.checkpoints.push(LessonRewindPoint { cluster: timeline.savepoint(), progress: self.progress.clone() });
+        }
     }
 
     fn restore_checkpoint(&mut self, timeline: &mut SimTimeline) {
         if let Some(stop) = self.checkpoints.pop() {
-            *timeline = stop.timeline;
+            timeline.roll_back_to(stop.cluster);
             self.progress = stop.progress;
             self.pending = None;
         }
@@ -263,10 +275,10 @@ impl SimLessonDriver for SimLesson {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::player::{LessonHost, LessonPlayer, initial_timeline};
+    use crate::{LessonHost, LessonPlayer, initial_timeline};
     use kafkarium_lessons::parse_builtin;
-    use kafkarium_observer::lesson_model::LessonFocus;
-    use kafkarium_observer::view::PartitionName;
+    use kafkarium_view::PartitionName;
+    use kafkarium_view::lesson_model::LessonFocus;
     use std::time::Duration;
 
     fn open(name: &str) -> (SimLesson, SimTimeline) {
@@ -330,6 +342,14 @@ mod tests {
         let view = lesson.view(timeline.now());
         let page = view.pages.last().expect("a page");
         assert_eq!((view.state, view.score, page.is_revealed), (LessonState::Waiting, (0, 1), true));
+    }
+
+    #[test]
+    fn a_forward_only_lesson_keeps_no_stop() {
+        let mut sim = build_forward_only_sim(Arc::new(parse_builtin("leader-failover").expect("it ships")));
+        (0..4).for_each(|_| sim.handle_lesson_action(&LessonReaderAction::Next));
+        let view = sim.lesson_view().expect("a lesson");
+        assert!(view.progress.0 > 4 && !view.can_go_back, "{:?}", view.progress);
     }
 
     #[test]

@@ -5,12 +5,12 @@
 //!
 //! Not here: how much virtual time passes, and the view (`interactive`).
 
-use crate::sim::interactive::InteractiveSim;
+use crate::interactive::InteractiveSim;
 use kafkarium_command::{Command, CommandDoc, LineCompletion, ProduceFormInput, Reply, command_docs};
 use kafkarium_engine::panics::catch_expected;
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
-use kafkarium_observer::command_history::ClusterCommandHistory;
-use kafkarium_observer::view::{
+use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
+use kafkarium_view::command_history::ClusterCommandHistory;
+use kafkarium_view::{
     ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, PredictedCommandEffect, SubmittedCommandId,
     TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest,
 };

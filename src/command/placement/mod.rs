@@ -3,7 +3,7 @@
 //! Invariants: as few replicas as possible move; if the assignment is already as requested, none does. A partition keeps its replication factor
 //! unless another one is requested. No two replicas of a partition are placed in one rack while there is a rack without any.
 //!
-//! Not here: requests to a cluster (`admin::moves`).
+//! Not here: requests to a cluster (`admin::reassignment`).
 
 mod balance;
 mod plan;

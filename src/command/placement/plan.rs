@@ -1,7 +1,7 @@
 //! The cost of a plan: the bytes to copy, the time with a throttle, and the partitions with fewer in-sync replicas
 //! meanwhile. Every interface shows the same sentences.
 //!
-//! Not here: the plan itself (`placement`), and its execution (`admin::moves`).
+//! Not here: the plan itself (`placement`), and its execution (`admin::reassignment`).
 
 use super::{ClusterReplicaPlacement, CurrentPartitionPlacement};
 use crate::values::{format_counted_noun, join_ids};
@@ -130,7 +130,7 @@ impl ReassignmentPlan {
     }
 
     /// Partitions with too few in-sync replicas until the new ones have caught up: the present number, and the wanted one.
-    pub fn under_replicated_partitions(&self) -> Vec<(&PartitionArg, usize, usize)> {
+    pub(crate) fn under_replicated_partitions(&self) -> Vec<(&PartitionArg, usize, usize)> {
         let shortage = |planned: &PartitionMove| {
             let wanted = planned.to.len();
             let in_sync = planned.current.in_sync.len();
@@ -205,7 +205,7 @@ impl ReassignmentPlan {
         sentences.chain(self.obstacles.iter().cloned()).collect()
     }
 
-    /// The output of `--plan`: sentences, then a line per partition.
+    /// The output of `--dry-run`: sentences, then a line per partition.
     pub fn to_text(&self) -> String {
         let of_one = |planned: &PartitionMove| {
             let size = match (planned.added_replicas().count(), planned.current.size_bytes) {

@@ -17,7 +17,7 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 
 /// The only type of principals that own and renew tokens (`KafkaPrincipal.USER_TYPE`).
-pub const USER_TYPE: &str = "User";
+pub(crate) const USER_TYPE: &str = "User";
 
 /// The size of the salt for a token's password, in bytes.
 const SALT_BYTES: usize = 16;
@@ -48,18 +48,18 @@ impl DelegationToken {
     }
 
     /// Whether a principal may renew it, and see it (`TokenInformation.ownerOrRenewer`).
-    pub fn is_owner_or_renewer(&self, principal: &str) -> bool {
+    pub(crate) fn is_owner_or_renewer(&self, principal: &str) -> bool {
         self.owner == principal || self.renewers.iter().any(|renewer| renewer == principal)
     }
 
     /// The owner's name, without its type.
-    pub fn owner_name(&self) -> &str {
+    pub(crate) fn owner_name(&self) -> &str {
         split_principal(&self.owner).1
     }
 }
 
 /// A principal's type and name.
-pub fn split_principal(principal: &str) -> (&str, &str) {
+pub(crate) fn split_principal(principal: &str) -> (&str, &str) {
     principal.split_once(':').unwrap_or((USER_TYPE, principal))
 }
 
@@ -109,12 +109,12 @@ impl DelegationSecretKey {
     }
 
     /// A token's HMAC, which its bearer has to know (`DelegationTokenManager.createHmac`).
-    pub fn token_hmac(&self, id: &str) -> Vec<u8> {
+    pub(crate) fn token_hmac(&self, id: &str) -> Vec<u8> {
         ScramHash::Sha512.hmac(&self.0, id.as_bytes()).as_ref().to_vec()
     }
 
     /// The credential for a login with a token: the password is the HMAC in base 64.
-    pub fn scram_credential(&self, id: &str, hash: ScramHash) -> ScramCredential {
+    pub(crate) fn scram_credential(&self, id: &str, hash: ScramHash) -> ScramCredential {
         let rounds = NonZeroU32::new(ITERATIONS_MIN).expect("more than none");
         let salt = ScramHash::Sha256.hmac(&self.0, format!("salt of {id}").as_bytes());
         let salt = &salt.as_ref()[..SALT_BYTES];
@@ -123,7 +123,11 @@ impl DelegationSecretKey {
     }
 
     /// The token with an HMAC.
-    pub fn find_token_by_hmac<'a>(&self, tokens: &'a DelegationTokens, hmac: &[u8]) -> Option<&'a DelegationToken> {
+    pub(crate) fn find_token_by_hmac<'a>(
+        &self,
+        tokens: &'a DelegationTokens,
+        hmac: &[u8],
+    ) -> Option<&'a DelegationToken> {
         tokens.values().find(|token| constant_time_eq(&self.token_hmac(&token.id), hmac))
     }
 }

@@ -30,7 +30,7 @@ pub(super) struct DenialEventLimiter {
 
 impl DenialEventLimiter {
     /// The event for a denial; `None` if it was reported recently.
-    pub fn event_unless_recent(
+    pub(crate) fn event_unless_recent(
         &mut self,
         now: Instant,
         client: &ClientPrincipalAndHost,

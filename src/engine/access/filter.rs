@@ -41,7 +41,7 @@ macro_rules! define_constructors {
     ($($function:ident, $request:ident;)*) => {
         $(
             /// Reads a filter; `None` if it has an unknown value.
-            pub fn $function(request: &'a $request) -> Option<AclBindingFilter<'a>> {
+            pub(crate) fn $function(request: &'a $request) -> Option<AclBindingFilter<'a>> {
                 let names = match request.pattern_type_filter {
                     ANY => AclNameMatchMode::Any,
                     MATCH => AclNameMatchMode::Match,
@@ -68,7 +68,7 @@ impl<'a> AclBindingFilter<'a> {
     }
 
     /// Whether the filter matches an ACL.
-    pub fn matches(&self, acl: &Acl) -> bool {
+    pub(crate) fn matches(&self, acl: &Acl) -> bool {
         let is_named = self.name.is_none_or(|name| match self.pattern {
             AclNameMatchMode::Match => match acl.pattern {
                 PatternType::Literal => acl.name == name || acl.name == WILDCARD,

@@ -45,7 +45,7 @@ impl Jwt<'_> {
     }
 
     /// A claim with a time, in milliseconds of wall time; `None` if the token does not have it.
-    pub fn time_claim_ms(&self, claim: JwtClaimName) -> Result<Option<i64>, LoginError> {
+    pub(crate) fn time_claim_ms(&self, claim: JwtClaimName) -> Result<Option<i64>, LoginError> {
         let seconds = &self.claims[claim];
         if seconds.is_null() {
             return Ok(None);
@@ -57,7 +57,7 @@ impl Jwt<'_> {
     }
 
     /// The same for a claim that is required.
-    pub fn required_time_claim_ms(&self, claim: JwtClaimName) -> Result<i64, LoginError> {
+    pub(crate) fn required_time_claim_ms(&self, claim: JwtClaimName) -> Result<i64, LoginError> {
         self.time_claim_ms(claim)?.ok_or(LoginError::InvalidClaim(claim))
     }
 }

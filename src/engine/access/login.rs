@@ -29,7 +29,7 @@ use kafkarium_protocol::sasl::SaslMechanism;
 use std::sync::Arc;
 
 /// The principal of a client without a login (`KafkaPrincipal.ANONYMOUS`).
-pub const ANONYMOUS: &str = "User:ANONYMOUS";
+pub(crate) const ANONYMOUS: &str = "User:ANONYMOUS";
 
 /// The minimum time between two logins, in milliseconds (`MIN_REAUTH_INTERVAL_ONE_SECOND_NANOS`).
 const MIN_REAUTH_INTERVAL_MS: u64 = 1_000;
@@ -55,7 +55,7 @@ impl ClientPrincipalAndHost {
     }
 
     /// The client, as ACLs identify it.
-    pub fn as_acl_client(&self) -> AclPrincipalAndHost<'_> {
+    pub(crate) fn as_acl_client(&self) -> AclPrincipalAndHost<'_> {
         AclPrincipalAndHost { principal: &self.principal, host: &self.host }
     }
 }
@@ -125,7 +125,7 @@ pub(super) struct AuthSession {
 
 impl AuthSession {
     /// A new connection. `mapping_rules` determine the principal of its certificate.
-    pub fn new(info: Arc<SecuredConnectionInfo>, mapping_rules: &str) -> AuthSession {
+    pub(crate) fn new(info: Arc<SecuredConnectionInfo>, mapping_rules: &str) -> AuthSession {
         let mut client = ClientPrincipalAndHost::anonymous(Some(info.host));
         let (mut state, mut failure) = (ConnectionAuthenticationState::Authenticated, None);
         match (&info.auth, &info.certificate) {
@@ -153,17 +153,17 @@ impl AuthSession {
     }
 
     /// The client's principal.
-    pub fn principal(&self) -> &str {
+    pub(crate) fn principal(&self) -> &str {
         &self.client.principal
     }
 
     /// Whether the client may send every request.
-    pub fn is_logged_in(&self) -> bool {
+    pub(crate) fn is_logged_in(&self) -> bool {
         matches!(self.state, ConnectionAuthenticationState::Authenticated)
     }
 
     /// The event for a failure in the last call of [`AuthSession::check_request`].
-    pub fn take_failure_event(&mut self) -> Option<EventKind> {
+    pub(crate) fn take_failure_event(&mut self) -> Option<EventKind> {
         let (mechanism, RejectedClientLogin { error, user }) = self.failure.take()?;
         Some(EventKind::AuthenticationFailed { host: self.client.host.clone(), mechanism, user, error })
     }
@@ -177,7 +177,12 @@ impl AuthSession {
     }
 
     /// Checks a request before any other part of the broker.
-    pub fn check_request(&mut self, context: &mut AuthContext, version: i16, request: &Request) -> SaslRequestDecision {
+    pub(crate) fn check_request(
+        &mut self,
+        context: &mut AuthContext,
+        version: i16,
+        request: &Request,
+    ) -> SaslRequestDecision {
         match (request, std::mem::replace(&mut self.state, ConnectionAuthenticationState::Closing)) {
             (_, ConnectionAuthenticationState::Closing) => SaslRequestDecision::Close,
             (Request::SaslHandshake(handshake), state) => self.on_handshake(context, &handshake.mechanism, state),

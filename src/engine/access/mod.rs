@@ -24,11 +24,11 @@ pub mod delegation;
 pub(crate) mod denials;
 pub mod failure;
 pub(crate) mod filter;
-pub mod image;
+pub(crate) mod image;
 pub mod jwt;
 pub(crate) mod login;
 mod oauthbearer;
-pub mod principal_mapping;
+pub(crate) mod principal_mapping;
 pub mod random;
 pub(crate) mod rules;
 mod sasl_exchange;
@@ -87,7 +87,7 @@ struct ResponseAuthzContext {
 
 impl BrokerAccessControl {
     /// Adds a connection to a secured listener.
-    pub fn on_connection_opened(
+    pub(crate) fn on_connection_opened(
         &mut self,
         connection: ConnectionId,
         info: Arc<SecuredConnectionInfo>,
@@ -97,23 +97,23 @@ impl BrokerAccessControl {
     }
 
     /// The principal of a connection's client; `None` on the plain listener.
-    pub fn principal(&self, connection: ConnectionId) -> Option<&str> {
+    pub(crate) fn principal(&self, connection: ConnectionId) -> Option<&str> {
         self.sessions.get(&connection).map(AuthSession::principal)
     }
 
     /// Whether a connection to a secured listener has completed its login.
-    pub fn is_logged_in(&self, connection: ConnectionId) -> bool {
+    pub(crate) fn is_logged_in(&self, connection: ConnectionId) -> bool {
         self.sessions.get(&connection).is_some_and(AuthSession::is_logged_in)
     }
 
     /// Removes a closed connection.
-    pub fn on_connection_closed(&mut self, connection: ConnectionId) {
+    pub(crate) fn on_connection_closed(&mut self, connection: ConnectionId) {
         self.sessions.remove(&connection);
         self.response_filters.retain(|_, pending| pending.connection != connection);
     }
 
     /// Checks a request before it is handled, and returns it if it is allowed. `None`: it was answered, or its connection will be closed.
-    pub fn authorize_request(
+    pub(crate) fn authorize_request(
         &mut self,
         cx: &mut Ctx,
         image: &MetadataImage,
@@ -184,7 +184,7 @@ impl BrokerAccessControl {
     }
 
     /// Checks the responses of a step before they are sent.
-    pub fn filter_responses(&mut self, cx: &mut Ctx, image: &MetadataImage, config: &ClusterConfig) {
+    pub(crate) fn filter_responses(&mut self, cx: &mut Ctx, image: &MetadataImage, config: &ClusterConfig) {
         let (mut closing, mut reports) = (Vec::new(), Vec::new());
         for effect in cx.effects_mut().iter_mut() {
             match effect {
@@ -249,4 +249,4 @@ fn reject_request(
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

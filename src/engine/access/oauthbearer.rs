@@ -64,7 +64,7 @@ pub(super) mod tests {
     const NOW_MS: i64 = 1_704_067_200_000;
 
     /// A client's first message.
-    pub fn client_first_message(header: &str, claims: &str, authorization_id: &str) -> Vec<u8> {
+    pub(crate) fn client_first_message(header: &str, claims: &str, authorization_id: &str) -> Vec<u8> {
         let encode = |text: &str| BASE64_URL_SAFE_NO_PAD.encode(text);
         format!("n,{authorization_id},\u{1}auth=Bearer {}.{}.\u{1}\u{1}", encode(header), encode(claims)).into_bytes()
     }

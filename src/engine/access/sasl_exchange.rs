@@ -96,7 +96,7 @@ pub(super) fn login_failure_message(mechanism: SaslMechanism, error: LoginError,
 
 impl SaslServerState {
     /// Starts an exchange; `None` if the mechanism is not supported here.
-    pub fn new(mechanism: SaslMechanism) -> Option<SaslServerState> {
+    pub(crate) fn new(mechanism: SaslMechanism) -> Option<SaslServerState> {
         match mechanism {
             SaslMechanism::Plain => Some(SaslServerState::Plain),
             SaslMechanism::ScramSha256 | SaslMechanism::ScramSha512 => {
@@ -110,7 +110,7 @@ impl SaslServerState {
     ///
     /// # Errors
     /// If the client is refused.
-    pub fn handle_message(
+    pub(crate) fn handle_message(
         self,
         message: &[u8],
         store: &SaslVerificationSources,
@@ -273,7 +273,7 @@ pub(super) mod tests {
     }
 
     /// The response to a challenge from a client that knows the password.
-    pub fn client_final_message(hash: ScramHash, first: &str, challenge: &[u8], password: &str) -> String {
+    pub(crate) fn client_final_message(hash: ScramHash, first: &str, challenge: &[u8], password: &str) -> String {
         client_final_with_prefix("", hash, first, challenge, password)
     }
 

@@ -70,7 +70,12 @@ impl<'de> Deserialize<'de> for SecretBytes {
 
 impl ScramCredential {
     /// The credential of a salted password, as clients send it (KIP-554).
-    pub fn from_salted_password(hash: ScramHash, salted: &[u8], salt: &[u8], iterations: u32) -> ScramCredential {
+    pub(crate) fn from_salted_password(
+        hash: ScramHash,
+        salted: &[u8],
+        salt: &[u8],
+        iterations: u32,
+    ) -> ScramCredential {
         let client_key = hash.hmac(salted, b"Client Key");
         ScramCredential {
             iterations,
@@ -81,7 +86,7 @@ impl ScramCredential {
     }
 
     /// Whether the password is right. The time depends on the iterations.
-    pub fn matches_password(&self, hash: ScramHash, password: &str) -> bool {
+    pub(crate) fn matches_password(&self, hash: ScramHash, password: &str) -> bool {
         let Some(iterations) = NonZeroU32::new(self.iterations) else { return false };
         let salted = hash.salted_password(password, &self.salt.0, iterations);
         let tried = ScramCredential::from_salted_password(hash, &salted, &self.salt.0, self.iterations);
@@ -89,7 +94,7 @@ impl ScramCredential {
     }
 
     /// Whether a client's proof is valid: it is the client's key, hidden by a signature of the exchanged messages.
-    pub fn verify_proof(&self, hash: ScramHash, messages: &str, proof: &[u8]) -> bool {
+    pub(crate) fn verify_proof(&self, hash: ScramHash, messages: &str, proof: &[u8]) -> bool {
         let signature = hash.hmac(&self.stored_key.0, messages.as_bytes());
         let client_key: Vec<u8> = signature.as_ref().iter().zip(proof).map(|(sign, proof)| sign ^ proof).collect();
         proof.len() == signature.as_ref().len()
@@ -97,12 +102,12 @@ impl ScramCredential {
     }
 
     /// The proof to the client that the broker knows its credential.
-    pub fn server_signature(&self, hash: ScramHash, messages: &str) -> Vec<u8> {
+    pub(crate) fn server_signature(&self, hash: ScramHash, messages: &str) -> Vec<u8> {
         hash.hmac(&self.server_key.0, messages.as_bytes()).as_ref().to_vec()
     }
 
     /// Whether it has enough iterations for its mechanism.
-    pub fn has_min_iterations(&self) -> bool {
+    pub(crate) fn has_min_iterations(&self) -> bool {
         self.iterations >= ITERATIONS_MIN
     }
 }

@@ -43,6 +43,16 @@ impl AutoTopicCreation {
     }
 }
 
+/// Notes that topics are requested now, and drops expired attempts: a refused topic changes no metadata, which would drop them too.
+fn record_attempts(creations: &mut BTreeMap<String, AutoTopicCreation>, topics: &[CreatableTopic], now: Instant) {
+    let retry_at = now.plus_millis(RETRY_AFTER_MS);
+    for topic in topics {
+        let creation = creations.entry(topic.name.to_string());
+        creation.or_insert(AutoTopicCreation { retry_at, error: None }).retry_at = retry_at;
+    }
+    creations.retain(|_, creation| !creation.is_expired(now));
+}
+
 impl Broker {
     /// Requests the creation of missing topics in a Metadata request.
     pub(crate) fn auto_create_topics(&mut self, cx: &mut Ctx, header: &RequestHeader, request: &MetadataRequest) {
@@ -110,11 +120,7 @@ impl Broker {
 
     fn send_create_topics(&mut self, cx: &mut Ctx, header: &RequestHeader, topics: Vec<CreatableTopic>) {
         let Some(controller) = self.controller_id().filter(|_| !topics.is_empty()) else { return };
-        let retry_at = cx.now.plus_millis(RETRY_AFTER_MS);
-        for topic in &topics {
-            let creation = self.auto_creating.entry(topic.name.to_string());
-            creation.or_insert(AutoTopicCreation { retry_at, error: None }).retry_at = retry_at;
-        }
+        record_attempts(&mut self.auto_creating, &topics, cx.now);
         let create = CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(30_000);
         let create = AdminRequest::CreateTopics(create);
         let header = RequestHeader { api: ApiKey::CreateTopics, version: 7, ..header.clone() };
@@ -167,5 +173,20 @@ fn build_creatable_topic(config: &ClusterConfig, name: &str) -> CreatableTopic {
                 config_of("segment.bytes", config.share.topic_segment_bytes.to_string()),
             ]),
         _ => topic.with_num_partitions(-1).with_replication_factor(-1),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn attempts_expire_without_a_change_of_the_metadata() {
+        let mut creations = BTreeMap::new();
+        for second in 0..1_000 {
+            let topic = CreatableTopic::default().with_name(TopicName(StrBytes::from_string(format!("t{second}"))));
+            record_attempts(&mut creations, &[topic], Instant::from_millis(second * 1_000));
+        }
+        assert_eq!(creations.len() as u64, (RETRY_AFTER_MS + ERROR_RETENTION_MS) / 1_000);
     }
 }

@@ -18,7 +18,7 @@ use crate::pattern;
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::TopicId;
+use kafkarium_protocol::ids::{ConnectionId, TopicId};
 use std::sync::Arc;
 
 /// The first version in which the client generates its member id.
@@ -30,7 +30,7 @@ impl GroupRequestHandler for ConsumerGroupHeartbeatRequest {
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        &RequestContext { token, ref header, ref client, .. }: &RequestContext,
+        &RequestContext { token, connection, ref header, ref client, .. }: &RequestContext,
         request: &Self,
     ) {
         let api_error = if context.env.image.feature_level(GROUP_VERSION) < 1 {
@@ -41,7 +41,8 @@ impl GroupRequestHandler for ConsumerGroupHeartbeatRequest {
         if let Some(api_error) = api_error {
             return cx.respond(token, heartbeat_error_response(&api_error));
         }
-        let heartbeat = ConsumerHeartbeat { client: client.clone(), ..parse_heartbeat(cx, header, request) };
+        let heartbeat =
+            ConsumerHeartbeat { client: client.clone(), ..parse_heartbeat(cx, connection, header, request) };
         let found = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
             shard.handle_consumer_heartbeat(cx, context, group, &heartbeat, token);
         });
@@ -113,7 +114,12 @@ fn validate_assignor_and_regex(
     Ok(())
 }
 
-fn parse_heartbeat(cx: &mut Ctx, header: &RequestHeader, request: &ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeat {
+fn parse_heartbeat(
+    cx: &mut Ctx,
+    connection: ConnectionId,
+    header: &RequestHeader,
+    request: &ConsumerGroupHeartbeatRequest,
+) -> ConsumerHeartbeat {
     let arc = |text: &Option<kafka_protocol::protocol::StrBytes>| text.as_deref().map(Arc::from);
     let owned = request.topic_partitions.as_ref().map(|owned| {
         let filled = owned.iter().filter(|topic| !topic.partitions.is_empty());
@@ -123,6 +129,7 @@ fn parse_heartbeat(cx: &mut Ctx, header: &RequestHeader, request: &ConsumerGroup
         filled.map(topic).collect::<PartitionSet>()
     });
     ConsumerHeartbeat {
+        connection,
         member: match request.member_id.as_str() {
             "" => Arc::from(cx.rng.uuid().to_string()),
             id => Arc::from(id),

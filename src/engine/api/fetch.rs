@@ -36,7 +36,7 @@ impl ReplicaManagerRequest for FetchRequest {
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
         env: &ReplicaManagerContext,
-        &RequestContext { token, connection, ref header, ref client, .. }: &RequestContext,
+        &RequestContext { token, connection, ref header, ref client, ref injected, .. }: &RequestContext,
         request: &Self,
     ) {
         if !is_valid_isolation_level(request.isolation_level) || request.max_bytes < 0 {
@@ -59,6 +59,7 @@ impl ReplicaManagerRequest for FetchRequest {
             read_committed: request.isolation_level == 1,
             rack: (!request.rack_id.is_empty()).then(|| request.rack_id.to_string()),
             client: client.clone(),
+            injected: injected.clone(),
         };
         let wait_ms = u64::try_from(request.max_wait_ms).unwrap_or(0);
         let deadline = cx.now.plus_millis(wait_ms);
@@ -152,14 +153,16 @@ impl ReplicaManager {
     ) -> FetchReadResults {
         let mut results = FetchReadResults::default();
         let mut has_next_start = false;
-        for index in if is_full { set.slot_indexes() } else { set.dirty_slot_indexes() } {
+        // An injected error also reaches partitions without changes, and those beyond the limit of bytes.
+        let reads_all = is_full || params.injected.is_some();
+        for index in if reads_all { set.slot_indexes() } else { set.dirty_slot_indexes() } {
             let left = params.max_bytes.saturating_sub(results.bytes);
             let is_over = results.bytes > 0 && left == 0;
             if is_over && !has_next_start {
                 results.next_start = index;
                 has_next_start = true;
             }
-            if is_over && !is_full {
+            if is_over && !reads_all {
                 break;
             }
             let slot = set.slot_mut(index).expect("a dirty slot exists");
@@ -221,6 +224,11 @@ impl ReplicaManager {
             !rights.allows_topic_read(&slot.topic_name, slot.topic_id) && !cx.has_mutant(Mutant::AclsNotAsked)
         }) {
             return (failed(ErrorCode::TopicAuthorizationFailed), None);
+        }
+        if let Some(injected) = &params.injected
+            && injected.matches_topic(env.image, &slot.topic_name, slot.topic_id)
+        {
+            return (failed(injected.error), slot.watched);
         }
         if slot.max_bytes < 0 {
             return (failed(ErrorCode::InvalidRequest), None);
@@ -385,6 +393,9 @@ fn build_response(
         // the partition changes.
         if !has_more && !must_respond_now(&result) && result.records.is_empty() {
             set.dirty.remove(&index);
+        } else if !result.error.is_none() {
+            // An injected error can hit a partition that was not marked.
+            set.dirty.insert(index);
         }
         if let Some(hint) = result.current_leader {
             add_node_endpoint(&mut reply, image, hint.broker);

@@ -115,7 +115,7 @@ mod dispatch {
     use crate::controller::admin::AdminRequestOrigin;
     use crate::io::Ctx;
 
-    pub fn controller(
+    pub(crate) fn controller(
         broker: &mut Broker,
         cx: &mut Ctx,
         origin: ControllerRequestOrigin,
@@ -127,7 +127,7 @@ mod dispatch {
         }
     }
 
-    pub fn quorum<R: QuorumAdminRequestHandler>(
+    pub(crate) fn quorum<R: QuorumAdminRequestHandler>(
         broker: &mut Broker,
         cx: &mut Ctx,
         origin: ControllerRequestOrigin,
@@ -138,7 +138,7 @@ mod dispatch {
         broker.send_admin_response(cx, origin, response);
     }
 
-    pub fn voters<R: VoterChangeApiRequest>(
+    pub(crate) fn voters<R: VoterChangeApiRequest>(
         broker: &mut Broker,
         cx: &mut Ctx,
         origin: ControllerRequestOrigin,

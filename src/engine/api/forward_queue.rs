@@ -18,7 +18,7 @@ pub(crate) struct ForwardedRequest {
 
 /// The requests in progress, including those that wait for a controller.
 #[derive(Debug, Clone, Default)]
-pub struct ForwardingManager {
+pub(crate) struct ForwardingManager {
     pub(super) pending: BTreeMap<RequestToken, ForwardedRequest>,
     pub(super) unsent: BTreeSet<RequestToken>,
     /// Requests that wait before a retry, by the time of the retry.
@@ -27,16 +27,12 @@ pub struct ForwardingManager {
 }
 
 impl ForwardingManager {
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.pending.len()
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.pending.is_empty()
-    }
-
     /// Removes an answered request.
-    pub fn remove_answered(&mut self, token: RequestToken) {
+    pub(crate) fn remove_answered(&mut self, token: RequestToken) {
         if let Some(forward) = self.pending.remove(&token) {
             self.unsent.remove(&token);
             self.backing_off.retain(|(_, backing_off)| *backing_off != token);
@@ -45,7 +41,7 @@ impl ForwardingManager {
     }
 
     /// Retries a request after a pause, with the controller of that time.
-    pub fn schedule_retry(&mut self, now: Instant, token: RequestToken) {
+    pub(crate) fn schedule_retry(&mut self, now: Instant, token: RequestToken) {
         if self.pending.contains_key(&token) {
             self.backing_off.insert((now.plus_millis(RETRY_BACKOFF_MS), token));
         }
@@ -62,7 +58,7 @@ impl ForwardingManager {
     }
 
     /// When the first pause or timeout ends.
-    pub fn next_wake(&self) -> Option<Wake> {
+    pub(crate) fn next_wake(&self) -> Option<Wake> {
         let over = self.deadlines.first().map(|&(at, _)| Wake { at, reason: "admin request times out" });
         let backoff = self.backing_off.first().map(|&(at, _)| Wake { at, reason: "passes an admin request on again" });
         Wake::earlier(over, backoff)

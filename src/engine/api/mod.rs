@@ -4,63 +4,63 @@
 //! controller.
 //! `Broker::on_request` is generated from it. Each part has a trait that its handlers implement, and a function in `dispatch`.
 
-pub mod add_offsets_to_txn;
-pub mod add_partitions_to_txn;
-pub mod alter_replica_log_dirs;
-pub mod api_versions;
-pub mod auto_create;
-pub mod consumer_group_describe;
-pub mod consumer_group_heartbeat;
-pub mod delegation_tokens;
-pub mod delete_groups;
-pub mod delete_records;
-pub mod describe_acls;
-pub mod describe_client_quotas;
-pub mod describe_cluster;
-pub mod describe_configs;
-pub mod describe_groups;
+pub(crate) mod add_offsets_to_txn;
+pub(crate) mod add_partitions_to_txn;
+pub(crate) mod alter_replica_log_dirs;
+pub(crate) mod api_versions;
+pub(crate) mod auto_create;
+pub(crate) mod consumer_group_describe;
+pub(crate) mod consumer_group_heartbeat;
+pub(crate) mod delegation_tokens;
+pub(crate) mod delete_groups;
+pub(crate) mod delete_records;
+pub(crate) mod describe_acls;
+pub(crate) mod describe_client_quotas;
+pub(crate) mod describe_cluster;
+pub(crate) mod describe_configs;
+pub(crate) mod describe_groups;
 pub mod describe_log_dirs;
-pub mod describe_producers;
-pub mod describe_quorum;
-pub mod describe_topic_partitions;
-pub mod describe_transactions;
-pub mod describe_user_scram_credentials;
-pub mod end_txn;
-pub mod fetch;
-pub mod find_coordinator;
-pub mod forward;
-pub mod forward_queue;
-pub mod heartbeat;
-pub mod init_producer_id;
-pub mod join_group;
-pub mod leave_group;
-pub mod list_config_resources;
-pub mod list_groups;
-pub mod list_offsets;
-pub mod list_transactions;
-pub mod metadata;
-pub mod offset_commit;
-pub mod offset_delete;
-pub mod offset_fetch;
-pub mod offset_for_leader_epoch;
-pub mod produce;
-pub mod raft_voters;
+pub(crate) mod describe_producers;
+pub(crate) mod describe_quorum;
+pub(crate) mod describe_topic_partitions;
+pub(crate) mod describe_transactions;
+pub(crate) mod describe_user_scram_credentials;
+pub(crate) mod end_txn;
+pub(crate) mod fetch;
+pub(crate) mod find_coordinator;
+pub(crate) mod forward;
+pub(crate) mod forward_queue;
+pub(crate) mod heartbeat;
+pub(crate) mod init_producer_id;
+pub(crate) mod join_group;
+pub(crate) mod leave_group;
+pub(crate) mod list_config_resources;
+pub(crate) mod list_groups;
+pub(crate) mod list_offsets;
+pub(crate) mod list_transactions;
+pub(crate) mod metadata;
+pub(crate) mod offset_commit;
+pub(crate) mod offset_delete;
+pub(crate) mod offset_fetch;
+pub(crate) mod offset_for_leader_epoch;
+pub(crate) mod produce;
+pub(crate) mod raft_voters;
 pub(crate) mod request_context;
-pub mod sasl;
-pub mod share_acknowledge;
-pub mod share_fetch;
-pub mod share_group_describe;
-pub mod share_group_heartbeat;
-pub mod share_group_offsets;
-pub mod share_group_state;
-pub mod streams_group_describe;
-pub mod streams_group_heartbeat;
-pub mod sync_group;
+pub(crate) mod sasl;
+pub(crate) mod share_acknowledge;
+pub(crate) mod share_fetch;
+pub(crate) mod share_group_describe;
+pub(crate) mod share_group_heartbeat;
+pub(crate) mod share_group_offsets;
+pub(crate) mod share_group_state;
+pub(crate) mod streams_group_describe;
+pub(crate) mod streams_group_heartbeat;
+pub(crate) mod sync_group;
 mod telemetry;
-pub mod txn_offset_commit;
+pub(crate) mod txn_offset_commit;
 mod verification;
-pub mod visible;
-pub mod write_txn_markers;
+pub(crate) mod visible;
+pub(crate) mod write_txn_markers;
 
 use crate::broker::Broker;
 use crate::config::ClusterConfig;
@@ -196,7 +196,7 @@ mod dispatch {
     use crate::io::Ctx;
     use kafkarium_protocol::codec::AdminRequest;
 
-    pub fn image<R: MetadataBackedRequestHandler>(
+    pub(crate) fn image<R: MetadataBackedRequestHandler>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,
@@ -206,17 +206,27 @@ mod dispatch {
         cx.respond(caller.token, response);
     }
 
-    pub fn replicas<R: ReplicaManagerRequest>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub(crate) fn replicas<R: ReplicaManagerRequest>(
+        broker: &mut Broker,
+        cx: &mut Ctx,
+        caller: RequestContext,
+        request: R,
+    ) {
         broker.with_replica_manager(cx, |replicas, cx, rpc, env| {
             replicas.handle_request(cx, rpc, env, &caller, &request)
         });
     }
 
-    pub fn groups<R: GroupRequestHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub(crate) fn groups<R: GroupRequestHandler>(
+        broker: &mut Broker,
+        cx: &mut Ctx,
+        caller: RequestContext,
+        request: R,
+    ) {
         broker.with_group_coordinators(cx, |groups, cx, context| R::handle(groups, cx, context, &caller, &request));
     }
 
-    pub fn transactions<R: TxnCoordinatorRequestHandler>(
+    pub(crate) fn transactions<R: TxnCoordinatorRequestHandler>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,
@@ -225,7 +235,7 @@ mod dispatch {
         broker.with_txn_coordinators(cx, |txns, cx, context| R::handle(txns, cx, context, &caller, &request));
     }
 
-    pub fn shares<R: SharePartitionRequestHandler>(
+    pub(crate) fn shares<R: SharePartitionRequestHandler>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,
@@ -235,11 +245,16 @@ mod dispatch {
             .with_share_partition_manager(cx, |shares, cx, context| R::handle(shares, cx, context, &caller, &request));
     }
 
-    pub fn broker<R: BrokerWideRequestHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub(crate) fn broker<R: BrokerWideRequestHandler>(
+        broker: &mut Broker,
+        cx: &mut Ctx,
+        caller: RequestContext,
+        request: R,
+    ) {
         R::handle(broker, cx, caller, request);
     }
 
-    pub fn controller<R: ControllerAdminRequestHandler + Into<AdminRequest>>(
+    pub(crate) fn controller<R: ControllerAdminRequestHandler + Into<AdminRequest>>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,
@@ -251,7 +266,7 @@ mod dispatch {
         }
     }
 
-    pub fn quorum<R: QuorumAdminRequestHandler + Into<AdminRequest>>(
+    pub(crate) fn quorum<R: QuorumAdminRequestHandler + Into<AdminRequest>>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,
@@ -260,7 +275,7 @@ mod dispatch {
         broker.forward_to_controller(cx, caller, request.into());
     }
 
-    pub fn voters<R: VoterChangeApiRequest + Into<AdminRequest>>(
+    pub(crate) fn voters<R: VoterChangeApiRequest + Into<AdminRequest>>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,

@@ -1,6 +1,7 @@
 //! What a handler knows about a client's request, apart from its content.
 
 use crate::access::login::ClientPrincipalAndHost;
+use crate::injection::InjectedError;
 use crate::io::RequestToken;
 use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::ids::ConnectionId;
@@ -17,4 +18,6 @@ pub(crate) struct RequestContext {
     pub client: Option<Arc<ClientPrincipalAndHost>>,
     /// The client, if it uses a secured listener, whatever its rights are.
     pub login: Option<Arc<ClientPrincipalAndHost>>,
+    /// The error that the host injects into the request.
+    pub injected: Option<Box<InjectedError>>,
 }

@@ -7,7 +7,7 @@ use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::share::in_flight::AcknowledgementBatch;
 use crate::share::leader::SharePartitionManager;
-use crate::share::request::{PendingShareRequest, ShareRequestKind};
+use crate::share::request::{InjectedShareErrors, PendingShareRequest, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH};
 use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -72,6 +72,7 @@ fn start_acknowledge(
         is_renew_ack: ACKNOWLEDGE_IS_RENEW_ACK.get(&request.unknown_tagged_fields) != 0,
         deadline: cx.now,
         acks,
+        injected: InjectedShareErrors { read: None, acknowledge: caller.injected.as_ref().map(|it| it.error) },
     };
     shares.handle_request(cx, context, request, &ack_batches);
     Ok(())

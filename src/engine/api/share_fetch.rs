@@ -7,7 +7,7 @@ use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::share::in_flight::AcknowledgementBatch;
 use crate::share::leader::{ShareMemberKey, SharePartitionManager};
-use crate::share::request::{PendingShareRequest, ShareFetchLimits, ShareRequestKind};
+use crate::share::request::{InjectedShareErrors, PendingShareRequest, ShareFetchLimits, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH};
 use kafka_protocol::messages::share_fetch_request::FetchPartition;
 use kafka_protocol::messages::{GroupId, ShareFetchRequest, ShareFetchResponse};
@@ -109,6 +109,7 @@ fn start_fetch(
         is_renew_ack,
         deadline: cx.now.plus_millis(wait_ms),
         acks,
+        injected: caller.injected.as_ref().map(|it| InjectedShareErrors::for_fetch(it.error)).unwrap_or_default(),
     };
     shares.handle_request(cx, context, request, &ack_batches);
     Ok(())

@@ -11,19 +11,19 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, placeholder_to_id};
 
 /// The value if the operations were not requested.
-pub const OPERATIONS_OMITTED: i32 = i32::MIN;
+pub(crate) const OPERATIONS_OMITTED: i32 = i32::MIN;
 
 /// Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs.
-pub const TOPIC_OPERATIONS: i32 = 1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11;
+pub(crate) const TOPIC_OPERATIONS: i32 = 1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// Create, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite.
-pub const CLUSTER_OPERATIONS: i32 = 1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12;
+pub(crate) const CLUSTER_OPERATIONS: i32 = 1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12;
 
 /// Read, Delete, Describe, DescribeConfigs, AlterConfigs.
-pub const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
+pub(crate) const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// The operations on a described group, if they are requested and the group has no error.
-pub fn group_authorized_operations(is_requested: bool, error_code: i16) -> i32 {
+pub(crate) fn group_authorized_operations(is_requested: bool, error_code: i16) -> i32 {
     if is_requested && error_code == 0 { GROUP_OPERATIONS } else { OPERATIONS_OMITTED }
 }
 
@@ -31,7 +31,7 @@ pub fn group_authorized_operations(is_requested: bool, error_code: i16) -> i32 {
 ///
 /// # Errors
 /// `UNKNOWN_TOPIC_OR_PARTITION` or `UNKNOWN_TOPIC_ID`.
-pub fn resolve_offsets_topic<'a>(
+pub(crate) fn resolve_offsets_topic<'a>(
     image: &'a MetadataImage,
     version: i16,
     name: &str,
@@ -45,22 +45,22 @@ pub fn resolve_offsets_topic<'a>(
 }
 
 /// The brokers that clients can see.
-pub fn visible_brokers(image: &MetadataImage) -> impl Iterator<Item = (BrokerId, &BrokerImage)> {
+pub(crate) fn visible_brokers(image: &MetadataImage) -> impl Iterator<Item = (BrokerId, &BrokerImage)> {
     image.brokers.iter().filter(|(_, broker)| !broker.fenced).map(|(id, broker)| (*id, broker))
 }
 
 /// Whether clients can see a broker.
-pub fn is_broker_visible(image: &MetadataImage, broker: BrokerId) -> bool {
+pub(crate) fn is_broker_visible(image: &MetadataImage, broker: BrokerId) -> bool {
     image.brokers.get(&broker).is_some_and(|broker| !broker.fenced)
 }
 
 /// The leader, if clients can reach it.
-pub fn visible_leader(image: &MetadataImage, partition: &PartitionState) -> Result<BrokerId, ErrorCode> {
+pub(crate) fn visible_leader(image: &MetadataImage, partition: &PartitionState) -> Result<BrokerId, ErrorCode> {
     partition.leader.filter(|leader| is_broker_visible(image, *leader)).ok_or(ErrorCode::LeaderNotAvailable)
 }
 
 /// The replicas on brokers that clients cannot see.
-pub fn offline_replicas(image: &MetadataImage, partition: &PartitionState) -> Vec<WireBrokerId> {
+pub(crate) fn offline_replicas(image: &MetadataImage, partition: &PartitionState) -> Vec<WireBrokerId> {
     partition
         .replicas
         .iter()
@@ -70,6 +70,6 @@ pub fn offline_replicas(image: &MetadataImage, partition: &PartitionState) -> Ve
 }
 
 /// Broker ids in the form of the protocol.
-pub fn to_wire_ids(brokers: &[BrokerId]) -> Vec<WireBrokerId> {
+pub(crate) fn to_wire_ids(brokers: &[BrokerId]) -> Vec<WireBrokerId> {
     brokers.iter().map(|broker| (*broker).into()).collect()
 }

@@ -24,7 +24,7 @@ pub(crate) struct AdminRequestOrigin<'a> {
 
 impl AdminRequestOrigin<'_> {
     /// The sender of a forwarded request.
-    pub fn from_forward(forward: &ForwardRequest) -> AdminRequestOrigin<'_> {
+    pub(crate) fn from_forward(forward: &ForwardRequest) -> AdminRequestOrigin<'_> {
         let principal = forward.principal.as_deref();
         AdminRequestOrigin {
             version: forward.header.version,

@@ -93,4 +93,12 @@ pub struct ConfigDef {
     /// For topics and groups: the configurations that they fall back on. The first that is set applies.
     pub synonyms: &'static [BrokerConfigFallback],
     pub doc: &'static str,
+    /// False if it is only accepted and shown.
+    pub has_effect: bool,
+}
+
+impl ConfigDef {
+    pub(super) const fn without_effect(self) -> ConfigDef {
+        ConfigDef { has_effect: false, ..self }
+    }
 }

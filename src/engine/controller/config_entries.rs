@@ -85,7 +85,7 @@ pub fn topic_entries(
 }
 
 /// A group's configurations, whether or not it exists (`ConfigHelper.createGroupConfigEntry`).
-pub fn group_entries(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> Vec<ConfigEntry> {
+pub(crate) fn group_entries(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> Vec<ConfigEntry> {
     let own = image.configs.get(&ConfigResource::Group(group.to_owned()));
     let entry = |def: &'static ConfigDef| {
         let own = own.and_then(|own| own.get(def.name)).map(String::as_str);
@@ -95,7 +95,7 @@ pub fn group_entries(image: &MetadataImage, cluster: &ClusterConfig, group: &str
 }
 
 /// The configurations of a subscription of clients' metrics.
-pub fn client_metrics_entries(image: &MetadataImage, name: &str) -> Vec<ConfigEntry> {
+pub(crate) fn client_metrics_entries(image: &MetadataImage, name: &str) -> Vec<ConfigEntry> {
     let entry = |def: &'static ConfigDef| {
         let is_own = image.config_override(&ConfigResource::ClientMetrics(name.to_owned()), def.name).is_some();
         let source = if is_own { ConfigSource::ClientMetrics } else { ConfigSource::Default };
@@ -106,7 +106,7 @@ pub fn client_metrics_entries(image: &MetadataImage, name: &str) -> Vec<ConfigEn
 }
 
 /// A broker's configurations, including its id, address and rack.
-pub fn broker_entries(image: &MetadataImage, cluster: &ClusterConfig, broker: BrokerId) -> Vec<ConfigEntry> {
+pub(crate) fn broker_entries(image: &MetadataImage, cluster: &ClusterConfig, broker: BrokerId) -> Vec<ConfigEntry> {
     let assigned = broker_identity_configs(image, cluster, broker);
     let mut entries: Vec<ConfigEntry> = Vec::with_capacity(BROKER_CONFIGS.len() + IGNORED_CONFIGS.len());
     for def in BROKER_CONFIGS.iter().chain(IGNORED_CONFIGS) {
@@ -131,7 +131,7 @@ pub fn broker_entries(image: &MetadataImage, cluster: &ClusterConfig, broker: Br
 }
 
 /// Only what is set dynamically for all brokers.
-pub fn cluster_entries(image: &MetadataImage) -> Vec<ConfigEntry> {
+pub(crate) fn cluster_entries(image: &MetadataImage) -> Vec<ConfigEntry> {
     let set = image.configs.get(&ConfigResource::Cluster).into_iter().flatten();
     set.map(|(name, value)| ConfigEntry {
         def: config_table::find_config_def(ConfigScope::Broker, name),

@@ -23,6 +23,7 @@ const fn define_without_default(name: &'static str, kind: ConfigType, update: Co
         validator: ConfigValidator::Any,
         synonyms: &[],
         doc: DOC,
+        has_effect: false,
     }
 }
 
@@ -85,7 +86,7 @@ pub static IGNORED_CONFIGS: &[ConfigDef] = &[
     define_without_default("inter.broker.listener.name", Text, ReadOnly),
     define_ignored("kafka.metrics.polling.interval.secs", Int, "10", ReadOnly),
     define_ignored("kafka.metrics.reporters", List, "", ReadOnly),
-    ConfigDef { doc: LISTENER_DOC,
+    ConfigDef { doc: LISTENER_DOC, has_effect: true,
         ..define_ignored("listener.security.protocol.map", Text, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", PerBroker) },
     define_ignored("log.cleaner.dedupe.buffer.size", Long, "134217728", ClusterWide),
     define_ignored("log.cleaner.io.buffer.load.factor", Double, "0.9", ClusterWide),
@@ -141,7 +142,7 @@ pub static IGNORED_CONFIGS: &[ConfigDef] = &[
     define_ignored("replication.quota.window.num", Int, "11", ReadOnly),
     define_ignored("replication.quota.window.size.seconds", Int, "1", ReadOnly),
     define_without_default("sasl.client.callback.handler.class", Class, ReadOnly),
-    ConfigDef { doc: LISTENER_DOC,
+    ConfigDef { doc: LISTENER_DOC, has_effect: true,
         ..define_ignored("sasl.enabled.mechanisms", List, "GSSAPI", PerBroker) },
     define_without_default("sasl.jaas.config", Password, PerBroker),
     define_ignored("sasl.kerberos.kinit.cmd", Text, "/usr/bin/kinit", PerBroker),
@@ -199,7 +200,7 @@ pub static IGNORED_CONFIGS: &[ConfigDef] = &[
     define_ignored("ssl.allow.dn.changes", Boolean, "false", ReadOnly),
     define_ignored("ssl.allow.san.changes", Boolean, "false", ReadOnly),
     define_ignored("ssl.cipher.suites", List, "", PerBroker),
-    ConfigDef { doc: LISTENER_DOC,
+    ConfigDef { doc: LISTENER_DOC, has_effect: true,
         ..define_ignored("ssl.client.auth", Text, "none", PerBroker) },
     define_ignored("ssl.enabled.protocols", List, "TLSv1.2,TLSv1.3", PerBroker),
     define_ignored("ssl.endpoint.identification.algorithm", Text, "https", PerBroker),

@@ -37,7 +37,17 @@ const fn define_topic_config(
     doc: &'static str,
 ) -> ConfigDef {
     let default = Some(default);
-    ConfigDef { name, kind, default, scope: ConfigScope::Topic, update: ClusterWide, validator, synonyms, doc }
+    ConfigDef {
+        name,
+        kind,
+        default,
+        scope: ConfigScope::Topic,
+        update: ClusterWide,
+        validator,
+        synonyms,
+        doc,
+        has_effect: true,
+    }
 }
 
 const fn define_broker_config(
@@ -48,7 +58,17 @@ const fn define_broker_config(
     update: ConfigUpdateMode,
     doc: &'static str,
 ) -> ConfigDef {
-    ConfigDef { name, kind, default: Some(default), scope: ConfigScope::Broker, update, validator, synonyms: &[], doc }
+    ConfigDef {
+        name,
+        kind,
+        default: Some(default),
+        scope: ConfigScope::Broker,
+        update,
+        validator,
+        synonyms: &[],
+        doc,
+        has_effect: true,
+    }
 }
 
 const fn define_group_config(
@@ -67,6 +87,7 @@ const fn define_group_config(
         validator: AtLeast(1),
         synonyms,
         doc,
+        has_effect: true,
     }
 }
 
@@ -77,7 +98,7 @@ const fn define_assignment_interval_config(
     synonyms: &'static [BrokerConfigFallback],
 ) -> ConfigDef {
     let doc = "How long Kafka gathers changes before it assigns; without effect here: kafkarium assigns at once.";
-    ConfigDef { validator: AtLeast(0), ..define_group_config(name, default, synonyms, doc) }
+    ConfigDef { validator: AtLeast(0), ..define_group_config(name, default, synonyms, doc) }.without_effect()
 }
 
 const fn define_client_metrics_config(
@@ -88,7 +109,7 @@ const fn define_client_metrics_config(
     doc: &'static str,
 ) -> ConfigDef {
     let (scope, update, default) = (ConfigScope::ClientMetrics, ClusterWide, Some(default));
-    ConfigDef { name, kind, default, scope, update, validator, synonyms: &[], doc }
+    ConfigDef { name, kind, default, scope, update, validator, synonyms: &[], doc, has_effect: true }
 }
 
 const fn define_group_string_config(
@@ -98,7 +119,17 @@ const fn define_group_string_config(
     doc: &'static str,
 ) -> ConfigDef {
     let (kind, default) = (ConfigType::String, Some(default));
-    ConfigDef { name, kind, default, scope: ConfigScope::Group, update: ClusterWide, validator, synonyms: &[], doc }
+    ConfigDef {
+        name,
+        kind,
+        default,
+        scope: ConfigScope::Group,
+        update: ClusterWide,
+        validator,
+        synonyms: &[],
+        doc,
+        has_effect: true,
+    }
 }
 
 const fn define_without_default(
@@ -108,7 +139,17 @@ const fn define_without_default(
     update: ConfigUpdateMode,
     doc: &'static str,
 ) -> ConfigDef {
-    ConfigDef { name, kind, default: None, scope: ConfigScope::Broker, update, validator, synonyms: &[], doc }
+    ConfigDef {
+        name,
+        kind,
+        default: None,
+        scope: ConfigScope::Broker,
+        update,
+        validator,
+        synonyms: &[],
+        doc,
+        has_effect: true,
+    }
 }
 
 const HOUR_MS: i64 = 3_600_000;
@@ -123,7 +164,7 @@ const ASSIGNORS: &[&str] = &["uniform", "range"];
 /// The authorizer that checks ACLs.
 pub const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /// The class that lets consumers read from the replica in their rack.
-pub const RACK_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+pub(crate) const RACK_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 const MIGRATIONS: &[&str] = &crate::config::GroupMigrationPolicy::NAMES;
 
 /// The configurations of topics, by name.
@@ -149,15 +190,15 @@ pub static TOPIC_CONFIGS: &[ConfigDef] = &[
         &[define_synonym("log.flush.interval.ms"), define_synonym("log.flush.scheduler.interval.ms")],
         "After how long Kafka syncs; kafkarium's durability mode decides instead."),
     define_topic_config("follower.replication.throttled.replicas", List, "", Replicas, &[],
-        "Followers whose replication is throttled; without effect here: their leaders are throttled."),
+        "Followers whose replication is throttled; without effect here: their leaders are throttled.").without_effect(),
     define_topic_config("index.interval.bytes", Int, "4096", AtLeast(0), &[define_synonym("log.index.interval.bytes")],
-        "How often Kafka adds an entry to its offset index; without effect here."),
+        "How often Kafka adds an entry to its offset index; without effect here.").without_effect(),
     define_topic_config("leader.replication.throttled.replicas", List, "", Replicas, &[],
         "Leaders that are throttled towards replicas that are not in sync: partition:broker, or * for all."),
     define_topic_config("local.retention.bytes", Long, "-2", AtLeast(-2), &[define_synonym("log.local.retention.bytes")],
-        "Tiered storage's local size; without effect here."),
+        "Tiered storage's local size; without effect here.").without_effect(),
     define_topic_config("local.retention.ms", Long, "-2", AtLeast(-2), &[define_synonym("log.local.retention.ms")],
-        "Tiered storage's local age; without effect here."),
+        "Tiered storage's local age; without effect here.").without_effect(),
     define_topic_config("max.compaction.lag.ms", Long, I64_MAX, AtLeast(1), &[define_synonym("log.cleaner.max.compaction.lag.ms")],
         "The longest time a record stays uncompacted."),
     define_topic_config("max.message.bytes", Int, "1048588", AtLeast(0), &[define_synonym("message.max.bytes")],
@@ -176,11 +217,11 @@ pub static TOPIC_CONFIGS: &[ConfigDef] = &[
     define_topic_config("min.insync.replicas", Int, "1", AtLeast(1), &[define_synonym("min.insync.replicas")],
         "How many replicas must have a record before acks=all is answered."),
     define_topic_config("preallocate", Boolean, "false", Any, &[define_synonym("log.preallocate")],
-        "Whether Kafka reserves a segment's file; without effect here."),
+        "Whether Kafka reserves a segment's file; without effect here.").without_effect(),
     define_topic_config("remote.log.copy.disable", Boolean, "false", Any, &[],
-        "Tiered storage's switch for copies; without effect here."),
+        "Tiered storage's switch for copies; without effect here.").without_effect(),
     define_topic_config("remote.log.delete.on.disable", Boolean, "false", Any, &[],
-        "Tiered storage's clean-up; without effect here."),
+        "Tiered storage's clean-up; without effect here.").without_effect(),
     define_topic_config("remote.storage.enable", Boolean, "false", OneOf(&["false"]), &[],
         "Tiered storage; there is none here."),
     define_topic_config("retention.bytes", Long, "-1", Any, &[define_synonym("log.retention.bytes")],
@@ -191,10 +232,10 @@ pub static TOPIC_CONFIGS: &[ConfigDef] = &[
     define_topic_config("segment.bytes", Int, "1073741824", AtLeast(14), &[define_synonym("log.segment.bytes")],
         "The size of a segment: retention and compaction work on whole ones."),
     define_topic_config("segment.index.bytes", Int, "10485760", AtLeast(4), &[define_synonym("log.index.size.max.bytes")],
-        "The size of Kafka's index files; without effect here."),
+        "The size of Kafka's index files; without effect here.").without_effect(),
     define_topic_config("segment.jitter.ms", Long, "0", AtLeast(0),
         &[define_synonym("log.roll.jitter.ms"), define_scaled_synonym("log.roll.jitter.hours", HOUR_MS)],
-        "Spreads the rolling of segments; without effect here."),
+        "Spreads the rolling of segments; without effect here.").without_effect(),
     define_topic_config("segment.ms", Long, "604800000", AtLeast(1), &[define_synonym("log.roll.ms"), define_scaled_synonym("log.roll.hours", HOUR_MS)],
         "The age at which a segment is closed and the next begun."),
     define_topic_config("unclean.leader.election.enable", Boolean, "false", Any, &[define_synonym("unclean.leader.election.enable")],
@@ -215,7 +256,7 @@ pub static BROKER_CONFIGS: &[ConfigDef] = &[
     define_broker_config("auto.leader.rebalance.enable", Boolean, "true", Any, ReadOnly,
         "Whether preferred leaders get their partitions back after a while."),
     define_broker_config("background.threads", Int, "10", AtLeast(1), ClusterWide,
-        "Kafka's threads for background work; without effect here."),
+        "Kafka's threads for background work; without effect here.").without_effect(),
     define_broker_config("broker.heartbeat.interval.ms", Int, "2000", AtLeast(1), ReadOnly,
         "How often a broker sends a heartbeat to the controller."),
     define_broker_config("broker.id", Int, "-1", Any, ReadOnly,
@@ -271,7 +312,7 @@ pub static BROKER_CONFIGS: &[ConfigDef] = &[
     define_broker_config("fetch.max.bytes", Int, "57671680", AtLeast(1024), ReadOnly,
         "The largest response to a client's Fetch."),
     define_broker_config("follower.replication.throttled.rate", Long, I64_MAX, AtLeast(0), PerBroker,
-        "Followers' throttle in bytes a second; without effect here: their leaders are throttled."),
+        "Followers' throttle in bytes a second; without effect here: their leaders are throttled.").without_effect(),
     define_broker_config("group.consumer.assignors", List, "uniform,range", ListOf(ASSIGNORS), ReadOnly,
         "The assignors of consumer groups; the first is the default."),
     define_broker_config("group.consumer.heartbeat.interval.ms", Int, "5000", AtLeast(1), ReadOnly,
@@ -361,7 +402,7 @@ pub static BROKER_CONFIGS: &[ConfigDef] = &[
     define_broker_config("log.cleaner.min.compaction.lag.ms", Long, "0", AtLeast(0), ClusterWide,
         "Default of min.compaction.lag.ms."),
     define_broker_config("log.cleaner.threads", Int, "1", AtLeast(0), ClusterWide,
-        "Kafka's threads for compaction; without effect here."),
+        "Kafka's threads for compaction; without effect here.").without_effect(),
     define_broker_config("log.cleanup.policy", List, "delete", AnyOf(POLICIES), ClusterWide,
         "Default of cleanup.policy."),
     define_broker_config("log.dir", List, "/tmp/kafka-logs", Any, ReadOnly,
@@ -413,11 +454,11 @@ pub static BROKER_CONFIGS: &[ConfigDef] = &[
     define_broker_config("log.segment.delete.delay.ms", Long, "60000", AtLeast(0), ClusterWide,
         "Default of file.delete.delay.ms."),
     define_broker_config("max.connection.creation.rate", Int, I32_MAX, AtLeast(0), PerBroker,
-        "New connections a second at most; without effect here."),
+        "New connections a second at most; without effect here.").without_effect(),
     define_broker_config("max.connections", Int, I32_MAX, AtLeast(0), PerBroker,
         "The most connections a broker accepts."),
     define_broker_config("max.connections.per.ip", Int, I32_MAX, AtLeast(0), ClusterWide,
-        "Connections of one address at most; without effect here."),
+        "Connections of one address at most; without effect here.").without_effect(),
     define_broker_config("max.incremental.fetch.session.cache.slots", Int, "1000", AtLeast(0), ReadOnly,
         "The most fetch sessions a broker keeps."),
     define_broker_config("max.request.partition.size.limit", Int, "2000", AtLeast(1), ReadOnly,
@@ -427,23 +468,23 @@ pub static BROKER_CONFIGS: &[ConfigDef] = &[
     define_broker_config("metadata.log.max.record.bytes.between.snapshots", Long, "20971520", AtLeast(1), ReadOnly,
         "After how many bytes of metadata a snapshot is written; earlier if the last one was small."),
     define_broker_config("metadata.log.max.snapshot.interval.ms", Long, "3600000", AtLeast(0), ReadOnly,
-        "After how long Kafka writes a snapshot anyway; without effect here."),
+        "After how long Kafka writes a snapshot anyway; without effect here.").without_effect(),
     define_broker_config("metadata.max.idle.interval.ms", Int, "500", AtLeast(0), ReadOnly,
-        "How often Kafka's idle controller writes a no-op; without effect here."),
+        "How often Kafka's idle controller writes a no-op; without effect here.").without_effect(),
     define_broker_config("min.insync.replicas", Int, "1", AtLeast(1), ClusterWide,
         "The default for topics."),
     define_broker_config("node.id", Int, "-1", Any, ReadOnly,
         "The broker's id."),
     define_broker_config("num.io.threads", Int, "8", AtLeast(1), ClusterWide,
-        "Kafka's threads for requests; without effect here: each broker has one."),
+        "Kafka's threads for requests; without effect here: each broker has one.").without_effect(),
     define_broker_config("num.network.threads", Int, "3", AtLeast(1), ClusterWide,
-        "Kafka's threads for sockets; without effect here."),
+        "Kafka's threads for sockets; without effect here.").without_effect(),
     define_broker_config("num.partitions", Int, "1", AtLeast(1), ReadOnly,
         "Partitions of a topic that is created without a number."),
     define_broker_config("num.recovery.threads.per.data.dir", Int, "2", AtLeast(1), ClusterWide,
-        "Kafka's threads for recovery; without effect here."),
+        "Kafka's threads for recovery; without effect here.").without_effect(),
     define_broker_config("num.replica.fetchers", Int, "1", AtLeast(1), ClusterWide,
-        "Kafka's threads for replication; without effect here."),
+        "Kafka's threads for replication; without effect here.").without_effect(),
     define_broker_config("offset.metadata.max.bytes", Int, "4096", AtLeast(0), ReadOnly,
         "The largest metadata that goes with a committed offset."),
     define_broker_config("offsets.commit.timeout.ms", Int, "5000", AtLeast(1), ReadOnly,
@@ -475,7 +516,7 @@ pub static BROKER_CONFIGS: &[ConfigDef] = &[
     define_broker_config("replica.fetch.max.bytes", Int, "1048576", AtLeast(0), ReadOnly,
         "How much of one partition a follower fetches at once."),
     define_broker_config("replica.fetch.min.bytes", Int, "1", AtLeast(0), ReadOnly,
-        "How much a follower waits for; without effect here: always 1."),
+        "How much a follower waits for; without effect here: always 1.").without_effect(),
     define_broker_config("replica.fetch.response.max.bytes", Int, "10485760", AtLeast(0), ReadOnly,
         "How much a follower fetches at once."),
     define_broker_config("replica.fetch.wait.max.ms", Int, "500", AtLeast(0), ReadOnly,
@@ -584,7 +625,7 @@ pub static GROUP_CONFIGS: &[ConfigDef] = &[
 
 /// Every configuration of a subscription of clients' metrics (KIP-714; `ClientMetricsConfigs`), by name.
 #[rustfmt::skip]
-pub static CLIENT_METRICS_CONFIGS: &[ConfigDef] = &[
+pub(crate) static CLIENT_METRICS_CONFIGS: &[ConfigDef] = &[
     define_client_metrics_config("interval.ms", Int, "300000", Between(100, HOUR_MS),
         "How often clients push their metrics."),
     define_client_metrics_config("match", List, "", Any,

@@ -68,7 +68,7 @@ pub struct ConfigLayerValue {
 
 impl ConfigLayerValue {
     /// The value in the unit of the requested configuration.
-    pub fn scaled_value(&self) -> Option<String> {
+    pub(crate) fn scaled_value(&self) -> Option<String> {
         let value = self.value.clone()?;
         match (self.factor, value.trim().parse::<i64>()) {
             (2.., Ok(number)) if number >= 0 => Some(number.saturating_mul(self.factor).to_string()),
@@ -174,7 +174,7 @@ pub(super) fn resolve_min_insync_replicas(dynamic: &DynamicConfigs, cluster: &Cl
 }
 
 /// `unclean.leader.election.enable` of a topic.
-pub fn allows_unclean_election(image: &MetadataImage, cluster: &ClusterConfig, topic: &str) -> bool {
+pub(crate) fn allows_unclean_election(image: &MetadataImage, cluster: &ClusterConfig, topic: &str) -> bool {
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned()));
     is_true(&topic_config_value(&image.configs, cluster, None, own, "unclean.leader.election.enable"))
 }
@@ -185,7 +185,7 @@ pub fn topic_config(image: &MetadataImage, cluster: &ClusterConfig, topic: &str)
 }
 
 /// A topic's configuration on one broker.
-pub fn topic_config_for_broker(
+pub(crate) fn topic_config_for_broker(
     image: &MetadataImage,
     cluster: &ClusterConfig,
     broker: BrokerId,
@@ -196,7 +196,11 @@ pub fn topic_config_for_broker(
 
 /// How often members of a consumer group send heartbeats, and how long a silent one stays, in milliseconds: the group's own configuration, else the brokers'
 /// (`GroupMetadataManager.consumerGroupSessionTimeoutMs`).
-pub fn consumer_group_timeouts(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> GroupHeartbeatTimeouts {
+pub(crate) fn consumer_group_timeouts(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    group: &str,
+) -> GroupHeartbeatTimeouts {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse().ok());
     GroupHeartbeatTimeouts {
@@ -217,7 +221,11 @@ pub struct ResolvedStreamsConfig {
 }
 
 /// The settings of a Streams group: its own configuration, else the brokers'.
-pub fn streams_group_settings(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> ResolvedStreamsConfig {
+pub(crate) fn streams_group_settings(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    group: &str,
+) -> ResolvedStreamsConfig {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse::<u64>().ok());
     let timeouts = GroupHeartbeatTimeouts {
@@ -372,7 +380,7 @@ fn leader_throttle(
 
 /// A broker configuration's value on a broker: dynamic, static or default; `None` for null and for names the table does
 /// not have.
-pub fn broker_config_value(
+pub(crate) fn broker_config_value(
     image: &MetadataImage,
     cluster: &ClusterConfig,
     broker: BrokerId,

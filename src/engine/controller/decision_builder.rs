@@ -69,7 +69,7 @@ pub(super) struct ControllerDecisionBuilder<'a> {
 
 impl<'a> ControllerDecisionBuilder<'a> {
     /// An empty decision. Brokers that are about to leave count as absent.
-    pub fn new(
+    pub(crate) fn new(
         image: &'a MetadataImage,
         pending_sweeps: &'a VecDeque<LeaderAndIsrSweep>,
         config: &'a ClusterConfig,
@@ -93,12 +93,12 @@ impl<'a> ControllerDecisionBuilder<'a> {
     }
 
     /// Whether a broker is leaving the ISRs, and has not left all of them.
-    pub fn is_leaving_isrs(&self, broker: BrokerId) -> bool {
+    pub(crate) fn is_leaving_isrs(&self, broker: BrokerId) -> bool {
         self.sweeps_removing_broker(broker).next().is_some()
     }
 
     /// The same, for a broker that is fenced afterwards.
-    pub fn is_being_fenced(&self, broker: BrokerId) -> bool {
+    pub(crate) fn is_being_fenced(&self, broker: BrokerId) -> bool {
         self.sweeps_removing_broker(broker).any(LeaderAndIsrSweep::fences_brokers)
     }
 
@@ -108,42 +108,42 @@ impl<'a> ControllerDecisionBuilder<'a> {
     }
 
     /// Later steps decide the rest.
-    pub fn defer_sweep(&mut self, sweep: LeaderAndIsrSweep) {
+    pub(crate) fn defer_sweep(&mut self, sweep: LeaderAndIsrSweep) {
         self.deferred_sweeps.push(sweep);
     }
 
     /// The offset that the next record will get.
-    pub fn next_offset(&self) -> i64 {
+    pub(crate) fn next_offset(&self) -> i64 {
         self.next_offset + i64::try_from(self.records.len()).expect("a decision has few records")
     }
 
     /// Adds a record that changes neither a partition nor which brokers are active.
-    pub fn push_record(&mut self, record: MetadataRecord) {
+    pub(crate) fn push_record(&mut self, record: MetadataRecord) {
         self.records.push(record);
     }
 
     /// Adds an event to report.
-    pub fn emit_event(&mut self, event: EventKind) {
+    pub(crate) fn emit_event(&mut self, event: EventKind) {
         self.events.push(event);
     }
 
     /// Whether a broker may lead and be in sync, after this decision.
-    pub fn is_broker_active(&self, broker: BrokerId) -> bool {
+    pub(crate) fn is_broker_active(&self, broker: BrokerId) -> bool {
         self.active.get(&broker).copied().unwrap_or_else(|| self.image.is_broker_active(broker))
     }
 
     /// From here on the broker counts as active, or not.
-    pub fn set_broker_active(&mut self, broker: BrokerId, is_active: bool) {
+    pub(crate) fn set_broker_active(&mut self, broker: BrokerId, is_active: bool) {
         self.active.insert(broker, is_active);
     }
 
     /// A partition's state after this decision.
-    pub fn partition(&self, id: PartitionId) -> Option<&PartitionState> {
+    pub(crate) fn partition(&self, id: PartitionId) -> Option<&PartitionState> {
         self.partitions.get(&id).or_else(|| self.image.partition(id))
     }
 
     /// The rules for the partitions of a topic.
-    pub fn election_rules(&self, topic: &str) -> PartitionElectionRules {
+    pub(crate) fn election_rules(&self, topic: &str) -> PartitionElectionRules {
         PartitionElectionRules {
             min_insync_replicas: configs::min_insync_replicas(self.image, self.config, topic),
             unclean_election: configs::allows_unclean_election(self.image, self.config, topic),
@@ -153,7 +153,7 @@ impl<'a> ControllerDecisionBuilder<'a> {
     }
 
     /// Changes a partition as `edit` requests, with all consequences. The new state, or `None` if nothing changes.
-    pub fn change_partition(
+    pub(crate) fn change_partition(
         &mut self,
         id: PartitionId,
         rules: PartitionElectionRules,
@@ -187,7 +187,11 @@ impl<'a> ControllerDecisionBuilder<'a> {
     }
 
     /// Combines several changes of a partition into one.
-    pub fn merge_partition_changes(&mut self, id: PartitionId, apply: impl FnOnce(&mut ControllerDecisionBuilder)) {
+    pub(crate) fn merge_partition_changes(
+        &mut self,
+        id: PartitionId,
+        apply: impl FnOnce(&mut ControllerDecisionBuilder),
+    ) {
         let Some(before) = self.partition(id).cloned() else { return };
         let (records, events) = (self.records.len(), self.events.len());
         apply(self);
@@ -218,7 +222,7 @@ impl<'a> ControllerDecisionBuilder<'a> {
     }
 
     /// Changes up to a portion of the partitions that `affected` selects, starting at `from`. Returns where to continue, or `None`.
-    pub fn change_partition_batch(
+    pub(crate) fn change_partition_batch(
         &mut self,
         from: Option<PartitionId>,
         affected: impl Fn(&PartitionState) -> bool,
@@ -256,7 +260,7 @@ impl<'a> ControllerDecisionBuilder<'a> {
     }
 
     /// Changes every partition that `affected` selects.
-    pub fn change_all_partitions(
+    pub(crate) fn change_all_partitions(
         &mut self,
         affected: impl Fn(&PartitionState) -> bool,
         edit: impl Fn(&PartitionState, &mut PartitionChangeBuilder),
@@ -269,7 +273,10 @@ impl<'a> ControllerDecisionBuilder<'a> {
     }
 
     /// The decision, and what it leaves for later.
-    pub fn finish(self, reply: Option<ControllerDecisionResponse>) -> (ControllerDecision, Vec<LeaderAndIsrSweep>) {
+    pub(crate) fn finish(
+        self,
+        reply: Option<ControllerDecisionResponse>,
+    ) -> (ControllerDecision, Vec<LeaderAndIsrSweep>) {
         (
             ControllerDecision { records: self.records, reply, events: self.events, responds_at_once: false },
             self.deferred_sweeps,

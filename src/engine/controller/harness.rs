@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 /// A registration in the image.
-pub fn build_broker_image(id: i32) -> BrokerImage {
+pub(crate) fn build_broker_image(id: i32) -> BrokerImage {
     BrokerImage {
         broker_epoch: i64::from(id),
         incarnation: Uuid::from_u128(1),
@@ -37,16 +37,16 @@ pub fn build_broker_image(id: i32) -> BrokerImage {
     }
 }
 
-pub fn directory_id(id: i32) -> DirectoryId {
+pub(crate) fn directory_id(id: i32) -> DirectoryId {
     DirectoryId(Uuid::from_u128(1_000 + u128::try_from(id).expect("a positive id")))
 }
 
-pub fn broker_ids(numbers: &[i32]) -> Vec<BrokerId> {
+pub(crate) fn broker_ids(numbers: &[i32]) -> Vec<BrokerId> {
     numbers.iter().copied().map(BrokerId).collect()
 }
 
 /// A controller for tests, with its log and clock. Its records are committed at once.
-pub struct ControllerHarness {
+pub(crate) struct ControllerHarness {
     pub controller: Controller,
     pub config: ClusterConfig,
     pub now: Instant,
@@ -61,7 +61,7 @@ pub struct ControllerHarness {
 
 impl ControllerHarness {
     /// A new cluster without brokers.
-    pub fn new(brokers: usize) -> ControllerHarness {
+    pub(crate) fn new(brokers: usize) -> ControllerHarness {
         let config = ClusterConfig::for_timing(Timing::Lab, "test", brokers);
         let (mut rng, now) = (Prng::new(7), Instant::from_millis(1));
         let mut env = ControllerDecisionContext {
@@ -91,7 +91,7 @@ impl ControllerHarness {
     }
 
     /// A cluster of this many unfenced brokers, from 1 up.
-    pub fn with_brokers(brokers: i32) -> ControllerHarness {
+    pub(crate) fn with_brokers(brokers: i32) -> ControllerHarness {
         let mut harness = ControllerHarness::new(usize::try_from(brokers).expect("a positive number"));
         for id in 1..=brokers {
             harness.start_broker(id, -1);
@@ -124,16 +124,16 @@ impl ControllerHarness {
         self.last_decision = decision;
     }
 
-    pub fn end_offset(&self) -> i64 {
+    pub(crate) fn end_offset(&self) -> i64 {
         i64::try_from(self.log.len()).expect("a short log")
     }
 
-    pub fn image(&self) -> &MetadataImage {
+    pub(crate) fn image(&self) -> &MetadataImage {
         self.controller.image()
     }
 
     /// The image of a broker that reads the log.
-    pub fn replayed_image(&self) -> MetadataImage {
+    pub(crate) fn replayed_image(&self) -> MetadataImage {
         let mut image = MetadataImage::default();
         for (offset, record) in (0..).zip(&self.log) {
             let record = decode(&encode(record)).expect("it was just written");
@@ -142,19 +142,19 @@ impl ControllerHarness {
         image
     }
 
-    pub fn send_broker_request(&mut self, request: &BrokerToControllerRequest) -> PeerResponse {
+    pub(crate) fn send_broker_request(&mut self, request: &BrokerToControllerRequest) -> PeerResponse {
         self.run_decision(|controller, env| controller.handle_broker_request(env, request));
         let reply = self.last_decision.reply.clone().expect("a request is answered");
         reply.into_peer_response().expect("a broker is answered")
     }
 
-    pub fn send_admin_request(&mut self, api: ApiKey, request: &dyn ControllerAdminRequestHandler) -> Response {
+    pub(crate) fn send_admin_request(&mut self, api: ApiKey, request: &dyn ControllerAdminRequestHandler) -> Response {
         let header =
             RequestHeader { api, version: api.max_version(), correlation_id: 1, client_id: None, client_host: None };
         self.send_admin_with_header(&header, request)
     }
 
-    pub fn send_admin_with_header(
+    pub(crate) fn send_admin_with_header(
         &mut self,
         header: &RequestHeader,
         request: &dyn ControllerAdminRequestHandler,
@@ -171,7 +171,7 @@ impl ControllerHarness {
     }
 
     /// Replaces the controller by one that continues with its image.
-    pub fn replace_controller(&mut self) {
+    pub(crate) fn replace_controller(&mut self) {
         let image = self.image().clone();
         self.run_decision(|controller, env| {
             let (other, decision) = Controller::activate(image, env);
@@ -180,17 +180,17 @@ impl ControllerHarness {
         });
     }
 
-    pub fn tick(&mut self) {
+    pub(crate) fn tick(&mut self) {
         self.run_decision(Controller::decide_due_work);
     }
 
     /// Advances the time, and does what is due.
-    pub fn advance_time(&mut self, milliseconds: u64) {
+    pub(crate) fn advance_time(&mut self, milliseconds: u64) {
         self.now = self.now.plus_millis(milliseconds);
         self.tick();
     }
 
-    pub fn register_with_directory(
+    pub(crate) fn register_with_directory(
         &mut self,
         id: i32,
         disk: DirectoryId,
@@ -199,7 +199,7 @@ impl ControllerHarness {
         self.register_with_damage(id, disk, previous_broker_epoch, DamagedReplicas::default())
     }
 
-    pub fn register_with_damage(
+    pub(crate) fn register_with_damage(
         &mut self,
         id: i32,
         disk: DirectoryId,
@@ -224,15 +224,15 @@ impl ControllerHarness {
         }
     }
 
-    pub fn register_broker(&mut self, id: i32, previous_broker_epoch: i64) -> RegisterBrokerResponse {
+    pub(crate) fn register_broker(&mut self, id: i32, previous_broker_epoch: i64) -> RegisterBrokerResponse {
         self.register_with_directory(id, directory_id(id), previous_broker_epoch)
     }
 
-    pub fn broker_epoch_of(&self, id: i32) -> i64 {
+    pub(crate) fn broker_epoch_of(&self, id: i32) -> i64 {
         self.image().brokers.get(&BrokerId(id)).map_or(-1, |broker| broker.broker_epoch)
     }
 
-    pub fn send_heartbeat(
+    pub(crate) fn send_heartbeat(
         &mut self,
         id: i32,
         applied: i64,
@@ -243,7 +243,7 @@ impl ControllerHarness {
     }
 
     /// A healthy broker reports damaged replicas.
-    pub fn report_damage(&mut self, id: i32, damaged: BTreeMap<PartitionId, i64>) {
+    pub(crate) fn report_damage(&mut self, id: i32, damaged: BTreeMap<PartitionId, i64>) {
         let applied = self.end_offset() - 1;
         self.send_heartbeat_with_damage(id, applied, (false, false), damaged);
     }
@@ -270,29 +270,29 @@ impl ControllerHarness {
     }
 
     /// A heartbeat of a healthy broker that has applied everything.
-    pub fn send_healthy_heartbeat(&mut self, id: i32) -> BrokerHeartbeatResponse {
+    pub(crate) fn send_healthy_heartbeat(&mut self, id: i32) -> BrokerHeartbeatResponse {
         let applied = self.end_offset() - 1;
         self.send_heartbeat(id, applied, false, false)
     }
 
     /// All sessions have expired, and no broker is fenced yet, as when all brokers were killed and return.
-    pub fn expire_sessions(&mut self) {
+    pub(crate) fn expire_sessions(&mut self) {
         self.now = self.now.plus_millis(self.config.broker_session_timeout_ms);
     }
 
     /// Recreates topics from a broker's logs.
-    pub fn recreate_orphan_topics(&mut self, broker: i32, orphans: &[OrphanLog]) {
+    pub(crate) fn recreate_orphan_topics(&mut self, broker: i32, orphans: &[OrphanLog]) {
         self.run_decision(|controller, env| controller.restore_topics(env, BrokerId(broker), orphans));
     }
 
     /// A broker registers and is unfenced.
-    pub fn start_broker(&mut self, id: i32, previous_broker_epoch: i64) {
+    pub(crate) fn start_broker(&mut self, id: i32, previous_broker_epoch: i64) {
         assert_eq!(self.register_broker(id, previous_broker_epoch).error, ErrorCode::None);
         assert!(!self.send_healthy_heartbeat(id).is_fenced);
     }
 
     /// A broker sends no heartbeats for a session, the others do.
-    pub fn expire_broker_session(&mut self, id: i32) {
+    pub(crate) fn expire_broker_session(&mut self, id: i32) {
         let half = self.config.broker_session_timeout_ms / 2 + 1;
         for _ in 0..2 {
             self.now = self.now.plus_millis(half);
@@ -308,7 +308,7 @@ impl ControllerHarness {
     }
 
     /// A topic with these replicas, one list per partition.
-    pub fn create_topic(&mut self, name: &str, replicas: &[&[i32]]) -> PartitionId {
+    pub(crate) fn create_topic(&mut self, name: &str, replicas: &[&[i32]]) -> PartitionId {
         let assignments = (0..).zip(replicas).map(|(number, replicas)| {
             let replicas = replicas.iter().map(|id| kafka_protocol::messages::BrokerId(*id)).collect();
             CreatableReplicaAssignment::default().with_partition_index(number).with_broker_ids(replicas)
@@ -326,12 +326,12 @@ impl ControllerHarness {
         PartitionId::new(self.image().topic_ids[name], 0)
     }
 
-    pub fn partition_state(&self, partition: PartitionId) -> &PartitionState {
+    pub(crate) fn partition_state(&self, partition: PartitionId) -> &PartitionState {
         self.image().partition(partition).expect("the partition is there")
     }
 
     /// The leader requests this ISR, with the right epochs.
-    pub fn request_isr_change(&mut self, partition: PartitionId, isr: &[i32]) -> AlterPartitionResult {
+    pub(crate) fn request_isr_change(&mut self, partition: PartitionId, isr: &[i32]) -> AlterPartitionResult {
         let state = self.partition_state(partition).clone();
         let leader = state.leader.expect("there is a leader");
         let item = AlterPartitionItem {
@@ -344,7 +344,7 @@ impl ControllerHarness {
         self.alter_partition(leader.0, item)
     }
 
-    pub fn alter_partition(&mut self, from: i32, item: AlterPartitionItem) -> AlterPartitionResult {
+    pub(crate) fn alter_partition(&mut self, from: i32, item: AlterPartitionItem) -> AlterPartitionResult {
         let broker_epoch = self.broker_epoch_of(from);
         let request = AlterPartitionRequest { broker: BrokerId(from), broker_epoch, partitions: vec![item] };
         match self.send_broker_request(&BrokerToControllerRequest::AlterPartition(request)) {

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 /// Eligible leader replicas (KIP-966).
-pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
+pub(crate) const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 
 /// The metadata at an offset.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,12 +90,12 @@ impl MetadataImage {
     }
 
     /// Whether a broker is registered, unfenced and not stopping: it may lead and join an ISR.
-    pub fn is_broker_active(&self, broker: BrokerId) -> bool {
+    pub(crate) fn is_broker_active(&self, broker: BrokerId) -> bool {
         self.brokers.get(&broker).is_some_and(|b| !b.fenced && !b.in_controlled_shutdown)
     }
 
     /// The value that is set for a resource itself (no defaults, no inheritance).
-    pub fn config_override(&self, resource: &ConfigResource, key: &str) -> Option<&str> {
+    pub(crate) fn config_override(&self, resource: &ConfigResource, key: &str) -> Option<&str> {
         self.configs.get(resource)?.get(key).map(String::as_str)
     }
 
@@ -259,7 +259,7 @@ impl MetadataImage {
     }
 
     /// The image as a snapshot's bytes (JSON, so that a person can read it).
-    pub fn to_snapshot_bytes(&self) -> Bytes {
+    pub(crate) fn to_snapshot_bytes(&self) -> Bytes {
         Bytes::from(serde_json::to_vec(self).expect("an image has nothing that JSON cannot hold"))
     }
 
@@ -267,7 +267,7 @@ impl MetadataImage {
     ///
     /// # Errors
     /// If the bytes are no image that this release knows.
-    pub fn from_snapshot_bytes(bytes: &[u8]) -> Result<MetadataImage, MetadataSnapshotDecodeError> {
+    pub(crate) fn from_snapshot_bytes(bytes: &[u8]) -> Result<MetadataImage, MetadataSnapshotDecodeError> {
         Ok(serde_json::from_slice(bytes)?)
     }
 

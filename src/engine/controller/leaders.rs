@@ -19,16 +19,16 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 impl LeaderAndIsrSweep {
     /// A sweep from the first partition on.
-    pub fn new(cause: BulkPartitionChangeCause) -> LeaderAndIsrSweep {
+    pub(crate) fn new(cause: BulkPartitionChangeCause) -> LeaderAndIsrSweep {
         LeaderAndIsrSweep { cause, fences_brokers: false, resume_at: None }
     }
 
     /// The same, for brokers that are fenced at its end.
-    pub fn with_fencing(cause: BulkPartitionChangeCause) -> LeaderAndIsrSweep {
+    pub(crate) fn with_fencing(cause: BulkPartitionChangeCause) -> LeaderAndIsrSweep {
         LeaderAndIsrSweep { fences_brokers: true, ..LeaderAndIsrSweep::new(cause) }
     }
 
-    pub fn brokers(&self) -> &[BrokerId] {
+    pub(crate) fn brokers(&self) -> &[BrokerId] {
         match &self.cause {
             BulkPartitionChangeCause::BrokerLeft(broker)
             | BulkPartitionChangeCause::UncleanRestart { broker, .. }
@@ -39,17 +39,17 @@ impl LeaderAndIsrSweep {
     }
 
     /// Whether its brokers are fenced at its end.
-    pub fn fences_brokers(&self) -> bool {
+    pub(crate) fn fences_brokers(&self) -> bool {
         self.fences_brokers
     }
 
     /// The brokers that count as absent until it is complete.
-    pub fn leaving_brokers(&self) -> &[BrokerId] {
+    pub(crate) fn leaving_brokers(&self) -> &[BrokerId] {
         if matches!(self.cause, BulkPartitionChangeCause::BrokerUnfenced(_)) { &[] } else { self.brokers() }
     }
 
     /// Changes the next batch of partitions. Returns whether that was the last one; if not, a later step continues.
-    pub fn run_batch(mut self, draft: &mut ControllerDecisionBuilder) -> bool {
+    pub(crate) fn run_batch(mut self, draft: &mut ControllerDecisionBuilder) -> bool {
         let is_done = self.advance_one_batch(draft);
         if self.fences_brokers && (is_done || draft.config.has_mutant(Mutant::FencedBeforeItHasLeft)) {
             self.brokers().iter().for_each(|broker| write_fencing_record(draft, *broker));
@@ -61,7 +61,7 @@ impl LeaderAndIsrSweep {
     }
 
     /// The same for a broker that registers. If that was all, the same decision registers it as fenced. If not, its old registration is fenced at the end.
-    pub fn run_before_registration(mut self, draft: &mut ControllerDecisionBuilder, is_unfenced: bool) -> bool {
+    pub(crate) fn run_before_registration(mut self, draft: &mut ControllerDecisionBuilder, is_unfenced: bool) -> bool {
         let is_done = self.advance_one_batch(draft);
         if !is_done {
             self.fences_brokers = is_unfenced;

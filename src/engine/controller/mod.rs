@@ -11,22 +11,22 @@ pub(crate) mod access;
 pub(crate) mod admin;
 pub(crate) mod admin_context;
 pub(crate) mod broker_request;
-pub mod brokers;
+pub(crate) mod brokers;
 pub mod config_def;
 pub mod config_entries;
 pub mod config_ignored;
 pub mod config_table;
 mod config_validation;
 pub mod configs;
-pub mod elections;
-pub mod features;
+pub(crate) mod elections;
+pub(crate) mod features;
 pub mod image;
-pub mod partition_health;
+pub(crate) mod partition_health;
 pub mod placement;
 pub mod record;
 pub mod secrets;
 pub mod static_config;
-pub mod topics;
+pub(crate) mod topics;
 
 mod alter_configs;
 pub(crate) mod damaged;
@@ -91,7 +91,7 @@ pub enum ControllerDecisionResponse {
 
 impl ControllerDecisionResponse {
     /// The response, if it is for a broker.
-    pub fn into_peer_response(self) -> Option<PeerResponse> {
+    pub(crate) fn into_peer_response(self) -> Option<PeerResponse> {
         match self {
             ControllerDecisionResponse::Peer(response) => Some(response),
             ControllerDecisionResponse::Client(_) => None,
@@ -132,7 +132,10 @@ pub struct Controller {
 impl Controller {
     /// Starts a controller with an image of the complete log. The first controller of a new cluster writes its features
     /// and initial configuration.
-    pub fn activate(image: MetadataImage, env: &mut ControllerDecisionContext) -> (Controller, ControllerDecision) {
+    pub(crate) fn activate(
+        image: MetadataImage,
+        env: &mut ControllerDecisionContext,
+    ) -> (Controller, ControllerDecision) {
         let no_sweeps = VecDeque::new();
         let mut draft = ControllerDecisionBuilder::new(&image, &no_sweeps, env.config, env.next_offset);
         if image.features.is_empty() {
@@ -167,7 +170,7 @@ impl Controller {
     }
 
     /// The unfenced brokers, each with the end of its session.
-    pub fn session_expiries(&self) -> impl Iterator<Item = (BrokerId, Instant)> {
+    pub(crate) fn session_expiries(&self) -> impl Iterator<Item = (BrokerId, Instant)> {
         self.broker_sessions.unfenced_expiries()
     }
 
@@ -270,7 +273,7 @@ impl Controller {
 
     /// Decides what is due: continues a sweep, fences brokers with expired sessions, restores preferred leaders, elects unclean leaders where allowed, and
     /// removes expired tokens.
-    pub fn decide_due_work(&mut self, env: &mut ControllerDecisionContext) -> ControllerDecision {
+    pub(crate) fn decide_due_work(&mut self, env: &mut ControllerDecisionContext) -> ControllerDecision {
         let is_sweep_due = self.next_sweep_at <= env.now;
         let sweep = if is_sweep_due { self.sweeps.pop_front() } else { None };
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);

@@ -89,7 +89,7 @@ pub(super) struct PartitionChangeBuilder<'a> {
 
 impl<'a> PartitionChangeBuilder<'a> {
     /// No change yet.
-    pub fn new(
+    pub(crate) fn new(
         before: &'a PartitionState,
         rules: PartitionElectionRules,
         may_lead: &'a dyn Fn(BrokerId) -> bool,
@@ -119,7 +119,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// The next state; `None` if nothing changes.
-    pub fn build(mut self) -> Option<PartitionChangeResult> {
+    pub(crate) fn build(mut self) -> Option<PartitionChangeResult> {
         let is_reassigned = self.complete_reassignment();
         let min_isr = usize::try_from(self.rules.min_insync_replicas).unwrap_or(0).clamp(1, self.replicas.len().max(1));
         self.update_elr(min_isr);

@@ -229,7 +229,7 @@ impl PartitionState {
     }
 
     /// Whether a replica lacks records that it once had.
-    pub fn is_replica_damaged(&self, broker: BrokerId) -> bool {
+    pub(crate) fn is_replica_damaged(&self, broker: BrokerId) -> bool {
         self.damaged.iter().any(|damaged| damaged.broker == broker)
     }
 

@@ -29,7 +29,7 @@ pub fn is_secret(name: &str) -> bool {
 }
 
 /// The request without the secrets in it; `None` if there are none.
-pub fn strip_secrets(request: &Request) -> Option<Request> {
+pub(crate) fn strip_secrets(request: &Request) -> Option<Request> {
     let hide = |resource: i8, name: &str, value: &mut Option<StrBytes>| {
         let is_exposed =
             resource == BROKER && value.as_deref().is_some_and(|value| value != HIDDEN_VALUE) && is_secret(name);

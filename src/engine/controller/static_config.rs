@@ -300,13 +300,12 @@ fn parse_number(def: &ConfigDef, value: &str) -> i64 {
     }
 }
 
-/// Whether a setting is accepted and has no effect, by its description or by those of the topic settings whose default it is.
+/// Whether a setting is accepted and has no effect: itself, or all topic settings whose default it is.
 pub fn has_no_effect(def: &ConfigDef) -> bool {
-    let mentions_no_effect = |def: &ConfigDef| def.doc.contains("without effect here");
     let is_default_of = |topic: &&ConfigDef| topic.synonyms.iter().any(|synonym| synonym.name == def.name);
     let mut of_topics = config_table::TOPIC_CONFIGS.iter().filter(is_default_of).peekable();
-    mentions_no_effect(def)
-        || def.scope == ConfigScope::Broker && of_topics.peek().is_some() && of_topics.all(mentions_no_effect)
+    !def.has_effect
+        || def.scope == ConfigScope::Broker && of_topics.peek().is_some() && of_topics.all(|topic| !topic.has_effect)
 }
 
 /// The static value of a broker configuration, if it is not the default.
@@ -339,24 +338,8 @@ pub fn validate_timeouts(config: &ClusterConfig) -> Result<(), StaticConfigError
 
 /// The most similar name in the table, if it is similar enough.
 fn nearest_config_name(name: &str) -> Option<&'static str> {
-    let best = BROKER_CONFIGS.iter().map(|def| (edit_distance(name, def.name), def.name)).min()?;
+    let best = BROKER_CONFIGS.iter().map(|def| (strsim::levenshtein(name, def.name), def.name)).min()?;
     (best.0 <= name.len() / 3 + 1).then_some(best.1)
-}
-
-/// The Levenshtein distance.
-fn edit_distance(a: &str, b: &str) -> usize {
-    let b = b.as_bytes();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.bytes().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
-        for (j, y) in b.iter().enumerate() {
-            let replaced = diagonal + usize::from(x != *y);
-            diagonal = row[j + 1];
-            row[j + 1] = replaced.min(row[j] + 1).min(row[j + 1] + 1);
-        }
-    }
-    row[b.len()]
 }
 
 #[cfg(test)]
@@ -366,6 +349,14 @@ mod tests {
 
     fn kafka_config() -> ClusterConfig {
         ClusterConfig::for_timing(Timing::Kafka, "test", 1)
+    }
+
+    #[test]
+    fn descriptions_name_the_settings_without_effect() {
+        for def in [BROKER_CONFIGS, config_table::TOPIC_CONFIGS, config_table::GROUP_CONFIGS, IGNORED_CONFIGS].concat()
+        {
+            assert_eq!(def.doc.contains("without effect here"), !def.has_effect, "{}", def.name);
+        }
     }
 
     #[test]

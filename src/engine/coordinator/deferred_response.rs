@@ -10,7 +10,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::StreamsGroupHeartbeatResponse;
 
 /// A successful response that can become an error response.
-pub trait FallibleResponse {
+pub(crate) trait FallibleResponse {
     /// Sets the error, and clears fields that are only valid on success.
     fn set_error(&mut self, error: ErrorCode);
 }
@@ -19,7 +19,6 @@ macro_rules! define_deferred_responses {
     ($($name:ident, $response:ident;)*) => {
         /// A response that waits for the write of its records.
         #[derive(Debug, Clone, PartialEq)]
-        #[expect(missing_docs, reason = "the names are Kafka's own")]
         pub enum DeferredResponse { $($name(Box<$response>),)* }
 
         $(impl From<$response> for DeferredResponse {
@@ -60,7 +59,7 @@ define_deferred_responses! {
 
 /// The error for clients when a write failed (`CoordinatorOperationExceptionHelper`, `OffsetMetadataManager`): whether
 /// to retry, to look for the coordinator, or to give up.
-pub fn map_write_error(error: ErrorCode) -> ErrorCode {
+pub(crate) fn map_write_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::UnknownTopicOrPartition | ErrorCode::NotEnoughReplicas | ErrorCode::RequestTimedOut => {
             ErrorCode::CoordinatorNotAvailable

@@ -1,7 +1,7 @@
 //! Reads and writes the fields of coordinators' records, like Kafka's generated classes.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-pub use kafkarium_protocol::varint::put_varint;
+pub(crate) use kafkarium_protocol::varint::put_varint;
 use kafkarium_protocol::varint::take_u32;
 use std::sync::Arc;
 
@@ -11,26 +11,26 @@ use std::sync::Arc;
 pub struct CoordinatorDecodeError;
 
 /// A compact length: the number plus one.
-pub fn put_compact_length(to: &mut BytesMut, length: usize) {
+pub(crate) fn put_compact_length(to: &mut BytesMut, length: usize) {
     put_varint(to, u32::try_from(length + 1).expect("what comes from the wire is below 2 GiB"));
 }
 
 /// A text with a compact length.
-pub fn put_compact_string(to: &mut BytesMut, text: &str) {
+pub(crate) fn put_compact_string(to: &mut BytesMut, text: &str) {
     put_compact_length(to, text.len());
     to.put_slice(text.as_bytes());
 }
 
 /// Reads fields one after another. Each fails if its bytes are not there.
 #[derive(Debug)]
-pub struct CoordinatorRecordFieldReader<'a> {
+pub(crate) struct CoordinatorRecordFieldReader<'a> {
     bytes: &'a [u8],
     is_flexible: bool,
 }
 
 impl<'a> CoordinatorRecordFieldReader<'a> {
     /// A key, which is never flexible.
-    pub fn for_key(bytes: &'a [u8]) -> CoordinatorRecordFieldReader<'a> {
+    pub(crate) fn for_key(bytes: &'a [u8]) -> CoordinatorRecordFieldReader<'a> {
         CoordinatorRecordFieldReader { bytes, is_flexible: false }
     }
 
@@ -39,7 +39,7 @@ impl<'a> CoordinatorRecordFieldReader<'a> {
     ///
     /// # Errors
     /// If the version is negative or truncated.
-    pub fn for_value(
+    pub(crate) fn for_value(
         bytes: &'a [u8],
         flexible_from: i16,
     ) -> Result<(i16, CoordinatorRecordFieldReader<'a>), CoordinatorDecodeError> {
@@ -54,27 +54,27 @@ impl<'a> CoordinatorRecordFieldReader<'a> {
     }
 
     /// The bytes of a tagged field.
-    pub fn for_tagged_field(bytes: &'a [u8]) -> CoordinatorRecordFieldReader<'a> {
+    pub(crate) fn for_tagged_field(bytes: &'a [u8]) -> CoordinatorRecordFieldReader<'a> {
         CoordinatorRecordFieldReader { bytes, is_flexible: true }
     }
 
     /// One byte.
-    pub fn read_i8(&mut self) -> Result<i8, CoordinatorDecodeError> {
+    pub(crate) fn read_i8(&mut self) -> Result<i8, CoordinatorDecodeError> {
         self.bytes.try_get_i8().map_err(|_| CoordinatorDecodeError)
     }
 
     /// Two bytes.
-    pub fn read_i16(&mut self) -> Result<i16, CoordinatorDecodeError> {
+    pub(crate) fn read_i16(&mut self) -> Result<i16, CoordinatorDecodeError> {
         self.bytes.try_get_i16().map_err(|_| CoordinatorDecodeError)
     }
 
     /// Four bytes.
-    pub fn read_i32(&mut self) -> Result<i32, CoordinatorDecodeError> {
+    pub(crate) fn read_i32(&mut self) -> Result<i32, CoordinatorDecodeError> {
         self.bytes.try_get_i32().map_err(|_| CoordinatorDecodeError)
     }
 
     /// Eight bytes.
-    pub fn read_i64(&mut self) -> Result<i64, CoordinatorDecodeError> {
+    pub(crate) fn read_i64(&mut self) -> Result<i64, CoordinatorDecodeError> {
         self.bytes.try_get_i64().map_err(|_| CoordinatorDecodeError)
     }
 
@@ -96,17 +96,17 @@ impl<'a> CoordinatorRecordFieldReader<'a> {
     }
 
     /// The number of elements; `None` for null.
-    pub fn read_array_length(&mut self) -> Result<Option<usize>, CoordinatorDecodeError> {
+    pub(crate) fn read_array_length(&mut self) -> Result<Option<usize>, CoordinatorDecodeError> {
         self.read_length(false)
     }
 
     /// The next `length` bytes.
-    pub fn take_slice(&mut self, length: usize) -> Result<&'a [u8], CoordinatorDecodeError> {
+    pub(crate) fn take_slice(&mut self, length: usize) -> Result<&'a [u8], CoordinatorDecodeError> {
         self.bytes.split_off(..length).ok_or(CoordinatorDecodeError)
     }
 
     /// A text, or null.
-    pub fn read_nullable_string(&mut self) -> Result<Option<Arc<str>>, CoordinatorDecodeError> {
+    pub(crate) fn read_nullable_string(&mut self) -> Result<Option<Arc<str>>, CoordinatorDecodeError> {
         let Some(length) = self.read_length(true)? else { return Ok(None) };
         std::str::from_utf8(self.take_slice(length)?)
             .map(|text| Some(Arc::from(text)))
@@ -114,23 +114,23 @@ impl<'a> CoordinatorRecordFieldReader<'a> {
     }
 
     /// A text.
-    pub fn read_string(&mut self) -> Result<Arc<str>, CoordinatorDecodeError> {
+    pub(crate) fn read_string(&mut self) -> Result<Arc<str>, CoordinatorDecodeError> {
         self.read_nullable_string()?.ok_or(CoordinatorDecodeError)
     }
 
     /// Bytes with their length.
-    pub fn read_bytes(&mut self) -> Result<Bytes, CoordinatorDecodeError> {
+    pub(crate) fn read_bytes(&mut self) -> Result<Bytes, CoordinatorDecodeError> {
         let length = self.read_array_length()?.ok_or(CoordinatorDecodeError)?;
         Ok(Bytes::copy_from_slice(self.take_slice(length)?))
     }
 
     /// Skips the tagged fields.
-    pub fn skip_tagged_fields(&mut self) -> Result<(), CoordinatorDecodeError> {
+    pub(crate) fn skip_tagged_fields(&mut self) -> Result<(), CoordinatorDecodeError> {
         self.read_tagged_fields().map(|_| ())
     }
 
     /// The tagged fields: number and bytes.
-    pub fn read_tagged_fields(&mut self) -> Result<Vec<(u32, &'a [u8])>, CoordinatorDecodeError> {
+    pub(crate) fn read_tagged_fields(&mut self) -> Result<Vec<(u32, &'a [u8])>, CoordinatorDecodeError> {
         let mut fields = Vec::new();
         if self.is_flexible {
             for _ in 0..self.read_varint()? {

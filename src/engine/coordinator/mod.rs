@@ -5,18 +5,18 @@
 //! The keys and the decisions belong to a [`CoordinatorShard`]: `group/shard.rs`, `txn/shard.rs` and `share/shard.rs`.
 
 mod context;
-pub mod deferred_response;
-pub mod fields;
-pub mod host;
+pub(crate) mod deferred_response;
+pub(crate) mod fields;
+pub(crate) mod host;
 mod log;
-pub mod partition;
+pub(crate) mod partition;
 mod timers;
 
-pub use context::CoordinatorContext;
-pub use deferred_response::{DeferredResponse, FallibleResponse};
-pub use host::CoordinatorShards;
-pub use partition::CoordinatorPartition;
-pub use timers::TimerQueue;
+pub(crate) use context::CoordinatorContext;
+pub(crate) use deferred_response::{DeferredResponse, FallibleResponse};
+pub(crate) use host::CoordinatorShards;
+pub(crate) use partition::CoordinatorPartition;
+pub(crate) use timers::TimerQueue;
 
 use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
@@ -87,12 +87,12 @@ pub fn hash_to_partition(key: &str, partitions: usize) -> i32 {
 }
 
 /// The partition of a topic for a key, if the topic exists.
-pub fn partition_of(image: &MetadataImage, topic: &str, key: &str) -> Option<PartitionId> {
+pub(crate) fn partition_of(image: &MetadataImage, topic: &str, key: &str) -> Option<PartitionId> {
     let topic = image.topic_by_name(topic)?;
     Some(PartitionId::new(topic.id, hash_to_partition(key, topic.partitions.len())))
 }
 
 /// The coordinator of a key, if there is one.
-pub fn coordinator_of(image: &MetadataImage, topic: &str, key: &str) -> Option<BrokerId> {
+pub(crate) fn coordinator_of(image: &MetadataImage, topic: &str, key: &str) -> Option<BrokerId> {
     image.partition(partition_of(image, topic, key)?)?.leader
 }

@@ -76,7 +76,7 @@ impl<A> CoordinatorPartition<A> {
     }
 
     /// Whether a record with this end offset was in the log before the coordinator became active.
-    pub fn is_in_loaded_range(&self, end: i64) -> bool {
+    pub(crate) fn is_in_loaded_range(&self, end: i64) -> bool {
         matches!(self.load_state, ShardLoadState::Loaded { end: loaded } if end <= loaded)
     }
 
@@ -94,12 +94,12 @@ impl<A> CoordinatorPartition<A> {
     }
 
     /// Adds a follow-up for a write. It runs when the high watermark reaches `end`, or at the deadline.
-    pub fn add_commit_follow_up(&mut self, end: i64, deadline: Instant, follow_up: A) {
+    pub(crate) fn add_commit_follow_up(&mut self, end: i64, deadline: Instant, follow_up: A) {
         self.writes.push_back(UncommittedWrite { end, deadline, follow_up });
     }
 
     /// The follow-ups of all waiting writes, for a coordinator that is unloaded.
-    pub fn take_all_follow_ups(&mut self) -> Vec<A> {
+    pub(crate) fn take_all_follow_ups(&mut self) -> Vec<A> {
         self.take_follow_ups_while(|_| true)
     }
 

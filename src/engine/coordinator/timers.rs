@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// At most one timer for each key, ordered by deadline.
 #[derive(Debug, Clone)]
-pub struct TimerQueue<K> {
+pub(crate) struct TimerQueue<K> {
     order: BTreeSet<(Instant, K)>,
     set: BTreeMap<K, Instant>,
 }
@@ -18,7 +18,7 @@ impl<K> Default for TimerQueue<K> {
 
 impl<K: Ord + Clone> TimerQueue<K> {
     /// Sets or cancels the timer of a key.
-    pub fn set(&mut self, key: &K, deadline: Option<Instant>) {
+    pub(crate) fn set(&mut self, key: &K, deadline: Option<Instant>) {
         let before = self.set.get(key).copied();
         if deadline == before {
             return;
@@ -34,12 +34,12 @@ impl<K: Ord + Clone> TimerQueue<K> {
     }
 
     /// The earliest timer.
-    pub fn earliest(&self) -> Option<&(Instant, K)> {
+    pub(crate) fn earliest(&self) -> Option<&(Instant, K)> {
         self.order.first()
     }
 
     /// The next key whose timer has expired. The timer stays set.
-    pub fn first_expired_key(&self, now: Instant) -> Option<K> {
+    pub(crate) fn first_expired_key(&self, now: Instant) -> Option<K> {
         self.earliest().filter(|(at, _)| *at <= now).map(|(_, key)| key.clone())
     }
 }

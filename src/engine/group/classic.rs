@@ -185,7 +185,7 @@ impl ClassicGroup {
     }
 
     /// The last rebalances, the latest last.
-    pub fn recent_rebalances(&self) -> impl Iterator<Item = &RebalanceStart> {
+    pub(crate) fn recent_rebalances(&self) -> impl Iterator<Item = &RebalanceStart> {
         self.rebalances.iter()
     }
 
@@ -199,18 +199,18 @@ impl ClassicGroup {
     }
 
     /// When its next timer expires.
-    pub fn next_due(&self) -> Option<Instant> {
+    pub(crate) fn next_due(&self) -> Option<Instant> {
         self.timers.first().map(|(at, _)| *at)
     }
 
     /// Since when it has been in its state, in milliseconds of wall time.
-    pub fn state_since_ms(&self) -> Option<i64> {
+    pub(crate) fn state_since_ms(&self) -> Option<i64> {
         self.state_since_ms
     }
 
     /// Whether its members are consumers that read a topic. `true` too if they are consumers and their subscriptions
     /// cannot be read.
-    pub fn is_subscribed_to(&self, topic: &str) -> bool {
+    pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed_topics {
             Some(topics) => topics.contains(topic),
             None => self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE) && !self.members.is_empty(),
@@ -218,12 +218,12 @@ impl ClassicGroup {
     }
 
     /// Whether no client has a member id that it has not used yet.
-    pub fn has_no_pending_members(&self) -> bool {
+    pub(crate) fn has_no_pending_members(&self) -> bool {
         self.pending_members.is_empty()
     }
 
     /// The topics that its consumers read, if that is known.
-    pub fn subscribed_topics(&self) -> Option<&BTreeSet<String>> {
+    pub(crate) fn subscribed_topics(&self) -> Option<&BTreeSet<String>> {
         self.subscribed_topics.as_ref()
     }
 
@@ -389,7 +389,7 @@ impl ClassicGroup {
     }
 
     /// A member has sent a request: restarts its session.
-    pub fn renew_session(&mut self, id: &Arc<str>, now: Instant) {
+    pub(crate) fn renew_session(&mut self, id: &Arc<str>, now: Instant) {
         let Some(session_ms) = self.members.get(id).map(|member| member.session_timeout_ms) else { return };
         self.set_member_deadline(id, now.plus_millis(session_ms));
     }

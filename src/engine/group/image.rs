@@ -100,17 +100,17 @@ impl GroupShardImage {
     }
 
     /// The offsets that were committed in transactions which have not ended.
-    pub fn txn_offsets(&self) -> impl Iterator<Item = (&GroupOffsetKey, &CommittedOffset)> {
+    pub(crate) fn txn_offsets(&self) -> impl Iterator<Item = (&GroupOffsetKey, &CommittedOffset)> {
         self.txn_offsets.values().flatten().map(|(key, offset)| (key, &offset.value))
     }
 
     /// Whether an offset of a partition was committed in a transaction that has not ended (KIP-447).
-    pub fn is_offset_unstable(&self, group: &str, topic: &str, partition: i32) -> bool {
+    pub(crate) fn is_offset_unstable(&self, group: &str, topic: &str, partition: i32) -> bool {
         self.txn_offsets().any(|(key, _)| (&*key.0, &*key.1, key.2) == (group, topic, partition))
     }
 
     /// Whether a group has any such offset.
-    pub fn has_txn_offsets(&self, group: &str) -> bool {
+    pub(crate) fn has_txn_offsets(&self, group: &str) -> bool {
         self.txn_offsets().any(|(key, _)| *key.0 == *group)
     }
 
@@ -156,7 +156,7 @@ impl GroupShardImage {
     }
 
     /// Applies a record that is in force.
-    pub fn apply_record(&mut self, record: &GroupRecord) {
+    pub(crate) fn apply_record(&mut self, record: &GroupRecord) {
         if let GroupRecord::Offset { group, topic, partition, value } = record
             && !self.txn_offsets.is_empty()
         {

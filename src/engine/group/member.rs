@@ -80,7 +80,7 @@ impl ClassicGroupMember {
     }
 
     /// Its metadata for a protocol; empty if it does not support the protocol.
-    pub fn protocol_metadata(&self, protocol: &str) -> Bytes {
+    pub(crate) fn protocol_metadata(&self, protocol: &str) -> Bytes {
         self.protocols
             .iter()
             .find(|(name, _)| **name == *protocol)
@@ -89,7 +89,7 @@ impl ClassicGroupMember {
     }
 
     /// Whether one of its requests waits. Its session does not expire meanwhile.
-    pub fn has_waiting_request(&self) -> bool {
+    pub(crate) fn has_waiting_request(&self) -> bool {
         self.joining.is_some() || self.syncing.is_some()
     }
 }

@@ -24,7 +24,12 @@ pub(super) struct GroupStabilityStatus {
 
 impl GroupStabilityStatus {
     /// The events for a change of epoch and state.
-    pub fn change_events_from(self, before: GroupStabilityStatus, id: &str, cause: &str) -> Vec<GroupCoordinatorEvent> {
+    pub(crate) fn change_events_from(
+        self,
+        before: GroupStabilityStatus,
+        id: &str,
+        cause: &str,
+    ) -> Vec<GroupCoordinatorEvent> {
         let GroupStabilityStatus { epoch, is_stable, members } = self;
         let (mut events, group) = (Vec::new(), || id.to_owned());
         if epoch > before.epoch {
@@ -97,6 +102,8 @@ impl GroupShard {
             self.in_memory_state_mut(kind, id).and_then(|timers| timers.take_expired_timer(cx.now))
         {
             if !self.has_member(kind, id, &member) {
+                // A static member that another one has replaced.
+                self.cancel_removed_member_timers(kind, id, &[member]);
                 continue;
             }
             let cause = format!("{member} {}", timer.expiry_reason());

@@ -12,19 +12,19 @@
 pub mod classic;
 pub mod consumer;
 pub mod image;
-pub mod member;
+pub(crate) mod member;
 mod membership;
 pub mod offsets;
 mod outcome;
 mod rebalance;
 pub mod record;
 pub(crate) mod responses;
-pub mod session;
-pub mod shard;
-pub mod share;
-pub mod shared_state;
+pub(crate) mod session;
+pub(crate) mod shard;
+pub(crate) mod share;
+pub(crate) mod shared_state;
 pub mod snapshot;
-pub mod streams;
+pub(crate) mod streams;
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -96,7 +96,7 @@ pub(super) fn check_transactional_commit(
 ///
 /// # Errors
 /// `NON_EMPTY_GROUP` (for the whole request) or `GROUP_SUBSCRIBED_TO_TOPIC`.
-pub fn validate_offset_delete(group: &ClassicGroup, topic: &str) -> Result<(), ErrorCode> {
+pub(crate) fn validate_offset_delete(group: &ClassicGroup, topic: &str) -> Result<(), ErrorCode> {
     if group.state() == ClassicGroupState::Empty {
         return Ok(());
     }
@@ -108,17 +108,17 @@ pub fn validate_offset_delete(group: &ClassicGroup, topic: &str) -> Result<(), E
 
 /// Whether an offset was committed for a deleted topic, even if a new topic has the same name
 /// (`OffsetMetadataManager.isMismatchedTopicId`).
-pub fn has_mismatched_topic_id(image: &MetadataImage, topic: &str, offset: &CommittedOffset) -> bool {
+pub(crate) fn has_mismatched_topic_id(image: &MetadataImage, topic: &str, offset: &CommittedOffset) -> bool {
     !offset.topic_id.is_none() && image.topic_ids.get(topic) != Some(&offset.topic_id)
 }
 
 /// The tombstone of an offset.
-pub fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> GroupRecord {
+pub(crate) fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> GroupRecord {
     GroupRecord::Offset { group: Arc::clone(group), topic: Arc::clone(topic), partition, value: None }
 }
 
 /// The tombstones of all state of a group.
-pub fn group_tombstones(group: &Arc<str>, image: Option<&CoordinatorGroupImage>) -> Vec<GroupRecord> {
+pub(crate) fn group_tombstones(group: &Arc<str>, image: Option<&CoordinatorGroupImage>) -> Vec<GroupRecord> {
     let offsets = image.into_iter().flat_map(|image| &image.offsets);
     let mut records: Vec<GroupRecord> = offsets
         .flat_map(|(topic, partitions)| partitions.keys().map(|partition| offset_tombstone(group, topic, *partition)))
@@ -211,7 +211,7 @@ pub(super) fn check_streams_commit<'a>(
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
-pub fn validate_fetch(group: &CoordinatorGroupImage, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
+pub(crate) fn validate_fetch(group: &CoordinatorGroupImage, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
     let Some(member) = member.filter(|member| !member.is_empty() || epoch >= 0) else { return Ok(()) };
     let (own_epoch, is_classic) = if group.consumer.exists() {
         let found = group.consumer.member(member).ok_or(ErrorCode::UnknownMemberId)?;
@@ -231,7 +231,7 @@ pub fn validate_fetch(group: &CoordinatorGroupImage, member: Option<&str>, epoch
 
 /// The tombstones of a consumer group's expired state: offsets of topics without subscription, counted from their
 /// commit, and the group itself when it has neither members nor offsets.
-pub fn expired_consumer_tombstones(
+pub(crate) fn expired_consumer_tombstones(
     group: &Arc<str>,
     image: &CoordinatorGroupImage,
     wall_ms: i64,
@@ -264,7 +264,7 @@ pub fn expired_consumer_tombstones(
 /// The tombstones of state that expired by `offsets.retention.minutes` (KIP-211). Offsets of an empty group count from
 /// when it became empty, those of a group without members ever from their commit, and those of topics without
 /// subscription too. A group with neither members nor offsets is removed.
-pub fn expired_classic_tombstones(
+pub(crate) fn expired_classic_tombstones(
     group: &ClassicGroup,
     image: Option<&CoordinatorGroupImage>,
     wall_ms: i64,

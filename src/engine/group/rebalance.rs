@@ -201,7 +201,7 @@ impl ClassicGroup {
 
     /// The record of a replaced static member is committed, or its write failed. Answers the JoinGroup if it still
     /// waits. After a failure the member gets its old id back.
-    pub fn on_member_replacement_written(
+    pub(crate) fn on_member_replacement_written(
         &mut self,
         env: &ClassicGroupEnv,
         (old, new): (&Arc<str>, &Arc<str>),

@@ -116,7 +116,7 @@ impl GroupRecord {
         }
     }
 
-    pub fn encode_key(&self) -> Bytes {
+    pub(crate) fn encode_key(&self) -> Bytes {
         let mut to = BytesMut::with_capacity(64);
         match self {
             GroupRecord::Offset { group, topic, partition, .. } => {

@@ -19,13 +19,13 @@ const NULL_PROTOCOL_FROM: i16 = 7;
 
 /// The host of a client's connection, as group responses contain it: in Java's form of an address. Empty if the broker
 /// does not know it.
-pub fn client_host(header: &RequestHeader) -> Arc<str> {
+pub(crate) fn client_host(header: &RequestHeader) -> Arc<str> {
     header.client_host.map_or_else(|| Arc::from(""), |host| Arc::from(format!("/{host}")))
 }
 
 /// A generation, as a JoinGroup response describes it to a member.
 #[derive(Debug, Clone, Default)]
-pub struct JoinGroupResult<'a> {
+pub(crate) struct JoinGroupResult<'a> {
     /// Its number.
     pub generation: i32,
     /// The group's protocol type, such as `consumer`.
@@ -43,7 +43,7 @@ pub struct JoinGroupResult<'a> {
 }
 
 /// The response to a JoinGroup that succeeds.
-pub fn join_response(request: WaitingGroupRequest, result: JoinGroupResult) -> JoinGroupResponse {
+pub(crate) fn join_response(request: WaitingGroupRequest, result: JoinGroupResult) -> JoinGroupResponse {
     let mut response = JoinGroupResponse::default()
         .with_generation_id(result.generation)
         .with_protocol_name(result.protocol.map(to_str_bytes))
@@ -62,14 +62,14 @@ pub fn join_response(request: WaitingGroupRequest, result: JoinGroupResult) -> J
 }
 
 /// The response to a JoinGroup that fails.
-pub fn join_error_response(request: WaitingGroupRequest, member: &str, error: ErrorCode) -> Response {
+pub(crate) fn join_error_response(request: WaitingGroupRequest, member: &str, error: ErrorCode) -> Response {
     let mut response = JoinGroupResponse::default().with_error_code(error.code()).with_member_id(to_str_bytes(member));
     response.protocol_name = (request.version < NULL_PROTOCOL_FROM).then(StrBytes::default);
     Response::JoinGroup(response)
 }
 
 /// The response to a SyncGroup.
-pub fn sync_response(
+pub(crate) fn sync_response(
     version: i16,
     error: ErrorCode,
     protocol_type: Option<&str>,

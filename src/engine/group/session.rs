@@ -101,7 +101,7 @@ impl ClassicGroup {
     }
 
     /// The assignment of a generation is committed, or its write failed.
-    pub fn on_assignment_committed(
+    pub(crate) fn on_assignment_committed(
         &mut self,
         env: &ClassicGroupEnv,
         generation: i32,
@@ -215,7 +215,7 @@ impl ClassicGroup {
     }
 
     /// Members have left: rebalances if necessary.
-    pub fn on_members_left(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOperationResult) {
+    pub(crate) fn on_members_left(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOperationResult) {
         match self.state {
             ClassicGroupState::Empty => {}
             ClassicGroupState::PreparingRebalance => self.maybe_complete_join(env, out),
@@ -237,7 +237,7 @@ impl ClassicGroup {
     }
 
     /// Handles all timers that have expired.
-    pub fn on_due(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
+    pub(crate) fn on_due(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
         while let Some((due_at, _)) = self.timers.first() {
             if *due_at > env.now {
                 break;
@@ -291,7 +291,7 @@ impl ClassicGroup {
     }
 
     /// The broker is no longer the coordinator: answers waiting requests, so that their clients look for the new one.
-    pub fn fail_waiting_requests(&mut self, error: ErrorCode, out: &mut GroupOperationResult) {
+    pub(crate) fn fail_waiting_requests(&mut self, error: ErrorCode, out: &mut GroupOperationResult) {
         for (id, member) in &mut self.members {
             if let Some(request) = member.joining.take() {
                 out.respond(request.token, join_error_response(request, id, error));

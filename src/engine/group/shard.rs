@@ -82,12 +82,12 @@ impl GroupShard {
 
     /// Whether `committed` has everything that an earlier coordinator may have returned. A new leader's high watermark may be behind the one that
     /// clients have seen, after a fetch or after a start from a checkpoint (KIP-207 has the same rule for ListOffsets).
-    pub fn has_caught_up(&self) -> bool {
+    pub(crate) fn has_caught_up(&self) -> bool {
         self.is_active() && self.uncommitted.front().is_none_or(|(end, _)| !self.partition.is_in_loaded_range(*end))
     }
 
     /// The committed state, for responses.
-    pub fn committed_image(&self) -> &GroupShardImage {
+    pub(crate) fn committed_image(&self) -> &GroupShardImage {
         &self.committed
     }
 
@@ -101,27 +101,27 @@ impl GroupShard {
     }
 
     /// All classic groups, by name.
-    pub fn classic_groups(&self) -> impl Iterator<Item = &ClassicGroup> {
+    pub(crate) fn classic_groups(&self) -> impl Iterator<Item = &ClassicGroup> {
         self.classic_groups.values()
     }
 
     /// All committed consumer groups, by name.
-    pub fn committed_consumer_groups(&self) -> impl Iterator<Item = (&Arc<str>, &ConsumerGroupImage)> {
+    pub(crate) fn committed_consumer_groups(&self) -> impl Iterator<Item = (&Arc<str>, &ConsumerGroupImage)> {
         self.committed.groups().map(|(id, group)| (id, &group.consumer)).filter(|(_, group)| group.exists())
     }
 
     /// All committed share groups, by name.
-    pub fn committed_share_groups(&self) -> impl Iterator<Item = (&Arc<str>, &ShareGroupImage)> {
+    pub(crate) fn committed_share_groups(&self) -> impl Iterator<Item = (&Arc<str>, &ShareGroupImage)> {
         self.committed.groups().map(|(id, group)| (id, &group.share)).filter(|(_, group)| group.exists())
     }
 
     /// All committed Streams groups, by name.
-    pub fn committed_streams_groups(&self) -> impl Iterator<Item = (&Arc<str>, &StreamsGroupImage)> {
+    pub(crate) fn committed_streams_groups(&self) -> impl Iterator<Item = (&Arc<str>, &StreamsGroupImage)> {
         self.committed.groups().map(|(id, group)| (id, &group.streams)).filter(|(_, group)| group.exists())
     }
 
     /// Whether a group with this name exists that is not a classic one.
-    pub fn has_non_classic_group(&self, id: &str) -> bool {
+    pub(crate) fn has_non_classic_group(&self, id: &str) -> bool {
         self.consumer_group(id).is_some() || self.share_group(id).is_some() || self.streams_group(id).is_some()
     }
 
@@ -683,7 +683,7 @@ impl CoordinatorShard for GroupShard {
 ///
 /// # Errors
 /// Those of the rules.
-pub fn validate_commit<'a>(
+pub(crate) fn validate_commit<'a>(
     shard: &GroupShard,
     group: &str,
     committer: &offsets::CommittingMember,

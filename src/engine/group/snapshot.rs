@@ -31,6 +31,8 @@ use std::sync::Arc;
 pub const SHARE_GROUP_TYPE: &str = "share";
 /// The group type of Streams groups.
 pub const STREAMS_GROUP_TYPE: &str = "streams";
+/// The types of groups, as in ListGroups, that are not consumer groups.
+pub const NON_CONSUMER_GROUP_TYPES: [&str; 2] = [SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE];
 
 /// One member of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

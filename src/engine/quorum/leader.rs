@@ -274,7 +274,7 @@ impl Quorum {
     }
 
     /// Keeps the records that were appended at an offset until they are committed, so that they are not read again.
-    pub fn cache_records(&mut self, first: i64, records: Vec<MetadataRecord>) {
+    pub(crate) fn cache_records(&mut self, first: i64, records: Vec<MetadataRecord>) {
         if let QuorumRoleState::Leader(leader) = &mut self.role {
             leader.unapplied.push_back((first, records));
         }
@@ -286,7 +286,7 @@ impl Quorum {
     ///
     /// # Errors
     /// If this cannot be done, or not now; nothing is changed then.
-    pub fn replace_voter_directory(
+    pub(crate) fn replace_voter_directory(
         &mut self,
         cx: &mut Ctx,
         voter: BrokerId,
@@ -316,7 +316,7 @@ impl Quorum {
     ///
     /// # Errors
     /// If this cannot be done, or not now.
-    pub fn add_voter(
+    pub(crate) fn add_voter(
         &mut self,
         cx: &mut Ctx,
         voter: BrokerId,
@@ -332,7 +332,7 @@ impl Quorum {
     ///
     /// # Errors
     /// If this cannot be done, or not now.
-    pub fn remove_voter(
+    pub(crate) fn remove_voter(
         &mut self,
         cx: &mut Ctx,
         voter: BrokerId,

@@ -267,7 +267,7 @@ impl Quorum {
     }
 
     /// Handles the result of a request with [`RpcPurpose::Quorum`].
-    pub fn on_rpc_result(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, result: PeerRequestResult) {
+    pub(crate) fn on_rpc_result(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, result: PeerRequestResult) {
         let id = result.request.id;
         let Some((_, sent)) = self.in_flight.remove(&id) else { return };
         let from = result.request.to;
@@ -299,7 +299,7 @@ impl Quorum {
     }
 
     /// Handles the notice that all writes up to a sequence number are persisted.
-    pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, seq: u64) {
+    pub(crate) fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, seq: u64) {
         self.log.on_persisted(seq);
         self.end_recovery_if_persisted(cx, seq);
         self.election_seq = self.election_seq.filter(|waits_for| *waits_for > seq);
@@ -317,7 +317,7 @@ impl Quorum {
     }
 
     /// Runs the timers that are due.
-    pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
+    pub(crate) fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         match &self.role {
             QuorumRoleState::Unattached(_) => self.run_unattached_timers(cx, rpc),
             QuorumRoleState::Prospective(_) | QuorumRoleState::Candidate(_) => self.run_candidate_timers(cx, rpc),
@@ -354,7 +354,7 @@ impl Quorum {
 
     /// Hands the leadership over in a controlled shutdown: notifies the voters that the epoch ends, and starts no more
     /// elections. A follower continues to follow.
-    pub fn resign_for_shutdown(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
+    pub(crate) fn resign_for_shutdown(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         self.is_stopping = true;
         match &self.role {
             QuorumRoleState::Leader(_) => self.become_resigned(cx, rpc, "controlled shutdown"),
@@ -373,7 +373,7 @@ impl Quorum {
 
     /// Whether this broker leads and has committed a record of its own epoch: only then it knows all that was
     /// committed, and only then the controller may act.
-    pub fn is_leader_caught_up(&self) -> bool {
+    pub(crate) fn is_leader_caught_up(&self) -> bool {
         matches!(&self.role, QuorumRoleState::Leader(leader) if self.high_watermark > leader.epoch_start)
     }
 

@@ -82,7 +82,7 @@ impl RecoveringVoter {
 impl Quorum {
     /// A part of the log that is committed but not applied cannot be read. The log now ends before it, and the rest is fetched from others. Returns false if
     /// the error is another one.
-    pub fn on_log_damaged(&mut self, cx: &mut Ctx, error: &LogReadError) -> bool {
+    pub(crate) fn on_log_damaged(&mut self, cx: &mut Ctx, error: &LogReadError) -> bool {
         let Some(range) = error.damaged.as_ref().filter(|_| error.log == LogId::METADATA) else { return false };
         let end = range.start.max(self.applied);
         if !(self.log.start_offset()..self.log.end_offset()).contains(&end) {
@@ -113,7 +113,7 @@ impl Quorum {
     }
 
     /// Whether it has become the leader since the last call although records of the metadata log are lost.
-    pub fn take_elected_with_loss(&mut self) -> bool {
+    pub(crate) fn take_elected_with_loss(&mut self) -> bool {
         std::mem::take(&mut self.has_led_with_loss)
     }
 

@@ -41,7 +41,7 @@ impl ResignedState {
 
 impl Quorum {
     /// Lets another voter lead.
-    pub fn hand_over_leadership(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
+    pub(crate) fn hand_over_leadership(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         if self.is_leader() {
             self.become_resigned(cx, rpc, "another is to lead");
         }

@@ -81,7 +81,7 @@ impl Quorum {
     ///
     /// # Errors
     /// If the store cannot read the log, or a record is not of this release.
-    pub fn take_committed(
+    pub(crate) fn take_committed(
         &mut self,
         read: &dyn LogReader,
         max_records: usize,
@@ -126,12 +126,12 @@ impl Quorum {
     }
 
     /// The offset up to which [`Quorum::take_committed`] has returned records.
-    pub fn applied_end(&self) -> i64 {
+    pub(crate) fn applied_end(&self) -> i64 {
         self.applied
     }
 
     /// Whether more is committed than was taken.
-    pub fn has_unapplied_records(&self) -> bool {
+    pub(crate) fn has_unapplied_records(&self) -> bool {
         self.applied < self.high_watermark
     }
 
@@ -140,14 +140,14 @@ impl Quorum {
     ///
     /// # Panics
     /// If the image is ahead of what is committed.
-    pub fn snapshot_if_due(&mut self, cx: &mut Ctx, image: &MetadataImage) {
+    pub(crate) fn snapshot_if_due(&mut self, cx: &mut Ctx, image: &MetadataImage) {
         // A start reads the log after the snapshot, which should take no longer than reading the snapshot itself.
         let threshold = SNAPSHOT_MIN_BYTES.max(2 * self.snapshot_size);
         self.snapshot_if_grown(cx, image, threshold);
     }
 
     /// The last snapshot in a controlled shutdown, so that the next start has little to read.
-    pub fn write_shutdown_snapshot(&mut self, cx: &mut Ctx, image: &MetadataImage) {
+    pub(crate) fn write_shutdown_snapshot(&mut self, cx: &mut Ctx, image: &MetadataImage) {
         self.snapshot_if_grown(cx, image, SHUTDOWN_SNAPSHOT_BYTES);
     }
 

@@ -26,7 +26,7 @@ pub struct QuotaImage {
 
 impl QuotaImage {
     /// Whether there are no quotas to store.
-    pub fn has_no_quotas(quotas: &Arc<QuotaImage>) -> bool {
+    pub(crate) fn has_no_quotas(quotas: &Arc<QuotaImage>) -> bool {
         quotas.is_empty()
     }
 
@@ -49,7 +49,12 @@ impl QuotaImage {
     }
 
     /// The quota that applies to a client, and the clients that share it. Brokers have no user name, and no quota.
-    pub fn client_quota(&self, key: QuotaType, user: &str, client_id: &str) -> Option<(QuotaSharingKey, QuotaLimit)> {
+    pub(crate) fn client_quota(
+        &self,
+        key: QuotaType,
+        user: &str,
+        client_id: &str,
+    ) -> Option<(QuotaSharingKey, QuotaLimit)> {
         if user.is_empty() {
             return None;
         }
@@ -82,7 +87,7 @@ impl QuotaImage {
     }
 
     /// The maximum number of new connections per second from an address.
-    pub fn connection_rate_limit(&self, address: IpAddr) -> Option<QuotaLimit> {
+    pub(crate) fn connection_rate_limit(&self, address: IpAddr) -> Option<QuotaLimit> {
         let named = |ip: String| QuotaEntity { ip: Some(ip), ..QuotaEntity::default() };
         let limit = |entity: &QuotaEntity| self.get(entity, QuotaType::ConnectionCreationRate);
         limit(&named(address.to_canonical().to_string())).or_else(|| limit(&named(String::new())))

@@ -45,12 +45,12 @@ impl QuotaType {
     }
 
     /// Whether it applies to addresses; the others apply to users and clients.
-    pub fn is_ip_quota(self) -> bool {
+    pub(crate) fn is_ip_quota(self) -> bool {
         self == QuotaType::ConnectionCreationRate
     }
 
     /// The largest integer that it can have; `None` if it may have a fraction.
-    pub fn integer_max(self) -> Option<u64> {
+    pub(crate) fn integer_max(self) -> Option<u64> {
         match self {
             QuotaType::ProducerByteRate | QuotaType::ConsumerByteRate => Some(1 << 63),
             QuotaType::ConnectionCreationRate => Some(i32::MAX.unsigned_abs().into()),
@@ -69,7 +69,7 @@ pub struct QuotaLimit(u128);
 
 impl QuotaLimit {
     /// Reads a client's value; `None` if it is not a number above 0.
-    pub fn from_wire(value: f64) -> Option<QuotaLimit> {
+    pub(crate) fn from_wire(value: f64) -> Option<QuotaLimit> {
         value.to_string().parse().ok()
     }
 
@@ -79,12 +79,12 @@ impl QuotaLimit {
     }
 
     /// An integer limit.
-    pub fn from_integer(number: u64) -> QuotaLimit {
+    pub(crate) fn from_integer(number: u64) -> QuotaLimit {
         QuotaLimit(u128::from(number) * ONE)
     }
 
     /// The value in billionths; never 0.
-    pub fn billionths(self) -> u128 {
+    pub(crate) fn billionths(self) -> u128 {
         self.0.max(1)
     }
 

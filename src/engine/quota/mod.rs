@@ -91,7 +91,7 @@ pub(crate) struct QuotaManager {
 
 impl QuotaManager {
     /// Applies the metadata's quotas; without any, `quotas` becomes `None`.
-    pub fn apply_image(quotas: &mut Option<Box<QuotaManager>>, image: &Arc<QuotaImage>, windows: QuotaWindows) {
+    pub(crate) fn apply_image(quotas: &mut Option<Box<QuotaManager>>, image: &Arc<QuotaImage>, windows: QuotaWindows) {
         if image.is_empty() {
             *quotas = None;
             return;
@@ -117,12 +117,12 @@ impl QuotaManager {
     }
 
     /// Whether the time of requests has to be measured.
-    pub fn has_request_quota(&self) -> bool {
+    pub(crate) fn has_request_quota(&self) -> bool {
         self.has_request_quota
     }
 
     /// Forgets a closed connection.
-    pub fn on_connection_closed(&mut self, connection: ConnectionId) {
+    pub(crate) fn on_connection_closed(&mut self, connection: ConnectionId) {
         self.clients.remove(&connection);
         self.in_flight.retain(|_, in_flight| in_flight.connection != connection);
     }
@@ -153,7 +153,7 @@ impl QuotaManager {
     }
 
     /// Records a client's request before it is handled.
-    pub fn on_request(
+    pub(crate) fn on_request(
         &mut self,
         now: Instant,
         (token, connection): (RequestToken, ConnectionId),
@@ -186,7 +186,7 @@ impl QuotaManager {
     }
 
     /// Adds the thread time of a connection's request, in nanoseconds.
-    pub fn record_request_time(&mut self, now: Instant, connection: ConnectionId, nanoseconds: u64) {
+    pub(crate) fn record_request_time(&mut self, now: Instant, connection: ConnectionId, nanoseconds: u64) {
         let Some(quota) = self.clients.get(&connection).and_then(|client| client.requests.clone()) else { return };
         // One percent of a second is 10 ms.
         let (windows, percent) = (self.windows, u128::from(nanoseconds) * ONE / 10_000_000);
@@ -198,7 +198,7 @@ impl QuotaManager {
     }
 
     /// Charges the requests that a step has answered, before their responses go out.
-    pub fn throttle_responses(&mut self, cx: &mut Ctx) {
+    pub(crate) fn throttle_responses(&mut self, cx: &mut Ctx) {
         let (now, mut muted, mut events) = (cx.now, Vec::new(), Vec::new());
         for effect in cx.effects_mut().iter_mut() {
             let (token, mut response) = match effect {

@@ -21,7 +21,7 @@ pub(crate) struct ControllerMutationQuotas {
 
 impl ControllerMutationQuotas {
     /// The number of changes that a client may make now.
-    pub fn budget_for_client(
+    pub(crate) fn budget_for_client(
         &mut self,
         quotas: &QuotaImage,
         (user, client_id): (&str, &str),
@@ -57,7 +57,7 @@ impl PartitionMutationBudget<'_> {
     ///
     /// # Errors
     /// Why the request is refused.
-    pub fn acquire(&mut self, partitions: usize, is_strict: bool) -> Result<(), (ErrorCode, String)> {
+    pub(crate) fn acquire(&mut self, partitions: usize, is_strict: bool) -> Result<(), (ErrorCode, String)> {
         let Some((bucket, limit)) = &mut self.bucket else { return Ok(()) };
         let debt_ms = bucket.throttle_time_ms(self.windows, self.now_ms, *limit);
         if is_strict && debt_ms > 0 {

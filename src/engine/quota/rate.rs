@@ -24,17 +24,17 @@ impl Default for QuotaWindows {
 
 impl QuotaWindows {
     /// The length of a window, in milliseconds.
-    pub fn window_size_ms(self) -> u64 {
+    pub(crate) fn window_size_ms(self) -> u64 {
         self.seconds.saturating_mul(1_000)
     }
 
     /// The length of all windows, in milliseconds.
-    pub fn total_span_ms(self) -> u64 {
+    pub(crate) fn total_span_ms(self) -> u64 {
         self.window_size_ms().saturating_mul(self.count)
     }
 
     /// The maximum usage at once without throttling, as an integer (`getMaxValueInQuotaWindow`).
-    pub fn max_unthrottled_usage(self, limit: QuotaLimit) -> u64 {
+    pub(crate) fn max_unthrottled_usage(self, limit: QuotaLimit) -> u64 {
         let seconds = self.count.saturating_sub(1).max(1).saturating_mul(self.seconds);
         u64::try_from(limit.billionths().saturating_mul(seconds.into()) / ONE).unwrap_or(u64::MAX)
     }
@@ -69,14 +69,14 @@ impl SampledRate {
     }
 
     /// Removes usage from the last sample.
-    pub fn unrecord(&mut self, amount: u128) {
+    pub(crate) fn unrecord(&mut self, amount: u128) {
         if let Some(sample) = self.samples.back_mut() {
             sample.amount = sample.amount.saturating_sub(amount);
         }
     }
 
     /// Drops old samples, and returns whether any are left.
-    pub fn retain_recent_usage(&mut self, windows: QuotaWindows, now_ms: u64) -> bool {
+    pub(crate) fn retain_recent_usage(&mut self, windows: QuotaWindows, now_ms: u64) -> bool {
         self.samples.retain(|sample| now_ms.saturating_sub(sample.last_ms) < windows.total_span_ms());
         self.samples.iter().any(|sample| sample.amount > 0)
     }

@@ -18,6 +18,8 @@ use kafkarium_protocol::ids::PartitionId;
 /// The number of the zstd codec, which versions of Produce below 7 do not know.
 const ZSTD: i16 = 4;
 const ZSTD_MIN_VERSION: i16 = 7;
+/// Older versions of Produce do not know `KAFKA_STORAGE_ERROR` (KIP-112).
+const STORAGE_ERROR_MIN_VERSION: i16 = 4;
 
 /// The fields of a Produce request for all its partitions.
 #[derive(Debug, Clone, Copy)]
@@ -55,7 +57,7 @@ pub(crate) struct ProduceAppendError {
 
 impl ProduceAppendError {
     /// An error with only a code.
-    pub fn from_code(code: ErrorCode) -> ProduceAppendError {
+    pub(crate) fn from_code(code: ErrorCode) -> ProduceAppendError {
         ProduceAppendError { code, message: None, record_errors: Vec::new(), log_start: -1 }
     }
 
@@ -122,6 +124,9 @@ impl ReplicaManager {
                 message,
                 ..ProduceAppendError::from_code(ErrorCode::InvalidTopicException)
             });
+        }
+        if cx.log_reader().is_disk_full(replica.log.id()) {
+            return Err(self.on_disk_full(cx, id, records, params.version));
         }
         let batch = parse_batch(records, params.version)?;
         let header = batch.header;
@@ -214,6 +219,18 @@ impl ReplicaManager {
             self.track_rejected_batch(cx, id, records, code);
         }
         ProduceAppendError::from_code(code)
+    }
+
+    /// Refuses a batch with the error of a log directory that Kafka has taken offline.
+    fn on_disk_full(&mut self, cx: &Ctx, id: PartitionId, records: Option<&Bytes>, version: i16) -> ProduceAppendError {
+        let code = if version >= STORAGE_ERROR_MIN_VERSION {
+            ErrorCode::KafkaStorageError
+        } else {
+            ErrorCode::NotLeaderOrFollower
+        };
+        self.track_rejected_batch(cx, id, records, code);
+        let message = Some(format!("The disk of broker {} is full", cx.broker));
+        ProduceAppendError { message, ..ProduceAppendError::from_code(code) }
     }
 
     /// Whether this broker leads and, for acks=all, enough replicas are in sync.

@@ -37,7 +37,7 @@ pub(crate) struct HighWatermarkCheckpoint {
 
 impl HighWatermarkCheckpoint {
     /// Reads a store's checkpoint.
-    pub fn recover(read: &dyn LogReader) -> HighWatermarkCheckpoint {
+    pub(crate) fn recover(read: &dyn LogReader) -> HighWatermarkCheckpoint {
         let mut checkpoint = HighWatermarkCheckpoint::default();
         if let Some(former) = read.meta_value(LEGACY_KEY) {
             checkpoint.written.extend(decode_entries(former));
@@ -51,18 +51,18 @@ impl HighWatermarkCheckpoint {
     }
 
     /// The high watermark of a log, if it was written.
-    pub fn get(&self, log: LogId) -> Option<i64> {
+    pub(crate) fn get(&self, log: LogId) -> Option<i64> {
         self.written.get(&log).copied()
     }
 
     /// All that are written.
     #[cfg(test)]
-    pub fn high_watermarks(&self) -> Vec<i64> {
+    pub(crate) fn high_watermarks(&self) -> Vec<i64> {
         self.written.values().copied().collect()
     }
 
     /// A high watermark has moved.
-    pub fn mark_changed(&mut self, now: Instant, timers: &mut ReplicaTimerQueue, id: PartitionId) {
+    pub(crate) fn mark_changed(&mut self, now: Instant, timers: &mut ReplicaTimerQueue, id: PartitionId) {
         self.changed.insert(id);
         if self.due.is_none() {
             let at = now.plus_millis(INTERVAL_MS);
@@ -72,13 +72,13 @@ impl HighWatermarkCheckpoint {
     }
 
     /// A high watermark was lowered.
-    pub fn mark_lowered(&mut self, id: PartitionId) {
+    pub(crate) fn mark_lowered(&mut self, id: PartitionId) {
         self.changed.insert(id);
         self.is_urgent = true;
     }
 
     /// A log was deleted.
-    pub fn remove(&mut self, log: LogId) {
+    pub(crate) fn remove(&mut self, log: LogId) {
         if self.written.remove(&log).is_some() {
             self.groups.insert(log.0 / LOGS_PER_GROUP);
         }
@@ -91,7 +91,7 @@ impl HighWatermarkCheckpoint {
     }
 
     /// Writes the high watermark of a log at once.
-    pub fn set_and_write(&mut self, cx: &mut Ctx, log: LogId, high_watermark: i64) {
+    pub(crate) fn set_and_write(&mut self, cx: &mut Ctx, log: LogId, high_watermark: i64) {
         self.set(log, high_watermark);
         self.write_changed(cx);
     }

@@ -56,7 +56,7 @@ pub(crate) struct DamagedReplicaTracker {
 
 impl DamagedReplicaTracker {
     /// The losses that the store has recorded.
-    pub fn from_losses(cx: &mut Ctx, losses: StoreDataLoss) -> DamagedReplicaTracker {
+    pub(crate) fn from_losses(cx: &mut Ctx, losses: StoreDataLoss) -> DamagedReplicaTracker {
         let mut damages =
             DamagedReplicaTracker { store_loss_reason: losses.everything, ..DamagedReplicaTracker::default() };
         for (id, loss) in losses.partitions.into_iter().filter(|(id, _)| *id != PartitionId::METADATA) {
@@ -73,7 +73,7 @@ impl DamagedReplicaTracker {
     ///
     /// # Errors
     /// If the disk fails.
-    pub fn recover_log(
+    pub(crate) fn recover_log(
         &mut self,
         cx: &mut Ctx,
         info: &StoreLogSummary,
@@ -108,24 +108,24 @@ impl DamagedReplicaTracker {
     }
 
     /// All losses, for a registration.
-    pub fn all_losses(&self) -> DamagedReplicas {
+    pub(crate) fn all_losses(&self) -> DamagedReplicas {
         let partitions = self.replicas.iter().map(|(id, damaged)| (*id, damaged.loss.from));
         DamagedReplicas { partitions: partitions.collect(), everything: self.store_loss_reason.is_some() }
     }
 
     /// The losses that the metadata does not have, for a heartbeat.
-    pub fn unreported_losses(&self) -> BTreeMap<PartitionId, i64> {
+    pub(crate) fn unreported_losses(&self) -> BTreeMap<PartitionId, i64> {
         let unreported = self.replicas.iter().filter(|(_, damaged)| !damaged.is_in_metadata);
         unreported.map(|(id, damaged)| (*id, damaged.loss.from)).collect()
     }
 
     /// Whether a replica lacks records.
-    pub fn is_damaged(&self, id: PartitionId) -> bool {
+    pub(crate) fn is_damaged(&self, id: PartitionId) -> bool {
         self.replicas.contains_key(&id)
     }
 
     /// Whether something was found since the last call.
-    pub fn take_has_new_damage(&mut self) -> bool {
+    pub(crate) fn take_has_new_damage(&mut self) -> bool {
         std::mem::take(&mut self.has_new_damage)
     }
 }

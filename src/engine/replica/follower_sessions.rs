@@ -86,18 +86,18 @@ impl FollowerFetchSession {
     }
 
     /// A partition has records beyond the follower's position. Returns whether to respond now.
-    pub fn mark_records_ready(&mut self, id: PartitionId) -> bool {
+    pub(crate) fn mark_records_ready(&mut self, id: PartitionId) -> bool {
         let is_unthrottled = self.active.contains_key(&id) && !self.throttled.contains(&id);
         is_unthrottled && self.ready.insert(id) && self.parked.is_some()
     }
 
     /// The same, but forgotten if no request waits, for a mutant.
-    pub fn mark_ready_if_parked(&mut self, id: PartitionId) -> bool {
+    pub(crate) fn mark_ready_if_parked(&mut self, id: PartitionId) -> bool {
         self.parked.is_some() && self.mark_records_ready(id)
     }
 
     /// A partition's high watermark has moved: the next response has it.
-    pub fn mark_high_watermark_changed(&mut self, id: PartitionId) {
+    pub(crate) fn mark_high_watermark_changed(&mut self, id: PartitionId) {
         if self.active.contains_key(&id) {
             self.changed.insert(id);
         }
@@ -124,7 +124,7 @@ impl FollowerFetchSession {
 
 impl ReplicaManager {
     /// A follower fetches. The response is sent at once or when there is news.
-    pub fn on_follower_fetch(
+    pub(crate) fn on_follower_fetch(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,

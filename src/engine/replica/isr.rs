@@ -45,12 +45,12 @@ enum InFlightAlterPartition {
 
 impl AlterPartitionManager {
     /// The pause after an error is over.
-    pub fn end_backoff(&mut self) {
+    pub(crate) fn end_backoff(&mut self) {
         self.is_backing_off = false;
     }
 
     /// Another controller decides: it gets all changes again.
-    pub fn on_controller_changed(&mut self) {
+    pub(crate) fn on_controller_changed(&mut self) {
         self.in_flight = InFlightAlterPartition::None;
         self.queue.extend(std::mem::take(&mut self.sent).into_keys());
         self.is_backing_off = false;
@@ -59,7 +59,7 @@ impl AlterPartitionManager {
 
 impl ReplicaManager {
     /// The request for this broker's own controller, once. Its response goes to [`ReplicaManager::on_local_isr_response`].
-    pub fn take_local_alter_partition(&mut self) -> Option<AlterPartitionRequest> {
+    pub(crate) fn take_local_alter_partition(&mut self) -> Option<AlterPartitionRequest> {
         match std::mem::take(&mut self.isr_changes.in_flight) {
             InFlightAlterPartition::Local(request) => {
                 self.isr_changes.in_flight = InFlightAlterPartition::LocalTaken;
@@ -73,7 +73,7 @@ impl ReplicaManager {
     }
 
     /// The decision of this broker's own controller; `None` if it is no longer the controller.
-    pub fn on_local_isr_response(
+    pub(crate) fn on_local_isr_response(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
@@ -88,7 +88,7 @@ impl ReplicaManager {
     }
 
     /// The response of the controller on another broker, or its failure.
-    pub fn on_alter_partition_result(
+    pub(crate) fn on_alter_partition_result(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,

@@ -36,7 +36,7 @@ pub(crate) struct FollowerProgress {
 
 impl FollowerProgress {
     /// A follower has sent its position (`Replica.updateFetchStateOrThrow`).
-    pub fn update_fetch_state(
+    pub(crate) fn update_fetch_state(
         &mut self,
         now: Instant,
         offset: i64,
@@ -57,19 +57,19 @@ impl FollowerProgress {
     }
 
     /// Whether consumers wait there for a high watermark that it does not know: it is sent at once, and not with the next records.
-    pub fn needs_high_watermark(&self, now: Instant, high_watermark: i64) -> bool {
+    pub(crate) fn needs_high_watermark(&self, now: Instant, high_watermark: i64) -> bool {
         self.has_readers_until.is_some_and(|until| until > now) && self.sent_high_watermark < high_watermark
     }
 
     /// The leader's log is about to grow beyond `end`: a follower with all of it was caught up at its last fetch.
-    pub fn update_caught_up_time(&mut self, end: i64, last_fetch_at: Option<Instant>) {
+    pub(crate) fn update_caught_up_time(&mut self, end: i64, last_fetch_at: Option<Instant>) {
         if self.is_active_in_session && self.offset == Some(end) {
             self.caught_up_at = self.caught_up_at.max(last_fetch_at);
         }
     }
 
     /// Whether it has all records, or had them recently (`Replica.isCaughtUp`).
-    pub fn is_caught_up(&self, leader_end: i64, now: Instant, lag_time_max_ms: u64) -> bool {
+    pub(crate) fn is_caught_up(&self, leader_end: i64, now: Instant, lag_time_max_ms: u64) -> bool {
         self.offset.is_some_and(|offset| offset >= leader_end)
             || self.caught_up_at.is_some_and(|at| at.plus_millis(lag_time_max_ms) >= now)
     }
@@ -124,7 +124,7 @@ pub(crate) struct PartitionLeaderState {
 impl PartitionLeaderState {
     /// A leader at the start of its epoch: it knows nothing of its followers, and the in-sync ones have the lag time to
     /// fetch.
-    pub fn new(
+    pub(crate) fn new(
         epoch_start: i64,
         me: BrokerId,
         replicas: &[BrokerId],
@@ -148,7 +148,7 @@ impl PartitionLeaderState {
     }
 
     /// Changes the replicas, and keeps what is known of those that stay.
-    pub fn set_replicas(&mut self, me: BrokerId, replicas: &[BrokerId], now: Instant) {
+    pub(crate) fn set_replicas(&mut self, me: BrokerId, replicas: &[BrokerId], now: Instant) {
         self.followers.retain(|broker, _| replicas.contains(broker));
         for broker in replicas.iter().filter(|broker| **broker != me) {
             let is_in_sync = self.isr.contains(broker);
@@ -160,7 +160,7 @@ impl PartitionLeaderState {
     }
 
     /// Whether the controller counts a replica as in sync, or may after the pending request.
-    pub fn is_in_maximal_isr(&self, broker: BrokerId) -> bool {
+    pub(crate) fn is_in_maximal_isr(&self, broker: BrokerId) -> bool {
         self.isr.contains(&broker)
             || self
                 .pending_isr
@@ -169,14 +169,14 @@ impl PartitionLeaderState {
     }
 
     /// Records the ISR to request from the controller.
-    pub fn propose_isr(&mut self, isr: Vec<BrokerId>, is_expansion: bool) {
+    pub(crate) fn propose_isr(&mut self, isr: Vec<BrokerId>, is_expansion: bool) {
         let epoch_of = |member| self.followers.get(&member).and_then(|progress| progress.broker_epoch);
         let isr = isr.into_iter().map(|member| (member, epoch_of(member))).collect();
         self.pending_isr = Some(PendingIsrChange { isr, is_expansion, is_sent: false });
     }
 
     /// The committed ISR and those that are about to join (`PartitionState.maximalIsr`).
-    pub fn maximal_isr(&self) -> Vec<BrokerId> {
+    pub(crate) fn maximal_isr(&self) -> Vec<BrokerId> {
         match &self.pending_isr {
             Some(pending) if pending.is_expansion => pending.isr.iter().map(|(member, _)| *member).collect(),
             _ => self.isr.clone(),
@@ -185,19 +185,19 @@ impl PartitionLeaderState {
 
     /// How many in-sync replicas a write needs: `min.insync.replicas`, but never more than there are replicas
     /// (`Partition.effectiveMinIsr`).
-    pub fn min_isr(&self, config: &TopicConfig) -> usize {
+    pub(crate) fn min_isr(&self, config: &TopicConfig) -> usize {
         usize::try_from(config.min_insync_replicas).unwrap_or(1).clamp(1, self.followers.len() + 1)
     }
 
     /// Whether too few replicas are in sync for a write with acks=all.
-    pub fn is_under_min_isr(&self, config: &TopicConfig) -> bool {
+    pub(crate) fn is_under_min_isr(&self, config: &TopicConfig) -> bool {
         self.isr.len() < self.min_isr(config)
     }
 
     /// The highest possible high watermark (`Partition.maybeIncrementLeaderHW`); `None` while it is unknown or the ISR
     /// is too small. It also waits for replicas outside the ISR that keep up and may join, or they would never catch up
     /// with a busy leader.
-    pub fn compute_high_watermark(&self, own_end: i64, log_end: i64, context: &IsrCheckContext) -> Option<i64> {
+    pub(crate) fn compute_high_watermark(&self, own_end: i64, log_end: i64, context: &IsrCheckContext) -> Option<i64> {
         if self.is_under_min_isr(context.config) && context.mutant != Some(Mutant::HighWatermarkBelowMinIsr) {
             return None;
         }
@@ -218,7 +218,12 @@ impl PartitionLeaderState {
     /// Followers that have caught up and may join the ISR (KIP-841, KIP-903): at the high watermark at least, in this
     /// epoch, and not so far behind that they would have to leave again at once (as they could while the high watermark
     /// does not rise).
-    pub fn replicas_to_add(&self, high_watermark: i64, log_end: i64, context: &IsrCheckContext) -> Vec<BrokerId> {
+    pub(crate) fn replicas_to_add(
+        &self,
+        high_watermark: i64,
+        log_end: i64,
+        context: &IsrCheckContext,
+    ) -> Vec<BrokerId> {
         let ignores_start = context.mutant == Some(Mutant::JoinBelowEpochStart);
         let has_caught_up = |offset: i64| offset >= high_watermark && (offset >= self.epoch_start || ignores_start);
         // Both bugs come from a rule without the clause on the lag.
@@ -237,7 +242,7 @@ impl PartitionLeaderState {
     }
 
     /// Members of the ISR that have not kept up for longer than `replica.lag.time.max.ms`.
-    pub fn out_of_sync_replicas(&self, log_end: i64, context: &IsrCheckContext) -> Vec<BrokerId> {
+    pub(crate) fn out_of_sync_replicas(&self, log_end: i64, context: &IsrCheckContext) -> Vec<BrokerId> {
         self.followers
             .iter()
             .filter(|(broker, progress)| {
@@ -249,7 +254,7 @@ impl PartitionLeaderState {
 
     /// When the next follower's lag time runs out; `None` while every follower has all records or has lagged for longer
     /// already.
-    pub fn next_lag_check(&self, log_end: i64, context: &IsrCheckContext) -> Option<Instant> {
+    pub(crate) fn next_lag_check(&self, log_end: i64, context: &IsrCheckContext) -> Option<Instant> {
         let behind = |progress: &&FollowerProgress| progress.offset.is_none_or(|offset| offset < log_end);
         let expires_at = |at: Instant| at.plus_millis(context.lag_time_max_ms + 1);
         let deadlines =
@@ -258,7 +263,7 @@ impl PartitionLeaderState {
     }
 
     /// The smallest log start among the in-sync replicas, this one included (`Partition.lowWatermarkIfLeader`).
-    pub fn low_watermark(&self, own_start: i64) -> i64 {
+    pub(crate) fn low_watermark(&self, own_start: i64) -> i64 {
         let in_sync = self.followers.iter().filter(|(broker, _)| self.isr.contains(broker));
         in_sync
             .map(|(_, progress)| if progress.offset.is_some() { progress.log_start } else { -1 })

@@ -25,7 +25,7 @@ pub(super) struct LogDirAllocator {
 
 impl LogDirAllocator {
     /// Reads the stored last log ids. [`LogDirAllocator::add_log`] adds the store's logs.
-    pub fn recover(read: &dyn LogReader) -> LogDirAllocator {
+    pub(crate) fn recover(read: &dyn LogReader) -> LogDirAllocator {
         let mut dirs = LogDirAllocator::default();
         for dir in LogDirNumber::first_n(LogDirNumber::MAX) {
             let stored = read.meta_value(&dir_meta_key(dir, LAST_LOG_KEY)).filter(|value| value.len() == 8);
@@ -36,31 +36,31 @@ impl LogDirAllocator {
     }
 
     /// Counts a log that the store has.
-    pub fn add_log(&mut self, log: LogId) {
+    pub(crate) fn add_log(&mut self, log: LogId) {
         self.reserve_id(log);
         self.log_counts[log.dir().index()] += 1;
     }
 
     /// An id was assigned, whether or not its log exists.
-    pub fn reserve_id(&mut self, log: LogId) {
+    pub(crate) fn reserve_id(&mut self, log: LogId) {
         self.last_log = self.last_log.max(log.number());
     }
 
     /// The id of a new log in a directory.
-    pub fn allocate_log_id(&mut self, dir: LogDirNumber) -> LogId {
+    pub(crate) fn allocate_log_id(&mut self, dir: LogDirNumber) -> LogId {
         self.last_log += 1;
         self.log_counts[dir.index()] += 1;
         LogId::new(dir, self.last_log)
     }
 
     /// Of the first directories the one with the fewest logs (`LogManager.nextLogDirs`).
-    pub fn dir_with_fewest_logs(&self, count: u8) -> LogDirNumber {
+    pub(crate) fn dir_with_fewest_logs(&self, count: u8) -> LogDirNumber {
         LogDirNumber::first_n(count).min_by_key(|dir| self.log_counts[dir.index()]).unwrap_or(LogDirNumber::FIRST)
     }
 
     /// The number of the last log.
     #[cfg(test)]
-    pub fn last_log_number(&self) -> u64 {
+    pub(crate) fn last_log_number(&self) -> u64 {
         self.last_log
     }
 }

@@ -39,7 +39,7 @@ impl LogMaintenanceSchedule {
     }
 
     /// Marks a log whose content or settings have changed.
-    pub fn mark_log_changed(&mut self, id: PartitionId, replica: &mut Replica) {
+    pub(crate) fn mark_log_changed(&mut self, id: PartitionId, replica: &mut Replica) {
         if !std::mem::replace(&mut replica.deadlines.is_touched, true) {
             self.touched.push(id);
         }
@@ -66,7 +66,7 @@ impl LogMaintenanceSchedule {
     }
 
     /// A replica was removed.
-    pub fn remove(&mut self, id: PartitionId, replica: &Replica) {
+    pub(crate) fn remove(&mut self, id: PartitionId, replica: &Replica) {
         self.unschedule(id, &replica.deadlines);
         self.with_producers.remove(&id);
         self.needs_checkpoint.remove(&id);

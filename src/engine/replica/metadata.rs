@@ -74,20 +74,24 @@ impl PartitionsAwaitingMetadataUpdate {
     }
 
     /// Whether a partition has something to apply.
-    pub fn contains(&self, id: PartitionId) -> bool {
+    pub(crate) fn contains(&self, id: PartitionId) -> bool {
         self.queue.contains_key(&id) || self.next_queue.contains_key(&id)
     }
 }
 
 impl ReplicaManager {
     /// Applies changes of the metadata, which `env.image` already has.
-    pub fn apply_metadata(
+    pub(crate) fn apply_metadata(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
         env: &ReplicaManagerContext,
         delta: &MetadataDelta,
     ) {
+        if !delta.removed_topics.is_empty() {
+            self.cleaner.unreadable.retain(|id| !delta.removed_topics.contains_key(&id.topic));
+            self.moves.preferred.retain(|id, _| !delta.removed_topics.contains_key(&id.topic));
+        }
         let was_current = self.is_metadata_current;
         self.begin_step(cx, env);
         // Metadata that became current in this step was applied completely.
@@ -102,13 +106,13 @@ impl ReplicaManager {
     }
 
     /// The response to this broker's registration may have made the metadata current.
-    pub fn refresh_metadata_status(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
+    pub(crate) fn refresh_metadata_status(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         self.begin_step(cx, env);
         self.finish_step(cx, rpc, env);
     }
 
     /// The end of the metadata that every replica here has applied.
-    pub fn applied_metadata_end(&self, image: &MetadataImage) -> i64 {
+    pub(crate) fn applied_metadata_end(&self, image: &MetadataImage) -> i64 {
         if self.is_metadata_current { self.backlog.applied_end } else { image.end_offset }
     }
 

@@ -166,7 +166,7 @@ impl ReplicaManager {
     }
 
     /// A leader's response to a fetch, or its failure.
-    pub fn on_fetch_result(
+    pub(crate) fn on_fetch_result(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
@@ -179,7 +179,7 @@ impl ReplicaManager {
     }
 
     /// Everything written up to a step is safe now.
-    pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext, seq: u64) {
+    pub(crate) fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext, seq: u64) {
         self.begin_step(cx, env);
         while let Some(&(write_seq, id)) = self.unpersisted_writes.front() {
             if write_seq > seq {
@@ -201,14 +201,14 @@ impl ReplicaManager {
     }
 
     /// The store takes writes again.
-    pub fn on_store_writable(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
+    pub(crate) fn on_store_writable(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         self.begin_step(cx, env);
         self.touched_fetchers.extend(self.fetchers.keys().copied());
         self.finish_step(cx, rpc, env);
     }
 
     /// Runs the timers that are due.
-    pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
+    pub(crate) fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         self.begin_step(cx, env);
         while let Some(timer) = self.timers.pop_due(cx.now) {
             self.on_timer(cx, env, timer);
@@ -222,7 +222,7 @@ impl ReplicaManager {
     }
 
     /// In a controlled shutdown: writes all checkpoints now, so that the next start has nothing to read again.
-    pub fn on_shutdown(&mut self, cx: &mut Ctx) {
+    pub(crate) fn on_shutdown(&mut self, cx: &mut Ctx) {
         self.checkpoint_high_watermarks(cx);
         self.write_log_checkpoints(cx, usize::MAX);
     }
@@ -234,7 +234,7 @@ impl ReplicaManager {
     }
 
     /// Whether the applied metadata has this broker's latest registration.
-    pub fn is_metadata_current(&self) -> bool {
+    pub(crate) fn is_metadata_current(&self) -> bool {
         self.is_metadata_current
     }
 

@@ -119,7 +119,7 @@ impl FutureLog {
     }
 
     /// The offset up to which it has the current log.
-    pub fn end_offset(&self) -> i64 {
+    pub(crate) fn end_offset(&self) -> i64 {
         self.range.map_or(0, |(_, end)| end)
     }
 }
@@ -146,7 +146,7 @@ pub(crate) struct LogDirMoves {
     /// Logs to delete when a step is persisted.
     replaced: VecDeque<(u64, PartitionId, LogId)>,
     /// The directories of replicas that this broker does not have yet (`LogManager.preferredLogDirs`).
-    preferred: BTreeMap<PartitionId, LogDirNumber>,
+    pub(super) preferred: BTreeMap<PartitionId, LogDirNumber>,
     is_scheduled: bool,
     /// When the last step copied something, and how many bytes.
     copied: (Instant, u64),
@@ -154,7 +154,7 @@ pub(crate) struct LogDirMoves {
 
 impl LogDirMoves {
     /// The future log of a partition, if it moves.
-    pub fn future_log(&self, id: PartitionId) -> Option<&FutureLog> {
+    pub(crate) fn future_log(&self, id: PartitionId) -> Option<&FutureLog> {
         self.futures.get(&id)
     }
 }

@@ -37,12 +37,12 @@ impl VerificationGuards {
         self.open.get(&producer_id).is_some_and(|open| (open.epoch, open.number) == (epoch, number))
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.open.is_empty()
     }
 
     /// Removes those without a request since the last call: their producers were refused, or have gone.
-    pub fn remove_idle(&mut self) {
+    pub(crate) fn remove_idle(&mut self) {
         self.open.retain(|_, open| open.round == self.round);
         self.round += 1;
     }
@@ -102,7 +102,7 @@ pub(crate) struct Replica {
 
 impl Replica {
     /// A replica that does nothing yet.
-    pub fn new(log: PartitionLog, topic: Arc<str>, config: Arc<TopicConfig>, high_watermark: i64) -> Replica {
+    pub(crate) fn new(log: PartitionLog, topic: Arc<str>, config: Arc<TopicConfig>, high_watermark: i64) -> Replica {
         let high_watermark = high_watermark.max(log.start_offset()).min(log.end_offset());
         Replica {
             log,
@@ -122,7 +122,7 @@ impl Replica {
     }
 
     /// Its state as the leader, if it leads.
-    pub fn as_leader(&self) -> Option<&PartitionLeaderState> {
+    pub(crate) fn as_leader(&self) -> Option<&PartitionLeaderState> {
         match &self.role {
             ReplicaRoleState::Leader(leader) => Some(leader),
             ReplicaRoleState::Follower | ReplicaRoleState::Idle => None,
@@ -130,7 +130,7 @@ impl Replica {
     }
 
     /// The same, to change it.
-    pub fn as_leader_mut(&mut self) -> Option<&mut PartitionLeaderState> {
+    pub(crate) fn as_leader_mut(&mut self) -> Option<&mut PartitionLeaderState> {
         match &mut self.role {
             ReplicaRoleState::Leader(leader) => Some(leader),
             ReplicaRoleState::Follower | ReplicaRoleState::Idle => None,
@@ -138,7 +138,7 @@ impl Replica {
     }
 
     /// Whether it leads.
-    pub fn is_leader(&self) -> bool {
+    pub(crate) fn is_leader(&self) -> bool {
         self.as_leader().is_some()
     }
 
@@ -146,7 +146,7 @@ impl Replica {
     ///
     /// # Errors
     /// `FENCED_LEADER_EPOCH` for an older one, `UNKNOWN_LEADER_EPOCH` for a newer one.
-    pub fn check_leader_epoch(&self, current_leader_epoch: i32) -> Result<(), ErrorCode> {
+    pub(crate) fn check_leader_epoch(&self, current_leader_epoch: i32) -> Result<(), ErrorCode> {
         match current_leader_epoch {
             epoch if epoch < 0 || epoch == self.leader_epoch => Ok(()),
             epoch if epoch < self.leader_epoch => Err(ErrorCode::FencedLeaderEpoch),
@@ -155,7 +155,7 @@ impl Replica {
     }
 
     /// Where consumers stop: at the high watermark, or at the last stable offset for readers of committed transactions.
-    pub fn readable_end(&self, read_committed: bool) -> i64 {
+    pub(crate) fn readable_end(&self, read_committed: bool) -> i64 {
         if read_committed { self.log.last_stable_offset(self.high_watermark) } else { self.high_watermark }
     }
 }

@@ -76,16 +76,16 @@ pub(crate) struct Purgatory {
 
 impl Purgatory {
     /// How many wait.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.parked.len()
     }
 
-    pub fn request_ids_for(&self, connection: ConnectionId) -> Vec<u64> {
+    pub(crate) fn request_ids_for(&self, connection: ConnectionId) -> Vec<u64> {
         self.by_connection.range((connection, 0)..=(connection, u64::MAX)).map(|(_, parked)| *parked).collect()
     }
 
     /// Sets the low watermark in a DeleteRecords response.
-    pub fn set_response_low_watermark(&mut self, wait: PartitionOffsetWaiter, low_watermark: i64) {
+    pub(crate) fn set_response_low_watermark(&mut self, wait: PartitionOffsetWaiter, low_watermark: i64) {
         if let Some(parked) = self.parked.get_mut(&wait.parked)
             && let DelayedOperationResponse::DeleteRecords(response) = &mut parked.pending
         {

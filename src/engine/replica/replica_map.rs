@@ -24,54 +24,54 @@ impl LocalReplicaMap {
 
     /// How many replicas were accessed since the last call.
     #[cfg(test)]
-    pub fn take_access_count(&self) -> usize {
+    pub(crate) fn take_access_count(&self) -> usize {
         self.accesses.take()
     }
 
     /// A partition's replica.
-    pub fn get(&self, id: &PartitionId) -> Option<&Replica> {
+    pub(crate) fn get(&self, id: &PartitionId) -> Option<&Replica> {
         self.count_accesses(1);
         self.replicas.get(id)
     }
 
     /// The same, to change it.
-    pub fn get_mut(&mut self, id: &PartitionId) -> Option<&mut Replica> {
+    pub(crate) fn get_mut(&mut self, id: &PartitionId) -> Option<&mut Replica> {
         self.count_accesses(1);
         self.replicas.get_mut(id)
     }
 
     /// Whether there is one.
-    pub fn contains_key(&self, id: &PartitionId) -> bool {
+    pub(crate) fn contains_key(&self, id: &PartitionId) -> bool {
         self.count_accesses(1);
         self.replicas.contains_key(id)
     }
 
     /// Puts a replica in.
-    pub fn insert(&mut self, id: PartitionId, replica: Replica) {
+    pub(crate) fn insert(&mut self, id: PartitionId, replica: Replica) {
         self.count_accesses(1);
         self.replicas.insert(id, replica);
     }
 
     /// Takes one out.
-    pub fn remove(&mut self, id: &PartitionId) -> Option<Replica> {
+    pub(crate) fn remove(&mut self, id: &PartitionId) -> Option<Replica> {
         self.count_accesses(1);
         self.replicas.remove(id)
     }
 
     /// All of them. Frequent operations must not use this.
-    pub fn iter(&self) -> impl Iterator<Item = (&PartitionId, &Replica)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&PartitionId, &Replica)> {
         self.count_accesses(self.replicas.len());
         self.replicas.iter()
     }
 
     /// The same, to change them.
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&PartitionId, &mut Replica)> {
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&PartitionId, &mut Replica)> {
         self.count_accesses(self.replicas.len());
         self.replicas.iter_mut()
     }
 
     /// The partitions, in order.
-    pub fn keys(&self) -> impl Iterator<Item = &PartitionId> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &PartitionId> {
         self.count_accesses(self.replicas.len());
         self.replicas.keys()
     }

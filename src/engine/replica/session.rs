@@ -10,6 +10,7 @@ use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::access::image::SecurityImage;
 use crate::access::login::ClientPrincipalAndHost;
+use crate::injection::InjectedError;
 use crate::io::{Ctx, RequestToken};
 use crate::prng::Prng;
 use crate::time::Instant;
@@ -94,29 +95,29 @@ pub(crate) struct FetchPartitionSet {
 }
 
 impl FetchPartitionSet {
-    pub fn slot(&self, index: u32) -> Option<&CachedFetchPartition> {
+    pub(crate) fn slot(&self, index: u32) -> Option<&CachedFetchPartition> {
         self.slots.get(usize::try_from(index).ok()?)?.as_ref()
     }
 
     /// A slot, to change it.
-    pub fn slot_mut(&mut self, index: u32) -> Option<&mut CachedFetchPartition> {
+    pub(crate) fn slot_mut(&mut self, index: u32) -> Option<&mut CachedFetchPartition> {
         self.slots.get_mut(usize::try_from(index).ok()?)?.as_mut()
     }
 
     /// Whether nothing is fetched.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.slots.len() == self.free.len()
     }
 
     /// All slots, in order, starting with the next one in turn.
-    pub fn slot_indexes(&self) -> Vec<u32> {
+    pub(crate) fn slot_indexes(&self) -> Vec<u32> {
         let count = u32::try_from(self.slots.len()).expect("fewer slots than a request has bytes");
         let first = self.next_slot.min(count);
         (first..count).chain(0..first).filter(|index| self.slot(*index).is_some()).collect()
     }
 
     /// The dirty slots, in order, starting with the next one in turn.
-    pub fn dirty_slot_indexes(&self) -> Vec<u32> {
+    pub(crate) fn dirty_slot_indexes(&self) -> Vec<u32> {
         self.dirty.range(self.next_slot..).chain(self.dirty.range(..self.next_slot)).copied().collect()
     }
 
@@ -243,6 +244,8 @@ pub(crate) struct FetchParams {
     pub rack: Option<String>,
     /// The client, if there is something that it may not read.
     pub client: Option<Arc<ClientPrincipalAndHost>>,
+    /// The error that the host injects into its partitions.
+    pub injected: Option<Box<InjectedError>>,
 }
 
 /// A fetch that waits.
@@ -269,16 +272,16 @@ pub(crate) struct BrokerFetchSessionManager {
 
 impl BrokerFetchSessionManager {
     /// How many fetches wait.
-    pub fn parked_count(&self) -> usize {
+    pub(crate) fn parked_count(&self) -> usize {
         self.parked.len()
     }
 
     #[cfg(test)]
-    pub fn session_count(&self) -> usize {
+    pub(crate) fn session_count(&self) -> usize {
         self.sessions.len()
     }
 
-    pub fn session_mut(&mut self, id: i32) -> Option<&mut FetchSession> {
+    pub(crate) fn session_mut(&mut self, id: i32) -> Option<&mut FetchSession> {
         self.sessions.get_mut(&id)
     }
 
@@ -348,9 +351,7 @@ impl ReplicaManager {
         if !is_full {
             return self.continue_fetch_session(cx, env, version, client, request);
         }
-        if self.client_fetches.sessions.get(&request.session_id).is_some_and(|session| session.is_usable_by(client)) {
-            self.close_client_session(request.session_id);
-        }
+        self.close_own_session(request.session_id, client);
         if request.session_epoch < 0 || request.topics.iter().all(|topic| topic.partitions.is_empty()) {
             return Ok(FetchContext::Request(FetchPartitionSet::from_request(request)));
         }
@@ -410,6 +411,49 @@ impl ReplicaManager {
             return Ok(FetchContext::Request(FetchPartitionSet::default()));
         }
         Ok(FetchContext::Session { id, is_full: false })
+    }
+
+    /// Whether a fetch reads a topic that matches by name and id: one that it names, or one that stays in its session.
+    pub(crate) fn fetch_reads_topic(&self, request: &FetchRequest, matches: impl Fn(&str, Uuid) -> bool) -> bool {
+        let names_topic =
+            request.topics.iter().any(|topic| !topic.partitions.is_empty() && matches(&topic.topic, topic.topic_id));
+        if matches!(request.session_epoch, 0 | -1) {
+            return names_topic;
+        }
+        let is_forgotten = |(name, id, partition): &FetchPartitionKey| {
+            let mut topics = request.forgotten_topics_data.iter();
+            topics.any(|topic| topic.topic == *name && topic.topic_id == *id && topic.partitions.contains(partition))
+        };
+        let session = self.client_fetches.sessions.get(&request.session_id);
+        session.filter(|session| session.next_epoch == request.session_epoch).is_some_and(|session| {
+            names_topic || session.by_key.keys().any(|key| matches(&key.0, key.1) && !is_forgotten(key))
+        })
+    }
+
+    /// Responds to the waiting fetches that read a topic which matches by name and id.
+    pub(crate) fn expire_topic_fetches(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaManagerContext,
+        matches: impl Fn(&str, Uuid) -> bool,
+    ) {
+        let has_topic =
+            |set: &FetchPartitionSet| set.slots.iter().flatten().any(|slot| matches(&slot.topic_name, slot.topic_id));
+        let BrokerFetchSessionManager { parked, sessions, .. } = &self.client_fetches;
+        let expired = parked.iter().filter(|(_, fetch)| match &fetch.source {
+            FetchContext::Request(set) => has_topic(set),
+            FetchContext::Session { id, .. } => sessions.get(id).is_some_and(|session| has_topic(&session.set)),
+        });
+        for parked in expired.map(|(parked, _)| *parked).collect::<Vec<_>>() {
+            self.finish_client_fetch(cx, env, parked);
+        }
+    }
+
+    /// Closes a session, if it exists and the client may use it.
+    pub(crate) fn close_own_session(&mut self, id: i32, client: Option<&Arc<ClientPrincipalAndHost>>) {
+        if self.client_fetches.sessions.get(&id).is_some_and(|session| session.is_usable_by(client)) {
+            self.close_client_session(id);
+        }
     }
 
     fn close_client_session(&mut self, id: i32) {

@@ -29,7 +29,7 @@ impl ReplicaManager {
     }
 
     /// The content of one log. Only headers are read; a log that cannot be read shows no batches.
-    pub fn log_outline(&self, range: PartitionOffsetRange, read: &dyn LogReader) -> Option<ReplicaLogOutline> {
+    pub(crate) fn log_outline(&self, range: PartitionOffsetRange, read: &dyn LogReader) -> Option<ReplicaLogOutline> {
         let replica = self.partitions.get(&range.partition)?;
         let log = &replica.log;
         let (mut batches, mut bytes) = (Vec::new(), 0);
@@ -68,7 +68,7 @@ impl ReplicaManager {
     }
 
     /// The log of a partition, if this broker leads it.
-    pub fn leader_cleanup_progress(&self, id: PartitionId) -> Option<LeaderLogCleanupProgress> {
+    pub(crate) fn leader_cleanup_progress(&self, id: PartitionId) -> Option<LeaderLogCleanupProgress> {
         let replica = self.partitions.get(&id)?;
         replica.as_leader()?;
         let (log, leader_epoch) = (&replica.log, replica.leader_epoch);

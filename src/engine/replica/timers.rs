@@ -78,17 +78,17 @@ pub(crate) struct ReplicaTimerQueue {
 }
 
 impl ReplicaTimerQueue {
-    pub fn set(&mut self, at: Instant, timer: ReplicaManagerTimer) {
+    pub(crate) fn set(&mut self, at: Instant, timer: ReplicaManagerTimer) {
         self.set.insert((at, timer));
     }
 
     /// Removes one.
-    pub fn cancel(&mut self, at: Instant, timer: ReplicaManagerTimer) {
+    pub(crate) fn cancel(&mut self, at: Instant, timer: ReplicaManagerTimer) {
         self.set.remove(&(at, timer));
     }
 
     /// The next one that is due.
-    pub fn pop_due(&mut self, now: Instant) -> Option<ReplicaManagerTimer> {
+    pub(crate) fn pop_due(&mut self, now: Instant) -> Option<ReplicaManagerTimer> {
         let &(at, timer) = self.set.first()?;
         if at > now {
             return None;
@@ -98,7 +98,7 @@ impl ReplicaTimerQueue {
     }
 
     /// When the next one is due.
-    pub fn next_wake(&self) -> Option<Wake> {
+    pub(crate) fn next_wake(&self) -> Option<Wake> {
         self.set.first().map(|(at, timer)| Wake { at: *at, reason: timer.reason() })
     }
 }

@@ -43,7 +43,11 @@ pub(crate) fn is_enabled(env: &ReplicaManagerContext) -> bool {
 
 impl Replica {
     /// Starts to verify a producer. Returns the guard with which it may write afterwards.
-    pub fn begin_verification(&mut self, (producer_id, epoch): (i64, i16), adds_partitions: bool) -> VerificationGuard {
+    pub(crate) fn begin_verification(
+        &mut self,
+        (producer_id, epoch): (i64, i16),
+        adds_partitions: bool,
+    ) -> VerificationGuard {
         let open = self.guards.open.get(&producer_id);
         if open.is_some_and(|open| open.epoch > epoch) {
             // A fenced producer does not replace the guard of the current one (`VerificationStateEntry`): its own is invalid.
@@ -62,7 +66,11 @@ impl Replica {
     /// # Errors
     /// `INVALID_TXN_STATE` if it was not verified, `NOT_LEADER_OR_FOLLOWER` if the leader epoch has changed since then,
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER` for a client of version 2 that is new here and does not start with 0.
-    pub fn check_verified(&self, header: &BatchHeader, guard: Option<VerificationGuard>) -> Result<(), ErrorCode> {
+    pub(crate) fn check_verified(
+        &self,
+        header: &BatchHeader,
+        guard: Option<VerificationGuard>,
+    ) -> Result<(), ErrorCode> {
         let (producer_id, epoch) = (header.producer_id, header.producer_epoch);
         if self.log.has_open_transaction(producer_id, epoch) || self.log.is_duplicate_batch(header) {
             return Ok(());
@@ -81,7 +89,7 @@ impl Replica {
     }
 
     /// The producer has started its transaction, or a marker has arrived: removes its guard.
-    pub fn end_verification(&mut self, producer_id: i64) {
+    pub(crate) fn end_verification(&mut self, producer_id: i64) {
         self.guards.open.remove(&producer_id);
     }
 }

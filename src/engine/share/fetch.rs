@@ -50,9 +50,11 @@ impl SharePartitionManager {
             if left == 0 && bytes > 0 {
                 break;
             }
-            let outcome = match self.requests[&number].is_read_authorized(context, *id) {
-                true => self.read_partition(cx, context, &key, &member.1, left, &settings),
-                false => ShareLogReadOutcome::Error(ErrorCode::TopicAuthorizationFailed),
+            let request = &self.requests[&number];
+            let outcome = match (request.is_read_authorized(context, *id), request.injected.read) {
+                (true, Some(error)) => ShareLogReadOutcome::Error(error),
+                (true, None) => self.read_partition(cx, context, &key, &member.1, left, &settings),
+                (false, _) => ShareLogReadOutcome::Error(ErrorCode::TopicAuthorizationFailed),
             };
             match outcome {
                 ShareLogReadOutcome::Error(error) => {

@@ -21,6 +21,9 @@ use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, Shar
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// The type of acknowledgement that makes records available again.
+const RELEASE: i8 = 2;
+
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum ShareTimer {
     Request(u64),
@@ -40,7 +43,7 @@ pub struct SharePartitionManager {
 }
 
 /// A member: the group and the member id.
-pub type ShareMemberKey = (Arc<str>, Arc<str>);
+pub(crate) type ShareMemberKey = (Arc<str>, Arc<str>);
 
 impl SharePartitionManager {
     /// Whether there are no share partitions, sessions or requests.
@@ -64,7 +67,7 @@ impl SharePartitionManager {
     }
 
     /// Removes and returns the requests for the coordinators of share partitions.
-    pub fn take_state_requests(&mut self) -> Vec<ShareStateRequest> {
+    pub(crate) fn take_state_requests(&mut self) -> Vec<ShareStateRequest> {
         std::mem::take(&mut self.state_requests)
     }
 
@@ -72,7 +75,7 @@ impl SharePartitionManager {
     ///
     /// # Errors
     /// `SHARE_SESSION_NOT_FOUND`, `INVALID_SHARE_SESSION_EPOCH` or `SHARE_SESSION_LIMIT_REACHED`.
-    pub fn update_session(
+    pub(crate) fn update_session(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -117,9 +120,18 @@ impl SharePartitionManager {
         for (index, (id, acks)) in ids.into_iter().zip(acks).enumerate() {
             let key = SharePartitionKey::new(&group, id);
             let origin = ShareAckOrigin { request: number, index };
-            let result = match self.requests[&number].is_read_authorized(context, id) {
-                true => self.acknowledge(cx, context, &key, &member, acks, origin, &settings),
-                false => Some(ErrorCode::TopicAuthorizationFailed),
+            let request = &self.requests[&number];
+            let result = match (request.is_read_authorized(context, id), request.injected.acknowledge) {
+                // The error reports that the member has lost the records.
+                (true, Some(ErrorCode::InvalidRecordState)) => {
+                    let release =
+                        |batch: &AcknowledgementBatch| AcknowledgementBatch { types: vec![RELEASE], ..*batch };
+                    let releases: Vec<_> = acks.iter().map(release).collect();
+                    self.acknowledge(cx, context, &key, &member, &releases, origin, &settings)
+                }
+                (true, Some(error)) => Some(error),
+                (true, None) => self.acknowledge(cx, context, &key, &member, acks, origin, &settings),
+                (false, _) => Some(ErrorCode::TopicAuthorizationFailed),
             };
             if let Some(request) = self.requests.get_mut(&number) {
                 request.acks[index].1 = result;
@@ -244,6 +256,21 @@ impl SharePartitionManager {
         super::request::respond(cx, context, &request, found, lock_ms);
     }
 
+    /// Ends the wait of all fetches.
+    pub(crate) fn expire_fetches(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+        for (number, request) in &mut self.requests {
+            request.deadline = cx.now;
+            self.touched.insert(*number);
+        }
+        self.recheck_waiting_requests(cx, context);
+    }
+
+    /// Ends a session that its member has not closed, and offers its records to the other members.
+    pub(crate) fn evict_session(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, member: &ShareMemberKey) {
+        self.end_session(context, member);
+        self.recheck_waiting_requests(cx, context);
+    }
+
     /// Ends a member's session and releases its records.
     fn end_session(&mut self, context: &CoordinatorContext, member: &ShareMemberKey) {
         self.sessions.remove(member);
@@ -261,7 +288,7 @@ impl SharePartitionManager {
     }
 
     /// Whether a member has a session on a connection.
-    pub fn has_session_on(&self, connection: ConnectionId) -> bool {
+    pub(crate) fn has_session_on(&self, connection: ConnectionId) -> bool {
         self.sessions.values().any(|session| session.connection == connection)
     }
 
@@ -280,7 +307,7 @@ impl SharePartitionManager {
     }
 
     /// Handles changes of partitions: new records, or another leader.
-    pub fn on_replicas_changed(
+    pub(crate) fn on_replicas_changed(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -326,7 +353,7 @@ impl SharePartitionManager {
     }
 
     /// Handles a coordinator's response about a share partition.
-    pub fn on_state_response(
+    pub(crate) fn on_state_response(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -401,7 +428,7 @@ impl SharePartitionManager {
     }
 
     /// Handles expired timers.
-    pub fn on_wake(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+    pub(crate) fn on_wake(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         while let Some(timer) = self.timers.first_expired_key(cx.now) {
             self.timers.set(&timer, None);
             match timer {

@@ -12,14 +12,14 @@
 //! that knows an older state, cannot write.
 
 pub(crate) mod fetch;
-pub mod in_flight;
+pub(crate) mod in_flight;
 pub(crate) mod leader;
 pub(crate) mod partition;
-pub mod record;
+pub(crate) mod record;
 pub(crate) mod request;
 pub(crate) mod session;
-pub mod settings;
-pub mod shard;
+pub(crate) mod settings;
+pub(crate) mod shard;
 pub mod snapshot;
 pub(crate) mod state_client;
 pub(crate) mod state_operations;
@@ -36,7 +36,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 /// The topic with the state of share partitions.
-pub const SHARE_TOPIC: &str = "__share_group_state";
+pub(crate) const SHARE_TOPIC: &str = "__share_group_state";
 
 /// Whether an error is temporary, so that a retry can succeed.
 fn is_retriable(error: ErrorCode) -> bool {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 /// The origin of an acknowledgement: a request, and an index in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ShareAckOrigin {
+pub(crate) struct ShareAckOrigin {
     pub request: u64,
     /// The index of the partition in the request.
     pub index: usize,
@@ -21,7 +21,7 @@ pub struct ShareAckOrigin {
 
 /// The phase of a share partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SharePartitionPhase {
+pub(crate) enum SharePartitionPhase {
     /// Its stored state is being read.
     Loading,
     /// The group's start offset is being stored.
@@ -34,7 +34,7 @@ pub enum SharePartitionPhase {
 
 /// One share partition in its leader: the states of its records, and the writes that store them.
 #[derive(Debug, Clone)]
-pub struct SharePartition {
+pub(crate) struct SharePartition {
     /// The leader epoch of this broker.
     pub leader_epoch: i32,
     /// The epoch of the state that was read.
@@ -60,7 +60,7 @@ pub struct SharePartition {
 
 impl SharePartition {
     /// A share partition whose stored state is unknown.
-    pub fn new(leader_epoch: i32) -> SharePartition {
+    pub(crate) fn new(leader_epoch: i32) -> SharePartition {
         SharePartition {
             leader_epoch,
             state_epoch: 0,
@@ -77,7 +77,7 @@ impl SharePartition {
     }
 
     /// The next write, if there are changes and no write is in progress.
-    pub fn begin_next_write(&mut self) -> Option<ShareStateOperation> {
+    pub(crate) fn begin_next_write(&mut self) -> Option<ShareStateOperation> {
         if !self.is_dirty
             || self.writing.is_some()
             || !matches!(self.phase, SharePartitionPhase::Initializing | SharePartitionPhase::Active)
@@ -96,17 +96,17 @@ impl SharePartition {
     }
 
     /// Removes and returns the acknowledgements that a write contained.
-    pub fn take_written_acks(&mut self, write: u64) -> Vec<ShareAckOrigin> {
+    pub(crate) fn take_written_acks(&mut self, write: u64) -> Vec<ShareAckOrigin> {
         self.acks.extract_if(.., |(needed, _)| *needed <= write).map(|(_, origin)| origin).collect()
     }
 
     /// Whether no member reads it and nothing is pending: then its stored state is complete.
-    pub fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.members.is_empty() && self.writing.is_none() && !self.is_dirty && !self.in_flight.has_locks()
     }
 
     /// Takes over the stored state. Without a start offset in it, the group's start has to be stored first.
-    pub fn initialize(&mut self, stored: &ShareStateResponse, in_flight: ShareInFlightRecords) {
+    pub(crate) fn initialize(&mut self, stored: &ShareStateResponse, in_flight: ShareInFlightRecords) {
         self.state_epoch = stored.state_epoch;
         self.last_write_number = stored.number;
         self.in_flight = in_flight;
@@ -119,7 +119,7 @@ impl SharePartition {
 }
 
 /// The error for clients when the coordinator returns an error (`SharePartition.fetchPersisterError`).
-pub fn to_client_error(error: ErrorCode) -> ErrorCode {
+pub(crate) fn to_client_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => ErrorCode::NotLeaderOrFollower,
         // The group does not exist, or no longer.

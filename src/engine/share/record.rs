@@ -41,14 +41,14 @@ pub struct StoredShareState {
 
 /// A record of the topic. `None` as value is a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShareStateRecord {
+pub(crate) struct ShareStateRecord {
     /// The share partition.
     pub key: SharePartitionKey,
     pub value: Option<StoredShareState>,
 }
 
 impl ShareStateRecord {
-    pub fn encode_key(&self) -> Bytes {
+    pub(crate) fn encode_key(&self) -> Bytes {
         let mut to = BytesMut::with_capacity(64);
         to.put_i16(SNAPSHOT_KEY);
         put_legacy_string(&mut to, &self.key.group);
@@ -58,7 +58,7 @@ impl ShareStateRecord {
     }
 
     /// The record's value; `None` for a tombstone.
-    pub fn encode_value(&self) -> Option<Bytes> {
+    pub(crate) fn encode_value(&self) -> Option<Bytes> {
         let value = self.value.as_ref()?;
         let mut to = BytesMut::with_capacity(64 + 20 * value.batches.len());
         to.put_i16(SNAPSHOT_VALUE);
@@ -91,7 +91,7 @@ impl ShareStateRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareStateRecord>, CoordinatorDecodeError> {
+    pub(crate) fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareStateRecord>, CoordinatorDecodeError> {
         let mut key = CoordinatorRecordFieldReader::for_key(key);
         if key.read_i16()? != SNAPSHOT_KEY {
             return Ok(None);
@@ -131,7 +131,11 @@ fn decode_state(bytes: &[u8]) -> Result<StoredShareState, CoordinatorDecodeError
 }
 
 /// Merges newer states into older ones: the newest counts. Drops records before the start offset.
-pub fn merge_state_batches(old: &[ShareStateBatch], new: &[ShareStateBatch], start: i64) -> Vec<ShareStateBatch> {
+pub(crate) fn merge_state_batches(
+    old: &[ShareStateBatch],
+    new: &[ShareStateBatch],
+    start: i64,
+) -> Vec<ShareStateBatch> {
     let is_in_order = new.windows(2).all(|pair| pair[0].last < pair[1].first);
     if !is_in_order {
         return new.iter().fold(old.to_vec(), |state, one| merge_state_batches(&state, &[*one], start));

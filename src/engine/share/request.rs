@@ -42,6 +42,25 @@ pub enum ShareRequestKind {
     Acknowledge,
 }
 
+/// The errors that a host injects into each partition of a request.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct InjectedShareErrors {
+    /// In place of records.
+    pub read: Option<ErrorCode>,
+    /// As the result of acknowledgements.
+    pub acknowledge: Option<ErrorCode>,
+}
+
+impl InjectedShareErrors {
+    /// Most errors of a ShareFetch fail both of its parts.
+    pub(crate) fn for_fetch(error: ErrorCode) -> InjectedShareErrors {
+        InjectedShareErrors {
+            read: (error != ErrorCode::InvalidRecordState).then_some(error),
+            acknowledge: (error != ErrorCode::CorruptMessage).then_some(error),
+        }
+    }
+}
+
 /// A request of a member without a response yet.
 #[derive(Debug, Clone)]
 pub struct PendingShareRequest {
@@ -61,6 +80,7 @@ pub struct PendingShareRequest {
     pub deadline: Instant,
     /// The acknowledged partitions, each with its result.
     pub acks: Vec<(PartitionId, Option<ErrorCode>)>,
+    pub(crate) injected: InjectedShareErrors,
 }
 
 impl PendingShareRequest {
@@ -73,7 +93,7 @@ impl PendingShareRequest {
 
 /// The records that a member gets from a partition.
 #[derive(Debug, Clone)]
-pub struct ShareFetchResult {
+pub(crate) struct ShareFetchResult {
     pub(super) id: PartitionId,
     pub(super) error: ErrorCode,
     pub(super) records: Bytes,
@@ -135,7 +155,7 @@ pub(super) fn respond(
 }
 
 fn ack_results(request: &PendingShareRequest) -> impl Iterator<Item = (PartitionId, ErrorCode)> {
-    request.acks.iter().map(|(id, error)| (*id, error.unwrap_or(ErrorCode::None)))
+    request.acks.iter().map(|(id, error)| (*id, request.injected.acknowledge.or(*error).unwrap_or(ErrorCode::None)))
 }
 
 fn build_acknowledge_response(context: &CoordinatorContext, request: &PendingShareRequest) -> ShareAcknowledgeResponse {

@@ -6,13 +6,13 @@ use kafkarium_protocol::ids::{ConnectionId, PartitionId};
 use std::collections::BTreeSet;
 
 /// The epoch that starts a session.
-pub const INITIAL_EPOCH: i32 = 0;
+pub(crate) const INITIAL_EPOCH: i32 = 0;
 /// The epoch that ends a session.
-pub const FINAL_EPOCH: i32 = -1;
+pub(crate) const FINAL_EPOCH: i32 = -1;
 
 /// The partitions that a member of a share group reads from this broker, and the epoch of its next request.
 #[derive(Debug, Clone)]
-pub struct ShareSession {
+pub(crate) struct ShareSession {
     /// The connection that it began on. Some clients acknowledge on another one, and close that when it is idle.
     pub connection: ConnectionId,
     next_epoch: i32,
@@ -24,7 +24,7 @@ pub struct ShareSession {
 
 impl ShareSession {
     /// A session that has just started.
-    pub fn new(connection: ConnectionId) -> ShareSession {
+    pub(crate) fn new(connection: ConnectionId) -> ShareSession {
         ShareSession { connection, next_epoch: 1, partitions: BTreeSet::new(), rotation: 0, parked: None }
     }
 
@@ -32,7 +32,7 @@ impl ShareSession {
     ///
     /// # Errors
     /// `INVALID_SHARE_SESSION_EPOCH` if the epoch is not the next one.
-    pub fn advance_epoch(&mut self, epoch: i32) -> Result<(), ErrorCode> {
+    pub(crate) fn advance_epoch(&mut self, epoch: i32) -> Result<(), ErrorCode> {
         if epoch != self.next_epoch {
             return Err(ErrorCode::InvalidShareSessionEpoch);
         }
@@ -41,17 +41,17 @@ impl ShareSession {
     }
 
     /// Adds a partition.
-    pub fn add_partition(&mut self, id: PartitionId) {
+    pub(crate) fn add_partition(&mut self, id: PartitionId) {
         self.partitions.insert(id);
     }
 
     /// It does not read a partition any more.
-    pub fn remove_partition(&mut self, id: PartitionId) {
+    pub(crate) fn remove_partition(&mut self, id: PartitionId) {
         self.partitions.remove(&id);
     }
 
     /// All partitions, with another one first each time.
-    pub fn rotated_partitions(&mut self) -> Vec<PartitionId> {
+    pub(crate) fn rotated_partitions(&mut self) -> Vec<PartitionId> {
         let mut order: Vec<PartitionId> = self.partitions.iter().copied().collect();
         if !order.is_empty() {
             self.rotation %= order.len();

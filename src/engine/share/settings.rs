@@ -5,25 +5,25 @@ use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
 
 /// The interval between a member's heartbeats, in milliseconds.
-pub const HEARTBEAT_INTERVAL_CONFIG: &str = "share.heartbeat.interval.ms";
+pub(crate) const HEARTBEAT_INTERVAL_CONFIG: &str = "share.heartbeat.interval.ms";
 /// After how long a silent member is out, in milliseconds.
-pub const SESSION_TIMEOUT_CONFIG: &str = "share.session.timeout.ms";
+pub(crate) const SESSION_TIMEOUT_CONFIG: &str = "share.session.timeout.ms";
 /// For how long a member has a record, in milliseconds.
-pub const LOCK_DURATION_CONFIG: &str = "share.record.lock.duration.ms";
+pub(crate) const LOCK_DURATION_CONFIG: &str = "share.record.lock.duration.ms";
 /// How often a record is delivered at most.
-pub const DELIVERY_LIMIT_CONFIG: &str = "share.delivery.count.limit";
+pub(crate) const DELIVERY_LIMIT_CONFIG: &str = "share.delivery.count.limit";
 /// The maximum number of records of a partition in flight.
-pub const MAX_LOCKS_CONFIG: &str = "share.partition.max.record.locks";
+pub(crate) const MAX_LOCKS_CONFIG: &str = "share.partition.max.record.locks";
 /// The start position of a group.
-pub const OFFSET_RESET_CONFIG: &str = "share.auto.offset.reset";
+pub(crate) const OFFSET_RESET_CONFIG: &str = "share.auto.offset.reset";
 /// Which records of transactions it reads.
-pub const ISOLATION_LEVEL_CONFIG: &str = "share.isolation.level";
+pub(crate) const ISOLATION_LEVEL_CONFIG: &str = "share.isolation.level";
 /// Whether members may renew their locks.
-pub const RENEW_ENABLE_CONFIG: &str = "share.renew.acknowledge.enable";
+pub(crate) const RENEW_ENABLE_CONFIG: &str = "share.renew.acknowledge.enable";
 
 /// The start position in a partition that the group has never read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ShareOffsetReset {
+pub(crate) enum ShareOffsetReset {
     /// With the first record.
     Earliest,
     /// After the last record.
@@ -34,7 +34,7 @@ pub enum ShareOffsetReset {
 
 impl ShareOffsetReset {
     /// Reads a value: `earliest`, `latest` or `by_duration:PnDTnHnMn.nS`.
-    pub fn parse(value: &str) -> Option<ShareOffsetReset> {
+    pub(crate) fn parse(value: &str) -> Option<ShareOffsetReset> {
         let value = value.trim();
         if value.eq_ignore_ascii_case("earliest") {
             return Some(ShareOffsetReset::Earliest);
@@ -76,7 +76,7 @@ fn parse_iso_duration_ms(text: &str) -> Option<u64> {
 
 /// The effective configuration of a share group: its own values, else those of the brokers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ShareGroupConfig {
+pub(crate) struct ShareGroupConfig {
     /// The interval between a member's heartbeats, in milliseconds.
     pub heartbeat_interval_ms: u64,
     /// After how long a silent member is out, in milliseconds.
@@ -96,7 +96,7 @@ pub struct ShareGroupConfig {
 }
 
 /// The settings of a group, whether or not it exists.
-pub fn share_group_config(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> ShareGroupConfig {
+pub(crate) fn share_group_config(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> ShareGroupConfig {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let text = |name: &str| own.and_then(|own| own.get(name)).map(|value| value.trim());
     let number = |name: &str, default: u64| text(name).and_then(|value| value.parse().ok()).unwrap_or(default);

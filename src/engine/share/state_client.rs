@@ -30,7 +30,7 @@ pub(crate) struct ShareStateClient {
 
 impl ShareStateClient {
     /// When the next request is repeated.
-    pub fn next_wake(&self) -> Option<Wake> {
+    pub(crate) fn next_wake(&self) -> Option<Wake> {
         self.retries.first().map(|(at, _)| Wake { at: *at, reason: "a share coordinator is asked again" })
     }
 }
@@ -68,7 +68,7 @@ pub struct ShareStateRequestBatch {
 }
 
 /// A request with its response.
-pub type ShareStateExchange = (ShareStateRequest, ShareStateResponse);
+pub(crate) type ShareStateExchange = (ShareStateRequest, ShareStateResponse);
 
 #[derive(Debug, Clone)]
 pub(crate) struct PendingShareStateOperation {

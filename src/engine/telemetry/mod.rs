@@ -7,7 +7,7 @@
 //!
 //! Not here: what is made of the metrics (`observer`).
 
-pub mod subscriptions;
+pub(crate) mod subscriptions;
 
 use crate::api::RequestContext;
 use crate::controller::image::MetadataImage;
@@ -76,14 +76,14 @@ pub(crate) struct ClientMetricsManager {
 
 impl ClientMetricsManager {
     /// Records the software of a client from its ApiVersions request.
-    pub fn on_api_versions(&mut self, connection: ConnectionId, request: &ApiVersionsRequest) {
+    pub(crate) fn on_api_versions(&mut self, connection: ConnectionId, request: &ApiVersionsRequest) {
         if let Some((name, version)) = client_software(request) {
             self.software.insert(connection, (name.to_owned(), version.to_owned()));
         }
     }
 
     /// Forgets a closed connection.
-    pub fn on_connection_closed(&mut self, connection: ConnectionId) {
+    pub(crate) fn on_connection_closed(&mut self, connection: ConnectionId) {
         self.software.remove(&connection);
         self.instances.retain(|_, instance| instance.connection != connection);
     }
@@ -126,7 +126,7 @@ impl ClientMetricsManager {
         instance
     }
 
-    pub fn handle_get_subscriptions(
+    pub(crate) fn handle_get_subscriptions(
         &mut self,
         cx: &mut Ctx,
         image: &MetadataImage,
@@ -153,7 +153,7 @@ impl ClientMetricsManager {
             .with_requested_metrics(names.collect())
     }
 
-    pub fn handle_push(
+    pub(crate) fn handle_push(
         &mut self,
         now: Instant,
         image: &MetadataImage,

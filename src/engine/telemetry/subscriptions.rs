@@ -13,7 +13,7 @@ use kafkarium_protocol::telemetry;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The subscription that is there from the start.
-pub const BUILT_IN_SUBSCRIPTION: &str = "kafkarium";
+pub(crate) const BUILT_IN_SUBSCRIPTION: &str = "kafkarium";
 /// How often clients push for it, in milliseconds.
 const BUILT_IN_INTERVAL_MS: u64 = 10_000;
 /// Requests all metrics (`ALL_SUBSCRIBED_METRICS_CONFIG`).
@@ -29,7 +29,7 @@ const ATTRIBUTES: [&str; 6] = [
 ];
 
 /// The value of a subscription's setting: its own, or the default.
-pub fn config_value(image: &MetadataImage, subscription: &str, key: &str) -> String {
+pub(crate) fn config_value(image: &MetadataImage, subscription: &str, key: &str) -> String {
     let own = image.config_override(&ConfigResource::ClientMetrics(subscription.to_owned()), key);
     let built_in = || match key {
         "metrics" if subscription == BUILT_IN_SUBSCRIPTION => {
@@ -45,7 +45,7 @@ pub fn config_value(image: &MetadataImage, subscription: &str, key: &str) -> Str
 }
 
 /// All subscriptions, by name.
-pub fn subscription_names(image: &MetadataImage) -> BTreeSet<String> {
+pub(crate) fn subscription_names(image: &MetadataImage) -> BTreeSet<String> {
     let set = image.configs.keys().filter_map(|resource| match resource {
         ConfigResource::ClientMetrics(name) => Some(name.clone()),
         _ => None,
@@ -57,7 +57,7 @@ pub fn subscription_names(image: &MetadataImage) -> BTreeSet<String> {
 ///
 /// # Errors
 /// Kafka's error message if not.
-pub fn validate(values: &BTreeMap<String, String>) -> Result<(), String> {
+pub(crate) fn validate(values: &BTreeMap<String, String>) -> Result<(), String> {
     for (name, config_value) in values {
         let Some(def) = config_table::find_config_def(ConfigScope::ClientMetrics, name) else {
             return Err(format!("Unknown client metrics configuration: {name}"));
@@ -91,7 +91,7 @@ pub(super) struct RequestedMetrics {
 
 impl RequestedMetrics {
     /// Combines all subscriptions that match a client. `attribute` returns the client's attributes.
-    pub fn for_client(image: &MetadataImage, attribute: impl Fn(&str) -> Option<String>) -> RequestedMetrics {
+    pub(crate) fn for_client(image: &MetadataImage, attribute: impl Fn(&str) -> Option<String>) -> RequestedMetrics {
         let default = config_table::find_config_def(ConfigScope::ClientMetrics, "interval.ms")
             .and_then(|def| def.default?.parse().ok());
         let mut requested = RequestedMetrics { metrics: BTreeSet::new(), interval_ms: default.unwrap_or(300_000) };

@@ -12,9 +12,9 @@ pub(crate) mod markers;
 pub mod metadata;
 mod outgoing;
 pub mod record;
-pub mod requests;
+pub(crate) mod requests;
 pub(crate) mod responses;
-pub mod shard;
+pub(crate) mod shard;
 pub mod snapshot;
 pub(crate) mod verification;
 

@@ -29,7 +29,7 @@ pub struct TransactionLogRecord {
 }
 
 impl TransactionLogRecord {
-    pub fn encode_key(&self) -> Bytes {
+    pub(crate) fn encode_key(&self) -> Bytes {
         let mut to = BytesMut::with_capacity(4 + self.id.len());
         to.put_i16(KEY_VERSION);
         to.put_i16(i16::try_from(self.id.len()).expect("a name from the wire is as short"));

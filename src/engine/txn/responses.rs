@@ -13,17 +13,17 @@ const FENCED_MIN_VERSION: i16 = 2;
 const END_HAS_PRODUCER_FROM: i16 = 5;
 
 /// The error code for a client's version.
-pub fn error_for_version(error: ErrorCode, version: i16, fenced_from: i16) -> ErrorCode {
+pub(crate) fn error_for_version(error: ErrorCode, version: i16, fenced_from: i16) -> ErrorCode {
     if error == ErrorCode::ProducerFenced && version < fenced_from { ErrorCode::InvalidProducerEpoch } else { error }
 }
 
 /// The error code for AddPartitionsToTxn, AddOffsetsToTxn and EndTxn.
-pub fn txn_error_for_version(error: ErrorCode, version: i16) -> ErrorCode {
+pub(crate) fn txn_error_for_version(error: ErrorCode, version: i16) -> ErrorCode {
     error_for_version(error, version, FENCED_MIN_VERSION)
 }
 
 /// The response to InitProducerId.
-pub fn init_producer_id_response(version: i16, result: Result<(i64, i16), ErrorCode>) -> InitProducerIdResponse {
+pub(crate) fn init_producer_id_response(version: i16, result: Result<(i64, i16), ErrorCode>) -> InitProducerIdResponse {
     let (error, (id, epoch)) = to_error_and_producer(result);
     let error = error_for_version(error, version, INIT_FENCED_MIN_VERSION);
     let response = InitProducerIdResponse::default().with_error_code(error.code());
@@ -31,13 +31,13 @@ pub fn init_producer_id_response(version: i16, result: Result<(i64, i16), ErrorC
 }
 
 /// The response to AddOffsetsToTxn.
-pub fn add_offsets_response(version: i16, error: ErrorCode) -> AddOffsetsToTxnResponse {
+pub(crate) fn add_offsets_response(version: i16, error: ErrorCode) -> AddOffsetsToTxnResponse {
     let code = txn_error_for_version(error, version).code();
     AddOffsetsToTxnResponse::default().with_error_code(code)
 }
 
 /// The response to EndTxn.
-pub fn end_txn_response(version: i16, result: Result<(i64, i16), ErrorCode>) -> EndTxnResponse {
+pub(crate) fn end_txn_response(version: i16, result: Result<(i64, i16), ErrorCode>) -> EndTxnResponse {
     let (error, (id, epoch)) = to_error_and_producer(result);
     let response = EndTxnResponse::default().with_error_code(txn_error_for_version(error, version).code());
     let producer = if version >= END_HAS_PRODUCER_FROM { (id, epoch) } else { (-1, -1) };

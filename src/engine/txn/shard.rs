@@ -20,7 +20,7 @@ use crate::txn::{TRANSACTIONS_TOPIC, TxnWriteFollowUp};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_protocol::peer::TxnMarker;
+use kafkarium_protocol::peer::{FenceProducerRequest, TxnMarker};
 use kafkarium_protocol::records::{self, BatchBuilder};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -94,7 +94,7 @@ impl TxnCoordinatorShard {
     }
 
     /// The committed state of each transactional id, by name.
-    pub fn committed_states(&self) -> impl Iterator<Item = (&Arc<str>, &TransactionMetadata)> {
+    pub(crate) fn committed_states(&self) -> impl Iterator<Item = (&Arc<str>, &TransactionMetadata)> {
         self.entries.iter().filter_map(|(id, entry)| {
             let visible = match &entry.pending {
                 Some((_, before)) => before.as_ref(),
@@ -110,7 +110,7 @@ impl TxnCoordinatorShard {
     }
 
     /// The committed state of a transactional id.
-    pub fn committed_state(&self, id: &str) -> Option<&TransactionMetadata> {
+    pub(crate) fn committed_state(&self, id: &str) -> Option<&TransactionMetadata> {
         let entry = self.entries.get(id)?;
         match &entry.pending {
             Some((_, before)) => before.as_ref(),
@@ -288,7 +288,7 @@ impl TxnCoordinatorShard {
     }
 
     /// Aborts the open transaction of a transactional id, and fences its producer. Returns whether that has begun.
-    pub(crate) fn abort_if_ongoing(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) -> bool {
+    fn abort_if_ongoing(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) -> bool {
         let state = self.entries.get(id).filter(|entry| entry.pending.is_none()).and_then(|entry| entry.state.as_ref());
         let Some(state) = state.filter(|state| state.status == TransactionStatus::Ongoing) else { return false };
         let Ok(fenced) = state.prepare_fencing_abort(cx.wall.0, &mut || context.producer_ids.next_id()) else {
@@ -296,6 +296,28 @@ impl TxnCoordinatorShard {
             return false;
         };
         self.write_state(cx, context, id, Some(fenced), TxnWriteFollowUp::Nothing)
+    }
+
+    /// Takes its epoch from a producer, and aborts its transaction. Succeeds if the committed state has another one.
+    ///
+    /// # Errors
+    /// `CONCURRENT_TRANSACTIONS` or `COORDINATOR_LOAD_IN_PROGRESS` until then: the caller repeats the request.
+    pub(crate) fn fence_producer(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        request: &FenceProducerRequest,
+    ) -> Result<(), ErrorCode> {
+        let (id, producer) = (&request.transactional_id, (request.producer_id, request.producer_epoch));
+        let Some(state) = self.settled_state(id)?.filter(|state| state.next_id_and_epoch() == producer) else {
+            return Ok(());
+        };
+        let fenced = state.fence(request.has_successor, cx.wall.0, &mut || context.producer_ids.next_id());
+        if fenced == Err(ErrorCode::CoordinatorLoadInProgress) {
+            context.producer_ids.request_block();
+        }
+        self.write_state(cx, context, id, Some(fenced?), TxnWriteFollowUp::Nothing);
+        Err(ErrorCode::ConcurrentTransactions)
     }
 
     /// Appends a state, or a tombstone, of a transactional id, and returns whether that succeeded. `after` waits for

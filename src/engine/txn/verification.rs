@@ -50,17 +50,17 @@ pub(crate) struct PendingTxnVerifications {
 
 impl PendingTxnVerifications {
     /// How many wait.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.pending.len() + self.queued.values().map(VecDeque::len).sum::<usize>()
     }
 
     /// When the next verification is retried.
-    pub fn next_wake(&self) -> Option<Wake> {
+    pub(crate) fn next_wake(&self) -> Option<Wake> {
         self.retries.first().map(|(at, _)| Wake { at: *at, reason: "a coordinator is asked again" })
     }
 
     /// Drops the requests of a closed connection.
-    pub fn on_connection_closed(&mut self, connection: ConnectionId) {
+    pub(crate) fn on_connection_closed(&mut self, connection: ConnectionId) {
         self.queued.remove(&connection);
         self.pending.retain(|_, pending| pending.deferred.caller.connection != connection);
         self.retries.retain(|(_, number)| self.pending.contains_key(number));

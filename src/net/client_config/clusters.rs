@@ -9,6 +9,7 @@
 
 use super::{ClientProperties, keys};
 use etcetera::BaseStrategy;
+use kafkarium_text::{FileSizeLimit, read_utf8_file};
 use std::fs;
 use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
@@ -16,7 +17,7 @@ use std::path::{Path, PathBuf};
 use toml_edit::{DocumentMut, Item, Table, TableLike, value};
 
 /// The environment variable that names another file.
-pub const PATH_VARIABLE: &str = "KAFKARIUM_CLUSTERS";
+pub(crate) const PATH_VARIABLE: &str = "KAFKARIUM_CLUSTERS";
 /// The file in the user's configuration folder.
 const DEFAULT_PATH: &str = "kafkarium/clusters.toml";
 const CONFIG: &str = "config";
@@ -60,7 +61,7 @@ impl ClustersFile {
     /// # Errors
     /// Why it cannot be read.
     pub fn load(path: &Path) -> Result<ClustersFile, String> {
-        let text = match fs::read_to_string(path) {
+        let text = match read_utf8_file(path, FileSizeLimit::SETTINGS) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
             read => read.map_err(|error| format!("{}: {error}", path.display()))?,
         };

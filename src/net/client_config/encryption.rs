@@ -60,14 +60,14 @@ impl From<der::Error> for KeyStoreDecryptionError {
 }
 
 /// A password in the two encodings that key derivations take.
-pub struct KeyStorePassword<'a> {
+pub(crate) struct KeyStorePassword<'a> {
     pub text: &'a str,
     /// With a final zero (RFC 7292, appendix B.1).
     pub utf16: Vec<u8>,
 }
 
 impl KeyStorePassword<'_> {
-    pub fn new(text: &str) -> KeyStorePassword<'_> {
+    pub(crate) fn new(text: &str) -> KeyStorePassword<'_> {
         KeyStorePassword { text, utf16: text.encode_utf16().chain([0]).flat_map(u16::to_be_bytes).collect() }
     }
 }
@@ -76,7 +76,7 @@ impl KeyStorePassword<'_> {
 ///
 /// # Errors
 /// If there are none, or too many.
-pub fn check_iterations(count: impl Into<i64>) -> Result<(), KeyStoreDecryptionError> {
+pub(crate) fn check_iterations(count: impl Into<i64>) -> Result<(), KeyStoreDecryptionError> {
     match count.into() {
         ..1 => Err(KeyStoreDecryptionError::Damaged),
         count if count > i64::from(ITERATIONS_MAX) => Err(KeyStoreDecryptionError::TooManyIterations),
@@ -88,7 +88,10 @@ pub fn check_iterations(count: impl Into<i64>) -> Result<(), KeyStoreDecryptionE
 ///
 /// # Errors
 /// See [`KeyStoreDecryptionError`].
-pub fn decrypt_key(encrypted: &[u8], password: &KeyStorePassword<'_>) -> Result<Vec<u8>, KeyStoreDecryptionError> {
+pub(crate) fn decrypt_key(
+    encrypted: &[u8],
+    password: &KeyStorePassword<'_>,
+) -> Result<Vec<u8>, KeyStoreDecryptionError> {
     let info = EncryptedPrivateKeyInfo::from_der(encrypted)?;
     decrypt(&info.encryption_algorithm, info.encrypted_data.as_bytes(), password)
 }
@@ -97,7 +100,7 @@ pub fn decrypt_key(encrypted: &[u8], password: &KeyStorePassword<'_>) -> Result<
 ///
 /// # Errors
 /// See [`KeyStoreDecryptionError`].
-pub fn decrypt(
+pub(crate) fn decrypt(
     algorithm: &AlgorithmIdentifierOwned,
     data: &[u8],
     password: &KeyStorePassword<'_>,
@@ -148,7 +151,11 @@ fn check_kdf(kdf: &Kdf) -> Result<(), KeyStoreDecryptionError> {
 ///
 /// # Errors
 /// See [`KeyStoreDecryptionError`].
-pub fn decrypt_legacy_pem(dek_info: &str, data: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreDecryptionError> {
+pub(crate) fn decrypt_legacy_pem(
+    dek_info: &str,
+    data: &[u8],
+    password: &str,
+) -> Result<Vec<u8>, KeyStoreDecryptionError> {
     let (cipher, iv) = dek_info.split_once(',').ok_or(KeyStoreDecryptionError::Damaged)?;
     let iv = hex::decode(iv.trim()).map_err(|_| KeyStoreDecryptionError::Damaged)?;
     // OpenSSL's `EVP_BytesToKey`, with MD5 and one iteration.

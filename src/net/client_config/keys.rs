@@ -1,7 +1,7 @@
 //! The settings of Kafka's clients that affect the connection to a cluster.
 
 /// Only librdkafka has these: they determine the format of a file.
-pub const LIBRDKAFKA_ONLY: &[&str] = &[
+pub(crate) const LIBRDKAFKA_ONLY: &[&str] = &[
     "enable.sasl.oauthbearer.unsecure.jwt",
     "enable.ssl.certificate.verification",
     "metadata.broker.list",
@@ -21,7 +21,7 @@ pub const LIBRDKAFKA_ONLY: &[&str] = &[
 ];
 
 /// Only Java's clients have these.
-pub const JAVA_ONLY: &[&str] = &[
+pub(crate) const JAVA_ONLY: &[&str] = &[
     "sasl.client.callback.handler.class",
     "sasl.jaas.config",
     "sasl.login.callback.handler.class",
@@ -95,7 +95,7 @@ const SUPPORTED_KEYS: &[&str] = &[
 ];
 
 /// Their values may come from another source, by a suffix: `.env` names a variable, `.file` a file, and `.command` a command that prints the value.
-pub const SECRET_KEYS: &[&str] = &[
+pub(crate) const SECRET_KEYS: &[&str] = &[
     "basic.auth.user.info",
     "bearer.auth.token",
     "sasl.oauthbearer.client.credentials.client.secret",
@@ -207,7 +207,7 @@ const IGNORED_PREFIXES: &[&str] = &[
 
 /// How to treat a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ClientPropertySupport {
+pub(crate) enum ClientPropertySupport {
     Supported,
     /// It does not affect the connection.
     Ignored,
@@ -217,7 +217,7 @@ pub enum ClientPropertySupport {
 }
 
 /// How to treat a setting with this name.
-pub fn classify_property(key: &str) -> ClientPropertySupport {
+pub(crate) fn classify_property(key: &str) -> ClientPropertySupport {
     let begins = |names: &[&str]| names.iter().any(|name| key.starts_with(name));
     let elsewhere = [".env", ".file", ".command"].into_iter().find_map(|ending| key.strip_suffix(ending));
     match key {

@@ -131,7 +131,7 @@ fn parse_pem_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, S
 ///
 /// # Errors
 /// What is missing, without secrets.
-pub fn parse_pem_identity(
+pub(crate) fn parse_pem_identity(
     certificates_pem: &[u8],
     key: &[u8],
     password: Option<&Secret>,

@@ -22,11 +22,12 @@ use crate::address::{self, BrokerAddress};
 use crate::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use crate::tls::{CertVerification, ClientTlsOptions, TlsClientConfig, TlsIdentity};
 use kafkarium_client::secret::Secret;
+use kafkarium_text::{FileSizeLimit, read_file};
 use keys::ClientPropertySupport;
 use rustls::pki_types::CertificateDer;
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::str::FromStr;
@@ -247,14 +248,14 @@ impl ClientProperties {
         let Some(path) = self.resolve_path(key) else { return Ok(None) };
         let failed = |error| self.config_error(key, format!("{}: {error}", path.display()));
         if !path.is_dir() {
-            return read_size_limited_file(&path).map(Some).map_err(failed);
+            return read_file(&path, FileSizeLimit::SETTINGS).map(Some).map_err(failed);
         }
         let entries = fs::read_dir(&path).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(failed)?;
         let mut files: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).filter(|path| path.is_file()).collect();
         files.sort();
         let mut all = Vec::new();
         for file in files {
-            all.extend(read_size_limited_file(&file).map_err(failed)?);
+            all.extend(read_file(&file, FileSizeLimit::SETTINGS).map_err(failed)?);
             all.push(b'\n');
         }
         Ok(Some(all))
@@ -487,19 +488,9 @@ pub fn read_properties_file(path: &Path) -> Result<Vec<ClientPropertiesEntry>, S
 /// The text of a file with settings or a password, in any encoding that such files have.
 ///
 /// # Errors
-/// The error of the disk, or that the file is larger than 16 MiB.
+/// The error of the disk, or that the file is too large.
 pub fn read_text_file(path: &Path) -> io::Result<String> {
-    read_size_limited_file(path).map(|bytes| properties::decode_text(&bytes))
-}
-
-/// Reads a file with settings, keys or certificates, of at most 16 MiB.
-fn read_size_limited_file(path: &Path) -> io::Result<Vec<u8>> {
-    const BYTES_MAX: u64 = 16 << 20;
-    let mut bytes = Vec::new();
-    if fs::File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "it is larger than 16 MiB"));
-    }
-    Ok(bytes)
+    read_file(path, FileSizeLimit::SETTINGS).map(|bytes| properties::decode_text(&bytes))
 }
 
 #[cfg(test)]

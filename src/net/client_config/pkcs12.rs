@@ -200,7 +200,7 @@ fn verify_pbmac1(mac: &MacData, password: &str, contents: &[u8]) -> Result<(), K
 }
 
 /// The first key by alias that has a certificate, in PKCS8, with its certificate chain.
-pub fn first_identity(archive: Pkcs12Archive) -> Option<(Vec<u8>, Vec<CertificateDer<'static>>)> {
+pub(crate) fn first_identity(archive: Pkcs12Archive) -> Option<(Vec<u8>, Vec<CertificateDer<'static>>)> {
     let Pkcs12Archive { mut keys, certs, .. } = archive;
     keys.sort_by(|one, other| one.friendly_name.cmp(&other.friendly_name));
     let certificate_of = |key: &PrivateKeyBag| {

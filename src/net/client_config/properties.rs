@@ -29,7 +29,7 @@ impl std::fmt::Debug for ClientPropertiesEntry {
 }
 
 /// The text of a file: UTF-8, UTF-16 with a byte-order mark, or else Latin-1, as Java reads its own.
-pub fn decode_text(bytes: &[u8]) -> String {
+pub(crate) fn decode_text(bytes: &[u8]) -> String {
     let utf16 = |bytes: &[u8], word: fn([u8; 2]) -> u16| {
         let utf16: Vec<u16> = bytes.chunks_exact(2).map(|pair| word([pair[0], pair[1]])).collect();
         String::from_utf16_lossy(&utf16)
@@ -49,7 +49,7 @@ pub fn decode_text(bytes: &[u8]) -> String {
 ///
 /// # Errors
 /// The first invalid line.
-pub fn parse(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
+pub(crate) fn parse(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
     let plain = parse_librdkafka(text);
     let has = |keys: &[&str]| plain.iter().flatten().any(|setting| keys.contains(&setting.key.as_str()));
     if has(keys::LIBRDKAFKA_ONLY) && !has(keys::JAVA_ONLY) { plain.into_iter().collect() } else { parse_java(text) }

@@ -5,7 +5,8 @@
 //! Java classes, and cause an error.
 
 use super::properties::{self, ClientPropertiesEntry};
-use std::fs;
+use super::read_text_file;
+use std::io;
 use std::path::Path;
 
 const PROVIDERS: &str = "config.providers";
@@ -21,7 +22,7 @@ enum ConfigProvider {
 ///
 /// # Errors
 /// The line with an unknown provider or value.
-pub fn resolve_references(settings: Vec<ClientPropertiesEntry>) -> Result<Vec<ClientPropertiesEntry>, String> {
+pub(crate) fn resolve_references(settings: Vec<ClientPropertiesEntry>) -> Result<Vec<ClientPropertiesEntry>, String> {
     let value = |key: &str| settings.iter().rev().find(|setting| setting.key == key);
     let mut providers = Vec::new();
     for name in value(PROVIDERS).iter().flat_map(|setting| setting.value.split(',')).map(str::trim) {
@@ -42,10 +43,10 @@ pub fn resolve_references(settings: Vec<ClientPropertiesEntry>) -> Result<Vec<Cl
         for (begin, provider) in &providers {
             while let Some((before, rest)) = setting.value.split_once(begin.as_str()) {
                 let (reference, after) = rest.split_once('}').unwrap_or((rest, ""));
-                let found = provider.look_up(reference);
-                let found = found.ok_or_else(|| {
-                    format!("line {}: {}: {begin}{reference}}} cannot be resolved", setting.line, setting.key)
-                })?;
+                let failed =
+                    || format!("line {}: {}: {begin}{reference}}} cannot be resolved", setting.line, setting.key);
+                let found = provider.look_up(reference).map_err(|error| format!("{}: {error}", failed()))?;
+                let found = found.ok_or_else(failed)?;
                 // A value is not resolved again: it may look like a reference.
                 setting.value = format!("{before}{}{after}", found.replace("${", "$\u{0}{"));
             }
@@ -56,25 +57,29 @@ pub fn resolve_references(settings: Vec<ClientPropertiesEntry>) -> Result<Vec<Cl
 }
 
 impl ConfigProvider {
-    fn look_up(self, reference: &str) -> Option<String> {
+    /// The value of a reference; `None` if there is none. The only error is a file that is too large.
+    fn look_up(self, reference: &str) -> io::Result<Option<String>> {
         // A variable has no path, but the path may be present and empty.
         let (path, key) = reference.rsplit_once(':').unwrap_or(("", reference));
-        match self {
+        let read = |path: &Path| match read_text_file(path) {
+            Err(error) if error.kind() == io::ErrorKind::FileTooLarge => Err(error),
+            text => Ok(text.ok()),
+        };
+        Ok(match self {
             ConfigProvider::EnvVar => std::env::var(key).ok(),
             ConfigProvider::File => {
-                let settings = properties::parse(&properties::decode_text(&fs::read(path).ok()?)).ok()?;
-                settings.into_iter().rev().find(|setting| setting.key == key).map(|setting| setting.value)
+                let settings = read(Path::new(path))?.and_then(|text| properties::parse(&text).ok());
+                settings.into_iter().flatten().rev().find(|setting| setting.key == key).map(|setting| setting.value)
             }
-            ConfigProvider::Directory => {
-                fs::read(Path::new(path).join(key)).ok().map(|bytes| properties::decode_text(&bytes))
-            }
-        }
+            ConfigProvider::Directory => read(&Path::new(path).join(key))?,
+        })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     fn resolved(text: &str) -> Result<Vec<(String, String)>, String> {
         let settings = resolve_references(properties::parse(text).expect("settings"))?;

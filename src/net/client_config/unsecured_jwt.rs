@@ -11,7 +11,7 @@ const LIFETIME_S: u32 = 3_600;
 const PREFIX: &str = "unsecuredLogin";
 
 /// Whether a Java login asks for such a token.
-pub fn is_requested(jaas: &JaasConfig) -> bool {
+pub(crate) fn is_requested(jaas: &JaasConfig) -> bool {
     jaas.options.keys().any(|name| name.starts_with(PREFIX))
 }
 
@@ -19,7 +19,7 @@ pub fn is_requested(jaas: &JaasConfig) -> bool {
 ///
 /// # Errors
 /// If a number is invalid, or no claim names the user.
-pub fn from_jaas(jaas: &JaasConfig) -> Result<OAuthTokenProvider, String> {
+pub(crate) fn from_jaas(jaas: &JaasConfig) -> Result<OAuthTokenProvider, String> {
     let (mut claims, mut extensions, mut lifetime_s, mut principal_claim) = (Map::new(), Vec::new(), LIFETIME_S, "sub");
     for (option, value) in &jaas.options {
         let (Some(option), value) = (option.strip_prefix(PREFIX), value.reveal()) else { continue };
@@ -50,7 +50,7 @@ pub fn from_jaas(jaas: &JaasConfig) -> Result<OAuthTokenProvider, String> {
 ///
 /// # Errors
 /// If a pair is unknown or invalid, or `principal` is missing.
-pub fn from_librdkafka(config: &str) -> Result<OAuthTokenProvider, String> {
+pub(crate) fn from_librdkafka(config: &str) -> Result<OAuthTokenProvider, String> {
     let (mut principal, mut scope, mut extensions, mut lifetime_s) = (None, None, Vec::new(), LIFETIME_S);
     let (mut principal_claim, mut scope_claim) = ("sub", "scope");
     for (pair, number) in config.split_whitespace().zip(1..) {

@@ -6,7 +6,6 @@
 //! Not here: the columns of the list (`summary`).
 
 use super::{CapturedMessageBody, summary};
-use crate::view::{NetworkMessageDetail, NetworkMessageField};
 use bytes::Bytes;
 use kafkarium_engine::controller::secrets;
 use kafkarium_protocol::api::ApiKey;
@@ -16,6 +15,7 @@ use kafkarium_protocol::field_tree::FrameFieldTree;
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 use kafkarium_protocol::records;
 use kafkarium_protocol::schema::FieldType;
+use kafkarium_view::{NetworkMessageDetail, NetworkMessageField};
 use std::ops::Range;
 
 /// The maximum number of fields and bytes shown of the selected message.

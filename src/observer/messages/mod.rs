@@ -1,6 +1,6 @@
 //! A ring buffer of messages, with their sender and their fate. Both hosts record into one.
 //!
-//! Invariants: there are at most [`CAPACITY`] messages, and `CAPACITY_OF_CLIENTS` older requests of clients, which heartbeats and fetches would
+//! Invariants: there are at most [`CAPTURED_MESSAGES_MAX`] messages, and `CAPACITY_OF_CLIENTS` older requests of clients, which heartbeats and fetches would
 //! otherwise displace within a second. Recording does not inspect a message, so it costs a few hundred nanoseconds. Size, description and errors are
 //! computed when a message is shown, once. Recording never changes the behaviour of the cluster.
 //!
@@ -9,21 +9,20 @@
 mod fields;
 mod summary;
 
-use crate::view::{
-    CapturedMessageEndpoint, LinkTraffic, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest,
-    NetworkMessagesView,
-};
-use kafkarium_command::link_faults::{CLIENTS, Link};
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::{CLIENTS, Link};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
+use kafkarium_view::CAPTURED_MESSAGES_MAX;
+use kafkarium_view::{
+    CapturedMessageEndpoint, LinkTraffic, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest,
+    NetworkMessagesView,
+};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 use summary::NetworkMessageSummary;
 
-/// How many messages are kept.
-pub const CAPACITY: usize = 512;
 /// How many older messages of clients are kept besides.
 const CAPACITY_OF_CLIENTS: usize = 64;
 /// The APIs that every client calls continually.
@@ -186,7 +185,7 @@ impl MessageCaptureRing {
         to: CapturedMessageEndpoint,
         body: CapturedMessageBody,
     ) {
-        if self.entries.len() == CAPACITY {
+        if self.entries.len() == CAPTURED_MESSAGES_MAX {
             self.older.extend(self.entries.pop_front().filter(CapturedMessage::is_notable_client_message));
             if self.older.len() > CAPACITY_OF_CLIENTS {
                 self.older.pop_front();
@@ -279,7 +278,11 @@ impl MessageCaptureRing {
     /// back.
     pub fn link_traffic(&self, (from, to): Link, now: Instant) -> LinkTraffic {
         let since = now.0.saturating_sub(1_000_000_000);
-        let first = self.entries.front().filter(|_| self.entries.len() == CAPACITY).map_or(0, |entry| entry.sent.0);
+        let first = self
+            .entries
+            .front()
+            .filter(|_| self.entries.len() == CAPTURED_MESSAGES_MAX)
+            .map_or(0, |entry| entry.sent.0);
         let is = |end: &CapturedMessageEndpoint, broker: BrokerId| match end {
             CapturedMessageEndpoint::Broker(id) => *id == broker,
             CapturedMessageEndpoint::Client(_) => broker == CLIENTS,
@@ -417,10 +420,10 @@ mod tests {
 
     #[test]
     fn the_oldest_message_is_evicted_and_its_updates_are_ignored() {
-        let mut ring = ring_with(CAPACITY as u64 + 3);
+        let mut ring = ring_with(CAPTURED_MESSAGES_MAX as u64 + 3);
         ring.record_delivered(key(0), Instant::from_millis(9));
         let view = ring.messages_view(&NetworkMessagesRequest::default(), false);
-        assert_eq!((view.messages.len(), view.messages[0].id), (CAPACITY, 3));
+        assert_eq!((view.messages.len(), view.messages[0].id), (CAPTURED_MESSAGES_MAX, 3));
         assert!(view.messages.iter().all(|message| message.state.is_in_flight()));
     }
 
@@ -429,7 +432,7 @@ mod tests {
         let mut ring = MessageCaptureRing::default();
         let (client, broker) =
             (CapturedMessageEndpoint::Client("shop".into()), CapturedMessageEndpoint::Broker(BrokerId(1)));
-        for number in 0..CAPACITY as u64 + 100 {
+        for number in 0..CAPTURED_MESSAGES_MAX as u64 + 100 {
             let api = if number == 7 { "Produce" } else { "Fetch" };
             let outline =
                 CapturedMessageHeader { api, version: None, correlation_id: number, is_response: false, size: 1 };
@@ -448,7 +451,7 @@ mod tests {
         );
         let view = ring.messages_view(&NetworkMessagesRequest::default(), false);
         let first: Vec<_> = view.messages[..2].iter().map(|message| (message.id, message.hidden_before)).collect();
-        assert_eq!((first, view.messages.len()), (vec![(7, 0), (100, 92)], CAPACITY + 1));
+        assert_eq!((first, view.messages.len()), (vec![(7, 0), (100, 92)], CAPTURED_MESSAGES_MAX + 1));
         assert_eq!(view.messages[0].state, NetworkMessageState::Delivered(900_000));
         assert_eq!(ring.key_and_state(7).map(|(_, state)| state), Some(NetworkMessageState::Delivered(900_000)));
         assert!(ring.key_and_state(8).is_none());

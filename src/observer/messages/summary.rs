@@ -6,8 +6,8 @@
 //! Not here: the fields of the selected message (`fields`).
 
 use super::{CapturedMessageBody, CapturedMessageHeader};
-use kafkarium_command::link_faults::estimated_size;
 use kafkarium_engine::controller::secrets;
+use kafkarium_faults::estimated_size;
 use kafkarium_protocol::codec;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::field_tree::{self, FrameFieldTree};

@@ -8,10 +8,11 @@ use super::broker::ObservedBroker;
 use super::coordinators::format_member_count;
 use super::event_ring::ClusterEvent;
 use super::{ATTENTION_MAX, ObservedClusterInfo, Observer};
-use crate::view::{BrokerState, PartitionName, StaleLag, ViewRequest};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::format_time_range;
+use kafkarium_view::{BrokerState, PartitionName, StaleLag, ViewRequest};
 use std::sync::Arc;
 
 /// Up to this many partitions of users' topics, all are requested, in view or not.
@@ -39,6 +40,11 @@ impl Observer {
     /// Later events happened after this time, in milliseconds; `None`: at their own time.
     pub fn set_earliest_event_time(&mut self, since_ms: Option<u64>) {
         self.events.since_ms = since_ms;
+    }
+
+    /// Sets how often high watermarks are requested.
+    pub fn set_offsets_period_ms(&mut self, period_ms: u64) {
+        self.partitions.poll_period_ms = period_ms;
     }
 
     /// Adopts the newest metadata, from any broker.
@@ -125,7 +131,7 @@ impl Observer {
         let own = || self.partitions.iter().filter(|partition| !partition.name.is_internal());
         let is_small = own().take(POLL_ALL_MAX + 1).count() <= POLL_ALL_MAX;
         let small = own().take(if is_small { POLL_ALL_MAX } else { 0 }).map(|partition| partition.id);
-        let window = self.partitions.ids_in_window(request.first_row, request.row_count);
+        let window = self.partitions.ids_in_window(request);
         let worst = self.partitions.unhealthy().take(ATTENTION_MAX);
         let named = named.into_iter().flatten().filter_map(find);
         let mut ids: Vec<PartitionId> = small.chain(window).chain(worst).chain(named).chain(read).collect();
@@ -176,10 +182,7 @@ impl Observer {
     /// ` (between 12:04:31 and :34)`; empty if the exact time is known.
     pub(super) fn format_event_time_range(&self, event: &ClusterEvent) -> String {
         let Some(since_ms) = event.since_ms else { return String::new() };
-        let second = |at_ms: u64| {
-            let ago = i64::try_from(self.time.at_ms.saturating_sub(at_ms)).unwrap_or(0);
-            (self.time.wall_ms - ago).div_euclid(1_000) + i64::from(self.setup.utc_offset_s)
-        };
+        let second = |at_ms| self.to_wall_ms(at_ms).div_euclid(1_000) + i64::from(self.setup.utc_offset_s);
         format!(" ({})", format_time_range(second(since_ms), second(event.at_ms)))
     }
 }
@@ -193,26 +196,6 @@ pub fn coordinator_pseudo_partition(broker: BrokerId) -> i32 {
 /// The broker of such a number.
 pub(super) fn pseudo_partition_broker(partition: i32) -> Option<BrokerId> {
     (partition < 0).then_some(BrokerId(-1 - partition))
-}
-
-/// Two times in seconds since 1970 as text: `between 12:04:31 and :34`, `between 12:04:59 and 12:05:02`, `at 12:04:31`.
-pub fn format_time_range(from: i64, until: i64) -> String {
-    let [hour, minute, second] = hour_minute_second(from);
-    if from == until {
-        return format!("at {hour:02}:{minute:02}:{second:02}");
-    }
-    let [to_hour, to_minute, to_second] = hour_minute_second(until);
-    let until = match (hour, minute) == (to_hour, to_minute) {
-        true => format!(":{to_second:02}"),
-        false => format!("{to_hour:02}:{to_minute:02}:{to_second:02}"),
-    };
-    format!("between {hour:02}:{minute:02}:{second:02} and {until}")
-}
-
-/// Hour, minute and second of a time.
-fn hour_minute_second(seconds: i64) -> [i64; 3] {
-    let of_day = seconds.rem_euclid(86_400);
-    [of_day / 3_600, of_day / 60 % 60, of_day % 60]
 }
 
 #[cfg(test)]

@@ -4,9 +4,9 @@
 //! Not here: the sentence (`tui`), and its explanation (`explain`).
 
 use super::Observer;
-use crate::view::{BrokerCatchUpView, BrokerState, HealthSummary, LostRecords, PartitionName};
 use kafkarium_command::Acks;
 use kafkarium_engine::observe::PartitionElectionReason;
+use kafkarium_view::{BrokerCatchUpView, BrokerState, HealthSummary, LostRecords, PartitionName};
 
 /// How long a loss that is over still counts as recent, in milliseconds.
 const RECENT_MS: u64 = 30_000;
@@ -26,11 +26,13 @@ impl Observer {
         let back = self.brokers.values().filter(|broker| broker.is_back && broker.state == BrokerState::Running);
         let catching_up = back.filter_map(|broker| {
             let share = self.partitions.broker_partition_counts(broker.id);
-            let (replicas, records) = (share.lagging, share.lagging_records);
+            let internal =
+                self.partitions.internal_counts().brokers.get(&broker.id).map_or(0, |counts| counts.out_of_sync);
+            let replicas = if share.lagging > internal { share.lagging - internal } else { internal };
             (replicas > 0).then_some(BrokerCatchUpView {
                 broker: broker.id,
                 replicas,
-                records,
+                records: share.lagging_records,
                 truncated: broker.truncated_records,
             })
         });
@@ -44,7 +46,8 @@ impl Observer {
             stuck: self.groups.longest_stuck(now_ms, &self.group_data_source()),
             lost: self.lost_records(),
             disk: self.disk_loss_view(),
-            diagnoses: self.cluster_diagnoses(),
+            diagnoses: self.all_diagnoses(),
+            client_errors: self.recent_client_errors(),
             lagging: None,
             no_topics: self.image.topics.is_empty(),
         }
@@ -63,7 +66,7 @@ impl Observer {
     }
 
     /// The rule of Kafka that allows the loss.
-    fn describe_loss_cause(&self, loss: &crate::ledger::AckedRecordLoss) -> String {
+    fn describe_loss_cause(&self, loss: &kafkarium_view::ledger::AckedRecordLoss) -> String {
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
         let reason = partition.and_then(|partition| partition.election).map(|(_, reason)| reason);
         let power_was_lost = self

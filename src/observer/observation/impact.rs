@@ -9,14 +9,14 @@ use super::Observer;
 use super::broker::ObservedBroker;
 use super::forecast::OutageForecast;
 use crate::meter::RateMeter;
-use crate::view::{
-    CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultGlyphKind, FaultsScreenDataRequest,
-    FaultsScreenDataResponse, LinkReplicationStats, LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
-};
-use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults};
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{BrokerSelector, Command, DiskFaultCommand, parse_line};
+use kafkarium_faults::{CLIENTS, Link, LinkFaults};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{
+    CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultKind, FaultsScreenDataRequest,
+    FaultsScreenDataResponse, LinkReplicationStats, LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
+};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -196,20 +196,20 @@ impl Observer {
     fn link_view(&self, (from, to): Link) -> NetworkLinkView {
         let report = self.links.get(&(from, to)).map(|link| &link.report);
         let faults = report.map_or(LinkFaults::default(), |report| report.faults);
-        let acting = self.faults.iter().filter(|fault| fault.active.links.contains(&(from, to)));
-        let since_ms = acting.clone().map(|fault| fault.active.since_ms).min();
+        let acting = self.faults.iter().filter(|fault| fault.links.contains(&(from, to)));
+        let since_ms = acting.clone().map(|fault| fault.since_ms).min();
         let (copies, reverse) = (self.link_replication_stats(from, to), self.link_replication_stats(to, from));
         // The plan of a simulation can cut links too: only the list of faults has those.
         let stops = |link: Link| {
-            let of_link = self.faults.iter().filter(move |fault| fault.active.links.contains(&link));
-            let is_cut = of_link.clone().any(|fault| fault.active.kind == FaultGlyphKind::Cut);
+            let of_link = self.faults.iter().filter(move |fault| fault.links.contains(&link));
+            let is_cut = of_link.clone().any(|fault| fault.kind == FaultKind::LinkCut);
             let is_held = self.links.get(&link).is_some_and(|link| link.report.faults.is_held);
-            (is_cut || is_held).then(|| of_link.map(|fault| fault.active.since_ms).min()).flatten()
+            (is_cut || is_held).then(|| of_link.map(|fault| fault.since_ms).min()).flatten()
         };
         let is_copied = copies.in_sync > 0 || reverse.in_sync > 0;
         let stopped_ms = [stops((from, to)), stops((to, from))].into_iter().flatten().min().filter(|_| is_copied);
         let lag_time_max_ms = self.setup.cluster.replica_lag_time_max_ms;
-        let is_cut = acting.clone().any(|fault| fault.active.kind == FaultGlyphKind::Cut);
+        let is_cut = acting.clone().any(|fault| fault.kind == FaultKind::LinkCut);
         NetworkLinkView {
             ends: (from, to),
             faults: LinkFaults { is_cut: faults.is_cut || is_cut, ..faults },

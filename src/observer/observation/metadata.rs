@@ -1,13 +1,13 @@
 //! Applies the newest metadata of the brokers to the observer's partitions.
 
-use super::super::rules;
-use super::super::view::{PartitionName, TimelineEventKind};
 use super::Observer;
 use super::partition::{BrokerAvailability, ObservedPartition};
+use crate::rules;
 use kafkarium_engine::controller::configs;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::BrokerSnapshot;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::{PartitionName, TimelineEventKind};
 use std::sync::Arc;
 
 impl Observer {
@@ -49,9 +49,15 @@ impl Observer {
                 for fault in [TimelineEventKind::LeaderLost, TimelineEventKind::HighWatermarkStalled] {
                     self.events.end_for_partition(fault, PartitionId::new(*id, *number), self.time.at_ms);
                 }
+                for broker in newest.brokers.keys() {
+                    self.clear_disk_loss(*broker, PartitionId::new(*id, *number));
+                }
             }
             self.deleted_topics.push(topic.name.clone());
         }
+        // Not only the removed topics: one that was created and deleted between two snapshots is in no image.
+        self.rules.forget_deleted_topics(newest);
+        self.flows.forget_deleted_topics(newest);
         let image = Arc::clone(&self.image);
         let mut min_isr: Option<(&str, i32)> = None;
         for id in &delta.partitions {
@@ -92,10 +98,12 @@ impl Observer {
             partition.min_isr = min_isr;
             Some(partition.apply_state(at_ms, state))
         });
-        self.record_leader_change(deposed.flatten(), at_ms);
+        self.record_leader_change(id, deposed.flatten(), at_ms);
     }
 
-    pub(super) fn record_leader_change(&mut self, deposed: Option<BrokerId>, at_ms: u64) {
+    pub(super) fn record_leader_change(&mut self, id: PartitionId, deposed: Option<BrokerId>, at_ms: u64) {
+        let deposed =
+            deposed.filter(|_| self.partitions.get(id).is_some_and(|partition| !partition.name.is_internal()));
         if let Some(broker) = deposed.and_then(|broker| self.brokers.get_mut(&broker)) {
             broker.record_leader_change(at_ms);
         }

@@ -33,8 +33,8 @@ mod snapshots;
 mod tests;
 
 pub use crate::pipelines::client_traffic;
-pub use crate::view::ClusterTime;
 pub use clients::{groups, shares};
+pub use kafkarium_view::ClusterTime;
 pub use recording::{file, recorder};
 
 use brokers::{broker, disk_loss, quorum};
@@ -42,29 +42,30 @@ use clients::coordinators;
 use events::{describe, event_ring, metadata_text};
 use partitions::{detail, partition, topics};
 
-pub use attached::{AttachedGroupLag, coordinator_pseudo_partition, format_time_range};
+pub use attached::{AttachedGroupLag, coordinator_pseudo_partition};
 pub use broker::DiskUsage;
 pub use diagnosis::ClusterDiagnosisReport;
 pub use impact::NetworkLinkReport;
 
-use super::ledger::LedgerReport;
-use super::rules::ObservedInvariantCheckers;
-use super::view::{
-    ActiveFault, BrokerCard, BrokerState, ClusterView, FaultBadge, HealthSummary, HostCapabilities, LedgerView,
-    ObservedInvariantViolation, PartitionHealthCounts, PartitionSeverity, TimelineEventKind, ViewChangeLevel,
-    ViewRequest,
-};
+use crate::client_errors::ClientErrorLog;
 use crate::meter::TimeSeriesRing;
+use crate::rules::ObservedInvariantCheckers;
 use broker::ObservedBroker;
 use client_traffic::ObservedClientTraffic;
 use coordinators::CoordinatorSnapshots;
-use event_ring::{EventRing, NewClusterEvent};
+use event_ring::{EventDetail, EventRing, NewClusterEvent};
 use impact::ObservedLink;
-use kafkarium_command::link_faults::Link;
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshotScope, CausalEventId};
+use kafkarium_faults::Link;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::ledger::LedgerReport;
+use kafkarium_view::{
+    ActiveFault, BrokerCard, BrokerState, ClusterView, HealthSummary, HostCapabilities, LedgerView,
+    ObservedInvariantViolation, PartitionHealthCounts, PartitionSeverity, TimelineEventKind, ViewChangeLevel,
+    ViewRequest, WallClockHistory,
+};
 use partition::{BrokerAvailability, LivenessByBroker, ObservedPartition};
 use partitions::{ObservedPartitions, PartitionSeverityChange};
 use serde::{Deserialize, Serialize};
@@ -115,17 +116,8 @@ pub struct HostEventDescription {
     pub text: String,
     pub broker: Option<BrokerId>,
     pub cause: Option<CausalEventId>,
-    /// It lasts until [`Observer::end_host_event`] (a cut, a slow disk).
+    /// It has a duration, as the event of a fault does.
     pub is_ongoing: bool,
-}
-
-/// An active fault, with its chips on the brokers' cards.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DisplayedFault {
-    /// Its entry in the list.
-    pub active: ActiveFault,
-    /// The chip on each broker it acts on.
-    pub chips: Vec<(BrokerId, FaultBadge)>,
 }
 
 /// The data that groups need from partitions and coordinators.
@@ -139,6 +131,11 @@ struct GroupObservationInputs<'a> {
 impl groups::ObservedGroupLookups for GroupObservationInputs<'_> {
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64> {
         self.partitions.by_name(topic, partition)?.high_watermark
+    }
+
+    fn log_start(&self, topic: &str, partition: i32) -> Option<i64> {
+        let partition = self.partitions.by_name(topic, partition)?;
+        Some(partition.replica_report(partition.state.leader?)?.log_start)
     }
 
     fn coordinator(&self, partition: i32) -> Option<BrokerId> {
@@ -168,6 +165,8 @@ pub struct Observer {
     is_attached: bool,
     #[serde(rename = "moment")]
     time: ClusterTime,
+    #[serde(default, with = "crate::once")]
+    wall_clock: Arc<WallClockHistory>,
     brokers: BTreeMap<BrokerId, ObservedBroker>,
     #[serde(rename = "lives")]
     liveness: LivenessByBroker,
@@ -180,7 +179,10 @@ pub struct Observer {
     events: EventRing,
     stalls: TimeSeriesRing<u32>,
     bytes_in: TimeSeriesRing<u64>,
-    faults: Vec<DisplayedFault>,
+    #[serde(with = "recording::stored_faults")]
+    faults: Vec<ActiveFault>,
+    #[serde(skip)]
+    fault_events: Vec<active_faults::OngoingFaultEvent>,
     links: BTreeMap<Link, ObservedLink>,
     ledger: Option<LedgerReport>,
     /// The losses of all producers, if the host has checked them. Only `lost` of its counts is set.
@@ -211,6 +213,8 @@ pub struct Observer {
     /// The clients that write and read.
     #[serde(default)]
     flows: ObservedClientTraffic,
+    #[serde(default)]
+    client_errors: ClientErrorLog,
     quorum: quorum::ObservedQuorumHistory,
     xray: detail::PartitionDetailTracker,
     disk_losses: disk_loss::ObservedDiskRecordLosses,
@@ -245,6 +249,7 @@ impl Observer {
             setup: Arc::new(setup),
             is_attached: false,
             time: ClusterTime::default(),
+            wall_clock: Arc::default(),
             brokers,
             liveness,
             image: Arc::default(),
@@ -255,6 +260,7 @@ impl Observer {
             stalls: TimeSeriesRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
             bytes_in: TimeSeriesRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
             faults: Vec::new(),
+            fault_events: Vec::new(),
             links: BTreeMap::new(),
             ledger: None,
             audit: None,
@@ -270,6 +276,7 @@ impl Observer {
             ahead: BTreeMap::new(),
             deleted_topics: Vec::new(),
             groups: groups::ObservedGroups::default(),
+            client_errors: ClientErrorLog::default(),
             flows: ObservedClientTraffic::default(),
             quorum: quorum::ObservedQuorumHistory::default(),
             xray: detail::PartitionDetailTracker::default(),
@@ -301,6 +308,19 @@ impl Observer {
             broker.sample_rates(at_ms, records);
         }
         self.partitions.topics_mut().sample_rates(at_ms);
+    }
+
+    /// The same for a cluster whose time can stop or be slow while the wall clock runs.
+    pub fn set_real_time(&mut self, moment: ClusterTime) {
+        if self.wall_clock.has_changed(moment) {
+            Arc::make_mut(&mut self.wall_clock).record_change(moment, self.time.at_ms);
+        }
+        self.set_time(moment);
+    }
+
+    /// Converts cluster time to milliseconds since 1970 UTC.
+    fn to_wall_ms(&self, at_ms: u64) -> i64 {
+        self.wall_clock.to_wall_ms((self.time.at_ms, self.time.wall_ms), at_ms)
     }
 
     /// The time that was set last.
@@ -357,21 +377,9 @@ impl Observer {
     /// Sets the size of a broker's store.
     pub fn set_disk_usage(&mut self, broker: BrokerId, disk: DiskUsage) {
         if let Some(broker) = self.brokers.get_mut(&broker) {
-            broker.disk = Some(disk);
+            let was_full = broker.disk.replace(disk).is_some_and(|known| known.is_full);
+            self.revision += u64::from(was_full != disk.is_full);
         }
-    }
-
-    /// Sets the active faults, newest first.
-    pub fn set_faults(&mut self, faults: Vec<DisplayedFault>) {
-        if faults == self.faults {
-            return;
-        }
-        for broker in self.brokers.values_mut() {
-            let chips = faults.iter().flat_map(|fault| &fault.chips).filter(|(id, _)| *id == broker.id);
-            broker.chips = chips.map(|(_, chip)| chip.clone()).collect();
-        }
-        self.faults = faults;
-        self.revision += 1;
     }
 
     /// Sets the newest report of the ledger.
@@ -441,7 +449,7 @@ impl Observer {
                     self.events.end_for_event(before, at_ms);
                 }
                 let is_ongoing = state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Starting);
-                self.events.add_or_merge(NewClusterEvent {
+                let entry = self.events.add_or_merge(NewClusterEvent {
                     event,
                     cause,
                     at_ms,
@@ -451,6 +459,7 @@ impl Observer {
                     partition: None,
                     is_ongoing,
                 });
+                self.events.set_detail(entry, EventDetail::of_process_state(&state));
             }
             // The process is up, but the start lasts until the controller unfences the broker.
             None => self.events.link_cause(event, cause),
@@ -477,11 +486,6 @@ impl Observer {
         event
     }
 
-    /// Ends an ongoing event of the host.
-    pub fn end_host_event(&mut self, event: CausalEventId) {
-        self.events.end_for_event(event, self.time.at_ms);
-    }
-
     /// What the next snapshot of a broker should contain: everything if that is little; else the partitions in view, those that need
     /// attention, and some of the others in turn.
     pub fn next_snapshot_scope(&mut self, broker: BrokerId) -> BrokerSnapshotScope {
@@ -495,7 +499,7 @@ impl Observer {
         let from = *cursor % ids.len();
         *cursor = from + ROUND_ROBIN_PARTITIONS;
         let rotating = ids.iter().copied().cycle().skip(from).take(ROUND_ROBIN_PARTITIONS.min(ids.len()));
-        let window = self.partitions.ids_in_window(self.last_request.first_row, self.last_request.row_count);
+        let window = self.partitions.ids_in_window(&self.last_request);
         let mut partitions: Vec<PartitionId> = window
             .chain(self.partitions.unhealthy().take(ATTENTION_MAX))
             .chain(rotating)
@@ -707,10 +711,12 @@ impl Observer {
         let now_ms = self.time.at_ms;
         let brokers = self.broker_cards(request.spark_samples);
         let groups = request.groups.as_ref().map(|request| self.groups_view(request));
+        let lagging = self.lagging_group_for(groups.as_ref());
         let timeline = self.timeline(request.end_ms.unwrap_or(now_ms), request);
         ClusterView {
             at_ms: now_ms,
             wall_ms: self.time.wall_ms,
+            wall_clock: Arc::clone(&self.wall_clock),
             utc_offset_s: self.setup.utc_offset_s,
             clock: self.time.clock,
             host: self.cluster_info(),
@@ -721,12 +727,11 @@ impl Observer {
                     .then(|| brokers.iter().filter_map(|card| card.bytes_out_per_s).sum()),
                 ..self.partitions.health_counts()
             },
+            internal: self.partitions.internal_counts(),
+            group_summaries: request.group_summaries.map(|count| self.group_summaries(count, lagging.as_ref())),
             rows: self.partitions.rows(request, &self.liveness),
             timeline,
-            health: HealthSummary {
-                lagging: groups.as_ref().and_then(|groups| self.lagging_group_for(groups)),
-                ..self.health_summary()
-            },
+            health: HealthSummary { lagging, ..self.health_summary() },
             explanation: request.explain.as_ref().and_then(|about| self.explain(about)),
             verdict: self.invariant_verdict(),
             ledger: self.ledger.as_ref().map(|report| LedgerView {
@@ -734,7 +739,7 @@ impl Observer {
                 unknown_since_ms: self.unknown_since_ms.or(report.counts.unknown_since_ms),
                 ..report.counts
             }),
-            faults: self.faults.iter().map(|fault| fault.active.clone()).collect(),
+            faults: self.faults.clone(),
             // The player of lessons and the recorder fill these in.
             lesson: None,
             recorded: None,

@@ -8,10 +8,6 @@
 use super::Observer;
 use super::attached::AttachedGroupLag;
 use super::partition::ObservedPartition;
-use crate::partition_name::is_internal;
-use crate::view::{
-    BrokerState, GroupState, PartitionCommittedOffsetsView, PartitionName, PartitionSeverity, TopicSummary,
-};
 use kafkarium_command::predicate::{
     ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric, PipelinePredicateDirection,
     ReplicaListKind,
@@ -22,6 +18,10 @@ use kafkarium_engine::controller::config_table;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_engine::group::partition_of;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::is_internal;
+use kafkarium_view::{
+    BrokerState, GroupState, PartitionCommittedOffsetsView, PartitionName, PartitionSeverity, TopicSummary,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -231,7 +231,7 @@ impl CommandCompletionSource for Observer {
 
     fn partition_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
         let names = self.partitions.names_with_prefix(start).take(VALUES_MAX);
-        let value = |name: &crate::view::PartitionName| {
+        let value = |name: &kafkarium_view::PartitionName| {
             let known = self.partitions.by_name(&name.topic, name.partition);
             let leader = known.and_then(|known| known.reachable_leader(&self.liveness));
             let is_stalled = known.is_some_and(|known| known.counted.severity == PartitionSeverity::Stalled);

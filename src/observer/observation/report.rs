@@ -7,14 +7,14 @@ use super::attached::AttachedGroupLag;
 use super::broker::ObservedBroker;
 use super::groups::ObservedGroupLookups;
 use super::partition::ObservedPartition;
-use crate::cluster_api::{
+use kafkarium_engine::observe::BrokerSnapshotScope;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::cluster_api::{
     BrokerCounters, BrokerReport, ClusterEventJson, ClusterReport, ClusterReportScope, CommittedOffsetReport,
     EventPage, GroupMemberReport, GroupReport, PartitionReport, ReplicaReport, ReportItemSelection, event_to_json,
     group_state_name, partition_state_name,
 };
-use crate::view::{BrokerState, GroupDetail, GroupPartitionView, PartitionName, TimelineEvent, to_wall_ms};
-use kafkarium_engine::observe::BrokerSnapshotScope;
-use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::{BrokerState, GroupDetail, GroupPartitionView, PartitionName, TimelineEvent};
 use std::sync::Arc;
 
 fn raw_broker_ids(brokers: &[BrokerId]) -> Vec<i32> {
@@ -147,11 +147,10 @@ impl Observer {
 
     /// The events after the one with this number.
     pub fn events_after(&self, after: u64) -> EventPage {
-        let now = (self.time.at_ms, self.time.wall_ms);
-        let (events, last_id, has_gap) = self.events.events_after(after, now.0);
+        let (events, last_id, has_gap) = self.events.events_after(after, self.time.at_ms);
         let to_json = |event: &TimelineEvent| ClusterEventJson {
             at_ms: event.at_ms,
-            json: event_to_json(event, |at_ms| to_wall_ms(now, at_ms)),
+            json: event_to_json(event, |at_ms| self.to_wall_ms(at_ms)),
         };
         EventPage { events: events.iter().map(to_json).collect(), has_gap, last_id }
     }

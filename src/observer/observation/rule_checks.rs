@@ -5,7 +5,7 @@
 
 use super::{HostEventDescription, Observer};
 use crate::rules::InvariantViolation;
-use crate::view::{InvariantVerdict, ObservedInvariantViolation, TimelineEventKind};
+use kafkarium_view::{InvariantVerdict, ObservedInvariantViolation, TimelineEventKind};
 
 impl Observer {
     /// Events are missing: from here on, losses and violations may have gone unseen.

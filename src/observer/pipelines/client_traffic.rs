@@ -10,18 +10,21 @@ use crate::client_counters::{
     ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
 };
 use crate::meter::{RateMeter, TimeSeriesRing};
-use crate::view::ClusterTime;
-pub use crate::view::LocalProcess;
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::telemetry::ClientMetrics;
+use kafkarium_view::ClusterTime;
+pub use kafkarium_view::LocalProcess;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// How long a client is kept after its last report, in milliseconds.
-pub const CLIENT_EXPIRY_MS: u64 = 60_000;
+pub(crate) const CLIENT_EXPIRY_MS: u64 = 60_000;
 /// The maximum number of clients. Beyond it, those that were silent longest are dropped.
 const CLIENTS_MAX: usize = 4_000;
+/// How many more groups than exist a client may have. It can name a group before a snapshot has it.
+const UNKNOWN_GROUPS_MAX: usize = 64;
 /// After a longer gap between reports, rates are measured from the start, in milliseconds.
 const GAP_MS: u64 = 1_500;
 /// The interval between rate samples, and their number: a minute in total.
@@ -48,8 +51,8 @@ pub struct ObservedClient {
     pub groups: BTreeSet<Arc<str>>,
     /// The time of its last report.
     pub seen_ms: u64,
-    /// The topics that it writes and reads.
-    pub streams: BTreeMap<(TopicId, TopicTrafficDirection), ClientTopicTraffic>,
+    /// The topics that it writes and reads. Boxed, because a map has room for eleven values, and most clients have one.
+    pub streams: BTreeMap<(TopicId, TopicTrafficDirection), Box<ClientTopicTraffic>>,
     /// The time of the longest pause between a response with records and the next fetch, and its length.
     pause: Option<(u64, u64)>,
     /// The time of the longest throttling because of a quota, and its length.
@@ -144,17 +147,17 @@ impl ClientTopicTraffic {
 
 impl ObservedClient {
     /// The longest recent time between a response with records and the next fetch, in milliseconds.
-    pub fn max_fetch_gap_ms(&self) -> u64 {
+    pub(crate) fn max_fetch_gap_ms(&self) -> u64 {
         self.pause.map_or(0, |(_, pause_ms)| pause_ms)
     }
 
     /// The longest recent throttle time because of a quota, in milliseconds.
-    pub fn max_throttle_ms(&self) -> u64 {
+    pub(crate) fn max_throttle_ms(&self) -> u64 {
         self.throttle.map_or(0, |(_, throttle_ms)| throttle_ms)
     }
 
     /// The follower that it reads a partition from; `None`: the leader, as far as its present epoch has reported.
-    pub fn follower_for(&self, partition: PartitionId, leader_epoch: i32) -> Option<BrokerId> {
+    pub(crate) fn follower_for(&self, partition: PartitionId, leader_epoch: i32) -> Option<BrokerId> {
         self.followers.get(&partition).filter(|(epoch, _)| *epoch == leader_epoch).map(|(_, broker)| *broker)
     }
 
@@ -170,7 +173,7 @@ impl ObservedClient {
         for (key, flow) in &counts.flows {
             let stream = self.streams.entry(*key).or_insert_with(|| {
                 // The records of the first report passed before it.
-                let mut new = ClientTopicTraffic::default();
+                let mut new = Box::<ClientTopicTraffic>::default();
                 new.sample_rates(at_ms);
                 new
             });
@@ -195,6 +198,11 @@ fn update_recent_max(known: &mut Option<(u64, u64)>, at_ms: u64, new_ms: u64) {
     if known.is_none_or(|(since_ms, longest_ms)| since_ms + PAUSE_RETENTION_MS < at_ms || new_ms >= longest_ms) {
         *known = Some((at_ms, new_ms));
     }
+}
+
+/// The approximate memory of a B-tree with this many entries of a size. A node has room for eleven, and holds six after a split.
+fn map_bytes(len: usize, entry_bytes: usize) -> usize {
+    len.div_ceil(6) * 11 * entry_bytes
 }
 
 /// The clients that write and read each topic, with their rates.
@@ -233,8 +241,7 @@ impl ObservedClientTraffic {
             Arc::make_mut(self.clients.entry(key).or_default()).apply_counts(counts, at_ms);
         }
         self.clients.retain(|_, client| client.seen_ms + CLIENT_EXPIRY_MS >= at_ms);
-        for client in
-            self.clients.values_mut().filter(|client| !client.streams.values().all(ClientTopicTraffic::is_idle))
+        for client in self.clients.values_mut().filter(|client| !client.streams.values().all(|stream| stream.is_idle()))
         {
             for stream in Arc::make_mut(client).streams.values_mut() {
                 if is_gap {
@@ -249,6 +256,27 @@ impl ObservedClientTraffic {
             let beyond = last_reports.len() - CLIENTS_MAX;
             let oldest = *last_reports.select_nth_unstable(beyond).1;
             self.clients.retain(|_, client| client.seen_ms > oldest);
+        }
+    }
+
+    /// Drops the traffic of topics that the metadata does not have. Clients that share an id can keep one entry alive forever.
+    pub(crate) fn forget_deleted_topics(&mut self, image: &MetadataImage) {
+        let exists = |topic: &TopicId| image.topics.contains_key(topic);
+        for client in self.clients.values_mut() {
+            // Recorded states share the clients that have not changed.
+            if !client.streams.keys().all(|(topic, _)| exists(topic)) {
+                let client = Arc::make_mut(client);
+                client.streams.retain(|(topic, _), _| exists(topic));
+                client.followers.retain(|partition, _| exists(&partition.topic));
+            }
+        }
+    }
+
+    /// Drops the deleted groups of each client that names many more groups than the `group_count` that exist.
+    pub(crate) fn forget_deleted_groups(&mut self, group_count: usize, exists: impl Fn(&str) -> bool) {
+        for client in self.clients.values_mut().filter(|client| client.groups.len() > group_count + UNKNOWN_GROUPS_MAX)
+        {
+            Arc::make_mut(client).groups.retain(|group| exists(group));
         }
     }
 
@@ -272,14 +300,23 @@ impl ObservedClientTraffic {
         self.clients.range(first..).take_while(move |(key, _)| is_match(key)).map(|(_, client)| &**client)
     }
 
+    /// When a client with this id last wrote or read records of a topic.
+    pub(crate) fn last_transfer_ms(&self, client_id: &Arc<str>, topic: TopicId) -> Option<u64> {
+        let first = ObservedClientKey { client_id: Arc::clone(client_id), ..ObservedClientKey::default() };
+        let clients = self.clients.range(first..).take_while(|(key, _)| key.client_id == *client_id);
+        let directions = (topic, TopicTrafficDirection::Writes)..=(topic, TopicTrafficDirection::Reads);
+        let streams = clients.flat_map(|(_, client)| client.streams.range(directions.clone()));
+        streams.filter_map(|(_, traffic)| traffic.last_transfer_ms()).max()
+    }
+
     /// The metrics of the clients with a client id and host. They can report them over any of their connections.
-    pub fn client_metrics(&self, client_id: &Arc<str>, host: &Arc<str>) -> ClientMetrics {
+    pub(crate) fn client_metrics(&self, client_id: &Arc<str>, host: &Arc<str>) -> ClientMetrics {
         let reported = self.by_id_and_host(client_id, host).filter_map(|client| client.measured);
         reported.fold(ClientMetrics::default(), ClientMetrics::worst_of)
     }
 
     /// The longest recent throttle time of the clients with a client id and host, in milliseconds.
-    pub fn max_throttle_ms(&self, client_id: &Arc<str>, host: &Arc<str>) -> u64 {
+    pub(crate) fn max_throttle_ms(&self, client_id: &Arc<str>, host: &Arc<str>) -> u64 {
         self.by_id_and_host(client_id, host).map(ObservedClient::max_throttle_ms).max().unwrap_or(0)
     }
 
@@ -298,9 +335,12 @@ impl ObservedClientTraffic {
                 .streams
                 .values()
                 .map(|stream| size_of::<ClientTopicTraffic>() + stream.rate_history.memory_bytes());
-            size_of::<ObservedClient>() + streams.sum::<usize>()
+            let maps = map_bytes(client.streams.len(), size_of::<((TopicId, TopicTrafficDirection), Box<()>)>())
+                + map_bytes(client.groups.len(), size_of::<Arc<str>>())
+                + map_bytes(client.followers.len(), size_of::<(PartitionId, (i32, BrokerId))>());
+            size_of::<ObservedClient>() + maps + streams.sum::<usize>()
         };
         let own: usize = self.clients.iter().filter(is_own).map(|(_, client)| held(client)).sum();
-        own + self.clients.len() * size_of::<(ObservedClientKey, Arc<ObservedClient>)>()
+        own + map_bytes(self.clients.len(), size_of::<(ObservedClientKey, Arc<ObservedClient>)>())
     }
 }

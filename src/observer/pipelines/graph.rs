@@ -14,17 +14,17 @@ use super::client_traffic::{
 };
 use super::names::{self, DetectedApplication};
 use crate::client_counters::TopicTrafficDirection;
-use crate::view::StaleLag;
-use crate::view::{
-    ApplicationFramework, ClusterTime, PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph,
-    PipelineTopic,
-};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::GroupSnapshot;
 use kafkarium_protocol::ids::TopicId;
 use kafkarium_protocol::telemetry::ClientMetrics;
+use kafkarium_view::StaleLag;
+use kafkarium_view::{
+    ApplicationFramework, ClusterTime, PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph,
+    PipelineTopic, is_internal,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -197,7 +197,7 @@ impl<'a> PipelineGraphBuilder<'a> {
     fn user_topic_name(&self, id: TopicId) -> Option<Arc<str>> {
         let topic = self.input.image.topics.get(&id)?;
         // Internal topics are not part of pipelines.
-        (!topic.name.starts_with("__")).then(|| Arc::from(topic.name.as_str()))
+        (!is_internal(&topic.name)).then(|| Arc::from(topic.name.as_str()))
     }
 
     fn add_group(&mut self, group: &'a PipelineConsumerGroup) {
@@ -216,7 +216,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         let instances = ids.filter_map(names::streams_instance_prefix).map(|instance| (instance, Arc::clone(&name)));
         self.instances.extend(instances);
         self.application_of_group.insert(Arc::clone(&group.name), Arc::clone(&name));
-        let exists = |topic: &&Arc<str>| !topic.starts_with("__") && self.input.image.topic_ids.contains_key(&***topic);
+        let exists = |topic: &&Arc<str>| !is_internal(topic) && self.input.image.topic_ids.contains_key(&***topic);
         let topics: Vec<Arc<str>> = group.topics.iter().filter(exists).cloned().collect();
         let draft = self.applications.entry(name).or_default();
         draft.kind = kind;
@@ -471,18 +471,23 @@ impl<'a> PipelineGraphBuilder<'a> {
                 users.entry(Arc::clone(&edge.topic)).or_default().1.insert(number);
             }
         }
+        let is_state = |one: &PipelineApplication, topic: &Arc<str>| {
+            one.kind == ApplicationFramework::Streams && names::is_streams_internal_topic(topic, &one.name)
+        };
         let is_own = |one: &PipelineApplication, topic: &Arc<str>| {
             let Some((writers, readers)) = users.get(topic) else { return false };
             // Changelog topics are read only to restore state.
-            let is_state =
-                one.kind == ApplicationFramework::Streams && names::is_streams_internal_topic(topic, &one.name);
-            let is_alone = writers.len() == 1 && (writers == readers || is_state && readers.is_empty());
+            let is_alone = writers.len() == 1 && (writers == readers || is_state(one, topic) && readers.is_empty());
             is_alone || internal.contains(topic)
         };
         for one in &mut applications {
             let of_one = one.reads.iter().chain(&one.writes);
-            let own: BTreeSet<Arc<str>> =
+            let mut own: BTreeSet<Arc<str>> =
                 of_one.map(|edge| &edge.topic).filter(|topic| is_own(one, topic)).cloned().collect();
+            // An application that uses no other topic would not be shown at all.
+            if one.reads.iter().chain(&one.writes).all(|edge| own.contains(&edge.topic)) {
+                own.retain(|topic| internal.contains(topic) || is_state(one, topic));
+            }
             one.reads.iter_mut().chain(&mut one.writes).for_each(|edge| edge.own = own.contains(&edge.topic));
         }
         let topics: Vec<PipelineTopic> = topics.into_values().collect();

@@ -7,7 +7,6 @@
 pub mod client_traffic;
 mod graph;
 mod names;
-pub mod record_pairs;
 #[cfg(test)]
 mod tests;
 

@@ -6,11 +6,11 @@
 //!
 //! Not here: other relations between clients (`graph`).
 
-use crate::view::ApplicationFramework;
+use kafkarium_view::ApplicationFramework;
 
 /// An application, as derived from the names of its clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DetectedApplication {
+pub(crate) struct DetectedApplication {
     pub name: String,
     pub kind: ApplicationFramework,
 }
@@ -52,7 +52,7 @@ fn strip_number_suffix(text: &str) -> &str {
 }
 
 /// The application that a client names in its client id.
-pub fn application_of_client(client_id: &str) -> Option<DetectedApplication> {
+pub(crate) fn application_of_client(client_id: &str) -> Option<DetectedApplication> {
     if let Some((name, rest)) = split_at_uuid(client_id)
         && (streams_instance_prefix(client_id).is_some() || rest == "-admin")
     {
@@ -67,7 +67,7 @@ pub fn application_of_client(client_id: &str) -> Option<DetectedApplication> {
 }
 
 /// The common prefix of the clients of one instance of Kafka Streams: its `client.id`, or `APP-UUID`.
-pub fn streams_instance_prefix(client_id: &str) -> Option<&str> {
+pub(crate) fn streams_instance_prefix(client_id: &str) -> Option<&str> {
     let threads = ["-StreamThread-", "-StateUpdater-"];
     let of_thread = threads.iter().find_map(|thread| {
         let (instance, rest) = client_id.rsplit_once(thread)?;
@@ -79,13 +79,13 @@ pub fn streams_instance_prefix(client_id: &str) -> Option<&str> {
 }
 
 /// The worker of Kafka Connect that a client may belong to, and the internal topic that it is for; every worker has the first three.
-pub fn parse_connect_client_id(client_id: &str) -> Option<(&str, &'static str)> {
+pub(crate) fn parse_connect_client_id(client_id: &str) -> Option<(&str, &'static str)> {
     const SUFFIXES: [&str; 4] = ["configs", "offsets", "statuses", "configs-leader"];
     SUFFIXES.into_iter().find_map(|suffix| Some((client_id.strip_suffix(suffix)?.strip_suffix('-')?, suffix)))
 }
 
 /// The application that a transactional id names: `APP-UUID-1` of Kafka Streams.
-pub fn application_of_transactional_id(id: &str) -> Option<DetectedApplication> {
+pub(crate) fn application_of_transactional_id(id: &str) -> Option<DetectedApplication> {
     let (name, rest) = split_at_uuid(id)?;
     let number = rest.strip_prefix('-')?;
     is_number(number).then(|| application_if_nonempty(name, ApplicationFramework::Streams)).flatten()
@@ -93,14 +93,17 @@ pub fn application_of_transactional_id(id: &str) -> Option<DetectedApplication> 
 
 /// The application in a transactional id: `enrich-1` and `enrich-2` belong to `enrich`. Flink appends the numbers of the subtask and of the
 /// transaction (`enrich-0-112`).
-pub fn strip_counter_suffixes(id: &str) -> &str {
+pub(crate) fn strip_counter_suffixes(id: &str) -> &str {
     let without_uuid = split_at_uuid(id).filter(|(_, rest)| rest.is_empty()).map_or(id, |(name, _)| name);
     let shorter = strip_number_suffix(without_uuid);
     if shorter.len() == id.len() || shorter.is_empty() { id } else { strip_counter_suffixes(shorter) }
 }
 
 /// The application of a group, by its name and the client ids of its members.
-pub fn application_of_group<'a>(group: &str, client_ids: impl Iterator<Item = &'a str> + Clone) -> DetectedApplication {
+pub(crate) fn application_of_group<'a>(
+    group: &str,
+    client_ids: impl Iterator<Item = &'a str> + Clone,
+) -> DetectedApplication {
     if let Some(rest) = group.strip_prefix("spark-kafka-source-") {
         // spark-kafka-source-QUERY-HASH-driver-0: each query has its own id.
         return DetectedApplication {
@@ -122,18 +125,18 @@ pub fn application_of_group<'a>(group: &str, client_ids: impl Iterator<Item = &'
 }
 
 /// Whether a client id is one of Flink's, which commits in a group without being a member: `GROUP-0` is the first subtask.
-pub fn is_flink_subtask(client_id: &str, group: &str) -> bool {
+pub(crate) fn is_flink_subtask(client_id: &str, group: &str) -> bool {
     client_id.strip_prefix(group).and_then(|rest| rest.strip_prefix('-')).is_some_and(is_number)
 }
 
 /// Whether a topic is internal to an application of Kafka Streams: a changelog or repartition topic.
-pub fn is_streams_internal_topic(topic: &str, application: &str) -> bool {
+pub(crate) fn is_streams_internal_topic(topic: &str, application: &str) -> bool {
     let rest = topic.strip_prefix(application).and_then(|rest| rest.strip_prefix('-'));
     rest.is_some_and(|rest| rest.ends_with("-changelog") || rest.ends_with("-repartition"))
 }
 
 /// The default client id of a client's software, if it has no other: it does not identify the client.
-pub fn match_default_client_id(client_id: &str) -> Option<&str> {
+pub(crate) fn match_default_client_id(client_id: &str) -> Option<&str> {
     const DEFAULTS: [&str; 7] = ["", "rdkafka", "sarama", "kgo", "kafkajs", "console-producer", "console-consumer"];
     const NUMBERED: [&str; 7] = [
         "producer",
@@ -153,17 +156,17 @@ pub fn match_default_client_id(client_id: &str) -> Option<&str> {
 }
 
 /// Whether a client id is the default of the client's software, so that it does not identify the client.
-pub fn is_default_client_id(client_id: &str) -> bool {
+pub(crate) fn is_default_client_id(client_id: &str) -> bool {
     match_default_client_id(client_id).is_some()
 }
 
 /// Whether many programs share a client id: it is the default of a software, or that of every command of kafkarium.
-pub fn is_shared_client_id(client_id: &str) -> bool {
+pub(crate) fn is_shared_client_id(client_id: &str) -> bool {
     is_default_client_id(client_id) || client_id == "kafkarium"
 }
 
 /// Whether a client only observes: the console, or the consumer that reads a load's records for the ledger.
-pub fn is_observer_client(client_id: &str) -> bool {
+pub(crate) fn is_observer_client(client_id: &str) -> bool {
     client_id == "kafkarium" || client_id.starts_with("kafkarium-") && client_id.ends_with("-reader")
 }
 

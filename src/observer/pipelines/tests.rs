@@ -5,17 +5,17 @@ use super::{GroupTopicLag, PipelineConsumerGroup, PipelineGraphInput, build_pipe
 use crate::client_counters::{
     ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
 };
-use crate::view::{ApplicationFramework, ClusterTime, PipelineApplication, PipelineEdge, PipelineGraph};
 use kafkarium_command::predicate::PipelinePredicateDirection;
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{ConnectionId, TopicId};
+use kafkarium_view::{ApplicationFramework, ClusterTime, PipelineApplication, PipelineEdge, PipelineGraph};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use uuid::Uuid;
 
-const TOPICS: [&str; 8] = [
+const TOPICS: [&str; 9] = [
     "orders",
     "big-orders",
     "returns",
@@ -24,6 +24,7 @@ const TOPICS: [&str; 8] = [
     "connect-configs",
     "connect-offsets",
     "connect-statuses",
+    "__mine",
 ];
 /// The start of the brokers' clock, in milliseconds since 1970 UTC.
 const START_MS: i64 = 1_000_000;
@@ -385,4 +386,12 @@ fn observers_and_inactive_groups_are_not_shown() {
     ];
     let inactive = group("gone", &[], &[("orders", 5)]);
     assert_eq!(describe(&graph_of(&clients, &[inactive])), ["demo:  > orders 600"]);
+}
+
+#[test]
+fn a_program_that_writes_and_reads_one_topic_is_shown() {
+    let traffic = &[("__mine", 10)];
+    let script = FakeClient { id: "rdkafka", pid: Some(7), reads: traffic, writes: traffic, ..FakeClient::default() };
+    let found = graph_of(&[script], &[group("my-app", &["rdkafka"], &[("__mine", 0)])]);
+    assert_eq!(describe_shared(&found), ["my-app: __mine 10 > __mine 10"]);
 }

@@ -1,7 +1,8 @@
 //! ElectionSafety: an epoch has at most one leader, in the metadata quorum and in every partition (Raft, figure 3;
 //! `NeverTwoLeadersInSameEpoch` of the KRaft models).
 
-use super::{InvariantViolation, forget_old_epochs};
+use super::{InvariantViolation, forget_old_epochs, retain_existing_topics};
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{EventKind, QuorumRole};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeMap;
@@ -33,6 +34,10 @@ impl ElectionSafetyChecker {
         let what = format!("{leader} and {broker} both lead {partition} in epoch {epoch}");
         Err(InvariantViolation { rule: RULE, what })
     }
+
+    pub(super) fn forget_deleted_topics(&mut self, image: &MetadataImage) {
+        retain_existing_topics(&mut self.known, image);
+    }
 }
 
 #[cfg(test)]
@@ -59,5 +64,16 @@ mod tests {
         let mut leaders = ElectionSafetyChecker::default();
         (0..10_000).for_each(|epoch| leaders.check_event(BrokerId(epoch % 3), &leads(epoch)).expect("one each"));
         assert!(leaders.known.len() <= 65, "{}", leaders.known.len());
+    }
+
+    #[test]
+    fn deleted_topics_are_forgotten_and_the_quorum_is_not() {
+        let mut checker = ElectionSafetyChecker::default();
+        checker.check_event(BrokerId(1), &leads(1)).expect("the first leader");
+        let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(100)), 0);
+        let led = EventKind::BecameLeader { partition, leader_epoch: 0, log_end: 0, high_watermark: 0 };
+        checker.check_event(BrokerId(1), &led).expect("the first leader");
+        checker.forget_deleted_topics(&MetadataImage::default());
+        assert_eq!(checker.known.keys().collect::<Vec<_>>(), [&(PartitionId::METADATA, 1)]);
     }
 }

@@ -1,7 +1,8 @@
 //! HighWatermarkMonotonic: within a leader epoch the high watermark never decreases, and it never exceeds the log end
 //! offset, on a leader or on a follower.
 
-use super::{InvariantViolation, forget_old_epochs};
+use super::{InvariantViolation, forget_old_epochs, retain_existing_topics};
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{EventKind, ReplicaRole, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeMap;
@@ -46,6 +47,10 @@ impl HighWatermarkChecker {
             return Ok(());
         }
         self.check_leader(broker, replica.partition, replica.leader_epoch, replica.high_watermark)
+    }
+
+    pub(super) fn forget_deleted_topics(&mut self, image: &MetadataImage) {
+        retain_existing_topics(&mut self.last, image);
     }
 }
 

@@ -16,16 +16,10 @@ use election_safety::ElectionSafetyChecker;
 use high_watermark_monotonic::HighWatermarkChecker;
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage};
-use kafkarium_engine::io::{StaticStr, deserialize_static_str};
 use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshot};
 use kafkarium_protocol::ids::PartitionId;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
-
-/// The rules that [`ObservedInvariantCheckers`] checks.
-pub const RULE_NAMES: [&str; 4] =
-    [election_safety::RULE, high_watermark_monotonic::RULE, leader_in_isr::RULE, valid_isr_and_elr::RULE];
 
 /// How many epochs of a partition are kept: a leader that was cut off may report late that it led.
 const EPOCHS_RETAINED: i32 = 64;
@@ -44,27 +38,6 @@ impl fmt::Display for InvariantViolation {
 }
 
 impl std::error::Error for InvariantViolation {}
-
-/// The result of the rules that every Kafka cluster keeps, as far as the reports of brokers show it.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct InvariantVerdict {
-    /// The first violation that was seen.
-    pub broken: Option<ObservedInvariantViolation>,
-    /// Since when events are missing, so that violations may have gone unseen.
-    pub unknown_since_ms: Option<u64>,
-}
-
-/// A rule that is broken, by a bug of the brokers or by more damage than Kafka survives.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ObservedInvariantViolation {
-    /// Its name in the literature.
-    #[serde(deserialize_with = "deserialize_static_str")]
-    pub rule: StaticStr,
-    /// The violation.
-    pub what: String,
-    /// When it was seen.
-    pub at_ms: u64,
-}
 
 /// All of these rules, with their state, for a cluster that is seen from outside.
 #[derive(Debug, Clone, Default)]
@@ -91,6 +64,12 @@ impl ObservedInvariantCheckers {
         let mut replicas = snapshot.replicas.iter();
         replicas.try_for_each(|replica| self.high_watermarks.check_replica(snapshot.broker, replica))
     }
+
+    /// Drops the epochs of topics that the metadata does not have.
+    pub(crate) fn forget_deleted_topics(&mut self, image: &MetadataImage) {
+        self.leaders.forget_deleted_topics(image);
+        self.high_watermarks.forget_deleted_topics(image);
+    }
 }
 
 /// Checks a decision of the controller: the metadata before and after it, and the difference.
@@ -116,9 +95,26 @@ pub(crate) fn check_metadata_change(
     image.partitions().try_for_each(|(id, _, _)| check(id))
 }
 
+/// Keeps the epochs of the metadata quorum and of the topics that exist.
+fn retain_existing_topics<V>(map: &mut BTreeMap<(PartitionId, i32), V>, image: &MetadataImage) {
+    map.retain(|(id, _), _| *id == PartitionId::METADATA || image.topics.contains_key(&id.topic));
+}
+
 /// Keeps only the newest epochs of a partition, after one was added.
 fn forget_old_epochs<V>(map: &mut BTreeMap<(PartitionId, i32), V>, (id, epoch): (PartitionId, i32)) {
     while let Some((&oldest, _)) = map.range((id, i32::MIN)..(id, epoch.saturating_sub(EPOCHS_RETAINED))).next() {
         map.remove(&oldest);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_console_names_every_rule() {
+        let rules =
+            [election_safety::RULE, high_watermark_monotonic::RULE, leader_in_isr::RULE, valid_isr_and_elr::RULE];
+        assert_eq!(rules, kafkarium_view::RULE_NAMES);
     }
 }

@@ -225,6 +225,7 @@ macro_rules! message {
 use message;
 
 #[cfg(test)]
+#[expect(unreachable_pub, reason = "the macro defines public messages")]
 mod tests {
     use super::*;
 

@@ -12,7 +12,7 @@ const FIELD_ATTRIBUTES: [&str; 6] = ["name", "type", "doc", "default", "order", 
 
 impl AvroSchema {
     /// The canonical text of a parsed schema. With `normalize` the order of its unknown fields does not count either (`normalize`).
-    pub fn canonical_text(schema: &Json, normalize: bool) -> String {
+    pub(crate) fn canonical_text(schema: &Json, normalize: bool) -> String {
         canonical_type(schema, "", normalize).to_string()
     }
 }

@@ -30,7 +30,7 @@ impl AvroSchema {
     ///
     /// # Errors
     /// If the defaults are too large when they are expanded.
-    pub fn find_invalid_default(&self) -> Result<Option<String>, String> {
+    pub(crate) fn find_invalid_default(&self) -> Result<Option<String>, String> {
         let mut writer = AvroEncoder { is_default: true, is_expanding: true, ..AvroEncoder::new(self) };
         let mut first = None;
         for named in &self.names {

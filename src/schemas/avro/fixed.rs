@@ -21,7 +21,7 @@ pub(super) enum AvroFixedLogicalType {
 
 impl AvroFixedLogicalType {
     /// The logical type of a schema with this size. An invalid one is ignored, as the specification requires.
-    pub fn from_schema(json: &Json, size: usize) -> AvroFixedLogicalType {
+    pub(crate) fn from_schema(json: &Json, size: usize) -> AvroFixedLogicalType {
         match (json.get_str("logicalType").unwrap_or_default(), size) {
             ("decimal", _) => {
                 decimal_scale(json).map_or(AvroFixedLogicalType::Bytes, |scale| AvroFixedLogicalType::Decimal { scale })
@@ -33,7 +33,7 @@ impl AvroFixedLogicalType {
     }
 
     /// The text of some bytes. `None`: there is no logical type.
-    pub fn format(self, bytes: &[u8]) -> Option<String> {
+    pub(crate) fn format(self, bytes: &[u8]) -> Option<String> {
         match self {
             AvroFixedLogicalType::Bytes => None,
             AvroFixedLogicalType::Decimal { scale } => format_decimal(bytes, scale),
@@ -48,7 +48,7 @@ impl AvroFixedLogicalType {
     }
 
     /// The bytes of a text, with this size.
-    pub fn parse(self, text: &str, size: usize) -> Option<Vec<u8>> {
+    pub(crate) fn parse(self, text: &str, size: usize) -> Option<Vec<u8>> {
         match self {
             AvroFixedLogicalType::Bytes => None,
             AvroFixedLogicalType::Decimal { scale } => sign_extend(parse_decimal(text, scale)?, size),
@@ -67,7 +67,7 @@ impl AvroFixedLogicalType {
     }
 
     /// The expected value, for messages.
-    pub fn expected_format(self) -> String {
+    pub(crate) fn expected_format(self) -> String {
         match self {
             AvroFixedLogicalType::Bytes => "a character up to ÿ for each byte".to_owned(),
             AvroFixedLogicalType::Decimal { scale } => format!("a decimal with {scale} digits behind the point"),

@@ -17,7 +17,7 @@ struct ReferencedAvroTypes<'a> {
 
 impl AvroSchema {
     /// The canonical text of a parsed schema, with its references included.
-    pub fn inline_references(schema: &Json, others: &[&Json], normalize: bool) -> String {
+    pub(crate) fn inline_references(schema: &Json, others: &[&Json], normalize: bool) -> String {
         let mut declared = ReferencedAvroTypes::default();
         others.iter().for_each(|other| declared.collect_declarations(other, ""));
         AvroSchema::canonical_text(&declared.inline(schema, ""), normalize)

@@ -94,7 +94,7 @@ impl AvroSchema {
     }
 
     /// Why a new schema is refused: a limit, or with `checks_defaults` a default that does not fit its field.
-    pub fn registration_error(&self, checks_defaults: bool) -> Option<String> {
+    pub(crate) fn registration_error(&self, checks_defaults: bool) -> Option<String> {
         let invalid_default = limits::TYPES.check(self.names.len()).and_then(|()| self.find_invalid_default());
         invalid_default.map_or_else(Some, |invalid| invalid.filter(|_| checks_defaults))
     }

@@ -61,24 +61,24 @@ pub(super) struct Subschema {
 }
 
 impl Subschema {
-    pub fn limit(&self, keyword: &str) -> Option<&Decimal> {
+    pub(crate) fn limit(&self, keyword: &str) -> Option<&Decimal> {
         self.limits.iter().find_map(|(name, limit)| (*name == keyword).then_some(limit))
     }
 
-    pub fn named_children(&self, keyword: &str) -> Option<&IndexMap<String, NodeId>> {
+    pub(crate) fn named_children(&self, keyword: &str) -> Option<&IndexMap<String, NodeId>> {
         self.children.iter().find_map(|(name, children)| (*name == keyword).then_some(children))
     }
 
-    pub fn children(&self, keyword: &str) -> impl Iterator<Item = (&str, NodeId)> + use<'_> {
+    pub(crate) fn children(&self, keyword: &str) -> impl Iterator<Item = (&str, NodeId)> + use<'_> {
         self.named_children(keyword).into_iter().flatten().map(|(name, id)| (name.as_str(), *id))
     }
 
     /// The subschema of a keyword that has one.
-    pub fn child(&self, keyword: &str) -> Option<NodeId> {
+    pub(crate) fn child(&self, keyword: &str) -> Option<NodeId> {
         self.children(keyword).next().map(|(_, id)| id)
     }
 
-    pub fn has_unevaluated_keyword(&self) -> bool {
+    pub(crate) fn has_unevaluated_keyword(&self) -> bool {
         self.children.iter().any(|(keyword, _)| keyword.starts_with("unevaluated"))
     }
 
@@ -157,7 +157,7 @@ struct InPlaceExtent {
 impl SchemaGraph {
     /// # Errors
     /// The limit that it exceeds.
-    pub fn build(resolver: ReferenceResolver<'_>) -> Result<SchemaGraph, String> {
+    pub(crate) fn build(resolver: ReferenceResolver<'_>) -> Result<SchemaGraph, String> {
         let mut builder = GraphBuilder { resolver, ..GraphBuilder::default() };
         let (scope, _) = builder.scopes.insert_full(DynamicScope::new());
         builder.node_id(builder.resolver.root(), scope)?;
@@ -169,7 +169,7 @@ impl SchemaGraph {
     }
 
     /// The first subschema or pattern that no value can be checked against.
-    pub fn first_error(&self) -> Option<String> {
+    pub(crate) fn first_error(&self) -> Option<String> {
         let patterns = || self.nodes.iter().flat_map(|node| node.pattern.iter().chain(&node.name_patterns));
         (self.nodes.iter().find_map(|node| node.error.clone()))
             .or_else(|| patterns().find_map(|pattern| pattern.early_error()))
@@ -180,7 +180,7 @@ impl SchemaGraph {
     ///
     /// # Errors
     /// If they form a cycle, or exceed a limit.
-    pub fn check_in_place_limits(&self) -> Result<(), String> {
+    pub(crate) fn check_in_place_limits(&self) -> Result<(), String> {
         let (mut extents, mut work) = (vec![None; self.nodes.len()], 0_usize);
         for (id, node) in self.nodes.iter().enumerate() {
             let extent = self.in_place_extent(id, &mut Vec::new(), &mut extents)?;

@@ -35,13 +35,13 @@ pub(super) const VALIDATION_STACK: Limit = Limit { name: "the stack for a record
 
 impl Limit {
     /// The message for what is beyond it.
-    pub fn exceeded(self) -> String {
+    pub(crate) fn exceeded(self) -> String {
         format!("it exceeds the limit on {} ({}{})", self.name, self.max, self.unit)
     }
 
     /// # Errors
     /// If the amount is beyond it.
-    pub fn check(self, amount: usize) -> Result<(), String> {
+    pub(crate) fn check(self, amount: usize) -> Result<(), String> {
         if amount > self.max { Err(self.exceeded()) } else { Ok(()) }
     }
 }

@@ -49,7 +49,7 @@ impl JsonSchema {
     }
 
     /// Why some records cannot be checked: a limit, a pattern that is not understood, or a cycle of references.
-    pub fn registration_error(&self) -> Option<String> {
+    pub(crate) fn registration_error(&self) -> Option<String> {
         let error = self.graph.as_ref().ok().and_then(|graph| graph.first_error());
         error.or_else(|| self.validator().err())
     }

@@ -58,7 +58,7 @@ pub(super) struct PatternSet {
 
 impl PatternSet {
     /// `is_for_names`: it belongs to `patternProperties`, for which the validator compiles a copy.
-    pub fn add(&mut self, source: &str, is_for_names: bool) -> Arc<Pattern> {
+    pub(crate) fn add(&mut self, source: &str, is_for_names: bool) -> Arc<Pattern> {
         let key = (source.to_owned(), is_for_names);
         if let Some(known) = self.patterns.get(&key) {
             return Arc::clone(known);
@@ -101,12 +101,12 @@ impl PatternSet {
 
 impl Pattern {
     /// Why it cannot be used, as far as that is known without a compilation.
-    pub fn early_error(&self) -> Option<String> {
+    pub(crate) fn early_error(&self) -> Option<String> {
         self.matcher.as_ref().err().cloned()
     }
 
     /// Why it cannot be used. It compiles the pattern.
-    pub fn error(&self) -> Option<String> {
+    pub(crate) fn error(&self) -> Option<String> {
         match self.is_match("", &mut { usize::MAX }) {
             Err(MatchError::Pattern(reason)) => Some(reason),
             _ => None,
@@ -117,7 +117,7 @@ impl Pattern {
     ///
     /// # Errors
     /// Why that is not known.
-    pub fn is_match(&self, text: &str, steps_left: &mut usize) -> Result<bool, MatchError> {
+    pub(crate) fn is_match(&self, text: &str, steps_left: &mut usize) -> Result<bool, MatchError> {
         let mut spend =
             |steps: usize| steps_left.checked_sub(steps).map(|left| *steps_left = left).ok_or(MatchError::OutOfSteps);
         let (translated, cost, compiled) = match &self.matcher {

@@ -90,7 +90,7 @@ impl<'a> ReferenceResolver<'a> {
     ///
     /// # Errors
     /// If a URI exceeds its limit.
-    pub fn new(root: &'a Json, others: &'a [(String, Json)]) -> Result<ReferenceResolver<'a>, String> {
+    pub(crate) fn new(root: &'a Json, others: &'a [(String, Json)]) -> Result<ReferenceResolver<'a>, String> {
         let mut resolver = ReferenceResolver::default();
         resolver.add_document(root, "", Draft::default())?;
         let (base, draft) = (resolver.resources[0].uri.clone(), resolver.root().draft);
@@ -106,16 +106,16 @@ impl<'a> ReferenceResolver<'a> {
         Ok(resolver)
     }
 
-    pub fn root(&self) -> LocatedSchema<'a> {
+    pub(crate) fn root(&self) -> LocatedSchema<'a> {
         self.resources[0].root
     }
 
     /// A schema inside another one.
-    pub fn locate(&self, schema: &'a Json, parent: LocatedSchema<'a>) -> LocatedSchema<'a> {
+    pub(crate) fn locate(&self, schema: &'a Json, parent: LocatedSchema<'a>) -> LocatedSchema<'a> {
         self.located.get(&std::ptr::from_ref(schema)).copied().unwrap_or(LocatedSchema { schema, ..parent })
     }
 
-    pub fn dynamic_anchors(&self, resource: usize) -> &[(&'a str, *const Json)] {
+    pub(crate) fn dynamic_anchors(&self, resource: usize) -> &[(&'a str, *const Json)] {
         &self.resources[resource].dynamic_anchors
     }
 
@@ -180,7 +180,7 @@ impl<'a> ReferenceResolver<'a> {
     }
 
     /// The target of `$ref`.
-    pub fn resolve(&mut self, reference: &str, from: LocatedSchema<'a>) -> Option<LocatedSchema<'a>> {
+    pub(crate) fn resolve(&mut self, reference: &str, from: LocatedSchema<'a>) -> Option<LocatedSchema<'a>> {
         let (name, fragment) = reference.split_once('#').unwrap_or((reference, ""));
         let document = self.resources[from.resource].document;
         [from.resource, document].into_iter().find_map(|base| {
@@ -190,7 +190,7 @@ impl<'a> ReferenceResolver<'a> {
     }
 
     /// The target of `$dynamicRef` or `$recursiveRef`.
-    pub fn resolve_dynamic(
+    pub(crate) fn resolve_dynamic(
         &mut self,
         reference: &str,
         from: LocatedSchema<'a>,
@@ -245,7 +245,7 @@ impl<'a> ReferenceResolver<'a> {
 
 impl LocatedSchema<'_> {
     /// Up to draft 7, `$ref` replaces all keywords beside it.
-    pub fn is_only_reference(&self) -> bool {
+    pub(crate) fn is_only_reference(&self) -> bool {
         self.draft <= Draft::Draft7 && self.schema.get_str("$ref").is_some()
     }
 }

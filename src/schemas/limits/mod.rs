@@ -53,17 +53,17 @@ pub(crate) const RECORD_ALLOWANCE: usize = 256;
 impl SchemaLimit {
     /// # Errors
     /// The limit's name and value, if `amount` is beyond it.
-    pub fn check(self, amount: usize) -> Result<(), String> {
+    pub(crate) fn check(self, amount: usize) -> Result<(), String> {
         if amount > self.max { Err(self.to_string()) } else { Ok(()) }
     }
 
     /// The same limit for a record with this many bytes or values.
-    pub fn for_record(self, size: usize) -> SchemaLimit {
+    pub(crate) fn for_record(self, size: usize) -> SchemaLimit {
         SchemaLimit { max: self.max.saturating_add(size.saturating_mul(RECORD_ALLOWANCE)), ..self }
     }
 
     /// The result of a comparison that this limit has ended.
-    pub fn to_incompatibility(self) -> crate::SchemaIncompatibility {
+    pub(crate) fn to_incompatibility(self) -> crate::SchemaIncompatibility {
         crate::SchemaIncompatibility { kind: "LIMIT_EXCEEDED", path: "/".to_owned(), reason: self.to_string() }
     }
 }

@@ -7,15 +7,13 @@
 
 use super::protobuf::{self, ProtobufMessageType};
 use super::{FieldTypes, Json, ParsedSchema, RawSchema, SchemaMismatchError, SchemaType, ValueTypes, wire};
-use kafkarium_text::{BomDecodingReader, TextFile};
+use kafkarium_text::{BomDecodingReader, FileSizeLimit, TextFile, read_file, read_whole};
 use std::fmt::Display;
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The largest schema file, in bytes.
-const FILE_BYTES_MAX: u64 = 16 << 20;
 /// The most names that an error lists.
 const CHOICES_MAX: usize = 20;
 /// The start of Avro's single-object encoding. A fingerprint of eight bytes follows it.
@@ -36,25 +34,27 @@ impl SchemaFileError {
         SchemaFileError::Unreadable { path: path.to_owned(), error }
     }
 
+    fn from_read_error(path: &Path, error: io::Error) -> SchemaFileError {
+        match error.kind() {
+            io::ErrorKind::FileTooLarge => SchemaFileError::invalid(path, error),
+            _ => SchemaFileError::unreadable(path, error),
+        }
+    }
+
     pub(crate) fn invalid(path: &Path, reason: impl Display) -> SchemaFileError {
         SchemaFileError::Invalid { path: path.to_owned(), reason: reason.to_string() }
     }
 }
 
 fn read_schema_bytes(path: &Path) -> Result<Vec<u8>, SchemaFileError> {
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| SchemaFileError::unreadable(path, error))? as u64 > FILE_BYTES_MAX {
-        return Err(SchemaFileError::invalid(path, format!("a schema file has at most {} MiB", FILE_BYTES_MAX >> 20)));
-    }
-    Ok(bytes)
+    read_file(path, FileSizeLimit::SCHEMA).map_err(|error| SchemaFileError::from_read_error(path, error))
 }
 
 /// The text of a file in any usual encoding.
 pub(crate) fn read_schema_text(path: &Path) -> Result<String, SchemaFileError> {
-    let saved = read_schema_bytes(path)?;
-    let (mut input, mut bytes) = (BomDecodingReader::new(saved.as_slice()), Vec::new());
-    input.read_to_end(&mut bytes).map_err(|error| SchemaFileError::invalid(path, error))?;
+    let failed = |error| SchemaFileError::from_read_error(path, error);
+    let mut input = BomDecodingReader::new(File::open(path).map_err(failed)?);
+    let bytes = read_whole(&mut input, FileSizeLimit::SCHEMA).map_err(failed)?;
     let file = TextFile::from_bytes(bytes, input.encoding());
     Ok(file.map_err(|reason| SchemaFileError::invalid(path, reason))?.text)
 }

@@ -136,7 +136,9 @@ fn an_unusable_file_is_refused_with_the_cause() {
         ("shop.avsc", AVRO),
         ("order.txt", ORDER),
     ]);
-    File::create(folder.path().join("huge.avsc")).and_then(|file| file.set_len(FILE_BYTES_MAX + 1)).expect("written");
+    File::create(folder.path().join("huge.avsc"))
+        .and_then(|file| file.set_len(FileSizeLimit::SCHEMA.bytes() as u64 + 1))
+        .expect("written");
     for (name, message, cause) in [
         ("shop/order.proto", None, "choose a message with FILE:MESSAGE: shop.Order, shop.OrderKey"),
         ("shop/order.proto", Some("Ordre"), "it has no message Ordre, but shop.Order, shop.OrderKey"),

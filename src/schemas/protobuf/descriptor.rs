@@ -34,7 +34,7 @@ pub(super) struct UnresolvedFile {
 impl UnresolvedFile {
     /// # Errors
     /// Why the text is neither a source file nor a descriptor.
-    pub fn parse(name: &str, text: &str) -> Result<UnresolvedFile, String> {
+    pub(crate) fn parse(name: &str, text: &str) -> Result<UnresolvedFile, String> {
         // No source is a single word.
         let bytes = (!text.contains([' ', '\n', ';'])).then(|| BASE64_STANDARD.decode(text.trim()).ok()).flatten();
         let Some(bytes) = bytes else {

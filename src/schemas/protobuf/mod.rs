@@ -138,12 +138,12 @@ impl ProtobufSchema {
     }
 
     /// Why a new schema is refused: protoc refuses it, or it exceeds a limit.
-    pub fn registration_error(&self) -> Option<String> {
+    pub(crate) fn registration_error(&self) -> Option<String> {
         self.violation.clone()
     }
 
     /// The tokens of a text, without comments and white space.
-    pub fn normalize_source(text: &str) -> String {
+    pub(crate) fn normalize_source(text: &str) -> String {
         parser::normalize_source(text).unwrap_or_else(|_| text.to_owned())
     }
 

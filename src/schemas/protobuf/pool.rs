@@ -34,7 +34,7 @@ pub(super) struct ProtoPoolBuilder {
 
 impl ProtoPoolBuilder {
     /// A pool for these files. It has all well-known types, which an `Any` can contain without an import, unless the files declare some themselves.
-    pub fn for_files<'a>(mut files: impl Iterator<Item = &'a UnresolvedFile>) -> ProtoPoolBuilder {
+    pub(crate) fn for_files<'a>(mut files: impl Iterator<Item = &'a UnresolvedFile>) -> ProtoPoolBuilder {
         let known = well_known_pool();
         let redefines = files.any(|UnresolvedFile { proto, .. }| {
             let messages = proto.message_type.iter().map(DescriptorProto::name);
@@ -49,16 +49,16 @@ impl ProtoPoolBuilder {
         ProtoPoolBuilder { pool, ..ProtoPoolBuilder::default() }
     }
 
-    pub fn contains(&self, name: &str) -> bool {
+    pub(crate) fn contains(&self, name: &str) -> bool {
         self.pool.get_file_by_name(name).is_some()
     }
 
-    pub fn pool(&self) -> &DescriptorPool {
+    pub(crate) fn pool(&self) -> &DescriptorPool {
         &self.pool
     }
 
     /// Whether an enum refuses unknown numbers: it was written in proto2, or has that feature.
-    pub fn is_closed_enum(&self, declared: &EnumDescriptor) -> bool {
+    pub(crate) fn is_closed_enum(&self, declared: &EnumDescriptor) -> bool {
         let file = declared.parent_file();
         let is_proto2 = file.syntax() == Syntax::Proto2 && !self.converted.contains(file.name());
         is_proto2 || self.closed_enums.contains(declared.full_name())
@@ -80,7 +80,7 @@ impl ProtoPoolBuilder {
     ///
     /// # Errors
     /// Why it is invalid, or the limit that it exceeds.
-    pub fn add_file(&mut self, file: &UnresolvedFile, is_main: bool) -> Result<FileDescriptor, String> {
+    pub(crate) fn add_file(&mut self, file: &UnresolvedFile, is_main: bool) -> Result<FileDescriptor, String> {
         let (proto, name) = (&file.proto, file.proto.name());
         self.work.add_file(proto)?;
         for imported in &proto.dependency {

@@ -34,14 +34,14 @@ struct NameSize {
 }
 
 impl ParsingWork {
-    pub fn add(&mut self, steps: usize) -> Result<(), String> {
+    pub(crate) fn add(&mut self, steps: usize) -> Result<(), String> {
         self.steps = self.steps.saturating_add(steps);
         limits::PARSING_WORK.check(self.steps)
     }
 
     /// # Errors
     /// The limit that the file exceeds, together with those before it.
-    pub fn add_file(&mut self, file: &FileDescriptorProto) -> Result<(), String> {
+    pub(crate) fn add_file(&mut self, file: &FileDescriptorProto) -> Result<(), String> {
         limits::REFERENCES.check(file.dependency.len().max(file.public_dependency.len()))?;
         self.file_name_bytes = file.name().len();
         let package = self.add_name(NameSize { bytes: 0, parts: 0 }, file.package(), options!(file))?;

@@ -31,7 +31,7 @@ pub(super) struct RegistrySchemaIndex {
 
 impl RegistrySchemaIndex {
     /// Adds or replaces a version.
-    pub fn insert(&mut self, subject: &str, version: i32, mut new: SchemaVersion) {
+    pub(crate) fn insert(&mut self, subject: &str, version: i32, mut new: SchemaVersion) {
         self.last_id = self.last_id.max(new.id);
         let fingerprint = new.source.fingerprint();
         match self.schemas.get(&new.id) {
@@ -58,7 +58,7 @@ impl RegistrySchemaIndex {
     }
 
     /// Removes a version, and its schema if no other version has it.
-    pub fn remove(&mut self, subject: &str, version: i32) {
+    pub(crate) fn remove(&mut self, subject: &str, version: i32) {
         let Some(versions) = self.subjects.get_mut(subject) else { return };
         let Some(removed) = versions.remove(&version) else { return };
         if versions.is_empty() {
@@ -88,7 +88,7 @@ impl RegistrySchemaIndex {
     }
 
     /// Marks the versions of a subject up to `until` as deleted.
-    pub fn mark_deleted(&mut self, subject: &str, until: i64) {
+    pub(crate) fn mark_deleted(&mut self, subject: &str, until: i64) {
         let versions = self.subjects.get_mut(subject).into_iter().flatten();
         versions.filter(|(version, _)| i64::from(**version) <= until).for_each(|(_, it)| it.is_deleted = true);
     }
@@ -98,46 +98,49 @@ impl RegistrySchemaIndex {
     }
 
     /// The schema with an id.
-    pub fn schema_by_id(&self, id: i32) -> Option<&Arc<RawSchema>> {
+    pub(crate) fn schema_by_id(&self, id: i32) -> Option<&Arc<RawSchema>> {
         self.schemas.get(&id).map(|known| &known.source)
     }
 
     /// The identity of the schema with an id.
-    pub fn fingerprint(&self, id: i32) -> Option<&SchemaFingerprint> {
+    pub(crate) fn fingerprint(&self, id: i32) -> Option<&SchemaFingerprint> {
         self.schemas.get(&id).map(|known| &known.fingerprint)
     }
 
     /// The lowest id of a schema with this identity.
-    pub fn id_by_fingerprint(&self, fingerprint: &SchemaFingerprint) -> Option<i32> {
+    pub(crate) fn id_by_fingerprint(&self, fingerprint: &SchemaFingerprint) -> Option<i32> {
         self.ids_by_fingerprint.get(fingerprint)?.first().copied()
     }
 
     /// The highest id so far.
-    pub fn highest_id(&self) -> i32 {
+    pub(crate) fn highest_id(&self) -> i32 {
         self.last_id
     }
 
     /// The subjects and versions with the schema of an id.
-    pub fn subject_versions_by_id(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
+    pub(crate) fn subject_versions_by_id(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
         let keys = self.schemas.get(&id).into_iter().flat_map(|known| &known.versions);
         let is_included = move |key: &&SubjectVersion| deleted || self.version(key).is_some_and(|it| !it.is_deleted);
         keys.filter(is_included).map(|(subject, version)| (subject.as_str(), *version))
     }
 
     /// The ids of the schemas whose references name a version.
-    pub fn referencing_ids(&self, subject: &str, version: i32, deleted: bool) -> impl Iterator<Item = i32> {
+    pub(crate) fn referencing_ids(&self, subject: &str, version: i32, deleted: bool) -> impl Iterator<Item = i32> {
         let keys = self.referenced_by.get(&(subject.to_owned(), version)).into_iter().flatten();
         keys.filter_map(|key| self.version(key)).filter(move |it| deleted || !it.is_deleted).map(|it| it.id)
     }
 
-    pub fn subjects_with_prefix(&self, prefix: &str) -> impl Iterator<Item = (&str, &BTreeMap<i32, SchemaVersion>)> {
+    pub(crate) fn subjects_with_prefix(
+        &self,
+        prefix: &str,
+    ) -> impl Iterator<Item = (&str, &BTreeMap<i32, SchemaVersion>)> {
         let prefix = prefix.to_owned();
         let from = (Bound::Included(prefix.clone()), Bound::Unbounded);
         let begins = move |(subject, _): &(&String, _)| subject.starts_with(&prefix);
         self.subjects.range(from).take_while(begins).map(|(subject, versions)| (subject.as_str(), versions))
     }
 
-    pub fn versions(
+    pub(crate) fn versions(
         &self,
         subject: &str,
     ) -> impl DoubleEndedIterator<Item = (&i32, &SchemaVersion)> + ExactSizeIterator {
@@ -146,7 +149,7 @@ impl RegistrySchemaIndex {
     }
 
     /// The last version of a subject that is not deleted.
-    pub fn latest_undeleted(&self, subject: &str) -> Option<(i32, &SchemaVersion)> {
+    pub(crate) fn latest_undeleted(&self, subject: &str) -> Option<(i32, &SchemaVersion)> {
         self.versions(subject).rev().find(|(_, it)| !it.is_deleted).map(|(version, it)| (*version, it))
     }
 }

@@ -24,7 +24,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use topic_client::{SchemaTopicWrite, SchemasTopicThread};
 
-pub const SCHEMAS_TOPIC: &str = "_schemas";
+pub(crate) const SCHEMAS_TOPIC: &str = "_schemas";
 /// The largest request to the registry, in bytes: the largest schema with its escape sequences.
 pub const REQUEST_BYTES_MAX: usize = 8 << 20;
 /// How long a request waits until the topic is read, or a change is written.

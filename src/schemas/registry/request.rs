@@ -17,7 +17,7 @@ pub enum SoftDeleteFilter {
 
 impl SoftDeleteFilter {
     /// Whether a version is included.
-    pub fn includes(self, is_deleted: bool) -> bool {
+    pub(crate) fn includes(self, is_deleted: bool) -> bool {
         match self {
             SoftDeleteFilter::Exclude => !is_deleted,
             SoftDeleteFilter::Include => true,

@@ -23,7 +23,7 @@ const STATEFUL_OPCODES: [(&str, &str); 6] = [
 
 /// The tables that a statement names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ReferencedTables {
+pub(crate) struct ReferencedTables {
     pub read: BTreeSet<String>,
     /// Those that it inserts into.
     pub written: BTreeSet<String>,
@@ -35,7 +35,7 @@ pub struct ReferencedTables {
 ///
 /// # Errors
 /// If it is none.
-pub fn referenced_tables(db: &mut Connection, sql: &str) -> rusqlite::Result<ReferencedTables> {
+pub(crate) fn referenced_tables(db: &mut Connection, sql: &str) -> rusqlite::Result<ReferencedTables> {
     let found = Arc::new(Mutex::new(ReferencedTables::default()));
     let collected = Arc::clone(&found);
     db.authorizer(Some(move |context: AuthContext<'_>| {

@@ -23,7 +23,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// A table with the latest value of each key of a compacted topic.
 #[derive(Debug)]
-pub struct CompactedTopicTable {
+pub(crate) struct CompactedTopicTable {
     topic: String,
     updates: mpsc::Receiver<Result<Vec<ConsumerRecord>, String>>,
     task: AbortHandle,
@@ -66,7 +66,11 @@ impl CompactedTopicTable {
     ///
     /// # Errors
     /// If the topic cannot be read.
-    pub fn create_and_load(db: &Connection, shared: &SqlContext, topic: &str) -> Result<CompactedTopicTable, String> {
+    pub(crate) fn create_and_load(
+        db: &Connection,
+        shared: &SqlContext,
+        topic: &str,
+    ) -> Result<CompactedTopicTable, String> {
         let columns = "partition integer, offset integer, timestamp integer, key text primary key, value text, headers text, topic text";
         let make = format!("create temp table {} ({columns})", quote_identifier(topic));
         db.execute_batch(&make).map_err(|error| sqlite_error_message(&error))?;

@@ -16,8 +16,8 @@ use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::records::BatchBuilder;
+use kafkarium_tasks::transfer::{CopyOrResendOutcome, outcome_after_abort};
 use kafkarium_workload::any_consumer::LEAVE_TIMEOUT_MS;
-use kafkarium_workload::transfer::{CopyOrResendOutcome, outcome_after_abort};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
@@ -46,7 +46,7 @@ struct SqlProcessorTransaction {
 
 /// The outcome of one poll.
 #[derive(Debug, PartialEq, Eq)]
-pub enum StreamQueryPollResult {
+pub(crate) enum StreamQueryPollResult {
     Continue,
     /// A transaction with this many records of the stream is committed.
     Committed(usize),
@@ -55,7 +55,7 @@ pub enum StreamQueryPollResult {
 }
 
 /// A group consumer with the transactional producer that writes its results.
-pub struct SqlTransactionalProcessor {
+pub(crate) struct SqlTransactionalProcessor {
     group: String,
     source: TcpClientDriver<GroupConsumer>,
     target: TcpClientDriver<TransactionalProducer>,
@@ -101,7 +101,7 @@ fn build_batches(records: &[ProducerRecord]) -> Result<BTreeMap<TopicPartition, 
 
 impl SqlTransactionalProcessor {
     /// Joins a group that reads a topic. `transactional_id` belongs to this process: a later producer with it aborts the open transaction.
-    pub fn open(
+    pub(crate) fn open(
         config: &ConnectionConfig,
         topic: &str,
         group: &str,
@@ -140,7 +140,7 @@ impl SqlTransactionalProcessor {
     ///
     /// # Errors
     /// A permanent error.
-    pub async fn poll(&mut self) -> Result<StreamQueryPollResult, String> {
+    pub(crate) async fn poll(&mut self) -> Result<StreamQueryPollResult, String> {
         let in_transaction = self.target.client.has_transaction();
         self.source.client.set_paused(self.waiting_bytes > READ_AHEAD_BYTES);
         tokio::select! {
@@ -249,7 +249,7 @@ impl SqlTransactionalProcessor {
     ///
     /// # Errors
     /// If no batch can be made of it.
-    pub fn write_results(&mut self, records: &[ProducerRecord]) -> Result<(), String> {
+    pub(crate) fn write_results(&mut self, records: &[ProducerRecord]) -> Result<(), String> {
         let member = self.source.client.member();
         // The group may have removed it meanwhile: then the records come again.
         let Some(generation) = member.owned_partitions_generation() else { return Ok(()) };
@@ -269,12 +269,12 @@ impl SqlTransactionalProcessor {
     }
 
     /// Whether a transaction is under way.
-    pub fn has_open_transaction(&self) -> bool {
+    pub(crate) fn has_open_transaction(&self) -> bool {
         self.target.client.has_transaction()
     }
 
     /// Leaves the group.
-    pub async fn leave_group(&mut self) {
+    pub(crate) async fn leave_group(&mut self) {
         let now_ms = self.source.now_ms();
         self.source.client.leave(now_ms, LEAVE_TIMEOUT_MS);
         while !self.source.client.member().has_left_or_failed() {

@@ -24,7 +24,7 @@ impl ParsedJournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn read_with_selected_bodies(
+    pub(crate) fn read_with_selected_bodies(
         path: &Path,
         needs_body: &dyn Fn(LogId, &BatchHeader) -> bool,
     ) -> io::Result<Option<ParsedJournalSegment>> {

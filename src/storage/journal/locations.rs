@@ -14,7 +14,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 /// The file positions of unflushed writes, by the number of each segment's first write.
 #[derive(Debug, Default)]
-pub struct JournalIndex {
+pub(crate) struct JournalIndex {
     segments: RwLock<BTreeMap<WriteSeq, JournalSegmentPayloadPositions>>,
 }
 
@@ -27,7 +27,12 @@ struct JournalSegmentPayloadPositions {
 
 impl JournalIndex {
     /// Adds the next writes of a segment.
-    pub fn add_payload_positions(&self, first_op: WriteSeq, file: &Arc<JournalSegmentFile>, payload_positions: &[u64]) {
+    pub(crate) fn add_payload_positions(
+        &self,
+        first_op: WriteSeq,
+        file: &Arc<JournalSegmentFile>,
+        payload_positions: &[u64],
+    ) {
         let mut segments = self.segments.write().unwrap_or_else(PoisonError::into_inner);
         let segment = segments.entry(first_op).or_insert_with(|| JournalSegmentPayloadPositions {
             file: Arc::clone(file),
@@ -37,7 +42,7 @@ impl JournalIndex {
     }
 
     /// Removes a segment whose writes are all in the database, before its file is reused.
-    pub fn remove_segment(&self, first_op: WriteSeq) {
+    pub(crate) fn remove_segment(&self, first_op: WriteSeq) {
         self.segments.write().unwrap_or_else(PoisonError::into_inner).remove(&first_op);
     }
 
@@ -45,7 +50,7 @@ impl JournalIndex {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn read_payload(&self, op: WriteSeq, length: usize) -> io::Result<Option<Bytes>> {
+    pub(crate) fn read_payload(&self, op: WriteSeq, length: usize) -> io::Result<Option<Bytes>> {
         let Some((file, at)) = self.locate_payload(op) else { return Ok(None) };
         let read = file.get_or_open().and_then(|file| read_exact_at(file.as_file(), at, length));
         // Its file may have been reused meanwhile.

@@ -26,9 +26,9 @@ mod op;
 mod replay;
 mod segment_file;
 
-pub use locations::JournalIndex;
-pub use replay::{JournalReadError, JournalRecord, JournalSegmentHeader, ParsedJournalSegment};
-pub use segment_file::JournalSegmentFile;
+pub(crate) use locations::JournalIndex;
+pub(crate) use replay::{JournalReadError, JournalRecord, JournalSegmentHeader, ParsedJournalSegment};
+pub(crate) use segment_file::JournalSegmentFile;
 
 use crate::WriteSeq;
 use crate::files::{self, DataFile};
@@ -55,7 +55,7 @@ const FIXED_BYTES: usize = 25;
 /// An end mark's size: a record has at least as many bytes.
 const END_MARK: usize = 16;
 /// A file's length is a multiple of this, in bytes.
-const GROWTH_BYTES: u64 = 1024 * 1024;
+pub(crate) const GROWTH_BYTES: u64 = 1024 * 1024;
 /// The operating system copies this much at once: no signal interrupts it.
 const PAGE: u64 = 4096;
 /// A batch up to this size is copied next to its record's header: cheaper than two more pieces for the system call.
@@ -90,7 +90,7 @@ impl JournalChecksumSeed {
 
 /// A file being written to.
 #[derive(Debug)]
-pub struct JournalSegment {
+pub(crate) struct JournalSegment {
     file: Arc<JournalSegmentFile>,
     seed: JournalChecksumSeed,
     first_op: WriteSeq,
@@ -114,7 +114,7 @@ struct SyncedJournalPosition {
 
 /// Buffers for encoding, kept between writes, and each log's last write.
 #[derive(Debug, Default)]
-pub struct JournalEncoder {
+pub(crate) struct JournalEncoder {
     arena: BytesMut,
     chunks: Vec<JournalWriteChunk>,
     last_ops: HashMap<LogId, WriteSeq>,
@@ -132,12 +132,12 @@ enum JournalWriteChunk {
 
 impl JournalEncoder {
     /// An encoder that knows the last write of each log that is not flushed.
-    pub fn new(last_ops: HashMap<LogId, WriteSeq>) -> JournalEncoder {
+    pub(crate) fn new(last_ops: HashMap<LogId, WriteSeq>) -> JournalEncoder {
         JournalEncoder { last_ops, ..JournalEncoder::default() }
     }
 
     /// Where the payload of each write of the last group begins, in bytes from its file's beginning.
-    pub fn payload_positions(&self) -> &[u64] {
+    pub(crate) fn payload_positions(&self) -> &[u64] {
         &self.payload_positions
     }
 
@@ -245,7 +245,7 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn create(
+    pub(crate) fn create(
         directory: &Path,
         generation: u64,
         first_op: WriteSeq,
@@ -286,7 +286,7 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn from_replay(replay: &ParsedJournalSegment, all: bool) -> io::Result<JournalSegment> {
+    pub(crate) fn from_replay(replay: &ParsedJournalSegment, all: bool) -> io::Result<JournalSegment> {
         let file = DataFile::open(&replay.path)?;
         let has_votes = replay.records.iter().any(|record| record.log == LogId::METADATA);
         let (position, next_op) = (replay.end as u64, replay.next_op_number());
@@ -313,7 +313,7 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error; the segment must not be written to after that.
-    pub fn append(&mut self, ops: &[StorageOp], encoder: &mut JournalEncoder) -> io::Result<()> {
+    pub(crate) fn append(&mut self, ops: &[StorageOp], encoder: &mut JournalEncoder) -> io::Result<()> {
         let bytes = encoder.encode(self.seed, self.next_op, self.position, ops);
         let (file, end) = (self.file.get_or_open()?, self.position + bytes);
         if end > self.length {
@@ -331,7 +331,7 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error; it is unknown then what is on it.
-    pub fn sync(&mut self) -> io::Result<()> {
+    pub(crate) fn sync(&mut self) -> io::Result<()> {
         if self.synced.position < self.position {
             self.file.sync(false)?;
             self.mark_synced();
@@ -340,7 +340,7 @@ impl JournalSegment {
     }
 
     /// Records that another thread has synced everything appended.
-    pub fn mark_synced(&mut self) {
+    pub(crate) fn mark_synced(&mut self) {
         self.synced = SyncedJournalPosition { position: self.position, next_op: self.next_op };
         self.has_votes = false;
     }
@@ -349,12 +349,12 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn sync_votes_and_metadata(&mut self) -> io::Result<()> {
+    pub(crate) fn sync_votes_and_metadata(&mut self) -> io::Result<()> {
         if self.has_votes { self.sync() } else { Ok(()) }
     }
 
     /// Whether everything appended is synced.
-    pub fn is_synced(&self) -> bool {
+    pub(crate) fn is_synced(&self) -> bool {
         self.synced.position >= self.position
     }
 
@@ -362,7 +362,7 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn simulate_power_loss(&mut self) -> io::Result<()> {
+    pub(crate) fn simulate_power_loss(&mut self) -> io::Result<()> {
         if self.synced.position == 0 {
             // Not even the header was synced.
             return files::remove_file(self.path());
@@ -376,22 +376,27 @@ impl JournalSegment {
     }
 
     /// Its file's path.
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         self.file.path()
     }
 
+    /// The length of its file, in bytes.
+    pub(crate) fn file_length(&self) -> u64 {
+        self.length
+    }
+
     /// Its file, to read in.
-    pub fn file(&self) -> &Arc<JournalSegmentFile> {
+    pub(crate) fn file(&self) -> &Arc<JournalSegmentFile> {
         &self.file
     }
 
     /// The number of its first write.
-    pub fn first_op_number(&self) -> WriteSeq {
+    pub(crate) fn first_op_number(&self) -> WriteSeq {
         self.first_op
     }
 
     /// The number that its next write would have.
-    pub fn next_op_number(&self) -> WriteSeq {
+    pub(crate) fn next_op_number(&self) -> WriteSeq {
         self.next_op
     }
 
@@ -399,7 +404,7 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn mark_reusable(self) -> io::Result<PathBuf> {
+    pub(crate) fn mark_reusable(self) -> io::Result<PathBuf> {
         // Not zeros: a segment whose beginning the disk has lost must not be mistaken for a retired one.
         self.file.get_or_open()?.write_all_at(RETIRED_MAGIC, 0)?;
         Ok(self.path().to_owned())

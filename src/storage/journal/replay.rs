@@ -31,7 +31,7 @@ const LARGEST_OP: WriteSeq = 1 << 56;
 
 /// Why a segment cannot be read.
 #[derive(Debug, thiserror::Error)]
-pub enum JournalReadError {
+pub(crate) enum JournalReadError {
     /// The disk's error.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -42,7 +42,7 @@ pub enum JournalReadError {
 
 /// A valid write.
 #[derive(Debug, Clone)]
-pub struct JournalRecord {
+pub(crate) struct JournalRecord {
     pub number: WriteSeq,
     /// The number of the last write to the same log, 0 if that was flushed long ago; `None` in the first format.
     pub previous: Option<WriteSeq>,
@@ -55,7 +55,7 @@ pub struct JournalRecord {
 
 /// A position in a segment where writes are missing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct JournalSegmentGap {
+pub(crate) struct JournalSegmentGap {
     /// Where in the file.
     pub at: usize,
     /// The numbers of the writes; ends with [`WriteSeq::MAX`] if it is unknown how many there were.
@@ -66,7 +66,7 @@ pub struct JournalSegmentGap {
 
 /// The contents of a segment's file: its valid writes, and the gaps between them.
 #[derive(Debug)]
-pub struct ParsedJournalSegment {
+pub(crate) struct ParsedJournalSegment {
     pub path: PathBuf,
     /// The number of its first write.
     pub first_op: WriteSeq,
@@ -81,7 +81,7 @@ pub struct ParsedJournalSegment {
 
 /// The generation and the first write of a segment, from its header.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct JournalSegmentHeader {
+pub(crate) struct JournalSegmentHeader {
     pub path: PathBuf,
     /// Its place among the segments.
     pub generation: u64,
@@ -94,7 +94,7 @@ impl JournalSegmentHeader {
     ///
     /// # Errors
     /// The disk's error, or that a newer program has written it.
-    pub fn read(path: &Path) -> Result<Option<JournalSegmentHeader>, JournalReadError> {
+    pub(crate) fn read(path: &Path) -> Result<Option<JournalSegmentHeader>, JournalReadError> {
         let mut head = Vec::with_capacity(SEGMENT_HEADER);
         File::open(path)?.take(SEGMENT_HEADER as u64).read_to_end(&mut head)?;
         let known = parse_header(&head).map(|(_, seed, first_op)| (seed.generation, first_op));
@@ -139,7 +139,7 @@ impl ParsedJournalSegment {
     ///
     /// # Errors
     /// The disk's error, or that a newer program has written it.
-    pub fn read(path: &Path) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
+    pub(crate) fn read(path: &Path) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
         ParsedJournalSegment::parse(path, &Bytes::from(std::fs::read(path)?))
     }
 
@@ -147,7 +147,7 @@ impl ParsedJournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn read_unchecked(path: &Path) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
+    pub(crate) fn read_unchecked(path: &Path) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
         ParsedJournalSegment::parse_with(path, &Bytes::from(std::fs::read(path)?), false)
     }
 
@@ -155,7 +155,7 @@ impl ParsedJournalSegment {
     ///
     /// # Errors
     /// If a newer program has written it.
-    pub fn parse(path: &Path, bytes: &Bytes) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
+    pub(crate) fn parse(path: &Path, bytes: &Bytes) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
         ParsedJournalSegment::parse_with(path, bytes, true)
     }
 
@@ -187,18 +187,18 @@ impl ParsedJournalSegment {
     }
 
     /// Whether nothing was ever written to it.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.records.is_empty() && self.damage.is_empty()
     }
 
     /// The number after its last write, even if that is missing; [`WriteSeq::MAX`] if it is unknown how many are.
-    pub fn next_op_number(&self) -> WriteSeq {
+    pub(crate) fn next_op_number(&self) -> WriteSeq {
         let last = self.records.last().map_or(self.first_op, |record| record.number + 1);
         last.max(self.damage.last().map_or(0, |damage| damage.missing.end))
     }
 
     /// Its place among the segments.
-    pub fn generation(&self) -> u64 {
+    pub(crate) fn generation(&self) -> u64 {
         self.seed.generation
     }
 }

@@ -11,18 +11,18 @@ use crate::lock_unpoisoned;
 
 /// The file of a journal segment, which can be closed and is then opened for each use.
 #[derive(Debug)]
-pub struct JournalSegmentFile {
+pub(crate) struct JournalSegmentFile {
     path: PathBuf,
     open: Mutex<Option<Arc<DataFile>>>,
 }
 
 impl JournalSegmentFile {
     /// A file that is open.
-    pub fn new(path: PathBuf, file: DataFile) -> JournalSegmentFile {
+    pub(crate) fn new(path: PathBuf, file: DataFile) -> JournalSegmentFile {
         JournalSegmentFile { path, open: Mutex::new(Some(Arc::new(file))) }
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
@@ -30,7 +30,7 @@ impl JournalSegmentFile {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn get_or_open(&self) -> io::Result<Arc<DataFile>> {
+    pub(crate) fn get_or_open(&self) -> io::Result<Arc<DataFile>> {
         if let Some(file) = &*lock_unpoisoned(&self.open) {
             return Ok(Arc::clone(file));
         }
@@ -41,7 +41,7 @@ impl JournalSegmentFile {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn sync(&self, evicts: bool) -> io::Result<()> {
+    pub(crate) fn sync(&self, evicts: bool) -> io::Result<()> {
         let file = self.get_or_open()?;
         file.as_file().sync_data()?;
         if evicts {
@@ -51,7 +51,7 @@ impl JournalSegmentFile {
     }
 
     /// Closes it after its last use.
-    pub fn close(&self) {
+    pub(crate) fn close(&self) {
         *lock_unpoisoned(&self.open) = None;
     }
 }

@@ -201,13 +201,15 @@ fn an_end_mark_that_a_kill_has_replaced_in_part_ends_the_segment() {
         segment.append(&ops()[1..3], &mut JournalEncoder::default()).expect("written");
         let mut bytes = std::fs::read(segment.path()).expect("readable");
         let second_page = page..page - replaced + END_MARK;
+        // The file's bytes differ from run to run. This one is neither of the end mark nor of the new record.
+        let foreign = (1..=u8::MAX).find(|byte| ![before[page], bytes[page]].contains(byte)).expect("a third value");
         let is_torn = bytes[second_page.clone()] != before[second_page.clone()];
         bytes[second_page.clone()].copy_from_slice(&before[second_page]);
         let parse =
             |bytes: &[u8]| ParsedJournalSegment::parse(segment.path(), &Bytes::copy_from_slice(bytes)).ok().flatten();
         let replay = parse(&bytes).expect("a segment");
         assert_eq!((replay.records.len(), replay.damage), (if is_torn { 1 } else { 3 }, Vec::new()), "{replaced}");
-        bytes[page] ^= 1;
+        bytes[page] = foreign;
         assert!(!parse(&bytes).expect("a segment").damage.is_empty(), "other bytes there are damage: {replaced}");
     }
 }

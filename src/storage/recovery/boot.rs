@@ -12,13 +12,13 @@ const BOOT_FILE: &str = "boot";
 const BOOT_ID_PATH: &str = "/proc/sys/kernel/random/boot_id";
 
 /// Whether the store was opened since the machine was started.
-pub fn is_same_boot(directory: &Path) -> bool {
+pub(crate) fn is_same_boot(directory: &Path) -> bool {
     std::fs::read(BOOT_ID_PATH)
         .is_ok_and(|present| std::fs::read(directory.join(BOOT_FILE)).is_ok_and(|last| last == present))
 }
 
 /// Records that the store is open, and has lost nothing unnoticed. An interrupted start must not count.
-pub fn record_boot(directory: &Path) {
+pub(crate) fn record_boot(directory: &Path) {
     if !is_same_boot(directory)
         && let Ok(present) = std::fs::read(BOOT_ID_PATH)
     {

@@ -15,7 +15,7 @@ use crate::backlog::close_excess_segment_file;
 use crate::flush::{StorageFlushChanges, StoredLogMetadata};
 use crate::full_segment::SealedJournalSegment;
 use crate::journal::{JournalIndex, JournalReadError, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
-use crate::redb::{self, DatabaseError, LogDatabase, LogDatabaseMetadata, OpenedDatabase};
+use crate::redb::{self, LogDatabase, LogDatabaseMetadata, OpenedDatabase};
 use crate::start_offsets::SyncedLogStarts;
 use crate::tail::{InMemoryLogTail, LogStoreCache};
 use crate::{Durability, StoreError, StoreOptions, WriteSeq, durable_file, files};
@@ -47,7 +47,7 @@ pub(super) fn segment_paths(directory: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// A recovered store.
 #[derive(Debug)]
-pub struct RecoveredStore {
+pub(crate) struct RecoveredStore {
     pub tables: LogDatabase,
     /// What the database holds.
     pub rows: BTreeMap<LogId, StoredLogMetadata>,
@@ -76,11 +76,15 @@ fn io_error_at(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
 }
 
 /// Opens a directory, or creates it.
-pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStore, StoreError> {
+pub(crate) fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStore, StoreError> {
     files::create_folder(directory).map_err(io_error_at(directory))?;
     files::restrict_to_owner(directory);
     let (heads, mut obsolete) = find_segments(directory)?;
     let database = directory.join(DATABASE_FILE);
+    if !heads.is_empty() {
+        // On a full disk the new segment needs their space.
+        obsolete.drain(..).try_for_each(|path| files::remove_file(&path).map_err(io_error_at(&path)))?;
+    }
     let in_database = |error| StoreError::Database { path: database.clone(), error };
     let OpenedDatabase { tables, contents, lost } =
         redb::open_or_repair(&database, options.cache_bytes).map_err(in_database)?;
@@ -111,12 +115,8 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
     let RecoveredJournalSegments { mut waiting, locations, damaged, after_damage, .. } = journal;
     let is_rewritten = is_damaged || !repair.unflushed.is_empty();
     if is_rewritten {
-        for SealedJournalSegment { segment, writes, last_op, .. } in waiting.drain(..) {
-            let ops =
-                writes.read_unflushed_ops(flushed_op, &SyncedLogStarts::default()).map_err(io_error_at(directory))?;
-            tables.commit_flush(&StorageFlushChanges::from_ops(ops, last_op, &rows), &mut rows).map_err(in_database)?;
-            flushed_op = last_op;
-            obsolete.push(segment.path().to_owned());
+        for sealed in waiting.drain(..) {
+            obsolete.push(flush_segment(directory, sealed, &tables, &mut rows, &mut flushed_op)?);
         }
         let ops = std::mem::take(&mut repair.unflushed);
         tables
@@ -143,6 +143,22 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
         generation,
         was_clean: !is_damaged && clean_mark.is_some_and(|mark| mark.last_op == last_op),
     })
+}
+
+/// Writes a recovered segment to the database, whose last write is `flushed_op`. Returns the file, which is obsolete then.
+pub(crate) fn flush_segment(
+    directory: &Path,
+    SealedJournalSegment { segment, writes, last_op, .. }: SealedJournalSegment,
+    tables: &LogDatabase,
+    rows: &mut BTreeMap<LogId, StoredLogMetadata>,
+    flushed_op: &mut WriteSeq,
+) -> Result<PathBuf, StoreError> {
+    let ops = writes.read_unflushed_ops(*flushed_op, &SyncedLogStarts::default()).map_err(io_error_at(directory))?;
+    tables
+        .commit_flush(&StorageFlushChanges::from_ops(ops, last_op, rows), rows)
+        .map_err(|error| StoreError::Database { path: directory.join(DATABASE_FILE), error })?;
+    *flushed_op = last_op;
+    Ok(segment.path().to_owned())
 }
 
 /// Removes the files that recovery has replaced, and syncs the folder.
@@ -301,7 +317,7 @@ struct CleanShutdownMarker {
 }
 
 /// Marks the store as cleanly closed after a write.
-pub fn write_clean_marker(directory: &Path, last_op: WriteSeq) -> io::Result<()> {
+pub(crate) fn write_clean_marker(directory: &Path, last_op: WriteSeq) -> io::Result<()> {
     let number = last_op.to_string();
     let text = format!("{number} {:08x}\n", crc32c::crc32c(number.as_bytes()));
     durable_file::write_atomic(&directory.join(CLEAN_MARK_FILE), text.as_bytes())
@@ -320,17 +336,4 @@ fn read_clean_marker(directory: &Path) -> io::Result<Option<CleanShutdownMarker>
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
-}
-
-/// Frees the unused space of a stopped broker's database. Returns how many bytes that is.
-///
-/// # Errors
-/// If the database is in use or the disk fails.
-pub fn compact_database(directory: &Path, options: &StoreOptions) -> Result<u64, StoreError> {
-    let path = directory.join(DATABASE_FILE);
-    let failed = |error: DatabaseError| StoreError::Database { path: path.clone(), error };
-    let mut tables = LogDatabase::open(&path, options.cache_bytes).map_err(failed)?;
-    let before = tables.file_bytes();
-    tables.compact().map_err(failed)?;
-    Ok(before.saturating_sub(tables.file_bytes()))
 }

@@ -26,7 +26,7 @@ struct JournalGap {
 
 /// Applies the journal's writes at recovery, and records the losses of logs with missing writes.
 #[derive(Debug)]
-pub struct JournalReplayer {
+pub(crate) struct JournalReplayer {
     /// The recovered state.
     pub cache: LogStoreCache,
     /// The writes of the journal that count and are not in the database, in order. They are flushed before newer ones.
@@ -46,7 +46,7 @@ pub struct JournalReplayer {
 
 impl JournalReplayer {
     /// Begins with what the database holds, and what is missing there.
-    pub fn new(cache: LogStoreCache, flushed: WriteSeq, lost: StoreDataLoss) -> JournalReplayer {
+    pub(crate) fn new(cache: LogStoreCache, flushed: WriteSeq, lost: StoreDataLoss) -> JournalReplayer {
         JournalReplayer {
             cache,
             unflushed: Vec::new(),
@@ -61,7 +61,7 @@ impl JournalReplayer {
     }
 
     /// Records ranges of the database that cannot be read, except those that were recorded before.
-    pub fn record_damaged_ranges(&mut self, holes: &[(LogId, Range<i64>)]) {
+    pub(crate) fn record_damaged_ranges(&mut self, holes: &[(LogId, Range<i64>)]) {
         let recorded = self.cache.meta_keys_with_prefix(kafkarium_engine::io::LOSS_META_PREFIX);
         for (log, hole) in holes {
             let Some(partition) = self.cache.log(*log).map(|log| log.partition) else { continue };
@@ -74,12 +74,12 @@ impl JournalReplayer {
     }
 
     /// Whether nothing was missing so far: then every write that was read counts.
-    pub fn is_intact(&self) -> bool {
+    pub(crate) fn is_intact(&self) -> bool {
         self.gaps.is_empty() && self.broken.is_empty() && self.lost.is_empty()
     }
 
     /// Adds a segment that ends before the write `next`. Returns whether nothing was missing in it or before it.
-    pub fn add_segment(&mut self, replay: ParsedJournalSegment, next: WriteSeq) -> bool {
+    pub(crate) fn add_segment(&mut self, replay: ParsedJournalSegment, next: WriteSeq) -> bool {
         let name = replay.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let before = self.gaps.len();
         if replay.first_op > self.last_op + 1 {
@@ -200,7 +200,7 @@ impl JournalReplayer {
 
     /// Records what is missing, as the last writes. `closed_at` is the last write that a clean stop has recorded. Returns
     /// whether anything is missing.
-    pub fn finish(&mut self, closed_at: Option<WriteSeq>) -> bool {
+    pub(crate) fn finish(&mut self, closed_at: Option<WriteSeq>) -> bool {
         if let Some(closed_at) = closed_at.filter(|closed_at| *closed_at > self.last_op) {
             let reason = "the store was closed with more than is there".to_owned();
             self.gaps.push(JournalGap { missing: self.last_op + 1..closed_at + 1, reason });

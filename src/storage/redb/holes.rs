@@ -12,7 +12,7 @@ pub(super) const TABLE: TableDefinition<(u64, i64), i64> = TableDefinition::new(
 
 /// The unreadable offset ranges of each log. The ranges of a log do not overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct DamagedOffsetRanges {
+pub(crate) struct DamagedOffsetRanges {
     by_log: BTreeMap<LogId, BTreeMap<i64, i64>>,
 }
 
@@ -38,7 +38,7 @@ impl DamagedOffsetRanges {
     }
 
     /// The first hole of each log.
-    pub fn first_of_each_log(&self) -> impl Iterator<Item = (LogId, Range<i64>)> {
+    pub(crate) fn first_of_each_log(&self) -> impl Iterator<Item = (LogId, Range<i64>)> {
         self.by_log.iter().filter_map(|(log, holes)| holes.first_key_value().map(|(start, end)| (*log, *start..*end)))
     }
 

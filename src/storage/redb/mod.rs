@@ -16,19 +16,23 @@
 
 mod compacted;
 mod holes;
+mod lost_header;
+mod open;
 mod salvage;
 mod snapshot;
 mod stream;
+mod vacuum;
 mod writer;
 
 use crate::flush::{StorageFlushChanges, StoredLogMetadata};
-use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition, TableError};
-pub use salvage::{OpenedDatabase, open_or_repair};
+pub(crate) use open::{OpenedDatabase, open_or_repair};
+use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition, TableError};
 
 use crate::checksummed_file::{ChecksummedFile, checksums_path};
-use crate::{WriteSeq, files, lock_unpoisoned, panic_message};
+use crate::{WriteSeq, batch_size, files, lock_unpoisoned, panic_message};
 use bytes::Bytes;
 use holes::DamagedOffsetRanges;
+use kafkarium_engine::data_loss::StoreDataLoss;
 use kafkarium_engine::panics::{catch_expected, silence_expected};
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::ids::LogId;
@@ -37,13 +41,15 @@ use std::io;
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockWriteGuard};
+use std::time::Duration;
 use stream::{chunk_containing, missing_byte_error, search_start_position, visit_headers};
+use vacuum::DatabaseSpaceUsage;
 use writer::DbFlushWriter;
 
 /// The size of a full value: with redb's 24 bytes beside it exactly one page of 64 KiB. One byte more would take 128
 /// KiB.
-pub const VALUE_SIZE: usize = 65_512;
+pub(crate) const VALUE_SIZE: usize = 65_512;
 
 const DATA: TableDefinition<(u64, u64), &[u8]> = TableDefinition::new("data");
 const INDEX: TableDefinition<(u64, i64), u64> = TableDefinition::new("index");
@@ -57,6 +63,8 @@ const STORE: TableDefinition<&str, u64> = TableDefinition::new("store");
 const FORMAT: u64 = 1;
 const FORMAT_KEY: &str = "format";
 const FLUSHED_KEY: &str = "flushed";
+/// See [`DatabaseSpaceUsage::unused_bytes`]. Earlier versions ignore it.
+const UNUSED_KEY: &str = "unused";
 
 /// The batch tables, opened for reading as the last flush left them.
 struct DbReadSnapshot {
@@ -125,7 +133,7 @@ from_redb!(
 
 /// Everything but the batches.
 #[derive(Debug, Default)]
-pub struct LogDatabaseMetadata {
+pub(crate) struct LogDatabaseMetadata {
     pub rows: BTreeMap<LogId, StoredLogMetadata>,
     /// The named values.
     pub meta: BTreeMap<String, Bytes>,
@@ -135,7 +143,7 @@ pub struct LogDatabaseMetadata {
 
 /// A broker's database. Created at its first flush: a broker that has written nothing has no file.
 #[derive(Debug)]
-pub struct LogDatabase {
+pub(crate) struct LogDatabase {
     path: PathBuf,
     cache_bytes: usize,
     database: RwLock<Option<Arc<Database>>>,
@@ -144,6 +152,7 @@ pub struct LogDatabase {
     holes: Mutex<DamagedOffsetRanges>,
     /// The number of the last write in it.
     flushed: AtomicU64,
+    space_usage: Mutex<DatabaseSpaceUsage>,
 }
 
 impl LogDatabase {
@@ -151,13 +160,9 @@ impl LogDatabase {
     ///
     /// # Errors
     /// If the file cannot be opened, is in use, or is no database.
-    pub fn open(path: &Path, cache_bytes: usize) -> Result<LogDatabase> {
+    pub(crate) fn open(path: &Path, cache_bytes: usize) -> Result<LogDatabase> {
         let tables = LogDatabase::new(path, cache_bytes);
-        let temp_path = path.with_extension(TEMP_EXTENSION);
-        // An open database has checksums, so only an interrupted `put_in_place` leaves these files.
-        if path.exists() && !checksums_path(path).exists() && checksums_path(&temp_path).exists() {
-            tables.move_into_place(&temp_path)?;
-        }
+        tables.finish_interrupted_move()?;
         match std::fs::metadata(path) {
             Ok(found) if found.len() == 0 => return Err(DatabaseError::Damaged("the file is empty".to_owned())),
             Ok(_) => drop(tables.open_or_create()?),
@@ -175,6 +180,7 @@ impl LogDatabase {
             snapshot: snapshot::DbSnapshotCache::default(),
             holes: Mutex::default(),
             flushed: AtomicU64::new(0),
+            space_usage: Mutex::default(),
         }
     }
 
@@ -192,8 +198,11 @@ impl LogDatabase {
     }
 
     fn open_at(&self, path: &Path) -> Result<Database> {
+        self.open_backend(ChecksummedFile::open(path).map_err(io_error)?)
+    }
+
+    fn open_backend(&self, file: impl StorageBackend) -> Result<Database> {
         silence_expected();
-        let file = ChecksummedFile::open(path).map_err(io_error)?;
         catch_redb_panic(|| {
             let mut builder = Database::builder();
             builder.set_cache_size(self.cache_bytes);
@@ -220,11 +229,21 @@ impl LogDatabase {
             .map_err(io_error)
     }
 
+    /// Completes a [`LogDatabase::move_into_place`] that a kill has interrupted, or removes an incomplete copy.
+    fn finish_interrupted_move(&self) -> Result<()> {
+        let temp_path = self.path.with_extension(TEMP_EXTENSION);
+        // An open database has checksums, so only that move leaves these files.
+        if self.path.exists() && !checksums_path(&self.path).exists() && checksums_path(&temp_path).exists() {
+            return self.move_into_place(&temp_path);
+        }
+        files::remove_file(&temp_path).and_then(|()| files::remove_file(&checksums_path(&temp_path))).map_err(io_error)
+    }
+
     /// Reads everything but the batches.
     ///
     /// # Errors
     /// The disk's error, or another format.
-    pub fn load_metadata(&self) -> Result<LogDatabaseMetadata> {
+    pub(crate) fn load_metadata(&self) -> Result<LogDatabaseMetadata> {
         catch_redb_panic(|| self.load_metadata_unguarded())
     }
 
@@ -243,6 +262,7 @@ impl LogDatabase {
             other => return Err(DatabaseError::Damaged(format!("format {other:?} where {FORMAT} is expected"))),
         }
         contents.flushed = store.get(FLUSHED_KEY)?.map_or(0, |flushed| flushed.value());
+        self.set_space_usage(store.get(UNUSED_KEY)?.map_or(0, |unused| unused.value()), true);
         for entry in read.open_table(LOGS)?.iter()? {
             let (id, row) = entry?;
             let id = id.value();
@@ -265,7 +285,7 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error, or [`DatabaseError::Hole`] where the first of them cannot be read.
-    pub fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
+    pub(crate) fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
         let (intact, is_all) = self.range_before_damage(log, within)?;
         let before = into.len();
         match catch_redb_panic(|| self.read_intact(log, intact.clone(), max_bytes, into)) {
@@ -297,7 +317,7 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn corrupt_batch(&self, log: LogId, offset: Option<i64>) -> Result<Option<i64>> {
+    pub(crate) fn corrupt_batch(&self, log: LogId, offset: Option<i64>) -> Result<Option<i64>> {
         let Some(database) = self.database() else { return Ok(None) };
         self.snapshot.clear();
         let mut write = database.begin_write()?;
@@ -337,7 +357,7 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error, or [`DatabaseError::Hole`] at the first offset that cannot be read.
-    pub fn scan_headers(
+    pub(crate) fn scan_headers(
         &self,
         log: LogId,
         within: Range<i64>,
@@ -379,7 +399,7 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error; the database refuses further writes then.
-    pub fn commit_flush(
+    pub(crate) fn commit_flush(
         &self,
         changes: &StorageFlushChanges,
         rows: &mut BTreeMap<LogId, StoredLogMetadata>,
@@ -395,7 +415,7 @@ impl LogDatabase {
                     };
                 }
                 // The caller knows the logs, even if the table of their names is damaged.
-                self.rebuild(rows, &reason, None)?;
+                self.rebuild(rows, &reason, StoreDataLoss::default())?;
                 catch_redb_panic(|| self.commit_without_repair(changes, rows))
             }
             committed => committed,
@@ -414,12 +434,14 @@ impl LogDatabase {
         let mut write = database.begin_write()?;
         // After a crash the database then opens in milliseconds, without a full scan.
         write.set_quick_repair(true);
+        let mut usage = self.space_usage();
         {
             let mut writer = DbFlushWriter {
                 data: write.open_table(DATA)?,
                 index: write.open_table(INDEX)?,
                 rewritten: write.open_table(REWRITTEN)?,
                 logs: write.open_table(LOGS)?,
+                deleted_bytes: 0,
             };
             let mut meta = write.open_table(META)?;
             for log in &changes.deleted {
@@ -450,6 +472,10 @@ impl LogDatabase {
             let mut store = write.open_table(STORE)?;
             store.insert(FORMAT_KEY, FORMAT)?;
             store.insert(FLUSHED_KEY, changes.last_op)?;
+            // Pages that this transaction frees are reused only by later ones.
+            let appended = changes.logs.values().flat_map(|change| &change.appends).map(batch_size).sum();
+            usage.unused_bytes = usage.unused_bytes.saturating_sub(appended) + writer.deleted_bytes;
+            store.insert(UNUSED_KEY, usage.unused_bytes)?;
         }
         write.commit()?;
         // A reader may have opened one meanwhile.
@@ -458,29 +484,26 @@ impl LogDatabase {
             *lock_unpoisoned(&self.holes) = holes;
         }
         self.flushed.store(changes.last_op, Ordering::Release);
+        self.set_space_usage(usage.unused_bytes, usage.has_deleted_log || !changes.deleted.is_empty());
         Ok(())
     }
 
     /// The first damaged range of each log that has one.
-    pub fn first_damaged_ranges(&self) -> Vec<(LogId, Range<i64>)> {
+    pub(crate) fn first_damaged_ranges(&self) -> Vec<(LogId, Range<i64>)> {
         lock_unpoisoned(&self.holes).first_of_each_log().collect()
     }
 
-    /// The file's size, in bytes; zero before the first flush.
-    pub fn file_bytes(&self) -> u64 {
-        std::fs::metadata(&self.path).map_or(0, |meta| meta.len())
-    }
-
-    /// Returns unused space to the disk, if no other thread uses the database.
-    ///
-    /// # Errors
-    /// The disk's error.
-    pub fn compact(&mut self) -> Result<bool> {
-        self.snapshot.clear();
-        let database = self.database.get_mut().unwrap_or_else(PoisonError::into_inner);
-        match database.as_mut().and_then(Arc::get_mut) {
-            Some(database) => Ok(database.compact()?),
-            None => Ok(false),
+    /// Waits until no other thread uses the database, and keeps them out.
+    fn lock_exclusive(&self) -> RwLockWriteGuard<'_, Option<Arc<Database>>> {
+        loop {
+            let database = self.database.write().unwrap_or_else(PoisonError::into_inner);
+            if database.as_ref().is_none_or(|database| Arc::strong_count(database) == 1) {
+                self.snapshot.clear();
+                return database;
+            }
+            // A reader may need the lock again before it ends.
+            drop(database);
+            std::thread::sleep(Duration::from_millis(1));
         }
     }
 }

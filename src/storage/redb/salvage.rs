@@ -8,9 +8,11 @@
 //! page is damaged. A kill during a repair hides no loss: the new file has the loss markers, or the old one is still there.
 
 use super::{
-    DatabaseError, INDEX, LOGS, LogDatabase, LogDatabaseMetadata, META, REWRITTEN, Result, catch_redb_panic, io_error,
+    DatabaseError, INDEX, LOGS, LogDatabase, LogDatabaseMetadata, META, OpenedDatabase, REWRITTEN, Result,
+    catch_redb_panic, io_error,
 };
 use crate::checksummed_file::checksums_path;
+use crate::files::DataFile;
 use crate::flush::{StorageFlushChanges, StoredLogMetadata, UnflushedLogChanges};
 use crate::tail::{LogOffsetBounds, collect_within_max_bytes, meta_key_prefix, visit_headers};
 use crate::{WriteSeq, batch_size, files, lock_unpoisoned};
@@ -21,62 +23,16 @@ use kafkarium_protocol::ids::LogId;
 use redb::{ReadTransaction, ReadableDatabase, TableDefinition, TableError};
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
-use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 /// So many bytes of batches are copied in one transaction.
 const CHUNK_BYTES: u64 = 8 * 1024 * 1024;
-/// The extension of a database without readable data.
-const DAMAGED_EXTENSION: &str = "redb.damaged";
-
-/// A usable database.
-#[derive(Debug)]
-pub struct OpenedDatabase {
-    pub tables: LogDatabase,
-    /// What is in it besides batches.
-    pub contents: LogDatabaseMetadata,
-    /// Lost values, and lost logs whose names are unknown.
-    pub lost: StoreDataLoss,
-}
 
 /// A part of a damaged log: readable batches, or a range of unreadable offsets.
 enum SalvagedLogRange {
     Intact(Vec<Batch>),
     Hole(Range<i64>),
-}
-
-/// Opens a database. Repairs it first if the names of its logs are damaged.
-///
-/// # Errors
-/// If the file cannot be opened or written, is in use, or is of another format.
-pub fn open_or_repair(path: &Path, cache_bytes: usize) -> Result<OpenedDatabase> {
-    let opened = LogDatabase::open(path, cache_bytes).and_then(|tables| match tables.load_metadata() {
-        Ok(contents) => Ok(OpenedDatabase { tables, contents, lost: StoreDataLoss::default() }),
-        Err(DatabaseError::Damaged(reason)) => tables.repair_log_metadata(&reason),
-        Err(error) => Err(error),
-    });
-    // Kept for manual recovery.
-    let unreadable = path.with_extension(DAMAGED_EXTENSION);
-    match opened {
-        // A kill has interrupted the start that found the damage, before its flush stored the note.
-        Ok(mut opened) if opened.contents.flushed == 0 && unreadable.exists() => {
-            opened.lost.everything.get_or_insert_with(|| "the database could not be opened".to_owned());
-            Ok(opened)
-        }
-        Err(DatabaseError::Damaged(reason)) => {
-            files::rename(path, &unreadable).map_err(io_error)?;
-            files::remove_file(&checksums_path(path)).map_err(io_error)?;
-            let tables = LogDatabase::open(path, cache_bytes)?;
-            let everything = Some(format!("the database could not be opened: {reason}"));
-            Ok(OpenedDatabase {
-                tables,
-                contents: LogDatabaseMetadata::default(),
-                lost: StoreDataLoss { everything, ..StoreDataLoss::default() },
-            })
-        }
-        opened => opened,
-    }
 }
 
 impl LogDatabase {
@@ -211,15 +167,18 @@ impl LogDatabase {
         Ok(of_stream.into_iter().chain(of_runs).min().unwrap_or(end))
     }
 
-    /// Copies what can be read of a database with damaged names to a new one.
-    fn repair_log_metadata(self, reason: &str) -> Result<OpenedDatabase> {
+    /// Copies what can be read of a damaged database to a new one. `logs_lost` is the reason why any log may lack something unnoticed.
+    pub(super) fn salvage(self, reason: &str, logs_lost: Option<String>) -> Result<OpenedDatabase> {
         let (mut contents, mut lost) = self.salvage_metadata(reason)?;
+        lost.values = lost.values.or_else(|| logs_lost.clone());
+        lost.everything = lost.everything.or(logs_lost);
         if contents.rows.is_empty() && contents.meta.is_empty() {
             return Err(DatabaseError::Damaged(reason.to_owned()));
         }
-        let flushed = contents.flushed;
-        self.flushed.store(flushed, Ordering::Release);
-        self.rebuild(&mut contents.rows, reason, lost.everything.clone())?;
+        self.flushed.store(contents.flushed, Ordering::Release);
+        // Without this file the next start would take an incomplete copy for a complete one (`finish_interrupted_move`).
+        DataFile::open_or_create(&checksums_path(&self.path)).map_err(io_error)?;
+        self.rebuild(&mut contents.rows, reason, lost.clone())?;
         let repaired = self.load_metadata()?;
         if repaired.meta.len() < contents.meta.len() {
             lost.values.get_or_insert_with(|| reason.to_owned());
@@ -250,20 +209,20 @@ impl LogDatabase {
     }
 
     /// Replaces this database with a new one that has everything readable of the logs in `rows`, and updates `rows`.
-    /// `logs_lost` is the reason why logs may be missing in `rows`.
+    /// It gets the markers of `lost`, which says whether logs may be missing in `rows`.
     pub(super) fn rebuild(
         &self,
         rows: &mut BTreeMap<LogId, StoredLogMetadata>,
         reason: &str,
-        logs_lost: Option<String>,
+        mut lost: StoreDataLoss,
     ) -> Result<()> {
         let temp_path = self.path.with_extension(super::TEMP_EXTENSION);
         files::remove_file(&temp_path).map_err(io_error)?;
         let new = LogDatabase::new(&temp_path, self.cache_bytes);
         let database = Arc::new(new.open_at(&temp_path)?);
         *new.database.write().unwrap_or_else(PoisonError::into_inner) = Some(database);
-        let (contents, mut lost) = self.salvage_metadata(reason)?;
-        lost.everything = logs_lost;
+        let (contents, unreadable) = self.salvage_metadata(reason)?;
+        lost.values = lost.values.or(unreadable.values);
         let last_op = self.flushed.load(Ordering::Acquire);
         let mut new_rows = BTreeMap::new();
         let mut meta: BTreeMap<String, Option<Bytes>> =
@@ -287,6 +246,7 @@ impl LogDatabase {
         self.snapshot.clear();
         super::close(old);
         *lock_unpoisoned(&self.holes) = holes;
+        self.forget_unused_space();
         *rows = new_rows;
         Ok(())
     }

@@ -15,6 +15,8 @@ pub(super) struct DbFlushWriter<'t> {
     pub(super) index: Table<'t, (u64, i64), u64>,
     pub(super) rewritten: Table<'t, (u64, i64), &'static [u8]>,
     pub(super) logs: Table<'t, u64, &'static [u8]>,
+    /// Bytes of batches that it has deleted with their logs, or before the logs' starts.
+    pub(super) deleted_bytes: u64,
 }
 
 impl DbFlushWriter<'_> {
@@ -51,9 +53,12 @@ impl DbFlushWriter<'_> {
     }
 
     pub(super) fn clear_log(&mut self, log: LogId) -> Result<()> {
-        self.data.retain_in((log.0, 0)..=(log.0, u64::MAX), |_, _| false)?;
+        self.data
+            .retain_in((log.0, 0)..=(log.0, u64::MAX), |_, value| count_and_delete(&mut self.deleted_bytes, value))?;
         self.index.retain_in((log.0, i64::MIN)..=(log.0, i64::MAX), |_, _| false)?;
-        self.rewritten.retain_in((log.0, i64::MIN)..=(log.0, i64::MAX), |_, _| false)?;
+        self.rewritten.retain_in((log.0, i64::MIN)..=(log.0, i64::MAX), |_, value| {
+            count_and_delete(&mut self.deleted_bytes, value)
+        })?;
         Ok(())
     }
 
@@ -123,11 +128,18 @@ impl DbFlushWriter<'_> {
             return Ok(());
         };
         if let Some(key) = chunk_start_position(&self.data, log, position)? {
-            self.data.retain_in((log.0, 0)..(log.0, key), |_, _| false)?;
+            self.data
+                .retain_in((log.0, 0)..(log.0, key), |_, value| count_and_delete(&mut self.deleted_bytes, value))?;
         }
         self.index.retain_in((log.0, i64::MIN)..(log.0, offset), |_, _| false)?;
         Ok(())
     }
+}
+
+/// The predicate of `retain_in` that retains nothing.
+fn count_and_delete(deleted_bytes: &mut u64, value: &[u8]) -> bool {
+    *deleted_bytes += value.len() as u64;
+    false
 }
 
 /// The bytes of batches, head and body in turn.

@@ -2,7 +2,7 @@
 
 use super::sentence::{HeadlineSeverity, StatusHeadline, error_span, new_headline, plain_span, strong_span};
 use crate::numbers::{format_cluster_time, format_duration, pluralize};
-use kafkarium_observer::view::{ClusterView, ExplanationSubject};
+use kafkarium_view::{ClusterView, ExplanationSubject};
 
 /// A broker has not responded since the console attached. When it failed is unknown.
 pub(super) fn down_since_attach_headline(view: &ClusterView) -> Option<StatusHeadline> {

@@ -4,7 +4,7 @@ use super::sentence::{
     HeadlineSeverity, StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,
 };
 use crate::numbers::format_offset;
-use kafkarium_observer::view::{ClusterView, DiskRecordLossView};
+use kafkarium_view::{ClusterView, DiskRecordLossView};
 
 fn format_lost_offsets(loss: &DiskRecordLossView) -> String {
     match loss.until {

@@ -18,7 +18,7 @@ use super::screens::cluster::headline as cluster;
 use super::screens::groups::headline as groups;
 use super::screens::quorum::headline as quorum;
 use super::screens::wire::headline as wire;
-use kafkarium_observer::view::{
+use kafkarium_view::{
     BrokerCard, BrokerCatchUpView, BrokerId, BrokerState, ClusterView, ExplanationSubject, OutageSummary,
     PartitionSeverity, UnhealthyPartition,
 };
@@ -36,7 +36,7 @@ pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
         let sentence = vec![strong_span(format!("{}.", incident.lesson.title)), key_hint_span(" 9 returns to it.")];
         return new_headline("INCIDENT", HeadlineSeverity::Bad, [sentence.clone(), sentence.clone(), sentence]);
     }
-    let mut selected = select_headline(view);
+    let mut selected = diagnosis::with_pause(select_headline(view), view);
     if view.host.attached.is_some() {
         // The keys that heal a fault work only on the user's own cluster.
         selected.variants.iter_mut().for_each(|sentence| sentence.retain(|(tone, _)| *tone != HeadlineTextTone::Keys));
@@ -56,11 +56,13 @@ fn select_headline(view: &ClusterView) -> StatusHeadline {
         .or_else(|| records_lost_headline(view))
         .or_else(|| disk::permanent_loss_headline(view))
         .or_else(|| with_subject(wire::paused_headline(view), ExplanationSubject::Clock))
+        .or_else(|| diagnosis::full_disk_headline(view))
         .or_else(|| diagnosis::group_lag_headline(view, false))
         .or_else(|| groups::selected_group_headline(view))
         .or_else(|| of_quorum(quorum::problem_headline(view)))
         .or_else(|| of_quorum(quorum::new_controller_headline(view)))
         .or_else(|| diagnosis::outage_cause_headline(view))
+        .or_else(|| diagnosis::refused_writes_headline(view))
         .or_else(|| quorum::no_spare_voter_headline(view))
         .or_else(|| attached::down_since_attach_headline(view))
         .or_else(|| broker_down_headline(view))
@@ -75,6 +77,7 @@ fn select_headline(view: &ClusterView) -> StatusHeadline {
                 worst_partition_subject(view, PartitionSeverity::Stalled),
             )
         })
+        .or_else(|| diagnosis::client_problem_headline(view))
         .or_else(|| diagnosis::group_lag_headline(view, true))
         .or_else(|| groups::find_stuck_headline(view))
         .or_else(|| disk::repairable_loss_headline(view))
@@ -222,10 +225,12 @@ fn outage_phrases(state: &BrokerState) -> (&'static str, &'static str) {
 fn broker_down_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let outage = view.health.last_outage.as_ref().filter(|outage| outage.back_at_ms.is_none())?;
     let ago_ms = view.at_ms.saturating_sub(outage.at_ms);
-    let waiting = view.totals.no_leader > 0 && outage.elected == 0;
+    let waiting = view.user_totals().no_leader > 0 && outage.elected == 0;
     let selected = match outage.fence_at_ms {
         Some(fence_at) if fence_at > view.at_ms && waiting => awaiting_fencing_headline(view, outage, fence_at),
-        _ if ago_ms < RECENT_MS && (outage.elected > 0 || view.totals.no_leader > 0) => failover_headline(view, outage),
+        _ if ago_ms < RECENT_MS && (outage.elected > 0 || view.user_totals().no_leader > 0) => {
+            failover_headline(view, outage)
+        }
         _ => still_down_headline(view, outage),
     };
     Some(selected.with_explanation_subject(ExplanationSubject::Broker(outage.broker)))
@@ -234,8 +239,8 @@ fn broker_down_headline(view: &ClusterView) -> Option<StatusHeadline> {
 fn awaiting_fencing_headline(view: &ClusterView, outage: &OutageSummary, fence_at: u64) -> StatusHeadline {
     let silent = format_duration(view.at_ms.saturating_sub(outage.at_ms));
     let in_ms = format_duration(fence_at - view.at_ms);
-    let leaderless = pluralize(u64::from(view.totals.no_leader), "partition");
-    let have = if view.totals.no_leader == 1 { "has" } else { "have" };
+    let leaderless = pluralize(u64::from(view.user_totals().no_leader), "partition");
+    let have = if view.user_totals().no_leader == 1 { "has" } else { "have" };
     let broker = outage.broker;
     new_headline(
         format!("BROKER {broker} DOWN"),
@@ -267,7 +272,7 @@ fn failover_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
     let stalled = worst(PartitionSeverity::Stalled);
     let mut short = vec![strong_span(subject.clone())];
     let new_leaders = pluralize(u64::from(outage.elected), "new leader");
-    short.push(match (outage.elected, view.totals.no_leader) {
+    short.push(match (outage.elected, view.user_totals().no_leader) {
         (_, 0) => plain_span(format!("{new_leaders}.")),
         (0, leaderless) => error_span(format!("{leaderless} without a leader.")),
         (_, leaderless) => plain_span(format!("{new_leaders}, {leaderless} gone.")),
@@ -282,7 +287,7 @@ fn failover_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
         long.push(plain_span(format!("{elected} {verb} in {took}. ")));
     }
     let cells = |sentence: &StyledSentence| sentence.iter().map(|(_, text)| super::pen::width(text)).sum::<u16>();
-    let is_lossless = outage.elected > 0 && outage.is_clean && view.totals.no_leader == 0;
+    let is_lossless = outage.elected > 0 && outage.is_clean && view.user_totals().no_leader == 0;
     if is_lossless && view.ledger.is_none_or(|ledger| ledger.lost == 0) {
         // The reason comes first if it fits, and other effects are left out.
         let short_end = vec![strong_span(subject), plain_span(format!("{new_leaders}, nothing lost."))];
@@ -297,7 +302,7 @@ fn failover_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
         }
     }
     if let Some(offline) = offline {
-        match (outage.elected, view.totals.no_leader) {
+        match (outage.elected, view.user_totals().no_leader) {
             (0, leaderless @ 2..) => {
                 medium.push(strong_span(format!("{leaderless} partitions have no leader.")));
                 long.push(error_span(format!("{leaderless} partitions have no leader. ")));
@@ -343,11 +348,11 @@ fn format_stalled_clause(stalled: &UnhealthyPartition) -> String {
 fn still_down_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHeadline {
     let ago = format_duration(view.at_ms.saturating_sub(outage.at_ms));
     let (died, has_been) = outage_phrases(&outage.state);
-    let missing = pluralize(u64::from(view.totals.missing_copy), "partition");
-    let are = if view.totals.missing_copy == 1 { "is" } else { "are" };
+    let missing = pluralize(u64::from(view.user_totals().missing_copy), "partition");
+    let are = if view.user_totals().missing_copy == 1 { "is" } else { "are" };
     let broker = outage.broker;
     let key = broker_recovery_key_hint(view, broker);
-    let level = if view.totals.no_leader > 0 { HeadlineSeverity::Bad } else { HeadlineSeverity::Notice };
+    let level = if view.user_totals().no_leader > 0 { HeadlineSeverity::Bad } else { HeadlineSeverity::Notice };
     let mut long = vec![
         strong_span(format!("Broker {broker} {has_been} {ago}. ")),
         plain_span(format!("{missing} {are} under-replicated; each has a leader. ")),
@@ -382,7 +387,7 @@ fn still_down_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHead
 fn leaderless_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let worst = view.health.worst.iter().find(|worst| worst.severity == PartitionSeverity::NoLeader)?;
     let ago = format_duration(view.at_ms.saturating_sub(worst.since_ms));
-    let others = u64::from(view.totals.no_leader.saturating_sub(1));
+    let others = u64::from(view.user_totals().no_leader.saturating_sub(1));
     let and = if others > 0 { format!(" and {} more", format_count(others)) } else { String::new() };
     let have = if others > 0 { "have" } else { "has" };
     let name = &worst.name;
@@ -438,7 +443,7 @@ fn stalled_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let worst = view.health.worst.iter().find(|worst| worst.severity == PartitionSeverity::Stalled)?;
     let ago = format_duration(view.at_ms.saturating_sub(worst.since_ms));
     let name = &worst.name;
-    let others = u64::from(view.totals.stalled.saturating_sub(1));
+    let others = u64::from(view.user_totals().stalled.saturating_sub(1));
     let more = if others > 0 { format!(" {} more stall.", format_count(others)) } else { String::new() };
     let blocker = worst.waits_for.map(|broker| format!("broker {broker}"));
     let blocker = blocker.as_deref().unwrap_or("a replica in the ISR");
@@ -461,7 +466,7 @@ fn stalled_headline(view: &ClusterView) -> Option<StatusHeadline> {
 
 /// The reassignments, and their progress.
 fn reassignment_headline(view: &ClusterView) -> Option<StatusHeadline> {
-    let totals = view.totals;
+    let totals = view.user_totals();
     if totals.moving == 0 {
         return None;
     }
@@ -494,11 +499,11 @@ fn reassignment_headline(view: &ClusterView) -> Option<StatusHeadline> {
 }
 
 fn under_replicated_headline(view: &ClusterView) -> Option<StatusHeadline> {
-    if view.totals.missing_copy == 0 {
+    if view.user_totals().missing_copy == 0 {
         return None;
     }
-    let partitions = pluralize(u64::from(view.totals.missing_copy), "partition");
-    let are = if view.totals.missing_copy == 1 { "is" } else { "are" };
+    let partitions = pluralize(u64::from(view.user_totals().missing_copy), "partition");
+    let are = if view.user_totals().missing_copy == 1 { "is" } else { "are" };
     let (short, long) = match excessive_consumer_lag(view) {
         0 => (
             "They can be written and read.".to_owned(),
@@ -528,7 +533,7 @@ fn excessive_consumer_lag(view: &ClusterView) -> u64 {
     /// Records of this time may still be in flight.
     const SECONDS: u64 = 5;
     let behind = view.ledger.map_or(0, |ledger| ledger.acked.saturating_sub(ledger.readable));
-    if behind > (view.totals.records_in_per_s * SECONDS).max(100) { behind } else { 0 }
+    if behind > (view.user_totals().records_in_per_s * SECONDS).max(100) { behind } else { 0 }
 }
 
 fn empty_cluster_headline(view: &ClusterView) -> Option<StatusHeadline> {

@@ -1,6 +1,6 @@
 //! [`StatusHeadline`]: a sentence in three lengths, and the parts from which screens build one.
 
-use kafkarium_observer::view::ExplanationSubject;
+use kafkarium_view::ExplanationSubject;
 
 /// The tone of a part of a headline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Tests every headline in its three lengths, and what `w` explains of it.
 
 use super::*;
-use kafkarium_observer::view::{
+use kafkarium_view::{
     AttachedClusterStatus, BrokerCard, BrokerId, DiskRecordLossView, GroupsScreenData, HealthSummary, LostRecords,
     OpenTransaction, PartitionHealthCounts, PartitionName, QuorumLeaderTerm, QuorumMemberView, QuorumOutage,
     QuorumReachability, QuorumRoleView, QuorumView, StuckGroup, TransactionRow,
@@ -266,7 +266,7 @@ fn partitions_with_consumer_lag_are_not_called_readable() {
         ..PartitionHealthCounts::default()
     };
     let text = |readable| {
-        let ledger = Some(kafkarium_observer::view::LedgerView { acked: 9_000, readable, ..Default::default() });
+        let ledger = Some(kafkarium_view::LedgerView { acked: 9_000, readable, ..Default::default() });
         cluster_headline(&ClusterView { totals, ledger, ..healthy_view() }).to_text()
     };
     assert!(text(8_900).contains("written and read"), "{}", text(8_900));
@@ -300,11 +300,15 @@ fn w_explains_the_subject_of_the_headline() {
         };
         assert_eq!(about, expected, "{chip}");
     }
-    let fault = kafkarium_observer::view::ActiveFault {
-        kind: kafkarium_observer::view::FaultGlyphKind::Clock,
+    let fault = kafkarium_view::ActiveFault {
+        ids: Vec::new(),
+        kind: kafkarium_faults::FaultKind::ClockSkew,
+        label: "+5 s".into(),
+        badges: Vec::new(),
         text: "clock of 2 +5 s".into(),
         since_ms: 0,
         undo: "clock skew 2 +0s".into(),
+        consumer: None,
         links: Vec::new(),
     };
     assert_eq!(
@@ -328,10 +332,7 @@ fn a_broker_whose_disk_is_full_is_not_offered_a_start() {
         cluster_headline(view).variants.map(|sentence| sentence.last().expect("keys").1.trim().to_owned())
     };
     assert_eq!(keys(&view), ["R starts it."; 3]);
-    let chip = kafkarium_observer::view::FaultBadge {
-        kind: kafkarium_observer::view::FaultGlyphKind::Disk,
-        text: "full".into(),
-    };
+    let chip = kafkarium_view::FaultBadge { kind: kafkarium_view::FaultGlyphKind::Disk, text: "full".into() };
     view.brokers[1].faults.push(chip);
     assert_eq!(keys(&view), ["H heals its disk."; 3]);
 }

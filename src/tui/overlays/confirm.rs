@@ -7,7 +7,7 @@ use crate::msg::{Cmd, DialogResponse};
 use crate::pen::{Pen, split_to_width, styled, width, wrap};
 use crate::text_input::{apply_key, insert_text};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::DeleteCommandPreview;
+use kafkarium_view::DeleteCommandPreview;
 use ratatui::layout::Rect;
 use tui_input::Input;
 
@@ -63,7 +63,7 @@ impl DeletionConfirmation {
 }
 
 impl ConfirmDialog {
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
+    pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let is_control = key.modifiers.contains(KeyModifiers::CONTROL);
         let leaves = self.is_exit_prompt || self.cmd == Cmd::Quit;
         match key.code {
@@ -87,14 +87,14 @@ impl ConfirmDialog {
         }
     }
 
-    pub fn on_paste(&mut self, text: &str) {
+    pub(crate) fn on_paste(&mut self, text: &str) {
         if let Some(confirmation) = &mut self.confirmation {
             insert_text(&mut confirmation.input, text);
         }
     }
 
     /// Adds the effect that the cluster predicts.
-    pub fn add_predicted_effect(&mut self, text: &str) {
+    pub(crate) fn add_predicted_effect(&mut self, text: &str) {
         if !self.text.contains(text) {
             self.text = format!("{}\n{text}", self.text);
         }
@@ -206,7 +206,7 @@ impl CommandOutputDialog {
     }
 
     /// Handles a key, on a terminal with this many columns.
-    pub fn on_key(&mut self, key: &KeyEvent, columns: u16) -> DialogResponse {
+    pub(crate) fn on_key(&mut self, key: &KeyEvent, columns: u16) -> DialogResponse {
         let last = self.width_and_lines(columns).1.len().saturating_sub(1);
         let step = |scroll: usize, by: isize| scroll.min(last).saturating_add_signed(by).min(last);
         match key.code {

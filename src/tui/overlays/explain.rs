@@ -8,10 +8,10 @@ use crate::numbers::format_duration;
 use crate::pen::{Pen, StyledText, styled, wrap};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::mark;
-use kafkarium_observer::view::{ClusterView, ExplanationSubject};
+use kafkarium_view::{ClusterView, ExplanationSubject};
 use ratatui::layout::Rect;
 
-pub fn on_key(
+pub(crate) fn on_key(
     subject: &ExplanationSubject,
     scroll: &mut usize,
     key: &KeyEvent,
@@ -42,7 +42,7 @@ fn visible_row_count(lines: usize, area: Rect) -> usize {
 }
 
 /// Draws the chain.
-pub fn draw_explanation(
+pub(crate) fn draw_explanation(
     pen: &mut Pen<'_>,
     subject: &ExplanationSubject,
     scroll: usize,
@@ -59,6 +59,7 @@ pub fn draw_explanation(
     let question = match (explanation, subject) {
         (Some(explanation), _) => explanation.question.clone(),
         (None, ExplanationSubject::Headline) => "Why is it like this?".into(),
+        (None, ExplanationSubject::Diagnosis(_) | ExplanationSubject::ClientError(_)) => "What do clients get?".into(),
         (None, ExplanationSubject::Clock) => "Why is time paused?".into(),
         (None, ExplanationSubject::Transaction(id)) => format!("Why is a transaction of {id} still open?"),
         (None, ExplanationSubject::Partition(name)) => format!("Why is {name} like this?"),

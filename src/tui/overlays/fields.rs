@@ -1,6 +1,6 @@
 //! The fields of forms: their values, and the result of the validation.
 //!
-//! Not here: which fields a form has, and the validation (`form`, `command_form`).
+//! Not here: which fields a form has, and the validation (`form`, `fault_form`).
 
 use super::draw_input;
 use crate::glyphs;
@@ -30,7 +30,7 @@ pub(super) struct FormField {
 
 /// The validation of a field's value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FormFieldValidation {
+pub(crate) enum FormFieldValidation {
     Valid,
     /// It is valid, and means this.
     Info(String),

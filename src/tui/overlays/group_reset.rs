@@ -20,7 +20,7 @@ use crate::text_input::{apply_key, insert_text};
 use crate::theme::ColorRole;
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{Command, GroupCommand, Reply};
-use kafkarium_observer::view::TopicSummary;
+use kafkarium_view::TopicSummary;
 use ratatui::layout::Rect;
 use std::sync::Arc;
 use tui_input::Input;
@@ -53,7 +53,7 @@ impl GroupResetForm {
     }
 
     /// Adds the cluster's topics.
-    pub fn set_topics(&mut self, topics: Vec<TopicSummary>) {
+    pub(crate) fn set_topics(&mut self, topics: Vec<TopicSummary>) {
         self.topics.truncate(self.own_topic_count);
         let others: Vec<_> =
             topics.into_iter().filter(|one| !one.internal && !self.topics.contains(&one.name)).collect();
@@ -67,12 +67,12 @@ impl GroupResetForm {
     }
 
     /// Requests the offsets for the present values.
-    pub fn request_preview(&self) -> Option<Cmd> {
+    pub(crate) fn request_preview(&self) -> Option<Cmd> {
         self.command_line(false).map(Cmd::Query)
     }
 
     /// Takes the reply to a request for a preview.
-    pub fn set_preview(&mut self, line: &str, reply: Reply) {
+    pub(crate) fn set_preview(&mut self, line: &str, reply: Reply) {
         if self.command_line(false).as_deref() != Some(line) {
             return;
         }
@@ -104,7 +104,7 @@ impl GroupResetForm {
         }
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
+    pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let before = self.command_line(false);
         match key.code {
             KeyCode::Esc => return DialogResponse::close(),
@@ -125,7 +125,7 @@ impl GroupResetForm {
         DialogResponse { close: false, cmds: request.into_iter().collect() }
     }
 
-    pub fn on_paste(&mut self, pasted: &str) -> DialogResponse {
+    pub(crate) fn on_paste(&mut self, pasted: &str) -> DialogResponse {
         if let FormFieldValue::Text(input) = &mut self.fields[self.focus].content {
             insert_text(input, pasted.lines().next().unwrap_or_default());
         }

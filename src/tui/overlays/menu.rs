@@ -12,7 +12,7 @@ use crate::overlays::palette::severity_color_and_glyph;
 use crate::pen::{Pen, styled, wrap};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_command::parse_line;
-use kafkarium_observer::view::ClusterView;
+use kafkarium_view::ClusterView;
 use ratatui::layout::Rect;
 
 /// An action.
@@ -56,7 +56,7 @@ impl ActionMenu {
     }
 
     /// Requests the effect of the selected item.
-    pub fn request_preview(&self) -> Vec<Cmd> {
+    pub(crate) fn request_preview(&self) -> Vec<Cmd> {
         match self.items.get(self.list.index).map(|item| &item.cmd) {
             Some(Cmd::Run(line)) => vec![Cmd::RequestForecast(line.clone())],
             _ => Vec::new(),
@@ -64,11 +64,11 @@ impl ActionMenu {
     }
 
     /// Takes the effect of a line.
-    pub fn set_preview(&mut self, forecast: CommandEffectPreview) {
+    pub(crate) fn set_preview(&mut self, forecast: CommandEffectPreview) {
         self.forecast = Some(forecast);
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
+    pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let key = vim_keys_as_arrows(key);
         match key.code {
             KeyCode::Esc => DialogResponse::close(),

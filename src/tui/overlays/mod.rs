@@ -8,7 +8,7 @@ pub(crate) mod explain;
 pub(crate) mod fault_form;
 mod fields;
 pub(crate) mod form;
-pub mod group_reset;
+pub(crate) mod group_reset;
 pub mod help;
 mod masking;
 pub(crate) mod menu;
@@ -21,7 +21,7 @@ use super::msg::DialogResponse;
 use super::pen::{Pen, StyledText, styled};
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::input::{KeyCode, KeyEvent};
-use kafkarium_observer::view::{ClusterView, ExplanationSubject};
+use kafkarium_view::{ClusterView, ExplanationSubject};
 use ratatui::layout::Rect;
 use tui_input::Input;
 

@@ -12,12 +12,12 @@ use crate::numbers::{format_count, format_offset, format_time_of_day, pluralize}
 use crate::pen::{Pen, escape_unprintable, styled, to_single_line};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_command::DisplayRecord;
-use kafkarium_observer::view::{ClusterView, TailUpdate};
+use kafkarium_view::{ClusterView, TailUpdate};
 use ratatui::layout::Rect;
 use std::collections::VecDeque;
 
 /// How many records are kept.
-pub const RECORDS_MAX: usize = 500;
+pub(crate) const RECORDS_MAX: usize = 500;
 
 /// The state of the tail.
 #[derive(Debug, Clone, Default)]
@@ -38,7 +38,7 @@ impl TopicTailDialog {
     }
 
     /// New records.
-    pub fn add_records(&mut self, batch: TailUpdate) {
+    pub(crate) fn add_records(&mut self, batch: TailUpdate) {
         self.problem = batch.problem;
         self.skipped += batch.skipped;
         self.read += batch.records.len() as u64;
@@ -57,7 +57,7 @@ impl TopicTailDialog {
         self.list.selected.is_some()
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
+    pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let key = vim_keys_as_arrows(key);
         match key.code {
             KeyCode::Esc if self.has_selection() => self.list = ListState::default(),

@@ -1,10 +1,10 @@
-//! Short messages at the bottom right: at most two, for six seconds. Errors stay until `Esc`.
+//! Messages for six seconds: a short confirmation in one row, and at most two others at the bottom right. Errors stay until `Esc`.
 
 use crate::glyphs;
 use crate::headline::sentence::HeadlineSeverity;
-use crate::pen::{Pen, wrap};
+use crate::pen::{Pen, width, wrap};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
-use kafkarium_observer::view::{BrokerId, PartitionName};
+use kafkarium_view::{BrokerId, PartitionName};
 use ratatui::layout::Rect;
 
 /// How long a message stays, in real time.
@@ -50,8 +50,21 @@ pub enum ToastPosition {
     Bottom,
 }
 
+/// Draws the newest confirmation that fits into `row`, so that it does not cover its command's effect. Returns the messages that need a box.
+pub(crate) fn draw_confirmation(pen: &mut Pen<'_>, toasts: &[Toast], row: Rect) -> Vec<Toast> {
+    let (short, others): (Vec<Toast>, Vec<Toast>) = toasts.iter().cloned().partition(|toast| {
+        let is_one_line = toast.body.is_empty() && !toast.title.contains('\n') && width(&toast.title) <= row.width - 4;
+        toast.level == HeadlineSeverity::Good && is_one_line && !has_key_hints(toast)
+    });
+    if let Some(toast) = short.last() {
+        let text = format!(" {} {} ", glyphs::DONE, toast.title);
+        pen.draw_text(row.x, row.y, row.width, &text, pen.theme.badge_style(ColorRole::Sync));
+    }
+    others
+}
+
 /// Draws the newest two, or the newest one at the top.
-pub fn draw_newest_toasts(pen: &mut Pen<'_>, toasts: &[Toast], area: Rect, position: ToastPosition) {
+pub(crate) fn draw_newest_toasts(pen: &mut Pen<'_>, toasts: &[Toast], area: Rect, position: ToastPosition) {
     let cells = 46.min(area.width);
     let mut bottom = area.bottom();
     for toast in toasts.iter().rev().take(if position == ToastPosition::Top { 1 } else { 2 }) {

@@ -7,7 +7,7 @@
 
 use super::symbols_to_words;
 use crate::screens::learn::text::choice_letter;
-use kafkarium_observer::lesson_model::{Paragraph, QuizQuestion, ShownLessonPart};
+use kafkarium_view::lesson_model::{Paragraph, QuizQuestion, ShownLessonPart};
 use std::fmt::Write;
 use textwrap::{Options, WordSeparator, WordSplitter};
 
@@ -43,7 +43,7 @@ fn remove_visual_references(text: &str) -> String {
 }
 
 /// Words are not split at hyphens: `under-replicated` is one.
-pub fn text_wrapping_options<'a>(width: usize) -> Options<'a> {
+pub(crate) fn text_wrapping_options<'a>(width: usize) -> Options<'a> {
     Options::new(width).word_splitter(WordSplitter::NoHyphenation).word_separator(WordSeparator::AsciiSpace)
 }
 
@@ -114,7 +114,7 @@ pub fn format_correct_answer(question: &QuizQuestion, chosen: Option<usize>) -> 
 mod tests {
     use super::*;
     use kafkarium_lessons::lessons;
-    use kafkarium_observer::lesson_model::{LessonSceneElement, QuizChoice};
+    use kafkarium_view::lesson_model::{LessonSceneElement, QuizChoice};
 
     fn question() -> QuizQuestion {
         let choice = |text: &str, is_right, sentence: &str| QuizChoice {

@@ -9,12 +9,12 @@
 //! Not here: input and output (`terminal::session`), and replies to queries (`sentences`).
 
 pub mod lesson;
-pub mod sentences;
+pub(crate) mod sentences;
 
 use super::headline::sentence::HeadlineSeverity;
 use super::headline::{self};
 use super::numbers::{format_cluster_time, format_count, format_event_time, pluralize};
-use kafkarium_observer::view::{ClusterView, LedgerView, TimelineEvent, TimelineEventKind, ViewTimeMode};
+use kafkarium_view::{ClusterView, LedgerView, TimelineEvent, TimelineEventKind, ViewTimeMode};
 use std::collections::BTreeMap;
 
 /// The most lines of changes at once.
@@ -46,7 +46,7 @@ fn ledger_counts(ledger: &LedgerView) -> LedgerCounts {
 }
 
 impl PlainModeReporter {
-    /// Describes the cluster. Later calls of `changes` start from this state.
+    /// Describes the cluster. Later calls of `report_changes` start from this state.
     pub fn report_summary(&mut self, view: &ClusterView) -> Vec<String> {
         let headline = headline::cluster_headline(view);
         self.last_event = Some(newest_event_id(view));
@@ -92,7 +92,7 @@ impl PlainModeReporter {
     }
 
     /// Whether changes still have to be counted, even without new ones.
-    pub fn has_suppressed_changes(&self) -> bool {
+    pub(crate) fn has_suppressed_changes(&self) -> bool {
         self.suppressed > 0
     }
 
@@ -126,7 +126,9 @@ impl PlainModeReporter {
                 let more = format_count((same_kind.len() - SAME_KIND_MAX) as u64);
                 counts.push((last_ms, format!("And {more} more like it: {}.", plural_event_label(kind))));
                 // The user's topics come before Kafka's own.
-                same_kind.sort_by_key(|event| event.text.starts_with("__"));
+                same_kind.sort_by_key(|event| {
+                    event.text.split(['-', ' ', ':']).next().is_some_and(kafkarium_view::is_internal)
+                });
                 same_kind.truncate(SAME_KIND_MAX);
             }
             one_by_one.extend(same_kind);
@@ -199,7 +201,7 @@ fn to_sentence(text: &str) -> String {
 }
 
 /// Replaces symbols that a screen reader cannot read with words.
-pub fn symbols_to_words(text: &str) -> String {
+pub(crate) fn symbols_to_words(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
         match character {
@@ -225,7 +227,7 @@ fn plural_event_label(kind: TimelineEventKind) -> &'static str {
         TimelineEventKind::BrokerStopped => "brokers stopped",
         TimelineEventKind::BrokerStarting => "brokers start",
         TimelineEventKind::BrokerUp => "brokers are up",
-        TimelineEventKind::Suspended => "brokers were suspended",
+        TimelineEventKind::Suspended => "brokers or consumers were held up",
         TimelineEventKind::Resumed => "brokers resumed",
         TimelineEventKind::Fenced => "brokers were fenced",
         TimelineEventKind::LinkCut | TimelineEventKind::LinkSlow | TimelineEventKind::LinkLossy => "links have a fault",

@@ -9,8 +9,8 @@ use super::super::headline;
 use super::super::numbers::{UNKNOWN, format_cluster_time, format_count, format_duration, format_offset, pluralize};
 use super::super::widgets::mark;
 use kafkarium_command::{CommandDoc, ConsoleCommandOutcome};
-use kafkarium_observer::rules::RULE_NAMES;
-use kafkarium_observer::view::{
+use kafkarium_view::RULE_NAMES;
+use kafkarium_view::{
     BrokerCard, BrokerState, CausalExplanation, ClusterView, ConsoleCommandReply, GroupState, GroupsScreenData,
     LedgerView, PartitionRow, QuorumRoleView, SqlCell, SqlResult, UnavailableClusterData,
 };
@@ -20,7 +20,7 @@ use std::fmt::Write;
 const ROWS_MAX: usize = 100;
 
 /// The name of the cluster, and how clients connect to it.
-pub fn describe_name_and_addresses(view: &ClusterView) -> Vec<String> {
+pub(crate) fn describe_name_and_addresses(view: &ClusterView) -> Vec<String> {
     let brokers = pluralize(view.brokers.len() as u64, "broker");
     let mut lines = vec![match view.host.world {
         Some(world) => format!("Kafkarium: a simulated cluster of {brokers}, seed {}.", world.seed),
@@ -41,7 +41,7 @@ pub fn describe_name_and_addresses(view: &ClusterView) -> Vec<String> {
 }
 
 /// The state of the cluster: the headline, partitions, faults, the verdict on the records.
-pub fn describe_status(view: &ClusterView) -> Vec<String> {
+pub(crate) fn describe_status(view: &ClusterView) -> Vec<String> {
     let headline = headline::cluster_headline(view);
     let mut lines = vec![format!("{}: {}", headline.chip, headline.to_text())];
     lines.extend(summarize_partitions(view));
@@ -85,8 +85,12 @@ fn summarize_partitions(view: &ClusterView) -> Option<String> {
         .filter(|(number, _)| *number > 0)
         .map(|(number, what)| format!("{} {what}", format_count(u64::from(*number))))
         .collect();
+    let internal = match view.internal.totals.partitions {
+        0 => String::new(),
+        count => format!(" Internal topics have {count} of them."),
+    };
     (totals.partitions > 0)
-        .then(|| format!("{}: {}.", pluralize(u64::from(totals.partitions), "partition"), parts.join(", ")))
+        .then(|| format!("{}: {}.{internal}", pluralize(u64::from(totals.partitions), "partition"), parts.join(", ")))
 }
 
 /// One broker: its state, since when, and its partitions.
@@ -117,7 +121,7 @@ pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
 }
 
 /// The verdict on the records of the program's own clients.
-pub fn describe_ledger(ledger: &LedgerView) -> String {
+pub(crate) fn describe_ledger(ledger: &LedgerView) -> String {
     let numbers = format!(
         "Records: {} acknowledged, {} readable, {} lost, {} duplicated, {} reordered.",
         format_count(ledger.acked),
@@ -133,7 +137,7 @@ pub fn describe_ledger(ledger: &LedgerView) -> String {
 }
 
 /// The partitions in the view, and the number of others.
-pub fn describe_partitions(view: &ClusterView) -> Vec<String> {
+pub(crate) fn describe_partitions(view: &ClusterView) -> Vec<String> {
     let mut lines: Vec<String> = view.rows.rows.iter().map(describe_partition).collect();
     let more = view.rows.total.saturating_sub(lines.len());
     match (lines.is_empty(), more) {
@@ -151,9 +155,8 @@ fn describe_partition(row: &PartitionRow) -> String {
         return format!("{}: {}.", row.name, mark::format_collapsed_topic(row.folded));
     }
     let leader = row.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
-    let ids = |brokers: &[kafkarium_observer::view::BrokerId]| {
-        brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
-    };
+    let ids =
+        |brokers: &[kafkarium_view::BrokerId]| brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
     let replicas: Vec<_> = row.replicas.iter().map(|replica| replica.broker).collect();
     let number = |value: Option<i64>| value.map_or_else(|| UNKNOWN.to_owned(), format_offset);
     let mut line = format!(
@@ -176,7 +179,7 @@ fn describe_partition(row: &PartitionRow) -> String {
 }
 
 /// The groups in the view, and the number of others.
-pub fn describe_groups(groups: &GroupsScreenData) -> Vec<String> {
+pub(crate) fn describe_groups(groups: &GroupsScreenData) -> Vec<String> {
     let state = |state| match state {
         GroupState::Empty => "empty",
         GroupState::Preparing => "waits for its members to join",
@@ -186,7 +189,7 @@ pub fn describe_groups(groups: &GroupsScreenData) -> Vec<String> {
         GroupState::Stable => "stable",
         GroupState::NoCoordinator => "has no coordinator",
     };
-    let group = |row: &kafkarium_observer::view::GroupRow| {
+    let group = |row: &kafkarium_view::GroupRow| {
         let unknown = if row.is_lag_awaited { "lag not known yet" } else { "lag unknown" };
         let stale = row
             .stale_lag
@@ -217,7 +220,7 @@ pub fn describe_groups(groups: &GroupsScreenData) -> Vec<String> {
 }
 
 /// A chain of causes, the first cause first.
-pub fn format_explanation(view: &ClusterView, explanation: Option<&CausalExplanation>) -> Vec<String> {
+pub(crate) fn format_explanation(view: &ClusterView, explanation: Option<&CausalExplanation>) -> Vec<String> {
     let Some(explanation) = explanation else { return vec!["Nothing is known of why.".to_owned()] };
     let mut lines = vec![explanation.question.clone()];
     if explanation.truncated {
@@ -231,7 +234,7 @@ pub fn format_explanation(view: &ClusterView, explanation: Option<&CausalExplana
 }
 
 /// The result of a command.
-pub fn format_reply(reply: &ConsoleCommandReply) -> Vec<String> {
+pub(crate) fn format_reply(reply: &ConsoleCommandReply) -> Vec<String> {
     match &reply.outcome {
         ConsoleCommandOutcome::Done { summary, output } => {
             let is_silent = summary.is_empty() && output.is_empty();
@@ -260,7 +263,7 @@ pub(crate) const PLAIN_COMMANDS: [(&str, &str); 10] = [
 ];
 
 /// All commands in a line each, or one in full.
-pub fn format_help(commands: &[CommandDoc], about: &str) -> Vec<String> {
+pub(crate) fn format_help(commands: &[CommandDoc], about: &str) -> Vec<String> {
     if about.is_empty() {
         let own = PLAIN_COMMANDS.iter().map(|(usage, summary)| format!("{usage}: {summary}."));
         let cluster_commands = commands
@@ -290,7 +293,7 @@ pub fn format_help(commands: &[CommandDoc], about: &str) -> Vec<String> {
 }
 
 /// The result of an SQL query: each value with the name of its column.
-pub fn format_sql_result(result: &SqlResult) -> Vec<String> {
+pub(crate) fn format_sql_result(result: &SqlResult) -> Vec<String> {
     if !result.problem.is_empty() {
         return vec![format!("Failed: {}", result.problem)];
     }
@@ -310,7 +313,7 @@ pub fn format_sql_result(result: &SqlResult) -> Vec<String> {
 }
 
 /// Commands that change a screen, which plain mode does not have.
-pub fn is_screen_command(verb: &str) -> bool {
+pub(crate) fn is_screen_command(verb: &str) -> bool {
     matches!(
         verb,
         "theme" | "mouse" | "legend" | "motion" | "filter" | "sort" | "copy" | "screenshot" | "quit" | "help"

@@ -1,7 +1,7 @@
 //! Events become lines: many of one kind are counted, the rate is limited, and a screen reader can read all of them.
 
 use super::*;
-use kafkarium_observer::view::{BrokerId, ClusterView, SimulationInfo};
+use kafkarium_view::{BrokerId, ClusterView, SimulationInfo};
 
 fn view(at_ms: u64, events: &[(u64, TimelineEventKind, &str)]) -> ClusterView {
     let mut view = ClusterView { at_ms, ..ClusterView::default() };

@@ -4,7 +4,7 @@ use crate::model::PendingKeyConfirm;
 use crate::pen::{Pen, styled, truncate_at_word_boundary, width};
 use crate::theme::ColorRole;
 use crate::{keymap, overlays};
-use kafkarium_observer::view::CommandEffectSeverity;
+use kafkarium_view::CommandEffectSeverity;
 
 /// `press K to kill 3  ▲ Leaves 1 of 3 voters: no controller until one returns.  u undoes it`
 pub(super) fn draw_confirm_hint(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, x: u16, until: u16, y: u16) {

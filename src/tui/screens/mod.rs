@@ -33,7 +33,7 @@ use super::screen::Screen;
 use super::update::actions::dismiss_notices;
 use super::widgets::hints::KeyHintRow;
 use crate::input::KeyEvent;
-use kafkarium_observer::view::{ClusterView, ViewRequest};
+use kafkarium_view::{ClusterView, ViewRequest};
 use tui_input::Input;
 
 /// A press of the mouse.

@@ -9,11 +9,11 @@ use serde_json::json;
 use std::io::{self, Write};
 
 /// The largest size of a recording, in bytes.
-pub const SIZE_MAX: u64 = 1 << 30;
+pub(crate) const SIZE_MAX: u64 = 1 << 30;
 
 /// The header of a recording.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AsciicastHeader {
+pub(crate) struct AsciicastHeader {
     /// Columns of the terminal at the beginning.
     pub columns: u16,
     pub rows: u16,
@@ -25,7 +25,7 @@ pub struct AsciicastHeader {
 
 /// A recording that is being written. Times are milliseconds on any clock that does not go back.
 #[derive(Debug)]
-pub struct AsciicastWriter<W> {
+pub(crate) struct AsciicastWriter<W> {
     out: W,
     last_ms: u64,
     written: u64,
@@ -36,7 +36,7 @@ impl<W: Write> AsciicastWriter<W> {
     ///
     /// # Errors
     /// If writing fails.
-    pub fn start(out: W, header: &AsciicastHeader, now_ms: u64) -> io::Result<AsciicastWriter<W>> {
+    pub(crate) fn start(out: W, header: &AsciicastHeader, now_ms: u64) -> io::Result<AsciicastWriter<W>> {
         let mut recorder = AsciicastWriter { out, last_ms: now_ms, written: 0 };
         recorder.write_json_line(&json!({
             "version": 3,
@@ -51,7 +51,7 @@ impl<W: Write> AsciicastWriter<W> {
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn write_output(&mut self, now_ms: u64, text: &str) -> io::Result<()> {
+    pub(crate) fn write_output(&mut self, now_ms: u64, text: &str) -> io::Result<()> {
         if text.is_empty() { Ok(()) } else { self.write_if_not_full(now_ms, "o", text) }
     }
 
@@ -59,7 +59,7 @@ impl<W: Write> AsciicastWriter<W> {
     ///
     /// # Errors
     /// If writing fails.
-    pub fn write_last_output(&mut self, now_ms: u64, text: &str) -> io::Result<()> {
+    pub(crate) fn write_last_output(&mut self, now_ms: u64, text: &str) -> io::Result<()> {
         self.write_event(now_ms, "o", text)
     }
 
@@ -67,7 +67,7 @@ impl<W: Write> AsciicastWriter<W> {
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn write_marker(&mut self, now_ms: u64, label: &str) -> io::Result<()> {
+    pub(crate) fn write_marker(&mut self, now_ms: u64, label: &str) -> io::Result<()> {
         self.write_if_not_full(now_ms, "m", label)
     }
 
@@ -75,7 +75,7 @@ impl<W: Write> AsciicastWriter<W> {
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn write_resize(&mut self, now_ms: u64, columns: u16, rows: u16) -> io::Result<()> {
+    pub(crate) fn write_resize(&mut self, now_ms: u64, columns: u16, rows: u16) -> io::Result<()> {
         self.write_if_not_full(now_ms, "r", &format!("{columns}x{rows}"))
     }
 
@@ -83,7 +83,7 @@ impl<W: Write> AsciicastWriter<W> {
     ///
     /// # Errors
     /// If writing fails.
-    pub fn finish(mut self, now_ms: u64, status: u8) -> io::Result<W> {
+    pub(crate) fn finish(mut self, now_ms: u64, status: u8) -> io::Result<W> {
         self.write_event(now_ms, "x", &status.to_string())?;
         Ok(self.out)
     }
@@ -119,7 +119,7 @@ impl<W: Write> AsciicastWriter<W> {
 ///
 /// # Errors
 /// If the file cannot be made or written.
-pub fn create_recording_file(
+pub(crate) fn create_recording_file(
     path: &std::path::Path,
     size: (u16, u16),
     now_ms: u64,

@@ -5,7 +5,7 @@ use crate::msg::Msg;
 use crossterm::event::{self as ct, Event};
 
 /// The message for an event; `None` if the console does not handle it. A new size is none: the next frame looks for it.
-pub fn to_msg(event: Event) -> Option<Msg> {
+pub(crate) fn to_msg(event: Event) -> Option<Msg> {
     // Both types have the same bits.
     let modifiers = |held: ct::KeyModifiers| KeyModifiers::from_bits_retain(held.bits());
     match event {

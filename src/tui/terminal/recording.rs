@@ -7,7 +7,7 @@
 //! Not here: the file format (`asciicast`), and when a frame is drawn (`run`).
 
 use super::asciicast::{self, AsciicastWriter};
-use kafkarium_observer::view::ClusterView;
+use kafkarium_view::ClusterView;
 use std::cell::RefCell;
 use std::fs::File;
 use std::io::{self, BufWriter, Stdout, Write};
@@ -18,18 +18,18 @@ use std::rc::Rc;
 type CaptureBuffer = Rc<RefCell<Option<Vec<u8>>>>;
 
 /// The output to the terminal, with a copy for the recording.
-pub struct TeeStdout {
+pub(crate) struct TeeStdout {
     out: BufWriter<Stdout>,
     captured: CaptureBuffer,
 }
 
 /// The reader of the copy.
 #[derive(Clone, Default)]
-pub struct TerminalOutputCapture(CaptureBuffer);
+pub(crate) struct TerminalOutputCapture(CaptureBuffer);
 
 impl TeeStdout {
     /// The output to the terminal, which is copied while `capture` is open.
-    pub fn new(capture: &TerminalOutputCapture) -> TeeStdout {
+    pub(crate) fn new(capture: &TerminalOutputCapture) -> TeeStdout {
         TeeStdout { out: BufWriter::with_capacity(1 << 16, io::stdout()), captured: Rc::clone(&capture.0) }
     }
 }
@@ -63,7 +63,7 @@ impl TerminalOutputCapture {
 }
 
 /// A recording of the console that is being made. Times are milliseconds since the console started.
-pub struct ScreenRecording {
+pub(crate) struct ScreenRecording {
     path: PathBuf,
     recorder: AsciicastWriter<File>,
     capture: TerminalOutputCapture,
@@ -76,7 +76,7 @@ impl ScreenRecording {
     ///
     /// # Errors
     /// If the file cannot be made or written; the reason names it.
-    pub fn start(
+    pub(crate) fn start(
         path: &Path,
         size: (u16, u16),
         capture: &TerminalOutputCapture,
@@ -91,7 +91,7 @@ impl ScreenRecording {
     }
 
     /// Where it is written.
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
@@ -99,7 +99,7 @@ impl ScreenRecording {
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn record_frame(&mut self, now_ms: u64, view: &ClusterView) -> io::Result<()> {
+    pub(crate) fn record_frame(&mut self, now_ms: u64, view: &ClusterView) -> io::Result<()> {
         let scene = view.lesson.as_ref().map(|lesson| lesson.scene);
         if let (Some(lesson), true) = (&view.lesson, scene != self.scene) {
             let title = lesson.lesson.scenes.get(lesson.scene).map_or(&lesson.lesson.title, |scene| &scene.title);
@@ -114,7 +114,7 @@ impl ScreenRecording {
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn record_command(&mut self, now_ms: u64, line: &str) -> io::Result<()> {
+    pub(crate) fn record_command(&mut self, now_ms: u64, line: &str) -> io::Result<()> {
         self.recorder.write_marker(now_ms, line)
     }
 
@@ -122,7 +122,7 @@ impl ScreenRecording {
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn record_resize(&mut self, now_ms: u64, columns: u16, rows: u16) -> io::Result<()> {
+    pub(crate) fn record_resize(&mut self, now_ms: u64, columns: u16, rows: u16) -> io::Result<()> {
         self.recorder.write_resize(now_ms, columns, rows)
     }
 
@@ -130,7 +130,7 @@ impl ScreenRecording {
     ///
     /// # Errors
     /// If writing fails.
-    pub fn finish(mut self, now_ms: u64) -> io::Result<()> {
+    pub(crate) fn finish(mut self, now_ms: u64) -> io::Result<()> {
         self.capture.stop();
         // The player's cursor is visible again, in the last row.
         self.recorder.write_last_output(now_ms, "\x1b[0m\x1b[999;1H\x1b[?25h")?;

@@ -21,9 +21,9 @@ use crate::terminal::{self, ClipboardCopyDestination, TerminalFeatures, UnixSign
 use crate::theme::{self, Theme, ThemeName};
 use crate::update::update;
 use crossterm::event::{self, Event, MouseEventKind};
-use kafkarium_observer::observation::file::write_new_file;
-use kafkarium_observer::view::ConsoleBackend;
-use kafkarium_text::saved_queries;
+use kafkarium_text::{FileSizeLimit, read_utf8_file, saved_queries};
+use kafkarium_view::ConsoleBackend;
+use kafkarium_view::write_recording_file;
 use ratatui::backend::CrosstermBackend;
 use ratatui::buffer::Buffer;
 use ratatui::layout::{Rect, Size};
@@ -364,14 +364,14 @@ impl ConsoleApp {
         let failure = |reason| notice_from_result(Err(reason));
         Ok(Some(match cmd {
             Cmd::Copy(text) => copy_with_notice(&text)?,
-            Cmd::CopyFile(path) => match std::fs::read_to_string(&path) {
+            Cmd::CopyFile(path) => match read_utf8_file(&path, FileSizeLimit::SETTINGS) {
                 Ok(text) => copy_with_notice(&text)?,
                 Err(error) => failure(format!("{}: {error}", path.display())),
             },
             Cmd::Screenshot(path) => self.save_screenshot(&path),
             Cmd::Record(path) => self.toggle_recording(path)?,
             Cmd::SaveRecording(path) => {
-                notice_from_result(backend.export_recording().and_then(|file| write_new_file(&path, &file)))
+                notice_from_result(backend.export_recording().and_then(|file| write_recording_file(&path, &file)))
             }
             Cmd::SaveLesson { name, overwrite } => {
                 notice_from_result(saving::save_lesson(backend, self.replay, Path::new(""), &name, overwrite))
@@ -483,7 +483,7 @@ impl ConsoleApp {
 }
 
 fn read_command_history(file: &Path) -> Vec<String> {
-    let text = std::fs::read_to_string(file).unwrap_or_default();
+    let text = read_utf8_file(file, FileSizeLimit::CONSOLE_STATE).unwrap_or_default();
     text.lines().filter(|line| !line.is_empty()).map(str::to_string).collect()
 }
 

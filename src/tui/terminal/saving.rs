@@ -5,7 +5,7 @@
 //! Not here: the text of the lesson (`saved_lesson`).
 
 use crate::saved_lesson::{LessonReplayFn, lesson_text_and_message};
-use kafkarium_observer::view::ConsoleBackend;
+use kafkarium_view::ConsoleBackend;
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write};
 use std::path::Path;

@@ -4,6 +4,7 @@
 
 use crate::screens::learn::LessonScores;
 use etcetera::BaseStrategy;
+use kafkarium_text::{FileSizeLimit, read_utf8_file};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
@@ -16,7 +17,7 @@ pub fn file_path() -> Option<PathBuf> {
 
 /// Reads the file.
 pub fn load(file: &Path) -> LessonScores {
-    let text = fs::read_to_string(file).unwrap_or_default();
+    let text = read_utf8_file(file, FileSizeLimit::CONSOLE_STATE).unwrap_or_default();
     let parse_line = |line: &str| {
         let mut words = line.split_whitespace();
         Some((Arc::from(words.next()?), (words.next()?.parse().ok()?, words.next()?.parse().ok()?)))

@@ -18,8 +18,8 @@ use crate::theme::{Theme, ThemeName};
 use crate::update::update;
 use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::{Command, ConsoleCommandOutcome, TopicCommand, parse_line, redact_line};
-use kafkarium_observer::observation::file::write_new_file;
-use kafkarium_observer::view::{
+use kafkarium_view::write_recording_file;
+use kafkarium_view::{
     ClusterView, CommandEffectSeverity, ConsoleBackend, ExplanationSubject, GroupsViewParameters, PartitionName,
     SqlQueryState, SubmittedCommandId, ViewChangeLevel, ViewRequest,
 };
@@ -268,7 +268,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 let help = sentences::format_help(self.backend.command_docs(), rest);
                 self.out.print_lines(&help)
             }
-            "status" => self.print_view(&plain, sentences::describe_status),
+            "status" if rest.is_empty() => self.print_view(&plain, sentences::describe_status),
             "brokers" if rest.is_empty() => self.print_view(&plain, sentences::describe_name_and_addresses),
             "partitions" => {
                 let opened = Some(BTreeSet::new());
@@ -297,7 +297,8 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             "screenshot" if !rest.is_empty() => self.save_screenshot(Path::new(rest)),
             "record" => self.run_record_command(rest),
             "keep" if !rest.is_empty() => {
-                let result = self.backend.export_recording().and_then(|file| write_new_file(Path::new(rest), &file));
+                let result =
+                    self.backend.export_recording().and_then(|file| write_recording_file(Path::new(rest), &file));
                 self.out.print_line(result.unwrap_or_else(|reason| format!("Failed: {reason}")))
             }
             "save" => self.save_lesson(line),
@@ -469,7 +470,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
 fn parse_explain_subject(text: &str) -> ExplanationSubject {
     let number = text.strip_prefix("broker ").unwrap_or(text).trim();
     if let Ok(broker) = number.parse() {
-        return ExplanationSubject::Broker(kafkarium_observer::view::BrokerId(broker));
+        return ExplanationSubject::Broker(kafkarium_view::BrokerId(broker));
     }
     if let Some(group) = text.strip_prefix("group ") {
         return ExplanationSubject::Group(group.trim().into());

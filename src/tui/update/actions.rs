@@ -11,7 +11,7 @@ use crate::overlays::toast::Toast;
 use crate::overlays::{Dialog, confirm, help, palette};
 use crate::screen::Screen;
 use kafkarium_command::ClientLibrary;
-use kafkarium_observer::view::ExplanationSubject;
+use kafkarium_view::ExplanationSubject;
 use std::path::PathBuf;
 use std::sync::Arc;
 

@@ -12,7 +12,7 @@ use kafkarium_command::{
 };
 use kafkarium_engine::controller::config_def::ConfigScope;
 use kafkarium_engine::controller::config_table;
-use kafkarium_observer::view::{BrokerCard, BrokerState, CommandEffectSeverity, TailStart};
+use kafkarium_view::{BrokerCard, BrokerState, CommandEffectSeverity, TailStart};
 
 /// How long the hint row shows an effect.
 const PREVIEW_TTL_MS: u64 = 10_000;
@@ -161,6 +161,14 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> 
         Some(Dialog::Menu(menu)) => menu.set_preview(forecast),
         Some(Dialog::Fault(form)) => form.set_preview(forecast),
         Some(Dialog::Confirm(ask)) => {
+            // Only the first forecast counts: a dialog must not close while the user types into it.
+            let is_first = model.pending_change.take_if(|line| *line == forecast.line).is_some();
+            let is_harmless =
+                forecast.effect.as_ref().is_some_and(|effect| effect.severity == CommandEffectSeverity::Harmless);
+            if is_first && is_harmless && matches!(&ask.cmd, Cmd::Submit(line) if *line == forecast.line) {
+                model.overlays.pop();
+                return vec![Cmd::Submit(forecast.line)];
+            }
             if let (Cmd::Submit(line), Some(effect)) = (&ask.cmd, &forecast.effect)
                 && *line == forecast.line
             {
@@ -292,6 +300,9 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
         return show_refusal(model, &reason);
     }
     let line = &command.to_string();
+    // The forecast shows whether a new retention deletes records. If not, the question is left out.
+    let adds_partitions = matches!(command, Command::Topic(TopicCommand::Alter { partitions: Some(_), .. }));
+    model.pending_change = (command.may_expire_records() && !adds_partitions).then(|| line.clone());
     let has_name = model.view.host.attached.is_some() && (command.is_destructive() || command.may_expire_records());
     let server = model.view.host.kafka_tool_options();
     let (title, kafka_command, verb) = match command {

@@ -8,18 +8,53 @@ use crate::overlays::Dialog;
 use crate::overlays::confirm::CommandOutputDialog;
 use crate::overlays::toast::Toast;
 use crate::screen::Screen;
-use kafkarium_command::{Command, ConsoleCommandOutcome, ConsumeCommand, RunCommandDuration};
-use kafkarium_observer::view::{BrokerState, ClusterView, ConsoleCommandReply, TimelineEvent, TimelineEventKind};
+use kafkarium_command::{Command, ConsoleCommandOutcome, RunCommandDuration, TopicCommand};
+use kafkarium_view::{BrokerState, ClusterView, ConsoleCommandReply, PartitionName, TimelineEvent, TimelineEventKind};
 use std::sync::Arc;
 
 /// The width of a link in its dialog, which fits the smallest terminal.
 const LINK_COLUMNS: usize = 52;
+/// How long the selection waits for a new topic to appear in a view.
+const NEW_TOPIC_WAIT_MS: u64 = 30_000;
 
 /// A new view: new events are announced, and selections follow.
 pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
     model.view = Arc::clone(&view);
     toast_new_events(model, &view);
-    Screen::ALL.into_iter().flat_map(|screen| (screen.spec().on_view)(model)).collect()
+    // The wait ends if the user has selected another topic, or types a filter.
+    let is_filtering = model.cluster.list.filter_input.is_some() || model.topics.list.filter_input.is_some();
+    let created = model
+        .topics
+        .created
+        .take()
+        .filter(|(topic, until_ms)| model.now_ms < *until_ms && !is_filtering && is_topic_selected(model, topic));
+    let cmds = Screen::ALL.into_iter().flat_map(|screen| (screen.spec().on_view)(model)).collect();
+    // A screen replaces a selection that its view lacks.
+    if let Some((topic, until_ms)) = created
+        && !is_topic_selected(model, &topic)
+    {
+        select_new_topic(model, topic, until_ms);
+    }
+    cmds
+}
+
+/// Whether both the Cluster and the Topics screen have selected a topic.
+fn is_topic_selected(model: &Model, topic: &Arc<str>) -> bool {
+    let (partitions, topics) = (&model.cluster.list, &model.topics.list);
+    !partitions.is_item_pending
+        && !topics.is_item_pending
+        && partitions.selected.as_ref().is_some_and(|name| name.topic == *topic)
+        && topics.selected.as_ref() == Some(topic)
+}
+
+/// Selects a topic that the user has created, so that the forms offer it. The reply can come before a view has it.
+fn select_new_topic(model: &mut Model, topic: Arc<str>, until_ms: u64) {
+    model.cluster.list.filter.clear();
+    model.cluster.list.select_item(PartitionName::new(&topic, 0));
+    model.topics.list.filter.clear();
+    model.topics.list.select_item(Arc::clone(&topic));
+    model.topics.is_settings_focused = false;
+    model.topics.created = Some((topic, until_ms));
 }
 
 /// Turns new serious events into messages, with one for many of a kind.
@@ -116,6 +151,12 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
             if model.view.host.world.is_some() && is_clock_command(&reply.line) {
                 return Vec::new();
             }
+            // The Partition screen shows the selected partition, and must not change to another one.
+            if let Ok(Command::Topic(TopicCommand::Create { name, .. })) = reply.line.parse()
+                && model.screen != Screen::Partition
+            {
+                select_new_topic(model, name.into(), model.now_ms + NEW_TOPIC_WAIT_MS);
+            }
             if output.is_empty() {
                 let title = if summary.is_empty() { reply.line } else { summary };
                 show_toast(model, HeadlineSeverity::Good, title, String::new());
@@ -125,10 +166,6 @@ pub(super) fn on_command_reply(model: &mut Model, reply: ConsoleCommandReply) ->
         }
         ConsoleCommandOutcome::Failed { reason, hint } => {
             model.toasts.retain(|old| old.title != reply.line);
-            // The consumer was not paused, so the next key press must not resume it.
-            if let Ok(Command::Consume(ConsumeCommand::Pause { name })) = reply.line.parse() {
-                model.groups.paused.retain(|paused| **paused != *name);
-            }
             show_toast(model, HeadlineSeverity::Bad, reason, hint);
         }
     }

@@ -16,7 +16,7 @@ use crate::screen::Screen;
 use crate::screens::cluster;
 use crate::widgets::timeline::TimeAxis;
 use kafkarium_command::values::SpeedFactor;
-use kafkarium_observer::view::ViewTimeMode;
+use kafkarium_view::ViewTimeMode;
 
 /// The step of `[` and `]`.
 const SECOND_MS: u64 = 1_000;

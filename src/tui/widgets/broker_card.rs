@@ -1,8 +1,8 @@
-//! A broker's card: six rows, five rows, or the two rows of a short terminal.
+//! A broker's card: six rows, or a title and a status on a shorter terminal.
 //!
 //! ```text
-//! ╭ ● broker 1 ★ ─ 9092 ╮      ╭ ✕ broker 2 ☆ ╌ 9093 ╮      ● 1 ★ ◆8
-//! │ ◆ 8 leads  ● 9      │      ╎  DEAD  2.4 s        ╎      ▃▅▂▆▄ 0.9M
+//! ╭ ● broker 1 ★ ─ 9092 ╮      ╭ ✕ broker 2 ☆ ╌ 9093 ╮      ● broker 1  controller
+//! │ ◆ 8 leads  ● 9      │      ╎  DEAD  2.4 s        ╎      leads 8 ▃▅▂▆▄ 0.9 MB/s
 //! │ in  ▆▂▂▆▄▆     0.9M │      ╎ kill −9    12:04:29 ╎
 //! │ out ▃▄▂▅▂▄     1.9M │      ╎ fenced at +2.0 s    ╎
 //! │ disk ▆▆▁▁▁▁    41 % │      ╎ R starts it         ╎
@@ -15,17 +15,17 @@ use crate::glyphs;
 use crate::numbers::{
     UNKNOWN, format_bytes, format_bytes_narrow, format_cluster_time, format_count, format_duration, format_lag,
 };
-use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
-use crate::theme::ColorRole;
-use kafkarium_observer::view::{BrokerCard, BrokerState, ClusterView, ViewTimeMode};
+use crate::pen::{Pen, StyledText, longest_fitting, styled, truncate_middle, width};
+use crate::theme::{ColorRole, Theme};
+use kafkarium_view::{BrokerCard, BrokerState, ClusterView, QuorumRoleView, ViewTimeMode};
 use ratatui::layout::Rect;
-use ratatui::style::{Modifier, Style};
+use ratatui::style::Modifier;
 
 /// A rack's name has at least this many letters, or none.
 const RACK_CELLS_MIN: u16 = 3;
 
 /// Draws a card. `selected`: keys act on this broker.
-pub fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard, selected: bool) {
+pub(crate) fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard, selected: bool) {
     let theme = pen.theme;
     let mark = mark::broker_indicator(card);
     let silent = !card.state.is_responsive();
@@ -34,7 +34,7 @@ pub fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard
         (false, role @ (ColorRole::Dead | ColorRole::Lag)) if silent => theme.fg(role),
         _ => theme.fg(ColorRole::Line),
     };
-    let mut title = vec![styled(format!("{} broker {}", mark.glyph, card.id), theme.bold(mark.role))];
+    let mut title = vec![styled_name(theme, card, area.width.saturating_sub(8), selected)];
     if let Some(quorum) = mark::quorum_role_indicator(card.quorum) {
         title.push(styled(format!(" {}", quorum.glyph), theme.fg(quorum.role)));
     }
@@ -44,14 +44,14 @@ pub fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard
     let details: &[StyledText<'_>] = if has_port { &port } else { &[] };
     let inside = pen.draw_border(area, border, silent, &title, details);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
-    let after = if silent { draw_unresponsive(pen, inside, view, card) } else { draw_running(pen, inside, card) };
+    let after = if silent { draw_unresponsive(pen, inside, view, card) } else { draw_running(pen, inside, view, card) };
     if let Some(rack) = &card.rack {
         let shown = truncate_rack(rack, inside.right().saturating_sub(after + 2));
         pen.draw_text_right(after, inside.right(), inside.y, &shown, theme.fg(ColorRole::Dim));
     }
     // At full speed it would flicker.
     let slow = !matches!(view.clock, ViewTimeMode::Live { speed_permille } if speed_permille > 250);
-    if let Some(wake) = card.next_wake.as_ref().filter(|_| slow && selected && area.height >= 6 && !silent) {
+    if let Some(wake) = card.next_wake.as_ref().filter(|_| slow && selected && !silent) {
         let text = format!(" {} in {} ", wake.why, format_duration(wake.at_ms.saturating_sub(view.at_ms) / 50 * 50));
         if width(&text) + 2 <= area.width {
             pen.draw_text_right(area.x + 1, area.right() - 1, area.bottom() - 1, &text, theme.fg(ColorRole::Faint));
@@ -70,17 +70,18 @@ fn truncate_rack(rack: &str, cells: u16) -> String {
 }
 
 /// Draws the card of a running broker; returns the end of its first row.
-fn draw_running(pen: &mut Pen<'_>, inside: Rect, card: &BrokerCard) -> u16 {
+fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerCard) -> u16 {
+    let (leaders, replicas) = user_partition_counts(view, card);
     let theme = pen.theme;
     let (x, end, mut y) = (inside.x, inside.right(), inside.y);
     let long = inside.width >= 17;
     let suffix = if long { " leads" } else { "" };
     let leads = [
         styled(glyphs::LEADER, theme.fg(ColorRole::Lead)),
-        styled(format!(" {}", card.leaders), theme.bold(ColorRole::Text)),
+        styled(format!(" {leaders}"), theme.bold(ColorRole::Text)),
         styled(suffix, theme.fg(ColorRole::Dim)),
         styled(format!("  {} ", glyphs::ALIVE), theme.fg(ColorRole::Sync)),
-        styled(card.replicas.saturating_sub(card.leaders).to_string(), theme.bold(ColorRole::Text)),
+        styled(replicas.saturating_sub(leaders).to_string(), theme.bold(ColorRole::Text)),
     ];
     let after = pen.draw_styled(x, y, inside.width, &leads);
     y += 1;
@@ -96,9 +97,8 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, card: &BrokerCard) -> u16 {
         (label, &card.in_history, rate_in, ColorRole::Sync),
         ("out ", &card.out_history, rate_out, ColorRole::SyncLow),
     ];
-    let shown = if inside.height >= 4 { 2 } else { 1 };
-    for (label, history, unit, role) in rates.into_iter().take(shown) {
-        let from = if shown == 2 { pen.draw_text(x, y, 4, label, theme.fg(ColorRole::Dim)) } else { x };
+    for (label, history, unit, role) in rates {
+        let from = pen.draw_text(x, y, 4, label, theme.fg(ColorRole::Dim));
         // The cells of the number, and a gap.
         let cells = end.saturating_sub(from + if wide { 10 } else { 6 });
         if unit != UNKNOWN {
@@ -107,33 +107,27 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, card: &BrokerCard) -> u16 {
         pen.draw_text_right(from, end, y, &unit, theme.fg(ColorRole::Text));
         y += 1;
     }
-    draw_disk_or_fault(pen, Rect { y, height: 1, ..inside }, card, shown == 2);
+    draw_disk_or_fault(pen, Rect { y, height: 1, ..inside }, card);
     after
 }
 
 /// The last row: the disk usage, or the first fault.
-fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled: bool) {
+fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard) {
     let theme = pen.theme;
-    let (mut x, end, y) = (row.x, row.right(), row.y);
-    if labelled {
-        x = pen.draw_text(x, y, 5, "disk ", theme.fg(ColorRole::Dim));
-    }
+    let (end, y) = (row.right(), row.y);
+    let x = pen.draw_text(row.x, y, 5, "disk ", theme.fg(ColorRole::Dim));
     let chips: Vec<String> =
         card.faults.iter().map(|chip| format!("{} {}", mark::fault_indicator(chip.kind).glyph, chip.text)).collect();
     if let Some(first) = chips.first() {
         let more = if chips.len() > 1 { format!(" +{}", chips.len() - 1) } else { String::new() };
         let text = format!("{first}{more}");
         let style = theme.bold(mark::fault_indicator(card.faults[0].kind).role);
-        if labelled {
-            pen.draw_text_right(x, end, y, &text, style)
-        } else {
-            pen.draw_text(x, y, row.width, &text, style)
-        };
+        pen.draw_text_right(x, end, y, &text, style);
         return;
     }
     match card.disk_used_permille {
         Some(used) => {
-            let share = if labelled { format!("{} %", used / 10) } else { format!("{}%", used / 10) };
+            let share = format!("{} %", used / 10);
             let cells = end.saturating_sub(x + 5);
             let full = (u32::from(used.min(1_000)) * u32::from(cells)).div_ceil(1_000) as u16;
             let at = pen.draw_repeated_glyph(x, y, full, glyphs::COMMITTED, theme.fg(ColorRole::Dim));
@@ -141,9 +135,6 @@ fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled:
             pen.draw_text_right(x, end, y, &share, theme.fg(ColorRole::Text));
         }
         None => {
-            if !labelled {
-                pen.draw_text(x, y, 5, "disk ", theme.fg(ColorRole::Dim));
-            }
             let size = card.disk_bytes.map_or_else(|| UNKNOWN.to_owned(), format_bytes);
             pen.draw_text_right(x, end, y, &size, theme.fg(ColorRole::Text));
         }
@@ -157,9 +148,7 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
     let ago = format_duration(view.at_ms.saturating_sub(card.since_ms));
     let (x, mut y, cells) = (inside.x, inside.y, inside.width);
     let chip = format!(" {} ", mark.label.to_uppercase());
-    // A broker that never responded has been down for an unknown time.
-    let was_never_up =
-        view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&card.id));
+    let was_never_up = was_never_up(view, card);
     let since = if was_never_up { String::new() } else { format!(" {ago}") };
     let first =
         pen.draw_styled(x, y, cells, &[styled(chip, theme.badge_style(mark.role)), styled(since, theme.fg(mark.role))]);
@@ -179,80 +168,96 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
         );
     }
     y += 1;
-    if inside.height >= 4 {
-        match card.fenced_at_ms {
-            Some(at) if at > view.at_ms => {
-                let text = format!("fenced in {}", format_duration(at - view.at_ms));
-                pen.draw_text(x, y, cells, &text, theme.fg(ColorRole::Lag));
-            }
-            Some(at) => {
-                let text = format!("fenced at +{}", format_duration(at.saturating_sub(card.since_ms)));
-                pen.draw_text(x, y, cells, &text, theme.fg(ColorRole::Dim));
-            }
-            None => {}
+    match card.fenced_at_ms {
+        Some(at) if at > view.at_ms => {
+            let text = format!("fenced in {}", format_duration(at - view.at_ms));
+            pen.draw_text(x, y, cells, &text, theme.fg(ColorRole::Lag));
         }
-        y += 1;
+        Some(at) => {
+            let text = format!("fenced at +{}", format_duration(at.saturating_sub(card.since_ms)));
+            pen.draw_text(x, y, cells, &text, theme.fg(ColorRole::Dim));
+        }
+        None => {}
     }
-    let (key, word) = match card.state {
-        BrokerState::Suspended => ("S", " resumes it"),
-        BrokerState::Starting => return first,
-        _ if card.cannot_start() => ("H", " heals its disk"),
-        _ => ("R", " starts it"),
-    };
-    if view.host.can.faults {
-        pen.draw_styled(x, y, cells, &theme.styled_key_hint(key, word));
-    }
+    y += 1;
+    draw_recovery_key(pen, Rect { y, ..inside }, view, card);
     first
 }
 
-/// The two heading rows of a short terminal.
-pub fn draw_compact(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard, selected: bool) {
-    let theme = pen.theme;
+/// A broker that never responded has been down for an unknown time.
+fn was_never_up(view: &ClusterView, card: &BrokerCard) -> bool {
+    view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&card.id))
+}
+
+fn draw_recovery_key(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard) {
+    let (key, labels) = match card.state {
+        _ if !view.host.can.faults => return,
+        BrokerState::Suspended => ("S", [" resumes it", " resumes"]),
+        BrokerState::Starting => return,
+        _ if card.cannot_start() => ("H", [" heals its disk", " heals"]),
+        _ => ("R", [" starts it", " starts"]),
+    };
+    let label = longest_fitting(&labels, row.width.saturating_sub(1));
+    pen.draw_styled(row.x, row.y, row.width, &pen.theme.styled_key_hint(key, label));
+}
+
+/// The partitions of users that a broker leads, and its replicas of them.
+fn user_partition_counts(view: &ClusterView, card: &BrokerCard) -> (u32, u32) {
+    let internal = view.internal.brokers.get(&card.id).copied().unwrap_or_default();
+    (card.leaders.saturating_sub(internal.leaders), card.replicas.saturating_sub(internal.replicas))
+}
+
+/// `● broker 1`, or `● 1` in fewer `cells`. Brackets around it show the selection without colours.
+fn styled_name(theme: &Theme, card: &BrokerCard, cells: u16, is_selected: bool) -> StyledText<'static> {
     let mark = mark::broker_indicator(card);
-    let (x, y, cells) = (area.x, area.y, area.width);
-    let mut name = theme.bold(mark.role);
-    if selected {
-        name = name.add_modifier(Modifier::UNDERLINED);
+    let (long, short) = (format!("{} broker {}", mark.glyph, card.id), format!("{} {}", mark.glyph, card.id));
+    let (name, style) = (longest_fitting(&[&long, &short], cells), theme.bold(mark.role));
+    if is_selected {
+        styled(format!("[{name}]"), style.add_modifier(Modifier::REVERSED))
+    } else {
+        styled(name.to_owned(), style)
     }
-    let quorum = mark::quorum_role_indicator(card.quorum);
-    let head: [StyledText<'_>; 4] = [
-        styled(mark.glyph, theme.bold(mark.role)),
-        styled(" ", Style::new()),
-        styled(card.id.to_string(), name),
-        quorum.map_or(styled("", Style::new()), |q| styled(format!(" {}", q.glyph), theme.fg(q.role))),
-    ];
-    let at = pen.draw_styled(x, y, cells, &head);
-    let leads = format!(" {}{}", glyphs::LEADER, card.leaders);
-    let after = pen.draw_text(at, y, (x + cells).saturating_sub(at), &leads, theme.fg(ColorRole::Dim));
+}
+
+/// The first of two rows: name, and state or role. The bracket of a selected broker stands before `row`.
+pub(crate) fn draw_title(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard, is_selected: bool) {
+    let (theme, mark) = (pen.theme, mark::broker_indicator(card));
+    let name = styled_name(theme, card, row.width.saturating_sub(3), is_selected);
+    let mut x =
+        pen.draw_styled(row.x - u16::from(is_selected), row.y, row.width + 2, &[name]) + 1 + u16::from(!is_selected);
+    let mut append = |labels: &[&str], role| {
+        let cells = row.right().saturating_sub(x);
+        x = pen.draw_text(x, row.y, cells, longest_fitting(labels, cells), theme.fg(role)) + 1;
+    };
+    if card.state != BrokerState::Running {
+        let long = format!("{} {}", mark.label, format_duration(view.at_ms.saturating_sub(card.since_ms)));
+        append(&[&long, mark.label, ""][usize::from(was_never_up(view, card))..], mark.role);
+    } else if card.quorum == QuorumRoleView::Controller {
+        append(&["controller", glyphs::CONTROLLER][usize::from(card.rack.is_some())..], ColorRole::Lead);
+    }
     if let Some(rack) = &card.rack {
-        let end = x + cells.saturating_sub(1);
-        let shown = truncate_rack(rack, end.saturating_sub(after + 1));
-        // A part of a name is useless here.
-        let shown = if shown.ends_with(rack.as_str()) { shown } else { String::new() };
-        pen.draw_text_right(after, end, y, &shown, theme.fg(ColorRole::Dim));
+        append(&[&format!("rack {rack}"), rack, ""], ColorRole::Dim);
     }
+}
+
+/// The second of two rows: the key that brings a broker back, its first fault, or its load.
+pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard) {
+    let (theme, dim) = (pen.theme, pen.theme.fg(ColorRole::Dim));
     if !card.state.is_responsive() {
-        let ago = format_duration(view.at_ms.saturating_sub(card.since_ms));
-        let was_never_up =
-            view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&card.id));
-        let text = if was_never_up { mark.label.to_owned() } else { format!("{} {ago}", mark.label) };
-        pen.draw_text(x, y + 1, cells.saturating_sub(1), &text, theme.fg(mark.role));
+        if !view.host.can.faults {
+            pen.draw_text(row.x, row.y, row.width, mark::broker_indicator(card).label, dim);
+        }
+        return draw_recovery_key(pen, row, view, card);
+    }
+    if let Some(badge) = card.faults.first() {
+        let fault = mark::fault_indicator(badge.kind);
+        pen.draw_text(row.x, row.y, row.width, &format!("{} {}", fault.glyph, badge.text), theme.fg(fault.role));
         return;
     }
-    if let Some(chip) = card.faults.first() {
-        let fault = mark::fault_indicator(chip.kind);
-        pen.draw_text(
-            x,
-            y + 1,
-            cells.saturating_sub(1),
-            &format!("{} {}", fault.glyph, chip.text),
-            theme.fg(fault.role),
-        );
-        return;
-    }
-    let end = x + cells.saturating_sub(1);
-    let rate = card.bytes_in_per_s.map_or_else(|| format_lag(card.records_in_per_s), format_bytes_narrow);
-    let spark_cells = cells.saturating_sub(7);
-    sparkline::draw(pen, x, y + 1, spark_cells, &card.in_history, theme.fg(ColorRole::SyncLow));
-    pen.draw_text_right(x + spark_cells, end, y + 1, &rate, theme.fg(ColorRole::Dim));
+    let count = format_count(user_partition_counts(view, card).0.into());
+    let (long, short) = (format!("leads {count}"), format!("{} {count}", glyphs::LEADER));
+    let x = pen.draw_text(row.x, row.y, row.width, longest_fitting(&[&long, &short], row.width), dim) + 1;
+    let rate = card.bytes_in_per_s.map_or_else(|| format!("{} rec", format_lag(card.records_in_per_s)), format_bytes);
+    sparkline::draw(pen, x, row.y, row.right().saturating_sub(x + 11), &card.in_history, theme.fg(ColorRole::SyncLow));
+    pen.draw_styled_right(x, row.right(), row.y, &[styled(format!("{rate}/s"), dim)]);
 }

@@ -11,7 +11,7 @@ use crate::theme::ColorRole;
 
 /// The rest of a hint row beside `:` and `?`.
 #[derive(Debug, Clone, Copy)]
-pub struct KeyHintRow {
+pub(crate) struct KeyHintRow {
     /// The first cell.
     pub x: u16,
     /// The row.
@@ -22,7 +22,7 @@ pub struct KeyHintRow {
 
 impl KeyHintRow {
     /// Begins a screen's hint row.
-    pub fn draw_global_keys(pen: &mut Pen<'_>, frame: ScreenLayout) -> KeyHintRow {
+    pub(crate) fn draw_global_keys(pen: &mut Pen<'_>, frame: ScreenLayout) -> KeyHintRow {
         let theme = pen.theme;
         let (x, y, end) = (frame.area.x + 1, frame.hints, frame.area.right().saturating_sub(1));
         let tail = [
@@ -35,7 +35,7 @@ impl KeyHintRow {
     }
 
     /// Draws keys with their words, the most useful first, as many as fit.
-    pub fn draw_keys(self, pen: &mut Pen<'_>, keys: &[(&str, &str)]) {
+    pub(crate) fn draw_keys(self, pen: &mut Pen<'_>, keys: &[(&str, &str)]) {
         let theme = pen.theme;
         let mut at = self.x;
         for (key, word) in keys {

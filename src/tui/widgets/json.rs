@@ -8,13 +8,13 @@
 use crate::theme::ColorRole;
 
 /// A line: pieces of text with their roles.
-pub type StyledJsonLine = Vec<(ColorRole, String)>;
+pub(crate) type StyledJsonLine = Vec<(ColorRole, String)>;
 
 /// Objects and lists of at most this many cells stay on one line.
 const INLINE_MAX_CELLS: usize = 40;
 
 /// The lines of a JSON text; `None` if it is invalid.
-pub fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
+pub(crate) fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
     serde_json::from_str::<serde::de::IgnoredAny>(text).ok()?;
     let tokens = tokenize(text);
     let mut lines = vec![StyledJsonLine::new()];
@@ -56,7 +56,7 @@ pub fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
 }
 
 /// JSON on one line, in its order, with names without quotes; `None` if the text is not an object or list.
-pub fn format_inline(text: &str) -> Option<String> {
+pub(crate) fn format_inline(text: &str) -> Option<String> {
     let is_json =
         text.trim_start().starts_with(['{', '[']) && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok();
     let word = |(role, token): (ColorRole, String)| match token.as_str() {

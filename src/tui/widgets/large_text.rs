@@ -8,7 +8,7 @@ use ratatui::layout::Rect;
 use ratatui::style::Style;
 
 /// The width and height of a large letter in cells: each cell shows two by two points.
-pub const LARGE_LETTER_CELLS: u16 = 4;
+pub(crate) const LARGE_LETTER_CELLS: u16 = 4;
 
 /// What a cell shows, by its points: top left 1, top right 2, bottom left 4, bottom right 8.
 const QUADRANTS: [char; 16] = [' ', '▘', '▝', '▀', '▖', '▌', '▞', '▛', '▗', '▚', '▐', '▜', '▄', '▙', '▟', '█'];
@@ -21,7 +21,7 @@ fn glyph_bitmap(letter: char) -> Option<[u8; 8]> {
 }
 
 /// Draws lines of text. What does not fit in the area is cut off.
-pub fn draw_large_text(pen: &mut Pen<'_>, area: Rect, lines: &[String], style: Style) {
+pub(crate) fn draw_large_text(pen: &mut Pen<'_>, area: Rect, lines: &[String], style: Style) {
     let area = area.intersection(pen.buffer.area);
     let tops = (area.y..area.bottom()).step_by(usize::from(LARGE_LETTER_CELLS));
     for (line, top) in lines.iter().zip(tops) {

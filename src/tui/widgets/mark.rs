@@ -5,14 +5,14 @@
 use crate::glyphs;
 use crate::numbers::{format_count, pluralize};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{
+use kafkarium_view::{
     BrokerCard, BrokerState, CollapsedPartitions, FaultGlyphKind, PartitionSeverity, QuorumRoleView, ReplicaSyncStatus,
     TimelineEventKind,
 };
 
 /// The look and name of a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StatusIndicator {
+pub(crate) struct StatusIndicator {
     pub role: ColorRole,
     pub glyph: &'static str,
     pub label: &'static str,
@@ -23,7 +23,7 @@ const fn new_indicator(role: ColorRole, glyph: &'static str, label: &'static str
 }
 
 /// The state of a broker. A running broker has the symbol of its fault, but not that of a cut link, which means dead.
-pub fn broker_indicator(card: &BrokerCard) -> StatusIndicator {
+pub(crate) fn broker_indicator(card: &BrokerCard) -> StatusIndicator {
     match &card.state {
         BrokerState::Running => match card.faults.iter().find(|chip| chip.kind != FaultGlyphKind::Cut) {
             Some(chip) => fault_indicator(chip.kind),
@@ -42,7 +42,7 @@ pub fn broker_indicator(card: &BrokerCard) -> StatusIndicator {
 }
 
 /// The role of a broker in the quorum; `None` for an observer.
-pub fn quorum_role_indicator(role: QuorumRoleView) -> Option<StatusIndicator> {
+pub(crate) fn quorum_role_indicator(role: QuorumRoleView) -> Option<StatusIndicator> {
     match role {
         QuorumRoleView::Observer => None,
         QuorumRoleView::Voter => Some(new_indicator(ColorRole::Faint, glyphs::VOTER, "voter")),
@@ -51,7 +51,7 @@ pub fn quorum_role_indicator(role: QuorumRoleView) -> Option<StatusIndicator> {
     }
 }
 
-pub fn fault_indicator(kind: FaultGlyphKind) -> StatusIndicator {
+pub(crate) fn fault_indicator(kind: FaultGlyphKind) -> StatusIndicator {
     match kind {
         FaultGlyphKind::Down => new_indicator(ColorRole::Dead, glyphs::DEAD, "down"),
         FaultGlyphKind::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
@@ -65,7 +65,7 @@ pub fn fault_indicator(kind: FaultGlyphKind) -> StatusIndicator {
 }
 
 /// The state of a partition.
-pub fn partition_health_indicator(severity: PartitionSeverity) -> StatusIndicator {
+pub(crate) fn partition_health_indicator(severity: PartitionSeverity) -> StatusIndicator {
     match severity {
         PartitionSeverity::NoLeader => new_indicator(ColorRole::Dead, glyphs::DEAD, "no leader"),
         PartitionSeverity::Stalled => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "stalled"),
@@ -75,7 +75,7 @@ pub fn partition_health_indicator(severity: PartitionSeverity) -> StatusIndicato
 }
 
 /// `50 partitions, 31 under-replicated`: the text of a topic with a single row.
-pub fn format_collapsed_topic(folded: CollapsedPartitions) -> String {
+pub(crate) fn format_collapsed_topic(folded: CollapsedPartitions) -> String {
     let (short, all) = (
         partition_health_indicator(PartitionSeverity::MissingCopy).label,
         partition_health_indicator(PartitionSeverity::Healthy).label,
@@ -88,7 +88,7 @@ pub fn format_collapsed_topic(folded: CollapsedPartitions) -> String {
     format!("{}, {how}", pluralize(folded.partitions.into(), "partition"))
 }
 
-pub fn replica_indicator(role: ReplicaSyncStatus) -> StatusIndicator {
+pub(crate) fn replica_indicator(role: ReplicaSyncStatus) -> StatusIndicator {
     match role {
         ReplicaSyncStatus::Leader => new_indicator(ColorRole::Lead, glyphs::LEADER, "leader"),
         ReplicaSyncStatus::InSync => new_indicator(ColorRole::Sync, glyphs::ALIVE, "in sync"),
@@ -103,7 +103,7 @@ pub fn replica_indicator(role: ReplicaSyncStatus) -> StatusIndicator {
 
 /// The lane in the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TimelineLane {
+pub(crate) enum TimelineLane {
     /// What was done to the cluster.
     Faults,
     /// What the cluster did.
@@ -111,12 +111,12 @@ pub enum TimelineLane {
 }
 
 /// The lane of an event.
-pub fn timeline_lane(kind: TimelineEventKind) -> TimelineLane {
+pub(crate) fn timeline_lane(kind: TimelineEventKind) -> TimelineLane {
     if kind.is_intervention() { TimelineLane::Faults } else { TimelineLane::Control }
 }
 
 /// The importance of an event among others of the same time.
-pub fn event_priority(kind: TimelineEventKind) -> u8 {
+pub(crate) fn event_priority(kind: TimelineEventKind) -> u8 {
     use TimelineEventKind as K;
     match kind {
         K::RecordsLost | K::BrokerDied => 9,
@@ -131,7 +131,7 @@ pub fn event_priority(kind: TimelineEventKind) -> u8 {
 }
 
 /// The look and name of an event.
-pub fn event_indicator(kind: TimelineEventKind) -> StatusIndicator {
+pub(crate) fn event_indicator(kind: TimelineEventKind) -> StatusIndicator {
     use TimelineEventKind as K;
     match kind {
         K::BrokerDied => new_indicator(ColorRole::Dead, glyphs::DEAD, "died"),

@@ -5,7 +5,6 @@ pub mod chart;
 pub(crate) mod hints;
 pub(crate) mod json;
 pub(crate) mod large_text;
-pub(crate) mod logbar;
 pub(crate) mod mark;
 pub(crate) mod offset_axis;
 pub(crate) mod panel;

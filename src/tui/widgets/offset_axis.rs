@@ -5,7 +5,7 @@
 //!
 //! Not here: what is drawn on it.
 
-use kafkarium_observer::view::{PartitionDetailView, ReplicaSyncStatus};
+use kafkarium_view::{PartitionDetailView, ReplicaSyncStatus};
 
 /// The possible numbers of offsets in a cell: 1, 2, 5, 10 … 5 × 10¹¹.
 const STEPS: [u64; 36] = build_zoom_steps();
@@ -29,7 +29,7 @@ const fn build_zoom_steps() -> [u64; 36] {
 
 /// An axis that maps the offsets of a partition to terminal columns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct OffsetAxis {
+pub(crate) struct OffsetAxis {
     /// The first column.
     pub x: u16,
     pub cells: u16,
@@ -51,18 +51,18 @@ impl OffsetAxis {
     }
 
     /// The offset after the last cell.
-    pub fn end_offset(&self) -> i64 {
+    pub(crate) fn end_offset(&self) -> i64 {
         self.from
             .saturating_add(self.offsets_per_cell().saturating_mul(i64::from(self.cells / self.cells_per_offset())))
     }
 
     /// The column after the last cell.
-    pub fn end_column(&self) -> u16 {
+    pub(crate) fn end_column(&self) -> u16 {
         self.x + self.cells
     }
 
     /// The column of an offset, if it is visible.
-    pub fn column_of(&self, offset: i64) -> Option<u16> {
+    pub(crate) fn column_of(&self, offset: i64) -> Option<u16> {
         let cell = u16::try_from((offset - self.from).div_euclid(self.offsets_per_cell()))
             .ok()?
             .checked_mul(self.cells_per_offset())?;
@@ -70,7 +70,7 @@ impl OffsetAxis {
     }
 
     /// The visible columns from an offset up to the one before another; empty if there are none.
-    pub fn columns_of(&self, from: i64, to: i64) -> std::ops::Range<u16> {
+    pub(crate) fn columns_of(&self, from: i64, to: i64) -> std::ops::Range<u16> {
         let within = |offset: i64, up: i64| {
             let cell = (offset.saturating_sub(self.from).saturating_add(up)).div_euclid(self.offsets_per_cell());
             let cell = cell.saturating_mul(i64::from(self.cells_per_offset()));
@@ -89,7 +89,7 @@ impl OffsetAxis {
     }
 
     /// The distance between two marks of the ruler, in offsets: a round number with room for the label.
-    pub fn tick_interval(&self) -> i64 {
+    pub(crate) fn tick_interval(&self) -> i64 {
         let available = self.per_cell.saturating_mul(16).div_ceil(u64::from(self.cells_per_offset()));
         let step = STEPS.into_iter().find(|step| *step >= available).unwrap_or(available);
         i64::try_from(step).unwrap_or(i64::MAX)
@@ -97,20 +97,20 @@ impl OffsetAxis {
 }
 
 /// The next larger step up to `most`; `None`: the automatic scale.
-pub fn zoom_out(now: u64, most: u64) -> Option<u64> {
+pub(crate) fn zoom_out(now: u64, most: u64) -> Option<u64> {
     STEPS.into_iter().find(|step| *step > now).filter(|step| *step <= most)
 }
 
 /// The next smaller step.
-pub fn zoom_in(now: u64) -> u64 {
+pub(crate) fn zoom_in(now: u64) -> u64 {
     STEPS.into_iter().rev().find(|step| *step < now).unwrap_or(1)
 }
 
 /// The offsets per cell with which all important points fit: where logs end, diverge and stall, and the records of two
 /// seconds. `before` is kept if it fits, so that the scale is stable.
-pub fn auto_offsets_per_cell(view: &PartitionDetailView, cells: u16, before: u64) -> u64 {
+pub(crate) fn auto_offsets_per_cell(view: &PartitionDetailView, cells: u16, before: u64) -> u64 {
     let end = max_log_end(view);
-    let of_replica = |replica: &kafkarium_observer::view::ReplicaLogView| {
+    let of_replica = |replica: &kafkarium_view::ReplicaLogView| {
         let counts = !matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::Suspended);
         replica.diverges_at.or(replica.log_end.filter(|_| counts))
     };
@@ -129,17 +129,17 @@ pub fn auto_offsets_per_cell(view: &PartitionDetailView, cells: u16, before: u64
 }
 
 /// The cells per offset: more than one if the whole log fits with room to grow, so that few records are easy to see.
-pub fn auto_cells_per_offset(view: &PartitionDetailView, cells: u16, per_cell: u64) -> u16 {
+pub(crate) fn auto_cells_per_offset(view: &PartitionDetailView, cells: u16, per_cell: u64) -> u16 {
     [16, 8, 4, 2].into_iter().find(|wide| per_cell == 1 && is_short_log(view, cells / wide)).unwrap_or(1)
 }
 
 /// Whether the whole log fits with room to grow, with one cell per offset.
-pub fn is_short_log(view: &PartitionDetailView, cells: u16) -> bool {
+pub(crate) fn is_short_log(view: &PartitionDetailView, cells: u16) -> bool {
     max_log_end(view).saturating_add(2) <= i64::from(cells)
 }
 
 /// The start of the axis while it follows the end.
-pub fn start_offset_when_following(view: &PartitionDetailView, cells: u16, per_cell: u64) -> i64 {
+pub(crate) fn start_offset_when_following(view: &PartitionDetailView, cells: u16, per_cell: u64) -> i64 {
     let end = max_log_end(view);
     let length = i64::try_from(per_cell.saturating_mul(u64::from(cells))).unwrap_or(i64::MAX / 4);
     let jump = (length / 4).max(1);
@@ -148,7 +148,7 @@ pub fn start_offset_when_following(view: &PartitionDetailView, cells: u16, per_c
 }
 
 /// The largest log end offset.
-pub fn max_log_end(view: &PartitionDetailView) -> i64 {
+pub(crate) fn max_log_end(view: &PartitionDetailView) -> i64 {
     view.replicas.iter().filter_map(|replica| replica.log_end).chain(view.high_watermark).max().unwrap_or(0)
 }
 

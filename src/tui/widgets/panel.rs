@@ -6,17 +6,17 @@ use crate::theme::ColorRole;
 use ratatui::layout::Rect;
 
 /// Whether the panels of a screen have borders.
-pub fn has_borders(frame: ScreenLayout) -> bool {
+pub(crate) fn has_borders(frame: ScreenLayout) -> bool {
     frame.width >= WidthBreakpoint::Medium && frame.body.height >= 18
 }
 
 /// The rows that a panel needs beside its content.
-pub fn border_height(frame: ScreenLayout) -> u16 {
+pub(crate) fn border_height(frame: ScreenLayout) -> u16 {
     if has_borders(frame) { 2 } else { 1 }
 }
 
 /// Draws a panel with its title, and details at its right end. Returns the inside.
-pub fn draw_panel(
+pub(crate) fn draw_panel(
     pen: &mut Pen<'_>,
     area: Rect,
     title: &str,

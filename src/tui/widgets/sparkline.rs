@@ -8,7 +8,7 @@ use crate::pen::Pen;
 use ratatui::style::Style;
 
 /// Draws the newest samples of `history` in `cells` cells; the largest one shown is the tallest bar.
-pub fn draw(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, history: &[u64], style: Style) {
+pub(crate) fn draw(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, history: &[u64], style: Style) {
     let shown = &history[history.len().saturating_sub(cells as usize)..];
     let top = shown.iter().copied().max().unwrap_or(0).max(1);
     let missing = cells - shown.len() as u16;
@@ -20,7 +20,7 @@ pub fn draw(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, history: &[u64], styl
 
 /// Draws `samples` stretched or squeezed over `cells` cells (a squeezed cell shows its largest sample). `style` is
 /// called for each cell with its value; `None` leaves it empty.
-pub fn draw_resampled(
+pub(crate) fn draw_resampled(
     pen: &mut Pen<'_>,
     x: u16,
     y: u16,

@@ -6,7 +6,7 @@ use crate::pen::{StyledText, styled, width};
 use ratatui::style::Style;
 use std::borrow::Cow;
 
-pub type StyledLine = Vec<StyledText<'static>>;
+pub(crate) type StyledLine = Vec<StyledText<'static>>;
 
 /// An unbreakable part: characters between two spaces, in any styles.
 #[derive(Default)]
@@ -32,7 +32,7 @@ fn append(row: &mut StyledLine, text: &str, style: Style) {
 }
 
 /// `pieces` in rows of at most `cells` cells; a word that is too long is broken too.
-pub fn wrap(pieces: &[(Cow<'_, str>, Style)], cells: u16) -> Vec<StyledLine> {
+pub(crate) fn wrap(pieces: &[(Cow<'_, str>, Style)], cells: u16) -> Vec<StyledLine> {
     let cells = cells.max(1);
     let (mut rows, mut used): (Vec<StyledLine>, u16) = (vec![StyledLine::new()], 0);
     let mut space = None;

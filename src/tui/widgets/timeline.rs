@@ -20,7 +20,7 @@ use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::numbers::{format_duration, format_event_time, format_round_duration};
 use crate::pen::{Pen, StyledText, styled, styled_width, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{ClusterView, TimelineEvent, ViewTimeMode};
+use kafkarium_view::{ClusterView, TimelineEvent, ViewTimeMode};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 use std::ops::Range;
@@ -50,7 +50,7 @@ impl TimeAxis {
     }
 
     /// The last time of a column; `None` right of the axis.
-    pub fn time_at(&self, x: u16) -> Option<u64> {
+    pub(crate) fn time_at(&self, x: u16) -> Option<u64> {
         let from_right = (self.end - 1).checked_sub(x.max(self.x))?;
         let ago = (u64::from(from_right) * self.window_ms).div_ceil(u64::from(self.width()));
         Some(self.now_ms.saturating_sub(ago))
@@ -70,7 +70,7 @@ impl TimeAxis {
 }
 
 /// Draws the timeline. `cursor` is the selected event.
-pub fn draw(pen: &mut Pen<'_>, frame: &ScreenLayout, view: &ClusterView, cursor: Option<u64>, focused: bool) {
+pub(crate) fn draw(pen: &mut Pen<'_>, frame: &ScreenLayout, view: &ClusterView, cursor: Option<u64>, focused: bool) {
     let area = frame.timeline;
     let axis = TimeAxis::new(area, view);
     let chosen = cursor.and_then(|id| view.timeline.events.iter().find(|event| event.id == id));
@@ -155,7 +155,7 @@ fn draw_title(
 }
 
 /// The selected event, as a sentence with its time.
-pub fn describe_event(pen: &Pen<'_>, view: &ClusterView, event: &TimelineEvent) -> Vec<StyledText<'static>> {
+pub(crate) fn describe_event(pen: &Pen<'_>, view: &ClusterView, event: &TimelineEvent) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mark = mark::event_indicator(event.kind);
     let moment = format_event_time(view, event);

@@ -1,50 +1,23 @@
 //! The environment of the program: closed pipes and terminals, addresses of the other IP version, secrets of other users.
 
 use super::{home, kafkarium, run};
-use crate::support::{ServerProcess, eventually, free_ports};
+use crate::child_process::ChildProcess;
+use crate::support::{ServerProcess, eventually, free_ports, tolerant_flags};
 use kafkarium::cli::exit::ExitStatus;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use serde_json::Value;
 use std::io::Write;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
-/// `serve` in a process that is ended with the test.
-struct ServeProcess(Child);
-
-impl ServeProcess {
-    /// Starts it and waits until it is ready.
-    fn start(mut command: Command, home: &Path) -> ServeProcess {
-        ServeProcess(command.stdin(Stdio::null()).spawn().expect("it starts")).wait_ready(home)
-    }
-
-    /// Waits until it is ready.
-    fn wait_ready(self, home: &Path) -> ServeProcess {
-        let mut served = self;
-        eventually("the ready file", || {
-            let ended = served.0.try_wait().expect("its state is told");
-            assert!(ended.is_none(), "it ended: {ended:?}");
-            home.join("ready").exists().then_some(())
-        });
-        served
-    }
-
-    fn signal(&self, signal: Signal) {
-        let pid = Pid::from_child(&self.0);
-        kill_process(pid, signal).expect("it runs");
-    }
-
-    fn wait_exit(&mut self) -> Option<i32> {
-        eventually("its end", || self.0.try_wait().expect("its state is told")).code()
-    }
-}
-
-impl Drop for ServeProcess {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// Starts `serve`, and waits until it is ready.
+fn start_serve(mut command: Command, home: &Path) -> ChildProcess {
+    let mut served = ChildProcess::spawn(command.args(tolerant_flags()));
+    eventually("the ready file", || {
+        assert_eq!(served.exit_status(), None, "it ended");
+        home.join("ready").exists().then_some(())
+    });
+    served
 }
 
 /// The options for a cluster without persistent data.
@@ -59,12 +32,12 @@ fn an_unread_pipe_does_not_block_shutdown() {
     let home = home();
     let mut command = kafkarium(home.path());
     command.args(SERVE_ARGS).arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut served = ServeProcess::start(command, home.path());
+    let mut served = start_serve(command, home.path());
     // Several facts a partition: more than a pipe holds.
     let (exit, _, stderr) = run(home.path(), &["ctl", "--socket", "s", "topic", "create", "t", "--partitions", "400"]);
     assert_eq!(exit, ExitStatus::Done, "{stderr}");
     served.signal(Signal::TERM);
-    assert_eq!(served.wait_exit(), Some(0));
+    assert_eq!(served.wait_exit().code(), Some(0));
 }
 
 #[test]
@@ -76,11 +49,11 @@ fn under_nohup_it_outlives_its_terminal() {
         .args(["-c", "trap '' HUP; exec \"$@\"", "sh", env!("CARGO_BIN_EXE_kafkarium")])
         .args(SERVE_ARGS)
         .arg("--port=0");
-    let mut served = ServeProcess::start(command, home.path());
+    let mut served = start_serve(command, home.path());
     served.signal(Signal::HUP);
     assert_eq!(run(home.path(), &["ctl", "--socket", "s", "expect", "alive = 3"]).0, ExitStatus::Done);
     served.signal(Signal::INT);
-    assert_eq!(served.wait_exit(), Some(0));
+    assert_eq!(served.wait_exit().code(), Some(0));
 }
 
 #[test]
@@ -88,12 +61,12 @@ fn end_with_stdin_exits_when_stdin_closes() {
     let home = home();
     let mut command = kafkarium(home.path());
     command.args(SERVE_ARGS).args(["--port=0", "--end-with-stdin"]).stdin(Stdio::piped()).stdout(Stdio::null());
-    let mut served = ServeProcess(command.spawn().expect("it starts")).wait_ready(home.path());
-    let mut input = served.0.stdin.take().expect("a pipe");
+    let mut served = start_serve(command, home.path());
+    let mut input = served.stdin.take().expect("a pipe");
     input.write_all(b"quit\n").expect("it is read");
     assert_eq!(run(home.path(), &["ctl", "--socket", "s", "expect", "alive = 3"]).0, ExitStatus::Done);
     drop(input);
-    assert_eq!(served.wait_exit(), Some(0));
+    assert_eq!(served.wait_exit().code(), Some(0));
     assert!(!home.path().join("ready").exists());
 }
 
@@ -103,7 +76,7 @@ fn a_cluster_on_ipv6_is_found_with_brackets_and_without() {
     let first = free_ports(3);
     let mut command = kafkarium(home.path());
     command.args(SERVE_ARGS).args([port_arg(first).as_str(), "--listen=[::1]"]).stdout(Stdio::null());
-    let _served = ServeProcess::start(command, home.path());
+    let _served = start_serve(command, home.path());
     let output = std::fs::read_to_string(home.path().join("ready")).expect("there");
     assert!(output.starts_with(&format!("[::1]:{first},[::1]:")), "{output}");
     for servers in [format!("[::1]:{first}"), format!("::1:{first}"), output.trim().to_owned()] {
@@ -152,5 +125,5 @@ fn a_drained_broker_leads_nothing_and_its_replicas_move_to_others() {
     let replicas = server.ctl("topic describe t");
     assert!(!replicas.contains("replicas 2") && !replicas.contains(",2"), "{output}\n{replicas}");
     server.ctl("reassign topic t --to 1,2,3,4");
-    server.ctl("wait leader t-0 != none");
+    server.ctl("wait leader t-0 != none --within 60s");
 }

@@ -1,20 +1,15 @@
 //! Files, arguments and pipes of typical users, through the complete program: a broker stores exactly the input.
 
 use super::{home, kafkarium, run};
+use crate::child_process::run_with_input;
 use crate::support::ServerProcess;
 use kafkarium::cli::exit::ExitStatus;
-use std::io::Write;
 use std::path::Path;
-use std::process::{Output, Stdio};
+use std::process::Output;
 
 /// Runs the program with this input.
 fn run_with_stdin(home: &Path, args: &[&str], input: &[u8]) -> (ExitStatus, String, String) {
-    let mut command = kafkarium(home);
-    command.args(args).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().expect("it starts");
-    // A process that rejects its command line does not read.
-    let _ = child.stdin.take().expect("piped").write_all(input);
-    let Output { status, stdout, stderr } = child.wait_with_output().expect("its end is told");
+    let Output { status, stdout, stderr } = run_with_input(kafkarium(home).args(args), input);
     let exit = ExitStatus::from_code(u8::try_from(status.code().expect("no signal")).expect("8 bits"));
     let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
     (exit, text(stdout), text(stderr))
@@ -100,7 +95,7 @@ fn a_delayed_acknowledgement_is_reported_with_its_reason() {
     topic.server.ctl("kill 3");
     topic.server.ctl("wait isr t-0 = 1,2 --within 60s");
     let (exit, output) = topic.produce(&["--timeout=5s"], b"1\n2\n");
-    let reason = "Not acknowledged for 3 s (NOT_ENOUGH_REPLICAS). A record is tried again for 5s: --timeout\n";
+    let reason = "Not acknowledged for 3 s (NOT_ENOUGH_REPLICAS). A record is tried again for 5s: --within\n";
     assert!(
         exit == ExitStatus::Failed && output.starts_with(reason) && output.matches("for 3 s").count() == 1,
         "{output}"

@@ -2,17 +2,19 @@
 
 mod environment;
 mod files;
+mod habits;
 mod teaching;
 mod text;
 
+use crate::child_process::{ChildProcess, run_with_input};
 use kafkarium::cli::exit::ExitStatus;
 use kafkarium_cluster::control_socket::ControlSocketServer;
-use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::options::DataDirLocation;
 use kafkarium_command::{Command as Line, Reply};
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
+use kafkarium_config::data_dir::DataDir;
+use kafkarium_config::options::DataDirLocation;
+use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use serde_json::{Value, json};
-use std::io::{Read, Write};
+use std::io::Read;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::sync::Arc;
@@ -198,40 +200,14 @@ fn data_in_use_are_left_alone() {
 }
 
 #[test]
-fn data_are_compacted() {
-    let home = home();
-    let folder = home.path().join("d");
-    drop(DataDir::open(&DataDirLocation::Folder(folder.clone())).expect("free"));
-    let path = folder.join("broker-1.redb");
-    let database = redb::Database::create(&path).expect("created");
-    let table: redb::TableDefinition<'_, u64, &[u8]> = redb::TableDefinition::new("log");
-    for round in 0..2 {
-        let write = database.begin_write().expect("begun");
-        let mut rows = write.open_table(table).expect("opened");
-        for key in 0..200_u64 {
-            if round == 0 { rows.insert(key, &[7_u8; 16_384][..]).map(drop) } else { rows.remove(key).map(drop) }
-                .expect("written");
-        }
-        drop(rows);
-        write.commit().expect("committed");
-    }
-    drop(database);
-    let size = || std::fs::metadata(&path).expect("there").len();
-    let before = size();
-    let (exit, out, err) = run(home.path(), &["data", "compact", "--data", "d"]);
-    assert_eq!(exit, ExitStatus::Done, "{err}");
-    assert!(out.starts_with("1 files:") && size() < before / 2, "{out}: {before} to {}", size());
-}
-
-#[test]
 fn a_closed_pipe_is_no_error() {
     let home = home();
     for args in [&["completions", "bash"][..], &["sim", "--mutants"], &["sim", "--seed", "1", "--log"]] {
         let (out, err) = (Stdio::piped(), Stdio::piped());
-        let mut child = kafkarium(home.path()).args(args).stdout(out).stderr(err).spawn().expect("starts");
+        let mut child = ChildProcess::spawn(kafkarium(home.path()).args(args).stdout(out).stderr(err));
         let mut first = [0_u8; 16];
         child.stdout.take().expect("piped").read_exact(&mut first).expect("some output");
-        let ended = child.wait_with_output().expect("ended");
+        let ended = child.wait_output();
         assert!(ended.status.success() && ended.stderr.is_empty(), "{args:?}: {ended:?}");
     }
 }
@@ -242,10 +218,7 @@ fn piped_commands_set_the_exit_code() {
     for (lines, code) in [("expect alive = 3\n", 0), ("expect alive = 4\nexpect alive = 3\n", 1)] {
         let mut command = kafkarium(home.path());
         command.args(["up", "--sim", "--seed", "3", "--empty", "--plain"]);
-        command.stdin(Stdio::piped()).stdout(Stdio::null());
-        let mut child = command.spawn().expect("it starts");
-        child.stdin.take().expect("piped").write_all(lines.as_bytes()).expect("read");
-        assert_eq!(child.wait().expect("its end is told").code(), Some(code), "{lines}");
+        assert_eq!(run_with_input(&mut command, lines).status.code(), Some(code), "{lines}");
     }
 }
 

@@ -1,5 +1,6 @@
 //! Incidents as lines and for a class, and handouts.
 
+use crate::child_process::ChildProcess;
 use crate::support::{free_ports, kafkarium_command};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -42,13 +43,8 @@ fn a_served_incident_shows_its_symptom_to_an_attached_class() {
     let (home, port) = (tempfile::tempdir().expect("a folder"), free_ports(3).to_string());
     let args = ["serve", "--incident", "checkout-times-out", "--seed", "1", "--end-with-stdin", "--port", &port];
     let mut command = kafkarium_command(home.path());
-    let mut server = command
-        .args(args)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("it starts");
+    command.args(args).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut server = ChildProcess::spawn(&mut command);
     let mut notices = BufReader::new(server.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
     let text = notices.by_ref().take_while(|line| !line.contains("ready at")).collect::<Vec<_>>().join("\n");
     assert!(text.contains("Checkout gets timeouts") && text.contains("handout checkout-times-out --seed 1"), "{text}");
@@ -56,7 +52,7 @@ fn a_served_incident_shows_its_symptom_to_an_attached_class() {
     let (_, status) = run(home.path(), &["status", "-b", servers], "");
     assert!(status.contains("1 without a leader"), "{status}");
     drop(server.stdin.take());
-    assert!(server.wait().expect("it ends").success());
+    assert!(server.wait_exit().success());
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Text of clients stays text: on a terminal, and in CSV for a spreadsheet.
 
+use crate::child_process::ChildProcess;
 use crate::support::{ServerProcess, kafkarium_command};
 use std::io::Read;
 use std::process::{Command, Output};
@@ -26,12 +27,12 @@ fn piped(server: &ServerProcess, words: &[&str]) -> (String, String) {
 fn on_terminal(server: &ServerProcess, words: &[&str]) -> String {
     let (mut pty, inside) = pty_process::blocking::open().expect("a pseudo-terminal");
     let stream = || std::os::fd::AsFd::as_fd(&inside).try_clone_to_owned().expect("a second descriptor");
-    let mut child = command(server, words).stdout(stream()).stderr(stream()).spawn().expect("it starts");
+    let mut child = ChildProcess::spawn(command(server, words).stdout(stream()).stderr(stream()));
     drop(inside);
     let mut output = Vec::new();
     // Linux reports the end of a terminal as an error.
     let _ = pty.read_to_end(&mut output);
-    child.wait().expect("it ends");
+    child.wait_exit();
     String::from_utf8(output).expect("UTF-8")
 }
 

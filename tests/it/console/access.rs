@@ -3,9 +3,9 @@
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid};
 use kafkarium_command::Reply;
-use kafkarium_observer::view::AttachedClusterStatus;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
+use kafkarium_view::AttachedClusterStatus;
 use serde_json::{Value, json};
 
 fn acl(principal: &str, permission: &str, operation: &str, on: (&str, &str, &str), host: &str) -> Value {

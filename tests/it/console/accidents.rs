@@ -2,10 +2,9 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, run_in_palette};
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{command_docs, parse_line};
-use kafkarium_observer::view::{ConsoleBackend, GroupsViewParameters, TopicsViewRequest, ViewRequest};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::commands;
 use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
@@ -14,6 +13,7 @@ use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::overlays::Dialog;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
+use kafkarium_view::{ConsoleBackend, GroupsViewParameters, TopicsViewRequest, ViewRequest};
 use ratatui::layout::Rect;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;

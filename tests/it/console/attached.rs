@@ -4,10 +4,10 @@
 use super::fake::Scenario;
 use super::fake::fake_attached::missing_sizes;
 use super::{FakeConsole, style_grid, theme};
-use kafkarium_observer::view::AttachedClusterStatus;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
+use kafkarium_view::AttachedClusterStatus;
 
 /// A console that is attached to the scripted cluster.
 pub fn attached_console(scene: Scenario, may_change: bool, columns: u16, rows: u16) -> FakeConsole {

@@ -3,14 +3,16 @@
 //! Every step waits for text on the screen; nothing sleeps.
 
 use super::terminal::PtyTerminal;
+use crate::child_process::ChildProcess;
+use crate::support::{kafkarium_command, tolerant_flags};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 /// The program with its demo workload, on free ports, leaving nothing behind.
-fn up_command(home: &Path, arguments: &[&str]) -> Command {
+pub(super) fn up_command(home: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
     command.args(["up", "--port", "0", "--reduced-motion"]);
-    command.args(arguments);
+    command.args(tolerant_flags()).args(arguments);
     command.env("HOME", home);
     command.env("XDG_RUNTIME_DIR", home);
     command.env("XDG_DATA_HOME", home);
@@ -22,13 +24,8 @@ fn up_command(home: &Path, arguments: &[&str]) -> Command {
 
 /// The broker in whose column a partition has the leader's glyph.
 fn leader_of(terminal: &PtyTerminal, partition: &str) -> Option<usize> {
-    let column_of = |row: &str, text: &str| row.find(text).map(|at| row[..at].chars().count());
-    let (_, heads) = terminal.row_with(" broker 1 ")?;
-    let columns = (1..=3).map(|id| column_of(&heads, &format!(" broker {id} "))).collect::<Option<Vec<_>>>()?;
-    let (_, row) = terminal.row_with(&format!(" {partition} "))?;
-    let leader = column_of(&row, "◆")?;
-    // A column's glyphs stand a little before the words of its card.
-    columns.iter().rposition(|column| column.saturating_sub(4) <= leader).map(|index| index + 1)
+    let (_, row) = terminal.row_with(&format!(" {partition}  "))?;
+    row.split('│').position(|cell| cell.contains('◆')).filter(|broker| *broker > 0)
 }
 
 /// The same, as soon as there is one: on a busy machine the cluster may be electing.
@@ -82,8 +79,13 @@ fn a_leader_dies_by_key_and_another_takes_over() {
     terminal.resize(80, 24);
     terminal.wait_until("the picture at 80 × 24", |terminal| {
         let row = |text| terminal.row_with(text).map(|(number, _)| number);
-        row("1 Cluster") == Some(0) && row("? help") == Some(23) && row("orders-0").is_some()
+        row("1 Cluster") == Some(1) && row("? help") == Some(23) && row(" orders ").is_some()
     });
+
+    terminal.keys(" ");
+    terminal.wait_for_text("No client gets a response");
+    terminal.keys(" ");
+    terminal.wait_for_text("HEALTHY");
 
     terminal.keys("q");
     terminal.wait_for_text("Quit");
@@ -183,13 +185,9 @@ fn quitting_needs_confirmation_while_another_program_is_connected() {
         .nth(1)
         .and_then(|rest| rest.split(|character: char| !character.is_ascii_digit()).next());
     let server = format!("127.0.0.1:{}", port.expect("a port"));
-    let mut reader = std::process::Command::new(env!("CARGO_BIN_EXE_kafkarium"))
-        .args(["consume", "orders", "--group", "outside", "--follow", "-b", &server])
-        .env("HOME", home.path())
-        .stdout(std::process::Stdio::null())
-        .stderr(std::process::Stdio::null())
-        .spawn()
-        .expect("a reader");
+    let mut command = kafkarium_command(home.path());
+    command.args(["consume", "orders", "--group", "outside", "--follow", "-b", &server]);
+    let reader = ChildProcess::spawn(command.stdout(Stdio::null()).stderr(Stdio::null()));
     // The process of a connection is determined from time to time: until then its number is unknown.
     terminal.keys("8");
     terminal.wait_for_text(" outside ");
@@ -204,8 +202,6 @@ fn quitting_needs_confirmation_while_another_program_is_connected() {
     terminal.keys("\x03");
     assert_eq!(terminal.wait_exit(), 0);
     terminal.assert_restored();
-    drop(reader.kill());
-    drop(reader.wait());
 }
 
 /// Moves to another moment of the past.

@@ -4,7 +4,9 @@
 
 // The benchmark of the console takes this file by its path, too.
 #[path = "fake_attached.rs"]
-pub mod fake_attached;
+pub(crate) mod fake_attached;
+#[path = "fake_dashboard.rs"]
+mod fake_dashboard;
 #[path = "fake_faults.rs"]
 mod fake_faults;
 #[path = "fake_groups.rs"]
@@ -20,12 +22,12 @@ use kafkarium_command::{
     CommandCompletionSource, CommandDoc, CompletionCandidate, ConsoleCommandOutcome, DisplayRecord, LineCompletion,
     ProduceFormInput, command_docs, complete,
 };
-use kafkarium_observer::view::*;
+use kafkarium_view::*;
 use std::sync::Arc;
 
 /// The state of the scripted cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Scenario {
+pub(crate) enum Scenario {
     /// All in sync.
     Healthy,
     /// Broker 2 died 1.2 s ago and is not fenced yet.
@@ -50,7 +52,7 @@ pub enum Scenario {
 
 impl Scenario {
     /// All scenes.
-    pub const ALL: [Scenario; 9] = [
+    pub(crate) const ALL: [Scenario; 9] = [
         Scenario::Healthy,
         Scenario::BeforeFencing,
         Scenario::Failover,
@@ -87,9 +89,9 @@ const HEALTHY_PARTITIONS: [PartitionSpec; 21] = [
     ("clicks-2", 2, 88_240, 398, "3L0 4s1"),
     ("clicks-3", 2, 88_051, 405, "4L0 1s1"),
     ("inventory-0", 1, 5_098, 30, "5L0 1s2 3s1"),
-    ("__offsets-17", 2, 2_211, 6, "4L0 1s1 3s1"),
-    ("__offsets-31", 2, 2_308, 7, "1L0 3s2 4s2"),
-    ("__txn-4", 2, 2_405, 8, "3L0 1s1 4s1"),
+    ("__consumer_offsets-17", 2, 2_211, 6, "4L0 1s1 3s1"),
+    ("__consumer_offsets-31", 2, 2_308, 7, "1L0 3s2 4s2"),
+    ("__transaction_state-4", 2, 2_405, 8, "3L0 1s1 4s1"),
     ("audit-0", 2, 2_502, 9, "1L0 3s2 4s2"),
     ("audit-1", 2, 2_599, 10, "4L0 1s1 3s1"),
     ("audit-2", 2, 2_696, 11, "3L0 1s1 4s2"),
@@ -103,7 +105,7 @@ const HEALTHY_PARTITIONS: [PartitionSpec; 21] = [
 
 /// A console backend that serves a scripted scenario and records the commands that it gets.
 #[derive(Debug)]
-pub struct FakeCluster {
+pub(crate) struct FakeCluster {
     /// What it looks like.
     pub scenario: Scenario,
     /// Paused by a command.
@@ -131,13 +133,13 @@ pub struct FakeCluster {
     next_id: u64,
 }
 
-pub const NOW_MS: u64 = 3_600_000;
+pub(crate) const NOW_MS: u64 = 3_600_000;
 /// 12:04:31.520 of the day.
 const WALL_MS: i64 = 43_471_520;
 
 impl FakeCluster {
     /// A cluster that looks like `scenario`.
-    pub fn new(scenario: Scenario) -> FakeCluster {
+    pub(crate) fn new(scenario: Scenario) -> FakeCluster {
         FakeCluster {
             scenario,
             paused: false,
@@ -258,11 +260,12 @@ impl FakeCluster {
         PartitionRow {
             name: PartitionName::new(topic, partition.parse().expect("a number")),
             folded: CollapsedPartitions::default(),
+            summary: None,
             severity,
             leader,
             leader_epoch: epoch,
             is_under_replicated: replicas.iter().any(|replica| !replica.in_isr),
-            leader_since_ms: if self.scenario == Scenario::Failover && name == "orders-0" { NOW_MS - 350 } else { 1 },
+            leader_changed_ms: (self.scenario == Scenario::Failover && name == "orders-0").then_some(NOW_MS - 350),
             isr,
             elr: Vec::new(),
             min_isr: 2,
@@ -320,22 +323,17 @@ impl FakeCluster {
             .partition_specs()
             .into_iter()
             .filter(|(_, line)| text.is_empty() || line.0.contains(&text.to_lowercase()) != invert)
+            .map(|(severity, line)| self.row(severity, line))
             .collect();
-        let selected = request.selected.as_ref().map(PartitionName::to_string);
-        let rows: Vec<PartitionRow> = kept
-            .iter()
-            .skip(request.first_row)
-            .take(request.row_count)
-            .map(|(severity, line)| self.row(*severity, *line))
-            .collect();
+        let all =
+            if request.sort == PartitionRowOrder::Topic { fake_dashboard::group_by_topic(kept, request) } else { kept };
+        let index_of = |name: &PartitionName| all.iter().position(|row| row.name == *name);
+        let selected = request.selected.as_ref();
+        let selected_index =
+            selected.and_then(|name| index_of(name).or(index_of(&PartitionName::all_of_topic(&name.topic))));
+        let rows: Vec<PartitionRow> = all.iter().skip(request.first_row).take(request.row_count).cloned().collect();
         self.rows_built += rows.len();
-        VisiblePartitionRows {
-            total: kept.len(),
-            attention_total: kept.iter().filter(|(severity, _)| *severity != PartitionSeverity::Healthy).count(),
-            first: request.first_row,
-            selected_index: selected.and_then(|name| kept.iter().position(|(_, line)| line.0 == name)),
-            rows,
-        }
+        VisiblePartitionRows { total: all.len(), first: request.first_row, selected_index, rows }
     }
 
     fn large_rows(&mut self, request: &ViewRequest) -> VisiblePartitionRows {
@@ -350,7 +348,7 @@ impl FakeCluster {
             .collect();
         self.rows_built += rows.len();
         let selected_index = request.selected.as_ref().map(|name| name.partition as usize);
-        VisiblePartitionRows { total: TOTAL, attention_total: 0, first: request.first_row, rows, selected_index }
+        VisiblePartitionRows { total: TOTAL, first: request.first_row, rows, selected_index }
     }
 
     fn totals(&self) -> PartitionHealthCounts {
@@ -543,7 +541,14 @@ impl FakeCluster {
 }
 
 impl FakeCluster {
-    /// The groups; their lag is still unknown if `is_asking` is set.
+    fn group_summaries(&self, row_count: usize) -> GroupSummaries {
+        fake_dashboard::group_summaries(self.groups(&GroupsViewParameters {
+            row_count,
+            spark_samples: 12,
+            ..Default::default()
+        }))
+    }
+
     fn groups(&self, request: &GroupsViewParameters) -> GroupsScreenData {
         let mut groups = fake_groups::view(request, NOW_MS, self.scenario);
         if self.attached.as_ref().is_some_and(|attached| attached.is_loading) {
@@ -565,18 +570,13 @@ impl ConsoleBackend for FakeCluster {
         let view = ClusterView {
             at_ms: NOW_MS,
             wall_ms: WALL_MS,
-            lesson: None,
             recorded: self.has_recording.then(|| recording_range(None)),
-            quorum: None,
             pipelines: request.pipelines.map(|_| Box::new(fake_pipelines::view())),
             partition_detail: detail.and_then(|request| fake_xray::view(request, self.scenario)),
-            wire: None,
             link_faults: request.faults.clone().filter(|_| self.link_faults).map(fake_faults::view),
             groups: request.groups.as_ref().map(|request| self.groups(request)),
             topics: request.topics.as_ref().map(|request| fake_topics::view(request, self.scenario)),
-            placement: None,
-            partition: None,
-            utc_offset_s: 0,
+            group_summaries: request.group_summaries.map(|count| self.group_summaries(count)),
             clock: if self.paused { ViewTimeMode::Paused { stale_ms: None } } else { ViewTimeMode::default() },
             host: ClusterHostView {
                 world: None,
@@ -599,25 +599,23 @@ impl ConsoleBackend for FakeCluster {
             totals: self.totals(),
             rows: self.rows(request),
             timeline: self.timeline(request),
-            health: self.health_summary(),
+            health: HealthSummary {
+                client_errors: fake_dashboard::client_errors(self.scenario),
+                ..self.health_summary()
+            },
             explanation: request.explain.as_ref().and_then(|about| self.explain(about)),
-            verdict: kafkarium_observer::view::InvariantVerdict::default(),
+            verdict: kafkarium_view::InvariantVerdict::default(),
             ledger: (self.scenario == Scenario::Failover).then_some(LedgerView {
                 acked: 31_240,
                 readable: 31_238,
                 ..LedgerView::default()
             }),
             faults: (0..faults)
-                .map(|_| ActiveFault {
-                    kind: FaultGlyphKind::Down,
-                    text: "broker 2 killed".into(),
-                    since_ms: NOW_MS - 2_400,
-                    undo: "start 2".into(),
-                    links: Vec::new(),
-                })
+                .map(|_| fake_faults::killed_broker())
                 .chain(self.link_faults.then(fake_faults::link_faults).into_iter().flatten())
                 .collect(),
             brokers,
+            ..ClusterView::default()
         };
         Arc::new(match &self.attached {
             Some(attached) => fake_attached::as_attached(view, attached),

@@ -1,12 +1,12 @@
 //! The scripted cluster as a remote one.
 
-use kafkarium_observer::view::{
+use kafkarium_view::{
     AttachedClusterStatus, BrokerState, ClusterHostView, ClusterView, DeleteCommandPreview, HostCapabilities,
     UnavailableClusterData,
 };
 
 /// The same picture without data that clients cannot get.
-pub fn as_attached(mut view: ClusterView, attached: &AttachedClusterStatus) -> ClusterView {
+pub(crate) fn as_attached(mut view: ClusterView, attached: &AttachedClusterStatus) -> ClusterView {
     for card in &mut view.brokers {
         (card.bytes_in_per_s, card.bytes_out_per_s, card.next_wake) = (None, None, None);
         card.faults.clear();
@@ -37,7 +37,7 @@ pub fn as_attached(mut view: ClusterView, attached: &AttachedClusterStatus) -> C
 }
 
 /// The effect of a line.
-pub fn preview(line: &str) -> Option<DeleteCommandPreview> {
+pub(crate) fn preview(line: &str) -> Option<DeleteCommandPreview> {
     let name = line.strip_prefix("topic delete ")?;
     Some(DeleteCommandPreview {
         name: name.to_owned(),
@@ -52,9 +52,9 @@ pub fn preview(line: &str) -> Option<DeleteCommandPreview> {
 }
 
 /// A cluster that hides its sizes.
-pub fn missing_sizes() -> UnavailableClusterData {
+pub(crate) fn missing_sizes() -> UnavailableClusterData {
     UnavailableClusterData {
-        kind: kafkarium_observer::view::AttachedClusterDataKind::Sizes,
+        kind: kafkarium_view::AttachedClusterDataKind::Sizes,
         reason: "CLUSTER_AUTHORIZATION_FAILED".to_owned(),
         remedy: "Describe on the cluster shows them".to_owned(),
     }

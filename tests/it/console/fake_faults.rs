@@ -1,39 +1,43 @@
 //! The links of the scripted cluster: one that is cut one way, one that is slow both ways, one that loses messages; and their details.
 
 use super::NOW_MS;
-use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
-use kafkarium_observer::view::{
-    ActiveFault, BrokerId, CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultGlyphKind,
-    FaultsScreenDataRequest, FaultsScreenDataResponse, LinkReplicationStats, LinkTraffic, NetworkLinkView,
-    PredictedFaultEffectKind,
+use kafkarium_engine::time::Instant;
+use kafkarium_faults::{BrokerExit, CLIENTS, Fault, FaultId, FaultSet, LinkFaultTable, LinkFaults, fault_edits};
+use kafkarium_view::{
+    ActiveFault, BrokerId, CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultsScreenDataRequest,
+    FaultsScreenDataResponse, LinkReplicationStats, LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
 };
 use std::time::Duration;
 
 /// The faults of links.
-pub fn link_faults() -> Vec<ActiveFault> {
-    let fault = |kind, text: &str, ago_ms, undo: &str, links| ActiveFault {
-        kind,
-        text: text.into(),
-        since_ms: NOW_MS - ago_ms,
-        undo: undo.into(),
-        links,
-    };
-    let (one, three, four, five) = (BrokerId(1), BrokerId(3), BrokerId(4), BrokerId(5));
-    vec![
-        fault(FaultGlyphKind::Cut, "link 1 → 5 cut", 8_400, "link heal 1 to 5", vec![(one, five)]),
-        fault(FaultGlyphKind::Slow, "link 3 ⇄ 4 +120ms", 64_000, "link heal 3 4", vec![(three, four), (four, three)]),
-        fault(
-            FaultGlyphKind::Loss,
-            "link clients → 3 loses 5 %",
-            69_000,
-            "link heal clients to 3",
-            vec![(CLIENTS, three)],
-        ),
-    ]
+pub(crate) fn link_faults() -> Vec<ActiveFault> {
+    active_faults(&[
+        ("link lose clients to 3 5%", 69_000),
+        ("link delay 3 4 120ms", 64_000),
+        ("link cut 1 to 5", 8_400),
+    ])
+}
+
+/// The fault of broker 2 after its kill, with an id that no fault of a link has.
+pub(crate) fn killed_broker() -> ActiveFault {
+    let mut faults = FaultSet::default();
+    faults.set_observed(vec![Fault::Down(BrokerId(2), BrokerExit::Killed)], Instant::from_millis(NOW_MS - 2_400));
+    let row = faults.list(&LinkFaultTable::default(), Instant::from_millis(NOW_MS)).remove(0);
+    ActiveFault { ids: vec![FaultId(0)], ..row }
+}
+
+/// The faults of some commands, each with its age in milliseconds.
+fn active_faults(commands: &[(&str, u64)]) -> Vec<ActiveFault> {
+    let mut faults = FaultSet::default();
+    for (line, ago_ms) in commands {
+        let edits = fault_edits(&line.parse().expect("a command")).expect("a fault");
+        faults.apply(&edits, Instant::from_millis(NOW_MS - ago_ms));
+    }
+    faults.list(&LinkFaultTable::default(), Instant::from_millis(NOW_MS))
 }
 
 /// The details that the screen requests.
-pub fn view(request: FaultsScreenDataRequest) -> Box<FaultsScreenDataResponse> {
+pub(crate) fn view(request: FaultsScreenDataRequest) -> Box<FaultsScreenDataResponse> {
     Box::new(FaultsScreenDataResponse { link: request.link.map(link_view), impact: request.line.map(forecast) })
 }
 

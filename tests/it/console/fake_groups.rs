@@ -3,7 +3,7 @@
 use super::Scenario;
 use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::view::*;
+use kafkarium_view::*;
 use std::sync::Arc;
 
 /// The number of groups in large scenes.
@@ -215,7 +215,7 @@ fn rack_aware_group(now_ms: u64) -> GroupDetail {
 }
 
 /// The groups that a host would return.
-pub fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario) -> GroupsScreenData {
+pub(crate) fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario) -> GroupsScreenData {
     let mut rows = Vec::new();
     if !matches!(scene, Scenario::Empty | Scenario::Starting) {
         let row = |name: &str, state, members, lag| GroupRow {

@@ -1,6 +1,6 @@
 //! Applications of the scripted cluster: a shop, a job that enriches its orders and is too slow, and its readers.
 
-use kafkarium_observer::view::{PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph, PipelineTopic};
+use kafkarium_view::{PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph, PipelineTopic};
 use std::sync::Arc;
 
 fn edge(topic: &str, records_per_s: u64, waits: Option<u64>, age_ms: Option<u64>) -> PipelineEdge {
@@ -31,7 +31,7 @@ fn application(name: &str, reads: Vec<PipelineEdge>, writes: Vec<PipelineEdge>) 
 }
 
 /// The applications and topics of the scripted cluster, with its bottleneck.
-pub fn view() -> PipelineGraph {
+pub(crate) fn view() -> PipelineGraph {
     let topic = |(name, partitions, records_per_s): (&str, usize, u64)| PipelineTopic {
         name: Arc::from(name),
         partitions,

@@ -1,7 +1,7 @@
 //! 500 topics behind the console's door, those of a failover, or none.
 
 use super::Scenario;
-use kafkarium_observer::view::*;
+use kafkarium_view::*;
 use std::sync::Arc;
 
 /// Topics while a broker is dead, the worst first: name, partitions, copies, without leader, stalled, short a copy, records a second and
@@ -80,7 +80,7 @@ fn failover_row(index: usize, request: &TopicsViewRequest) -> TopicRow {
 }
 
 /// The requested window.
-pub fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicListView {
+pub(crate) fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicListView {
     let total = match scene {
         Scenario::Large => 500,
         Scenario::Failover => FAILOVER_TOPICS.len(),

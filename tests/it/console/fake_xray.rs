@@ -3,7 +3,7 @@
 use super::Scenario;
 use kafkarium_engine::log::DescribedProducerState;
 use kafkarium_engine::observe::{BatchSummary, ProducerStateDetail};
-use kafkarium_observer::view::*;
+use kafkarium_view::*;
 use std::sync::Arc;
 
 const BASE_OFFSETS: [i64; 18] = [
@@ -87,7 +87,7 @@ fn diverging_replica(request: &PartitionDetailRequest, scene: Scenario) -> (Repl
 }
 
 /// The details that a host would return.
-pub fn view(request: &PartitionDetailRequest, scene: Scenario) -> Option<Box<PartitionDetailView>> {
+pub(crate) fn view(request: &PartitionDetailRequest, scene: Scenario) -> Option<Box<PartitionDetailView>> {
     if matches!(scene, Scenario::Empty | Scenario::Starting) {
         return None;
     }

@@ -2,10 +2,9 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
-use kafkarium_observer::view::ConsoleBackend;
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Model;
@@ -13,6 +12,7 @@ use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{ColorDepth, ColorRole, Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
+use kafkarium_view::ConsoleBackend;
 use std::sync::Arc;
 use std::time::Duration;
 

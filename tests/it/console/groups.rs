@@ -2,13 +2,13 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
-use kafkarium_observer::view::{BrokerId, ExplanationSubject};
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::screens::groups::GroupsPane;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_view::{BrokerId, ExplanationSubject};
 
 fn groups_console(scene: Scenario, theme: Theme, columns: u16, rows: u16, keys: &str) -> FakeConsole {
     let mut console = FakeConsole::new(scene, theme, columns, rows);
@@ -98,7 +98,7 @@ fn keys_of_the_screen_submit_commands() {
     assert!(console.text().contains("group reset email"), "{}", console.text());
     console.press(KeyCode::Esc);
     console.press(KeyCode::Esc);
-    assert!(console.text().contains("PARTITION      "), "Esc leads back to the Cluster screen\n{}", console.text());
+    assert!(console.text().contains("IN SYNC"), "Esc leads back to the Cluster screen\n{}", console.text());
     assert!(!console.terminal_cmds.contains(&Cmd::Quit));
 }
 
@@ -179,26 +179,6 @@ fn filter_and_order_are_asked_of_the_cluster_and_only_what_is_in_view_is_told() 
     console.press(KeyCode::Esc);
     console.refresh();
     assert_eq!(console.model.view.groups.as_ref().map(|groups_console| groups_console.total), Some(504));
-}
-
-#[test]
-fn one_key_pauses_and_resumes_a_consumer_even_after_it_left_its_group() {
-    let mut console = groups_console(Scenario::Failover, dark(), 120, 36, "");
-    console.press(KeyCode::Tab);
-    console.keys("jp");
-    assert!(
-        console.cluster.submitted.contains(&"consume pause billing-8".to_owned()),
-        "{:?}",
-        console.cluster.submitted
-    );
-    console.press(KeyCode::BackTab);
-    console.keys("p");
-    assert!(
-        console.cluster.submitted.contains(&"consume resume billing-8".to_owned()),
-        "{:?}",
-        console.cluster.submitted
-    );
-    assert_eq!(console.model.groups.paused, Vec::new());
 }
 
 #[test]

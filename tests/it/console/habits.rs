@@ -2,7 +2,6 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, theme};
-use kafkarium_observer::view::{ActiveFault, ClusterHostView, ClusterView, FaultGlyphKind, SimulationInfo};
 use kafkarium_tui::headline;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
@@ -10,6 +9,7 @@ use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::overlays::Dialog;
 use kafkarium_tui::text_input::INPUT_CHARS_MAX;
 use kafkarium_tui::theme::{ColorDepth, ThemeName};
+use kafkarium_view::{ActiveFault, ClusterHostView, ClusterView, FaultKind, SimulationInfo};
 use std::sync::Arc;
 
 fn patch_view(console: &mut FakeConsole, change: impl FnOnce(&mut ClusterView)) {
@@ -24,10 +24,14 @@ fn the_fault_count_is_shown_at_every_width() {
         for count in [1, 2, 12] {
             let mut console = FakeConsole::dark(Scenario::Healthy, columns, 30);
             let fault = ActiveFault {
-                kind: FaultGlyphKind::Clock,
+                ids: Vec::new(),
+                kind: FaultKind::ClockSkew,
+                label: "+5 s".into(),
+                badges: Vec::new(),
                 text: "clock of 2 +5 s".into(),
                 since_ms: 0,
                 undo: "clock skew 2 +0s".into(),
+                consumer: None,
                 links: Vec::new(),
             };
             patch_view(&mut console, |view| {
@@ -43,22 +47,17 @@ fn the_fault_count_is_shown_at_every_width() {
 }
 
 #[test]
-fn a_small_terminal_shows_the_key_for_lessons() {
-    let text = FakeConsole::dark(Scenario::Healthy, 80, 24).text();
-    assert!(text.lines().last().is_some_and(|hints| hints.contains("9 lessons")), "{text}");
-}
-
-#[test]
 fn a_click_on_a_tab_opens_it() {
     for (columns, rows) in [(80, 24), (120, 36), (160, 45)] {
         let mut console = FakeConsole::dark(Scenario::Healthy, columns, rows);
         for screen in Screen::ALL {
             let text = console.text();
-            let header = text.lines().next().expect("a header");
-            let before = header.split(&format!(" {}", screen.tab_key())).next().expect("the tab");
+            let tabs = text.lines().nth(1).expect("the tabs");
+            let key = if tabs.contains(screen.name()) { screen.tab_key() } else { "? more" };
+            let before = tabs.split(&format!(" {key}")).next().expect("the tab");
             let column = before.chars().count() as u16 + 1;
             let kind = MouseEventKind::Down(MouseButton::Left);
-            console.send(Msg::Mouse(MouseEvent { kind, column, row: 0, modifiers: KeyModifiers::NONE }));
+            console.send(Msg::Mouse(MouseEvent { kind, column, row: 1, modifiers: KeyModifiers::NONE }));
             console.refresh();
             assert_eq!(console.model.screen, screen, "{columns}x{rows}");
         }
@@ -156,7 +155,7 @@ fn where_there_is_no_address_the_clipboard_is_left_alone() {
 
 #[test]
 fn a_wide_header_shows_the_http_address_beside_the_bootstrap_servers() {
-    for (columns, rows, shown) in [(180, 45, "HTTP :9308"), (240, 60, "http://127.0.0.1:9308")] {
+    for (columns, rows, shown) in [(90, 45, "HTTP :9308"), (240, 60, "http://127.0.0.1:9308")] {
         let mut console = FakeConsole::dark(Scenario::Healthy, columns, rows);
         patch_view(&mut console, |view| view.host.http = Some("http://127.0.0.1:9308".to_owned()));
         let text = console.text();

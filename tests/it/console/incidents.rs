@@ -2,13 +2,13 @@
 
 use super::learn::LessonConsole;
 use crate::support::on_all_cores;
-use kafkarium_cluster::player::{IncidentPlayer, initial_timeline};
 use kafkarium_command::ConsoleCommandOutcome;
 use kafkarium_lessons::{incidents, reseed_incident};
-use kafkarium_observer::view::{ConsoleBackend, IncidentPhase};
+use kafkarium_player::{IncidentPlayer, initial_timeline};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
+use kafkarium_view::{ConsoleBackend, IncidentPhase};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -99,6 +99,15 @@ fn seeds_vary_the_cause_and_its_letter() {
             })
             .unzip();
         assert!(causes.len() >= 5 && letters.len() >= 3, "{}: {} causes, {letters:?}", incident.name, causes.len());
+    }
+}
+
+#[test]
+fn the_errors_of_each_incident_have_a_diagnosis() {
+    for incident in incidents() {
+        let learner = LessonConsole::new(&incident.name, ThemeName::Dark, 80, 24);
+        let errors = &learner.model.view.health.client_errors;
+        assert!(errors.iter().all(|error| error.key.kind.known_meaning().is_some()), "{}: {errors:?}", incident.name);
     }
 }
 

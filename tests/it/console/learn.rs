@@ -3,12 +3,10 @@
 use super::style_grid;
 use super::terminal::PtyTerminal;
 use crate::support::on_all_cores;
-use kafkarium_cluster::player::{LessonBackend, build_interactive_sim};
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_lessons::lessons;
-use kafkarium_observer::lesson_model::{LessonSceneElement, ShownLessonPart};
-use kafkarium_observer::view::{ConsoleBackend, LessonPage, LessonReaderAction, LessonState, LessonView};
+use kafkarium_player::{LessonBackend, build_interactive_sim};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
@@ -19,6 +17,8 @@ use kafkarium_tui::screens::learn::votes::QuizVotes;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
+use kafkarium_view::lesson_model::{LessonSceneElement, ShownLessonPart};
+use kafkarium_view::{ConsoleBackend, LessonPage, LessonReaderAction, LessonState, LessonView};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::process::Command;
@@ -364,7 +364,7 @@ fn a_whole_lesson_by_keys_in_a_terminal() {
     terminal.wait_for_text("1 of 1 predicted");
     // Look around, go back in time, and return to where the lesson was.
     terminal.keys("1");
-    terminal.wait_for_text("PARTITION");
+    terminal.wait_for_text("IN SYNC");
     terminal.keys("[");
     terminal.wait_for_text("REWOUND");
     terminal.keys("9");

@@ -5,12 +5,12 @@ use crate::support::on_all_cores;
 use kafkarium_command::values::LinkSelector;
 use kafkarium_command::{BrokerCommand, BrokerSelector, ClusterPredicate, Command, GroupCommand, resolve_selector};
 use kafkarium_lessons::lessons;
-use kafkarium_observer::lesson_model::{LessonScriptAction, LessonTextSpan, ShownLessonPart};
-use kafkarium_observer::view::LessonState;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::screens::learn::cluster_pane_layout;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
+use kafkarium_view::LessonState;
+use kafkarium_view::lesson_model::{LessonScriptAction, LessonTextSpan, ShownLessonPart};
 
 /// Something that a command or claim names.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,7 +21,8 @@ enum Named {
 
 impl Named {
     fn is_in(&self, picture: &str) -> bool {
-        let words: Vec<&str> = picture.split_whitespace().map(|word| word.trim_matches([',', ':', '▍'])).collect();
+        let words: Vec<&str> =
+            picture.split_whitespace().map(|word| word.trim_matches([',', ':', '▍', '│', '[', ']'])).collect();
         match self {
             // A broker follows the word, or the glyph of its state.
             Named::Broker(id) => {
@@ -89,7 +90,7 @@ fn picture(reader: &mut LessonConsole) -> String {
     screen.lines().skip(usize::from(pane.y) - 1).take(usize::from(pane.height) + 1).collect::<Vec<_>>().join("\n")
 }
 
-/// Reads a lesson at 80x24. Returns what a page names and its picture lacks.
+/// Reads a lesson at 80x24. Returns what a page names and its picture lacks, and the errors of clients without a diagnosis.
 fn missing_in_pictures(name: &str) -> Vec<String> {
     let mut reader = LessonConsole::new(name, ThemeName::Dark, 80, 24);
     let (mut checked, mut problems) = ((0, 0), Vec::new());
@@ -105,6 +106,9 @@ fn missing_in_pictures(name: &str) -> Vec<String> {
         if !missing.is_empty() {
             problems.push(format!("{name}, “{}”: {missing:?}\n{picture}", lesson.lesson.scenes[lesson.scene].title));
         }
+        let errors = reader.model.view.health.client_errors.iter().map(|error| &error.key.kind);
+        let unknown = errors.filter(|kind| kind.known_meaning().is_none());
+        problems.extend(unknown.map(|kind| format!("{name}: the table of errors lacks {}", kind.name())));
         if matches!(lesson.state, LessonState::Finished | LessonState::Broken(_)) {
             return problems;
         }

@@ -3,10 +3,10 @@
 use super::theme;
 use super::topics::SimulatedConsole;
 use kafkarium_command::{ProduceFormInput, RawRecordFields};
-use kafkarium_observer::view::TailStart;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_view::TailStart;
 
 fn dark() -> Theme {
     theme(ThemeName::Dark)
@@ -174,6 +174,7 @@ fn a_record_is_sent_and_sent_again_on_the_same_screen() {
     let before = listed_offsets(&world).len();
     world.keys("p");
     assert!(world.text().contains("PART") && world.text().contains("Produce"), "both are seen\n{}", world.text());
+    world.press(KeyCode::Up);
     world.keys("eu-9");
     world.press(KeyCode::Tab);
     world.keys("{\"total\":1");

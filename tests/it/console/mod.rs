@@ -4,9 +4,11 @@
 mod access;
 mod accidents;
 mod attached;
+mod dashboard;
 mod end_to_end;
 mod fake;
 mod faults;
+mod first_jobs;
 mod groups;
 mod habits;
 mod incidents;
@@ -24,10 +26,10 @@ mod saving;
 mod simulated;
 mod terminal;
 mod topics;
+mod traps;
 mod wire;
 
 use fake::{FakeCluster, Scenario};
-use kafkarium_observer::view::{ConsoleBackend, ExplanationSubject, PartitionName};
 use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
@@ -39,6 +41,7 @@ use kafkarium_tui::overlays::toast::Toast;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
+use kafkarium_view::{ConsoleBackend, ExplanationSubject, PartitionName};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::{Color, Modifier};
@@ -93,6 +96,13 @@ impl FakeConsole {
 
     fn press(&mut self, code: KeyCode) {
         self.send(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
+        self.refresh();
+    }
+
+    /// Selects a partition on the Cluster screen, and expands its topic.
+    fn select(&mut self, topic: &str, partition: i32) {
+        self.model.cluster.expanded_topics.insert(topic.into());
+        self.model.cluster.list.selected = Some(kafkarium_view::PartitionName::new(topic, partition));
         self.refresh();
     }
 
@@ -243,7 +253,7 @@ fn dialogs() {
     assert_screen!("produce_80x24", with(80, 24, "p"));
     let mut console = with(120, 36, "c");
     console.press(KeyCode::Enter);
-    let batch = console.cluster.poll_tail(kafkarium_observer::view::TailId(1), 100);
+    let batch = console.cluster.poll_tail(kafkarium_view::TailId(1), 100);
     console.send(Msg::Tail(batch));
     console.press(KeyCode::Down);
     assert_screen!("tail_120x36", console);
@@ -371,7 +381,8 @@ fn the_world_is_paused_slowed_and_run() {
 #[test]
 fn deleting_a_topic_needs_confirmation_and_keeps_it_by_default() {
     let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
-    console.keys("jjD");
+    console.select("orders", 0);
+    console.keys("D");
     let text = console.text();
     assert!(text.contains("Delete topic orders?") && text.contains("610 MB"), "{text}");
     console.press(KeyCode::Enter);
@@ -462,7 +473,7 @@ fn console_commands_change_only_the_console() {
     run_in_palette(&mut console, "theme light");
     assert_eq!(console.model.theme.name, ThemeName::Light);
     run_in_palette(&mut console, "filter payments");
-    assert_eq!(console.model.view.rows.total, 4);
+    assert_eq!(console.model.view.rows.total, 5);
     run_in_palette(&mut console, "screenshot here.svg");
     run_in_palette(&mut console, "record here.cast");
     run_in_palette(&mut console, "record off");
@@ -485,12 +496,12 @@ fn console_commands_change_only_the_console() {
 fn a_filter_narrows_while_it_is_typed_and_escape_clears_it() {
     let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     console.keys("/pay");
-    assert_eq!(console.model.view.rows.total, 4);
+    assert_eq!(console.model.view.rows.total, 5);
     console.press(KeyCode::Enter);
     console.keys("j");
-    assert_eq!(console.model.view.rows.total, 4);
+    assert_eq!(console.model.view.rows.total, 5);
     console.press(KeyCode::Esc);
-    assert_eq!(console.model.view.rows.total, 28);
+    assert!(console.text().contains("clicks-0"), "{}", console.text());
     console.keys("/nothing");
     console.press(KeyCode::Enter);
     assert!(console.text().contains("No partition matches nothing."), "{}", console.text());
@@ -531,13 +542,13 @@ fn a_message_leads_to_its_partition_from_every_screen() {
 #[test]
 fn the_selection_stays_with_its_partition() {
     let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
-    console.keys("jj");
+    console.select("orders", 0);
     let selected = console.model.cluster.list.selected.clone();
     assert_eq!(selected.as_ref().map(ToString::to_string).as_deref(), Some("orders-0"));
     console.keys("/orders");
     console.press(KeyCode::Enter);
     assert_eq!(console.model.cluster.list.selected, selected);
-    assert_eq!(console.model.cluster.list.index, 0);
+    assert_eq!(console.model.cluster.list.index, 1);
 }
 
 /// With 10,000 partitions a key press and a frame cost what is in view.
@@ -602,7 +613,10 @@ fn y_copies_the_bootstrap_servers() {
 #[test]
 fn a_record_is_produced_by_hand() {
     let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
-    console.keys("jjpeu-1");
+    console.select("orders", 0);
+    console.keys("p");
+    console.press(KeyCode::Up);
+    console.keys("eu-1");
     console.press(KeyCode::Tab);
     console.keys("hello: world?");
     console.press(KeyCode::Enter);
@@ -622,14 +636,14 @@ fn the_mouse_selects_opens_and_scrolls() {
     let row = lines.iter().position(|line| line.contains("payments-0")).unwrap() as u16;
     let mouse = |kind, column, row| Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE });
     let press = MouseEventKind::Down(MouseButton::Left);
-    console.send(mouse(press, 60, row));
+    console.send(mouse(press, 70, row));
     assert_eq!(console.model.cluster.list.selected.as_ref().map(ToString::to_string).as_deref(), Some("payments-0"));
     assert_eq!(console.model.cluster.broker.map(|id| id.0), Some(3));
-    console.send(mouse(press, 60, row));
+    console.send(mouse(press, 70, row));
     assert_eq!(console.model.screen, Screen::Partition, "a double click opens");
     console.press(KeyCode::Esc);
     console.send(mouse(MouseEventKind::ScrollDown, 5, row));
-    assert_eq!(console.model.cluster.list.selected.as_ref().map(ToString::to_string).as_deref(), Some("inventory-1"));
+    assert_eq!(console.model.cluster.list.selected.as_ref().map(ToString::to_string).as_deref(), Some("payments-1"));
     console.send(mouse(press, 100, 2));
     assert!(matches!(console.model.overlays.last(), Some(Dialog::Explain(..))), "the headline tells why");
 }
@@ -655,11 +669,13 @@ fn an_event_is_explained_only_while_it_is_selected() {
     };
     let select_event = || {
         let mut console = FakeConsole::dark(Scenario::Failover, 160, 45);
-        console.keys("j{{{{");
+        console.select("payments", 2);
+        console.keys("kj{{{{");
         assert_eq!(explained(&mut console), "clicks-1");
         console
     };
     let mut console = select_event();
+    console.press(KeyCode::Tab);
     console.press(KeyCode::Tab);
     console.press(KeyCode::Tab);
     assert_eq!(explained(&mut console), "payments-2", "Tab leaves the timeline");

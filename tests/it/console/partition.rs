@@ -4,16 +4,16 @@
 use super::fake::Scenario;
 use super::simulated::SimConsoles;
 use super::{FakeConsole, style_grid, theme};
-use kafkarium_observer::view::{PartitionName, TruncationStage};
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_view::TruncationStage;
 
 fn partition_console(scene: Scenario, theme: Theme, columns: u16, rows: u16) -> FakeConsole {
     let mut console = FakeConsole::new(scene, theme, columns, rows);
-    console.model.cluster.list.selected = Some(PartitionName::new("orders", 0));
+    console.select("orders", 0);
     console.press(KeyCode::Enter);
     console.refresh();
     console

@@ -3,7 +3,7 @@
 use super::fake::NOW_MS;
 use super::*;
 use kafkarium_command::DisplayRecord;
-use kafkarium_observer::view::{TailUpdate, ViewTimeMode};
+use kafkarium_view::{TailUpdate, ViewTimeMode};
 
 /// A failover that is recorded.
 fn console(columns: u16, rows: u16) -> FakeConsole {
@@ -264,5 +264,5 @@ fn presenter_mode_shows_each_key_for_three_seconds() {
     assert!(last_row(&console).contains("the past: changes are off"), "{}", last_row(&console));
     console.keys("P");
     console.press(KeyCode::End);
-    assert!(last_row(&console).contains("kill −9") && console.model.pressed_key.is_none(), "{}", last_row(&console));
+    assert!(last_row(&console).contains("K kill") && console.model.pressed_key.is_none(), "{}", last_row(&console));
 }

@@ -38,7 +38,7 @@ fn the_screenshots_in_the_pages_are_not_stale() {
     let mut stale = Vec::new();
     for (name, buffer) in screenshots() {
         let file = root.join("docs").join(name);
-        let drawn = screenshot::to_svg(&buffer);
+        let drawn = screenshot::to_svg(&buffer, &theme(ThemeName::Dark));
         if std::env::var_os("KAFKARIUM_WRITE_PICTURE").is_some() {
             std::fs::write(&file, &drawn).expect("written");
         }

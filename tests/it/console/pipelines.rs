@@ -3,11 +3,11 @@
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
 use kafkarium_command::Reply;
-use kafkarium_observer::pipelines::record_pairs::{PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::{Theme, ThemeName};
+use kafkarium_view::record_pairs::{PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord};
 
 /// The screen on a cluster of which nothing else is worth a headline.
 fn pipelines_console(columns: u16, rows: u16) -> FakeConsole {

@@ -1,13 +1,13 @@
 //! Plain mode: the lines about a simulated cluster with a kill, and the program in pipes, with commands as lines.
 
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
+use crate::child_process::run_with_input;
 use kafkarium_command::parse_line;
-use kafkarium_observer::view::{ConsoleBackend, ViewRequest};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::plain::PlainModeReporter;
-use std::io::Write;
+use kafkarium_view::{ConsoleBackend, ViewRequest};
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 use std::time::Duration;
 
 /// A cluster in plain mode.
@@ -64,11 +64,7 @@ fn run_binary(args: &[&str], input: &str) -> Output {
 fn run_binary_in(home: &Path, args: &[&str], input: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
     command.args(args).env_clear().env("HOME", home).current_dir(home);
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
-    // It may end before it has read everything.
-    let _ = child.stdin.take().expect("a pipe").write_all(input.as_bytes());
-    child.wait_with_output().expect("it ends")
+    run_with_input(&mut command, input)
 }
 
 fn text(bytes: &[u8]) -> String {

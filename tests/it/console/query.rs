@@ -1,10 +1,10 @@
 //! A question in SQL on a scripted cluster: what keys ask, and how answers look.
 
 use super::{FakeConsole, screenshot, style_grid, theme};
-use kafkarium_observer::view::{SqlCell, SqlQueryState, SqlResult};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::ThemeName;
+use kafkarium_view::{SqlCell, SqlQueryState, SqlResult};
 use std::sync::Arc;
 
 macro_rules! assert_screen {

@@ -1,13 +1,9 @@
 //! The Quorum screen on a simulated cluster: healthy, an isolated controller, a split vote, a lost quorum, and no broker.
 
 use super::{style_grid, theme};
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
-use kafkarium_observer::view::{
-    BrokerId, ClusterView, ConsoleBackend, ExplanationSubject, QuorumReachability, QuorumState, ViewRequest,
-    VoterAnswer,
-};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Model;
@@ -15,6 +11,10 @@ use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
+use kafkarium_view::{
+    BrokerId, ClusterView, ConsoleBackend, ExplanationSubject, QuorumReachability, QuorumState, ViewRequest,
+    VoterAnswer,
+};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::sync::Arc;
@@ -354,7 +354,7 @@ fn keys_choose_a_voter_and_run_lines_of_the_language() {
     press(&mut model, KeyCode::Char('v'));
     assert!(screenshot::to_text(&buffer(&model)).contains("Votes asked for"));
     press(&mut model, KeyCode::Esc);
-    assert!(screenshot::to_text(&buffer(&model)).contains("PARTITION      "), "Esc leads back to the Cluster screen");
+    assert!(screenshot::to_text(&buffer(&model)).contains("IN SYNC"), "Esc leads back to the Cluster screen");
 }
 
 #[test]

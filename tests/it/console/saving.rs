@@ -1,9 +1,9 @@
 //! What was done on a stage, saved as a demo.
 
-use kafkarium_cluster::player::fill_in_outputs;
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
+use kafkarium_player::fill_in_outputs;
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::terminal::saving::save_lesson;
 
 #[test]

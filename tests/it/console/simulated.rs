@@ -3,10 +3,9 @@
 
 use super::terminal::PtyTerminal;
 use super::topics::SimulatedConsole;
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
-use kafkarium_observer::view::{BrokerId, ConsoleBackend, PartitionName, QuorumRoleView, TruncationStage};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
@@ -14,6 +13,7 @@ use kafkarium_tui::msg::{Cmd, CommandEffectPreview, Msg};
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
+use kafkarium_view::{BrokerId, ConsoleBackend, PartitionName, QuorumRoleView, TruncationStage};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::process::Command;
@@ -42,9 +42,15 @@ impl SimConsoles {
         sim
     }
 
-    pub fn execute(&mut self, line: &str) {
+    pub fn execute(&mut self, line: &str) -> String {
         let reply = self.stage.execute(parse_line(line).expect("a command"));
         assert!(reply.is_success(), "{line}: {reply:?}");
+        format!("{reply:?}")
+    }
+
+    /// The text of the open explanation.
+    pub fn explanation(&self) -> String {
+        format!("{:?}", self.consoles[0].view.explanation)
     }
 
     /// Real time passes in small pieces, and pictures are drawn as they are for a user.
@@ -171,7 +177,7 @@ fn a_lost_quorum_and_no_broker_at_all() {
     sim.execute("kill 2 3");
     sim.advance(3_000);
     insta::assert_snapshot!("simulated_lost_quorum", sim.screens());
-    sim.keys("kkw");
+    sim.keys("skkw");
     let text = sim.screens();
     assert!(text.contains("2 of 3 voters are down: no controller can elect another."), "{text}");
     sim.press_escape();

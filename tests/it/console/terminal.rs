@@ -5,6 +5,7 @@
 //! sleeps.
 
 use super::fake::{FakeCluster, Scenario};
+use crate::child_process::ChildProcess;
 use kafkarium_tui::terminal::run::{ConsoleOptions, run_console};
 use pty_process::Size;
 use pty_process::blocking::{self, Pty};
@@ -12,7 +13,7 @@ use std::io::{Read, Write};
 use std::os::fd::AsFd;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::OpenOptionsExt;
-use std::process::{Child, Command};
+use std::process::Command;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
@@ -27,12 +28,12 @@ const END_SYNC_UPDATE: &[u8] = b"\x1b[?2026l";
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A terminal with a console in it.
-pub struct PtyTerminal {
+pub(crate) struct PtyTerminal {
     screen: vt100::Parser,
     /// The end of what was written: whether a frame is half drawn.
     written: Vec<u8>,
     output: Receiver<Vec<u8>>,
-    child: Child,
+    child: ChildProcess,
     pty: Pty,
     size: (u16, u16),
 }
@@ -51,14 +52,14 @@ impl PtyTerminal {
     }
 
     /// A terminal with a program in it.
-    pub fn start(mut command: Command, columns: u16, rows: u16) -> PtyTerminal {
+    pub(crate) fn start(mut command: Command, columns: u16, rows: u16) -> PtyTerminal {
         let (pty, inside) = blocking::open().expect("a pseudo-terminal");
         pty.resize(Size::new(rows, columns)).expect("a terminal of this size");
         command.env("TERM", "xterm-256color");
         command.env("LANG", "C.UTF-8");
         command.env("RUST_BACKTRACE", "0");
         command.env_remove("LC_ALL");
-        let child = blocking::Command::from(command).spawn(inside).expect("the console starts");
+        let child = blocking::Command::from(command).spawn(inside).expect("the console starts").into();
         let mut reader = std::fs::File::from(pty.as_fd().try_clone_to_owned().expect("the terminal's output"));
         let (send, output) = channel();
         std::thread::spawn(move || {
@@ -74,12 +75,12 @@ impl PtyTerminal {
     }
 
     /// What is on the screen.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         self.screen.screen().contents()
     }
 
     /// The row of the screen that holds `text`, with its number.
-    pub fn row_with(&self, text: &str) -> Option<(u16, String)> {
+    pub(crate) fn row_with(&self, text: &str) -> Option<(u16, String)> {
         let rows = self.screen.screen().rows(0, self.size.0);
         rows.zip(0..).find(|(row, _)| row.contains(text)).map(|(row, number)| (number, row))
     }
@@ -100,7 +101,7 @@ impl PtyTerminal {
     }
 
     /// Reads until the condition holds. The console asks where the cursor is: a terminal answers.
-    pub fn wait_until(&mut self, what: &str, mut condition: impl FnMut(&PtyTerminal) -> bool) {
+    pub(crate) fn wait_until(&mut self, what: &str, mut condition: impl FnMut(&PtyTerminal) -> bool) {
         let started = Instant::now();
         while self.is_half_drawn() || !condition(self) {
             let left = TIMEOUT.checked_sub(started.elapsed());
@@ -117,27 +118,26 @@ impl PtyTerminal {
         }
     }
 
-    pub fn wait_for_text(&mut self, text: &str) {
+    pub(crate) fn wait_for_text(&mut self, text: &str) {
         self.wait_until(text, |terminal| terminal.text().contains(text));
     }
 
-    pub fn keys(&mut self, keys: &str) {
+    pub(crate) fn keys(&mut self, keys: &str) {
         self.pty.write_all(keys.as_bytes()).expect("the console reads keys");
     }
 
-    pub fn resize(&mut self, columns: u16, rows: u16) {
+    pub(crate) fn resize(&mut self, columns: u16, rows: u16) {
         self.screen.screen_mut().set_size(nonzero(rows), nonzero(columns));
         self.size = (columns, rows);
         self.pty.resize(Size::new(rows, columns)).expect("a terminal of another size");
     }
 
-    pub fn signal(&self, signal: rustix::process::Signal) {
-        let id = rustix::process::Pid::from_child(&self.child);
-        rustix::process::kill_process(id, signal).expect("the console can be told");
+    pub(crate) fn signal(&self, signal: rustix::process::Signal) {
+        self.child.signal(signal);
     }
 
     /// Whether the terminal passes complete lines and echoes input, as shells need it.
-    pub fn is_cooked(&self) -> bool {
+    pub(crate) fn is_cooked(&self) -> bool {
         use rustix::termios::LocalModes;
         let path = rustix::pty::ptsname(&self.pty, Vec::new()).expect("a terminal has a name");
         let no_controlling_terminal = rustix::fs::OFlags::NOCTTY.bits() as i32;
@@ -151,15 +151,15 @@ impl PtyTerminal {
     }
 
     /// Waits for the end of the program, reading what it still writes; its exit code.
-    pub fn wait_exit(&mut self) -> i32 {
+    pub(crate) fn wait_exit(&mut self) -> i32 {
         while let Ok(bytes) = self.output.recv_timeout(TIMEOUT) {
             self.screen.process(&bytes);
         }
-        self.child.wait().expect("the program ends").code().expect("it was not killed")
+        self.child.wait_exit().code().expect("it was not killed")
     }
 
     /// Nothing of the console is left in the terminal.
-    pub fn assert_restored(&self) {
+    pub(crate) fn assert_restored(&self) {
         let screen = self.screen.screen();
         assert!(!screen.alternate_screen(), "the alternate screen stayed");
         assert!(!screen.hide_cursor(), "the cursor stayed hidden");
@@ -243,7 +243,7 @@ fn the_terminal_is_given_back() {
 #[test]
 fn no_color_keeps_the_selection() {
     let mut terminal = PtyTerminal::open("failover", &[("NO_COLOR", "1")]);
-    terminal.wait_for_text("clicks-1     1/2");
+    terminal.wait_for_text("▍ ✕ clicks-1");
     terminal.wait_until("a whole frame", |terminal| terminal.screen.screen().contents().contains("? help"));
     let screen = terminal.screen.screen();
     let row = (0..36).find(|row| screen.contents_between(*row, 0, *row, 20).contains("clicks-1")).expect("the row");

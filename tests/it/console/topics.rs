@@ -3,10 +3,9 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{ConsoleCommandOutcome, ProduceFormInput, parse_line};
-use kafkarium_observer::view::{ConsoleBackend, PartitionSeverity, TailId};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
@@ -17,6 +16,7 @@ use kafkarium_tui::numbers::format_count;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
+use kafkarium_view::{ConsoleBackend, PartitionSeverity, TailId};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::sync::Arc;
@@ -243,8 +243,7 @@ fn a_setting_whose_field_is_emptied_is_the_clusters_again() {
         (0..3).for_each(|_| world.press(KeyCode::Tab));
         (0..12).for_each(|_| world.press(KeyCode::Backspace));
         world.press(KeyCode::Enter);
-        assert!(world.text().contains("It cannot be undone."), "records may expire: {}", world.text());
-        world.keys("D");
+        // The cluster's retention is not shorter, so there is no question.
         world.advance(1_000);
         assert!(world.model.overlays.is_empty(), "{}", world.text());
         assert!(

@@ -1,13 +1,9 @@
 //! The Wire screen on a simulated cluster: messages of a load, a dropped message, a held link, a killed broker, and rewinding.
 
 use super::{style_grid, theme};
-use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
-use kafkarium_observer::view::{
-    ConsoleBackend, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView, ViewRequest,
-    ViewTimeMode,
-};
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::SimRun;
 use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Model;
@@ -15,6 +11,10 @@ use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
+use kafkarium_view::{
+    ConsoleBackend, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView, ViewRequest,
+    ViewTimeMode,
+};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::sync::Arc;

@@ -147,7 +147,7 @@ fn find_commands(line: &str) -> Vec<Vec<String>> {
     args.split(is_end).filter_map(ours).collect()
 }
 
-/// Why a command line is none; `None` if it is one. A `mention` may lack arguments, and have names in capitals for them.
+/// Why a command line is none; `None` if it is one. A mention may lack arguments, and have names in capitals for them.
 fn command_error(args: &[String], is_mention: bool) -> Option<String> {
     let is_placeholder = |word: &String| {
         word.contains('…') || word.len() > 1 && word.chars().all(|c| c.is_ascii_uppercase() || matches!(c, '-' | '_'))

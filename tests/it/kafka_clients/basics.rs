@@ -98,7 +98,8 @@ fn topics_are_created_described_altered_and_deleted() {
         assert!(topic.partitions().iter().all(|partition| partition.replicas().len() == partition.isr().len()));
         (topic.error().map(RDKafkaErrorCode::from), topic.partitions().len())
     };
-    assert_eq!(described("orders"), (None, 3));
+    // Another broker may not have the topic yet.
+    eventually("three partitions", || (described("orders") == (None, 3)).then_some(()));
 
     let again = NewTopic::new("orders", 1, TopicReplication::Fixed(1));
     let refused = block_on(admin.create_topics([&again], &options)).expect("an answer");

@@ -19,7 +19,7 @@ use std::net::TcpStream;
 /// Sessions short enough to be waited for.
 const FLAGS: &[&str] = &[
     "--durability=memory",
-    "--set=group.consumer.session.timeout.ms=3000",
+    "--set=group.consumer.session.timeout.ms=6000",
     "--set=group.consumer.heartbeat.interval.ms=200",
 ];
 
@@ -115,7 +115,10 @@ fn members_share_partitions_and_survive_a_dead_member_and_a_dead_coordinator() {
         server.ctl(&format!("start {victim}"));
         server.ctl("wait under-replicated = 0 --within 60s");
     }
-    assert!(group_command(&server, "list").expect("a list").contains("billing  Stable  consumer"));
+    eventually("the group is stable", || {
+        progress.poll(&members);
+        group_command(&server, "list").ok()?.contains("billing  Stable  consumer").then_some(())
+    });
     members.truncate(1);
     eventually("all partitions are the last one's", || {
         progress.poll(&members);

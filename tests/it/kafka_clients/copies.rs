@@ -2,13 +2,14 @@
 //! record of an aborted transaction.
 
 use super::{ConsumedRecord, client_config, plain_consumer};
+use crate::child_process::ChildProcess;
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::message::{Header, Message, OwnedHeaders};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::{Offset, TopicPartitionList};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 const PARTITIONS: i32 = 3;
@@ -113,17 +114,6 @@ fn total_end_offset(server: &ServerProcess, topic: &str) -> i64 {
     (0..PARTITIONS).map(of).sum()
 }
 
-/// A process that does not outlive its value.
-struct ChildGuard(Child);
-
-impl Drop for ChildGuard {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[test]
 fn a_killed_copy_resumes_and_writes_every_record_once() {
     let (prod, local) = (single_broker(), single_broker());
@@ -134,14 +124,13 @@ fn a_killed_copy_resumes_and_writes_every_record_once() {
     let all: usize = original.iter().map(Vec::len).sum();
     for _ in 0..2 {
         let before = total_end_offset(&local, "orders");
-        let mut copy =
-            ChildGuard(command(&args).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts"));
+        let mut copy = ChildProcess::spawn(command(&args).stdout(Stdio::null()).stderr(Stdio::null()));
         // A fast one may have brought everything before it is noticed.
         eventually("some records arrive", || {
-            let has_ended = copy.0.try_wait().expect("its parent asks").is_some();
+            let has_ended = copy.exit_status().is_some();
             (has_ended || total_end_offset(&local, "orders") > before).then_some(())
         });
-        copy.0.kill().expect("it runs");
+        copy.kill().expect("it runs");
     }
     let (stdout, _) = run(&args, 0);
     assert!(stdout.contains(&all.to_string()), "{all} records: {stdout}");
@@ -223,7 +212,7 @@ fn a_following_copy_keeps_group_offsets_in_sync() {
         |count: &str| run(&["consume", "orders", "-b", &prod.bootstrap(), "--group", "billing", "--max", count], 0);
     read_on("10");
     let args = ["copy", &prod.bootstrap(), &local.bootstrap(), "--topics", "orders", "--groups", "billing", "--follow"];
-    let _copy = ChildGuard(command(&args).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts"));
+    let _copy = ChildProcess::spawn(command(&args).stdout(Stdio::null()).stderr(Stdio::null()));
     // Consumers read the same next record in both clusters, while the copy runs.
     let next = |server: &ServerProcess| -> Option<Vec<Vec<ConsumedRecord>>> {
         let there = server.ctl("group list").contains("billing");

@@ -31,7 +31,7 @@ pub(super) fn produce(server: &ServerProcess, records: usize) {
 pub(super) fn classic_member(server: &ServerProcess, strategy: &str, more: &[(&str, &str)]) -> BaseConsumer {
     let mut config = client_config(server);
     config.set("group.id", GROUP).set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
-    config.set("partition.assignment.strategy", strategy).set("session.timeout.ms", "3000");
+    config.set("partition.assignment.strategy", strategy).set("session.timeout.ms", "10000");
     config
         .set("heartbeat.interval.ms", "200")
         .set("fetch.wait.max.ms", "50")

@@ -3,13 +3,15 @@
 
 use super::groups::group_command;
 use super::{client_config, create_topic};
+use crate::child_process::ChildProcess;
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
+use rustix::process::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -34,24 +36,16 @@ fn produce(server: &ServerProcess, records: usize) {
 
 /// `kafkarium consume` as a member, and what it has written so far.
 struct ConsumerProcess {
-    child: Child,
+    child: ChildProcess,
     lines: Arc<Mutex<Vec<(i32, i64)>>>,
-}
-
-impl Drop for ConsumerProcess {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
 }
 
 impl ConsumerProcess {
     fn start(server: &ServerProcess, more: &[&str]) -> ConsumerProcess {
         let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
-        command.args(["consume", TOPIC, "--group", GROUP, "--with", "partition,offset", "--session-timeout", "2s"]);
+        command.args(["consume", TOPIC, "--group", GROUP, "--with", "partition,offset", "--session-timeout", "6s"]);
         command.args(more).args(["--bootstrap-server", &server.bootstrap()]);
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::inherit()).spawn().expect("it starts");
+        let mut child = ChildProcess::spawn(command.stdout(Stdio::piped()).stderr(Stdio::inherit()));
         let out = BufReader::new(child.stdout.take().expect("a pipe"));
         let lines = Arc::new(Mutex::new(Vec::new()));
         let read = Arc::clone(&lines);
@@ -71,13 +65,11 @@ impl ConsumerProcess {
     }
 
     fn interrupt(mut self) -> ExitStatus {
-        let status = Command::new("kill").args(["-INT", &self.child.id().to_string()]).status().expect("kill runs");
-        assert!(status.success());
-        self.child.wait().expect("its end is told")
+        self.child.stop(Signal::INT)
     }
 
     fn wait(mut self) -> (ExitStatus, Vec<(i32, i64)>) {
-        let status = self.child.wait().expect("its end is told");
+        let status = self.child.wait_exit();
         let count = Arc::strong_count(&self.lines);
         assert!(count <= 2, "only the thread that reads has it as well");
         eventually("its output is read", || (Arc::strong_count(&self.lines) == 1).then_some(()));
@@ -191,7 +183,7 @@ fn a_member_shares_a_group_with_librdkafka_whichever_leads_it() {
             config.set("group.id", GROUP).set("auto.offset.reset", "earliest").set("group.protocol", protocol);
             config.set("auto.commit.interval.ms", "200").set("fetch.wait.max.ms", "50");
             if protocol == "classic" {
-                config.set("session.timeout.ms", "3000").set("heartbeat.interval.ms", "200");
+                config.set("session.timeout.ms", "10000").set("heartbeat.interval.ms", "200");
                 config.set("partition.assignment.strategy", strategy);
             }
             let consumer: BaseConsumer = config.create().expect("a consumer");

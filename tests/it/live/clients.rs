@@ -1,11 +1,11 @@
 //! What clients may use, and what they measure of themselves, with real clients.
 
 use super::{execute, execute_ok, produce, read_correlation_id, send_api_versions, start};
-use crate::support::eventually;
-use kafkarium_cluster::live::{BrokerOrHostEvent, LiveCluster};
-use kafkarium_cluster::options::Durability;
+use crate::support::{TIMEOUT, eventually};
 use kafkarium_command::Reply;
+use kafkarium_config::options::Durability;
 use kafkarium_engine::observe::EventKind;
+use kafkarium_live::{BrokerOrHostEvent, LiveCluster};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use serde_json::Value;
@@ -56,10 +56,10 @@ fn a_client_that_ignores_the_throttle_time_is_delayed_anyway() {
     let address = cluster.bootstrap_servers().split(',').next().expect("a broker").to_owned();
     let mut stream = TcpStream::connect(address).expect("connected");
     execute_ok(&cluster, "quota set request_percentage=0.0001 --user ANONYMOUS");
-    let started = Instant::now();
     eventually("it waits", || {
+        let started = Instant::now();
         send_api_versions(&mut stream, 7);
-        assert_eq!(read_correlation_id(&mut stream, Duration::from_secs(30)), Some(7));
+        assert_eq!(read_correlation_id(&mut stream, TIMEOUT), Some(7));
         (started.elapsed() > Duration::from_millis(900)).then_some(())
     });
     execute_ok(&cluster, "quota remove request_percentage --user ANONYMOUS");
@@ -74,7 +74,7 @@ fn an_address_that_opens_too_many_connections_is_held() {
     let is_served = || {
         let mut stream = TcpStream::connect(&address).expect("the system accepts it");
         std::io::Write::write_all(&mut stream, &[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0xFF, 0xFF]).expect("written");
-        stream.set_read_timeout(Some(Duration::from_secs(30))).expect("set");
+        stream.set_read_timeout(Some(TIMEOUT)).expect("set");
         std::io::Read::read(&mut stream, &mut [0; 4]).is_ok_and(|read| read > 0)
     };
     // Two a second, of eleven seconds at once.

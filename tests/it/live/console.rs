@@ -8,24 +8,13 @@ fn the_console_shows_a_kill() {
     let cluster = start(folder.path(), Durability::Memory);
     let mut backend = LiveBackend::open(&cluster).expect("opens");
     let id = backend.submit_command("kill 2");
-    let until = Instant::now() + TIMEOUT;
-    let reply = loop {
-        assert!(Instant::now() < until, "no reply");
-        if let Some(reply) = backend.take_replies().into_iter().find(|reply| reply.id == id) {
-            break reply;
-        }
-        std::thread::yield_now();
-    };
+    let reply = eventually("the reply", || backend.take_replies().into_iter().find(|reply| reply.id == id));
     assert!(matches!(reply.outcome, ConsoleCommandOutcome::Done { .. }), "{reply:?}");
-    let view = loop {
-        assert!(Instant::now() < until, "not seen");
+    let view = eventually("the kill in the view", || {
         let view = backend.view(&ViewRequest::default());
         let has_controller = view.health.no_controller_since_ms.is_none();
-        if view.brokers[1].state == BrokerState::Killed && has_controller && !view.faults.is_empty() {
-            break view;
-        }
-        std::thread::yield_now();
-    };
+        (view.brokers[1].state == BrokerState::Killed && has_controller && !view.faults.is_empty()).then_some(view)
+    });
     assert_eq!((view.brokers.len(), view.faults.len()), (3, 1));
     assert_eq!(view.faults[0].undo, "start 2");
     assert_eq!(backend.inverse_command("kill 3").as_deref(), Some("start 3"));
@@ -44,14 +33,11 @@ fn messages_are_recorded_only_while_the_wire_screen_is_open() {
     };
     assert!(backend.view(&view_request("")).wire.as_ref().is_some_and(|wire| wire.messages.is_empty()));
     produce(&cluster, "wired", 10);
-    let until = Instant::now() + TIMEOUT;
-    let wait_for = |backend: &mut LiveBackend, filter: &str, what: &dyn Fn(&NetworkMessageRow) -> bool| loop {
-        assert!(Instant::now() < until, "{filter} was not recorded");
-        let wire = backend.view(&view_request(filter)).wire.clone().expect("messages");
-        if let Some(message) = wire.messages.iter().find(|message| what(message)) {
-            break message.clone();
-        }
-        std::thread::yield_now();
+    let wait_for = |backend: &mut LiveBackend, filter: &str, what: &dyn Fn(&NetworkMessageRow) -> bool| {
+        eventually(filter, || {
+            let wire = backend.view(&view_request(filter)).wire.clone().expect("messages");
+            wire.messages.iter().find(|message| what(message)).cloned()
+        })
     };
     let arrived = |message: &NetworkMessageRow| matches!(message.state, NetworkMessageState::Delivered(_));
     let produces = |message: &NetworkMessageRow| message.api == "Produce" && arrived(message);

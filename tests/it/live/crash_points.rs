@@ -3,34 +3,22 @@
 
 use super::{consume, execute_ok, produce};
 use crate::crash_points::{is_exhaustive, record_crash_points, sample_crash_points};
-use crate::support::{TIMEOUT, eventually, on_all_cores};
+use crate::support::{TIMEOUT, eventually, on_all_cores, open_data_dir, spawn_live_cluster};
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
 use kafkarium_admin::Transport;
 use kafkarium_client::DestinationBroker;
-use kafkarium_cluster::data_dir::{DataDir, DataDirError};
-use kafkarium_cluster::live::{BrokerOrHostEvent, LiveCluster};
-use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
+use kafkarium_config::options::{ClusterOptions, ExtraListenerOptions};
 use kafkarium_engine::observe::EventKind;
+use kafkarium_live::{BrokerOrHostEvent, LiveCluster};
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::Request;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Opens a data folder when the threads of the last cluster have released it. `what` names the crash point.
-fn open_data_dir(folder: &Path, what: &str) -> DataDir {
-    eventually("the folder's lock", || match DataDir::open(&DataDirLocation::Folder(folder.to_owned())) {
-        Err(DataDirError::InUse { .. }) => None,
-        opened => Some(opened.unwrap_or_else(|error| panic!("{what}: {error}"))),
-    })
-}
-
-/// Starts a cluster, and waits until it is ready.
+/// Starts a cluster, and waits until it is ready. `what` names the crash point.
 pub fn start(folder: &Path, options: &ClusterOptions, what: &str) -> LiveCluster {
-    let data_location = DataDirLocation::Folder(folder.to_owned());
-    let data = open_data_dir(folder, what);
-    let cluster = LiveCluster::start(ClusterOptions { first_port: 0, data_location, ..options.clone() }, data);
-    let cluster = cluster.unwrap_or_else(|error| panic!("{what}: {error}"));
+    let cluster = spawn_live_cluster(folder, options.clone()).unwrap_or_else(|error| panic!("{what}: {error}"));
     assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()), "{what}");
     cluster
 }
@@ -113,9 +101,9 @@ fn a_reset_deletes_everything_or_nothing() {
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path().canonicalize().expect("a path");
     start(&folder, &ClusterOptions::default(), "the first start").shut_down();
-    for point in record_crash_points(&folder, |_| open_data_dir(&folder, "the reset").reset().expect("reset")) {
+    for point in record_crash_points(&folder, |_| open_data_dir(&folder).expect("opens").reset().expect("reset")) {
         let folder = point.restore();
-        drop(open_data_dir(folder.path(), &point.name));
+        drop(open_data_dir(folder.path()).expect(&point.name));
         let left = ["cluster.json", "cluster.json.copy", "broker-1", "broker-2", "broker-3"];
         let left = left.map(|name| folder.path().join(name).exists());
         assert!(left == [true; 5] || left == [false; 5], "{}: {left:?}", point.name);

@@ -1,19 +1,17 @@
 //! A live cluster with more partitions than one snapshot has.
 
-use super::{execute_ok, start_with};
-use kafkarium_cluster::options::Durability;
+use super::execute_ok;
+use crate::support::{start_live_cluster, tolerant_settings};
+use kafkarium_config::options::{ClusterOptions, Durability};
 
 /// Snapshots of a large cluster have its partitions in turn, which must not make a condition wait for its turn.
 #[test]
 fn a_condition_in_a_large_cluster_has_the_present_offsets() {
     let folder = tempfile::tempdir().expect("a folder");
-    // On a busy machine, a step over so many partitions outlasts the default timeouts, and the brokers fence each other.
-    let timeouts = [
-        "broker.session.timeout.ms=9000",
-        "controller.quorum.fetch.timeout.ms=5000",
-        "controller.quorum.election.timeout.ms=1000",
-    ];
-    let cluster = start_with(folder.path(), Durability::Memory, &timeouts);
+    // On a busy machine, a step over so many partitions takes seconds.
+    let settings = tolerant_settings(3);
+    let options = ClusterOptions { durability: Durability::Memory, settings, ..ClusterOptions::default() };
+    let cluster = start_live_cluster(folder.path(), options);
     for number in 0..10 {
         execute_ok(&cluster, &format!("topic create many{number} --partitions 250 --replicas 1"));
     }

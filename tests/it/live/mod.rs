@@ -3,20 +3,20 @@
 mod clients;
 mod console;
 pub mod crash_points;
+mod full_disk;
 mod large;
 
-use crate::support::TIMEOUT;
-use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::{BrokerExitReason, BrokerOrHostEvent, HostHistoryEvent, LiveBackend, LiveCluster};
-use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
+use crate::support::{TIMEOUT, eventually, spawn_live_cluster, start_live_cluster, tolerant_settings};
 use kafkarium_command::values::ByteSize;
 use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
+use kafkarium_config::options::{ClusterOptions, Durability};
 use kafkarium_engine::observe::EventKind;
-use kafkarium_observer::view::{
+use kafkarium_live::{BrokerExitReason, BrokerOrHostEvent, HostHistoryEvent, LiveBackend, LiveCluster};
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{
     BrokerState, CapturedMessageEndpoint, ConsoleBackend, NetworkMessageRow, NetworkMessageState,
     NetworkMessagesRequest, ViewRequest,
 };
-use kafkarium_protocol::ids::BrokerId;
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::message::Message;
@@ -24,22 +24,12 @@ use rdkafka::producer::{BaseRecord, DeliveryResult, Producer, ProducerContext, T
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 fn start(folder: &Path, durability: Durability) -> LiveCluster {
-    start_with(folder, durability, &[])
-}
-
-fn start_with(folder: &Path, durability: Durability, settings: &[&str]) -> LiveCluster {
-    let data_location = DataDirLocation::Folder(folder.to_owned());
-    let data = DataDir::open(&data_location).expect("a data folder");
-    let settings = settings.iter().map(|setting| setting.parse().expect("KEY=VALUE")).collect();
-    let options = ClusterOptions { first_port: 0, durability, data_location, settings, ..ClusterOptions::default() };
-    let cluster = LiveCluster::start(options, data).expect("starts");
-    assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()), "{:?}", cluster.events_after(0).0);
-    cluster
+    start_live_cluster(folder, ClusterOptions { durability, ..ClusterOptions::default() })
 }
 
 fn execute(cluster: &LiveCluster, line: &str) -> Reply {
@@ -63,13 +53,7 @@ fn execute_err(cluster: &LiveCluster, line: &str) -> String {
 #[test]
 fn brokers_with_several_log_directories_keep_them() {
     let folder = tempfile::tempdir().expect("a folder");
-    let place = DataDirLocation::Folder(folder.path().to_owned());
-    let open = |log_dirs| {
-        let data = DataDir::open(&place).expect("a data folder");
-        let options =
-            ClusterOptions { first_port: 0, log_dirs, data_location: place.clone(), ..ClusterOptions::default() };
-        LiveCluster::start(options, data)
-    };
+    let open = |log_dirs| spawn_live_cluster(folder.path(), ClusterOptions { log_dirs, ..ClusterOptions::default() });
     let cluster = open(Some(3)).expect("starts");
     assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()));
     execute_ok(&cluster, "topic create orders --partitions 6");
@@ -196,38 +180,36 @@ fn run_faults_under_load(durability: Durability, steps: &[&str]) {
     let cluster = start(folder.path(), durability);
     execute_ok(&cluster, "topic create ordeal --partitions 3 --replicas 3");
     let acked = AckLog::default();
-    let (is_over, sent) = (AtomicBool::new(false), AtomicU64::new(0));
+    let mut sent = 0;
     let producer = producer(&cluster, &acked);
     std::thread::scope(|scope| {
-        scope.spawn(|| {
-            while !is_over.load(Ordering::Relaxed) {
-                let n = sent.fetch_add(1, Ordering::Relaxed);
-                let value = n.to_string();
-                let record: BaseRecord<'_, str, str, Box<u64>> =
-                    BaseRecord::with_opaque_to("ordeal", Box::new(n)).payload(value.as_str()).partition((n % 3) as i32);
-                producer.send(record).map_err(|(error, _)| error).expect("queued");
-                std::thread::park_timeout(Duration::from_micros(500));
+        let faults = scope.spawn(|| {
+            for step in steps {
+                let before = acked.0.lock().expect("whole").len();
+                // Something has to be at stake.
+                let has_progress = || acked.0.lock().expect("whole").len() >= before + 100;
+                eventually(&format!("acknowledgements before {step}"), || has_progress().then_some(()));
+                for line in step.split("; ") {
+                    execute_ok(&cluster, line);
+                }
+                execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
             }
         });
-        for step in steps {
-            let before = acked.0.lock().expect("whole").len();
-            let until = Instant::now() + TIMEOUT;
-            // Something has to be at stake.
-            while acked.0.lock().expect("whole").len() < before + 100 {
-                assert!(Instant::now() < until, "nothing is acknowledged before {step}");
-                std::thread::park_timeout(Duration::from_millis(1));
-            }
-            for line in step.split("; ") {
-                execute_ok(&cluster, line);
-            }
-            execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
+        // The load also ends if a step fails.
+        while !faults.is_finished() {
+            let n = sent;
+            sent += 1;
+            let value = n.to_string();
+            let record: BaseRecord<'_, str, str, Box<u64>> =
+                BaseRecord::with_opaque_to("ordeal", Box::new(n)).payload(value.as_str()).partition((n % 3) as i32);
+            producer.send(record).map_err(|(error, _)| error).expect("queued");
+            std::thread::park_timeout(Duration::from_micros(500));
         }
-        is_over.store(true, Ordering::Relaxed);
     });
     producer.flush(TIMEOUT).expect("all ended");
     assert_eq!(acked.1.load(Ordering::Relaxed), 0, "nothing was given up");
     let mut expected = acked.0.lock().expect("whole").clone();
-    assert_eq!(expected.len() as u64, sent.load(Ordering::Relaxed));
+    assert_eq!(expected.len() as u64, sent);
     let mut read = consume(&cluster, "ordeal", 3, expected.len());
     for partition in 0..3 {
         let numbers: Vec<u64> = read.iter().filter(|read| read.0 == partition).map(|read| read.2).collect();
@@ -293,11 +275,7 @@ fn a_corrupt_batch_is_detected_on_read_and_repaired_from_a_replica() {
             .count()
     };
     assert_eq!(count_events(|kind| matches!(kind, EventKind::LogDamaged { from: 3, until: Some(4), .. })), 1);
-    let deadline = Instant::now() + TIMEOUT;
-    while count_events(|kind| matches!(kind, EventKind::LogRepaired { .. })) == 0 {
-        assert!(Instant::now() < deadline, "it has all of its records again");
-        cluster.wait_for_change(0, Duration::from_millis(50));
-    }
+    eventually("the repair", || (count_events(|kind| matches!(kind, EventKind::LogRepaired { .. })) > 0).then_some(()));
     execute_ok(&cluster, "expect alive = 3");
     execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     // What is damaged while its broker is down is found as well.
@@ -336,13 +314,15 @@ fn reading_missing_partitions_or_offsets_ends_with_a_result() {
 #[test]
 fn a_cluster_that_takes_free_ports_takes_others_when_its_own_are_taken() {
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = start(folder.path(), Durability::Process);
+    let start = || start_live_cluster(folder.path(), ClusterOptions { first_port: 0, ..ClusterOptions::default() });
+    let cluster = start();
     let before = cluster.bootstrap_servers();
     cluster.shut_down();
     drop(cluster);
     let taken = before.split(',').nth(1).expect("the second's");
-    let _holder = std::net::TcpListener::bind(taken).expect("free by now");
-    let after = start(folder.path(), Durability::Process).bootstrap_servers();
+    // A child process of another test has a copy of each socket until it executes its program.
+    let _holder = eventually("the port is free", || std::net::TcpListener::bind(taken).ok());
+    let after = start().bootstrap_servers();
     let same = before.split(',').zip(after.split(',')).map(|(before, after)| before == after);
     assert_eq!(same.collect::<Vec<_>>(), [true, false, true]);
 }
@@ -357,20 +337,13 @@ fn a_deleted_topic_takes_its_load_with_it_and_loses_nothing() {
     let backend = &mut LiveBackend::open(&cluster).expect("a port");
     let acked =
         |backend: &mut LiveBackend| backend.view(&ViewRequest::default()).ledger.map_or(0, |ledger| ledger.acked);
-    let until = Instant::now() + TIMEOUT;
-    while acked(backend) < 100 {
-        assert!(Instant::now() < until, "nothing is acknowledged");
-        std::thread::park_timeout(Duration::from_millis(5));
-    }
+    eventually("acknowledgements", || (acked(backend) >= 100).then_some(()));
     execute_ok(&cluster, "topic delete short");
     // Whatever was under way has ended when another load has been read.
     execute_ok(&cluster, "topic create other --partitions 1 --replicas 3");
     let before = acked(backend);
     execute_ok(&cluster, "produce other --rate 200/s");
-    while acked(backend) < before + 200 {
-        assert!(Instant::now() < until, "the other load is not acknowledged");
-        std::thread::park_timeout(Duration::from_millis(5));
-    }
+    eventually("acknowledgements of the other load", || (acked(backend) >= before + 200).then_some(()));
     assert_eq!(execute_ok(&cluster, "expect lost = 0"), "lost is 0.");
     assert!(!execute_ok(&cluster, "topic list").contains("short"));
 }
@@ -397,6 +370,8 @@ fn commands_report_their_effect_or_their_error() {
     assert_eq!(execute_ok(&cluster, "expect faults = 2"), "faults is 2.");
     execute_ok(&cluster, "heal");
     assert_eq!(execute_ok(&cluster, "expect faults = 0"), "faults is 0.");
+    // If broker 1 or 2 is the controller, the cut may have fenced the other.
+    execute_ok(&cluster, "wait alive = 3 --within 60s");
     execute_ok(&cluster, "pause");
     assert!(execute_err(&cluster, "topic create late").contains("paused"));
     execute_ok(&cluster, "run");
@@ -483,14 +458,9 @@ fn a_failing_disk_takes_its_broker_down_until_it_is_healed() {
 #[test]
 fn a_memory_limit_lets_the_oldest_records_go_and_the_newest_in() {
     let folder = tempfile::tempdir().expect("a folder");
-    let data_location = DataDirLocation::Folder(folder.path().to_owned());
-    let data = DataDir::open(&data_location).expect("a data folder");
     let memory_limit = Some(ByteSize(6 << 20));
-    let durability = Durability::Memory;
-    let options =
-        ClusterOptions { first_port: 0, durability, data_location, memory_limit, ..ClusterOptions::default() };
-    let cluster = LiveCluster::start(options, data).expect("starts");
-    assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()));
+    let options = ClusterOptions { durability: Durability::Memory, memory_limit, ..ClusterOptions::default() };
+    let cluster = start_live_cluster(folder.path(), options);
     execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
     // Four times what each broker may hold.
     execute_ok(&cluster, "produce orders --count 800 --size 10KiB");
@@ -502,7 +472,7 @@ fn a_memory_limit_lets_the_oldest_records_go_and_the_newest_in() {
 #[test]
 fn members_that_stay_are_stopped_killed_paused_and_slowed() {
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = start_with(folder.path(), Durability::Process, &[]);
+    let cluster = start(folder.path(), Durability::Process);
     execute_ok(&cluster, "topic create orders --partitions 4 --replicas 3");
     execute_ok(&cluster, "produce orders --rate 100/s");
     execute_ok(&cluster, "consume orders --group app --name one --session-timeout 2s");
@@ -528,8 +498,8 @@ fn members_that_stay_are_stopped_killed_paused_and_slowed() {
 fn slow_disks_on_all_brokers_do_not_shrink_the_isr() {
     let folder = tempfile::tempdir().expect("a folder");
     // Whether a slow disk counts as a slow follower is the question, and not how busy this machine is.
-    let timeouts = ["replica.lag.time.max.ms=10000", "broker.session.timeout.ms=9000"];
-    let cluster = start_with(folder.path(), Durability::Process, &timeouts);
+    let options = ClusterOptions { settings: tolerant_settings(3), ..ClusterOptions::default() };
+    let cluster = start_live_cluster(folder.path(), options);
     execute_ok(&cluster, "topic create orders --partitions 3 --replicas 3");
     execute_ok(&cluster, "disk slow 1,2,3 100ms");
     execute_ok(&cluster, "produce orders --count 120 --size 900KiB");
@@ -556,11 +526,7 @@ fn a_replaced_disk_fills_again() {
     execute_ok(&cluster, "expect alive = 3");
     // Each in its turn, once the quorum has taken the last one in.
     for id in [1, 2, 3] {
-        let until = Instant::now() + TIMEOUT;
-        while !execute(&cluster, &format!("wipe {id}")).is_success() {
-            assert!(Instant::now() < until, "the one before it votes no more");
-            std::thread::park_timeout(Duration::from_millis(5));
-        }
+        eventually("the one before it votes", || execute(&cluster, &format!("wipe {id}")).is_success().then_some(()));
         execute_ok(&cluster, &format!("start {id}"));
         execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     }
@@ -679,15 +645,17 @@ fn a_cluster_that_was_stopped_comes_back_with_its_leaders_where_they_belong() {
 fn a_broker_killed_right_after_the_start_does_not_get_its_leaders_back() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    execute_ok(&cluster, "topic create orders --assignment 1:2:3");
-    execute_ok(&cluster, "link cut 1 3");
+    // The restore waits while a replica is out of sync. Broker 4 is no voter, so the quorum survives the second kill.
+    execute_ok(&cluster, "broker add");
+    execute_ok(&cluster, "topic create orders --assignment 1:2:4");
+    execute_ok(&cluster, "kill 4");
     execute_ok(&cluster, "wait isr orders-0 = 1,2 --within 60s");
     cluster.spawn_preferred_leader_restore();
     execute_ok(&cluster, "kill 1");
     execute_ok(&cluster, "wait leader orders-0 = 2 --within 60s");
     execute_ok(&cluster, "start 1");
-    execute_ok(&cluster, "heal");
-    execute_ok(&cluster, "wait isr orders-0 = 1,2,3 --within 60s");
+    execute_ok(&cluster, "start 4");
+    execute_ok(&cluster, "wait isr orders-0 = 1,2,4 --within 60s");
     // As long as the looks are apart, twice: it would have been given back by then.
     let error = execute_err(&cluster, "wait leader orders-0 = 1 --within 600ms");
     assert!(error.contains("orders-0"), "{error}");
@@ -700,10 +668,7 @@ fn a_broker_that_cannot_open_its_store_is_reported_at_once() {
     start(folder.path(), Durability::Process).shut_down();
     let database = folder.path().join("broker-2/store.redb");
     std::fs::remove_file(&database).and_then(|()| std::fs::create_dir(&database)).expect("a folder in its place");
-    let data_location = DataDirLocation::Folder(folder.path().to_owned());
-    let data = DataDir::open(&data_location).expect("a data folder");
-    let options = ClusterOptions { first_port: 0, data_location, ..ClusterOptions::default() };
-    let cluster = LiveCluster::start(options, data).expect("starts");
+    let cluster = spawn_live_cluster(folder.path(), ClusterOptions::default()).expect("starts");
     let error = cluster.wait_ready(TIMEOUT).expect_err("broker 2 has no store");
     assert!(error.is_final && error.reason.contains("broker 2 crashed: "), "{error}");
     let ended = |kind: &BrokerOrHostEvent| {

@@ -7,8 +7,8 @@ use kafkarium_engine::io_metrics::BrokerIoMetrics;
 use kafkarium_engine::observe::{BrokerSnapshot, QuorumNodeStatus, QuorumRole, ReplicaRole, ReplicaStateReport};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::{ClusterTime, ObservedClusterInfo, Observer};
-use kafkarium_observer::view::{BrokerState, HostCapabilities, ViewTimeMode};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
+use kafkarium_view::{BrokerState, HostCapabilities, ViewTimeMode};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use uuid::Uuid;
@@ -17,7 +17,7 @@ use uuid::Uuid;
 const PARTITIONS_PER_TOPIC: usize = 20;
 
 /// A fake cluster that feeds generated broker snapshots to an observer.
-pub struct SnapshotFeed {
+pub(crate) struct SnapshotFeed {
     pub observer: Observer,
     pub now_ms: u64,
     brokers: Vec<BrokerId>,
@@ -28,7 +28,7 @@ pub struct SnapshotFeed {
 
 impl SnapshotFeed {
     /// A cluster with these brokers and partitions, with three replicas each.
-    pub fn new(brokers: i32, partitions: usize, busy: usize) -> SnapshotFeed {
+    pub(crate) fn new(brokers: i32, partitions: usize, busy: usize) -> SnapshotFeed {
         let brokers: Vec<BrokerId> = (1..=brokers).map(BrokerId).collect();
         let setup = ObservedClusterInfo {
             name: "local".into(),
@@ -69,7 +69,7 @@ impl SnapshotFeed {
     }
 
     /// Advances the time, with reports from all.
-    pub fn advance(&mut self, ms: u64) {
+    pub(crate) fn advance(&mut self, ms: u64) {
         self.now_ms += ms;
         self.set_observer_time();
         for id in self.brokers.clone() {

@@ -4,10 +4,15 @@ mod feed;
 
 use crate::wire::held_bytes;
 use feed::SnapshotFeed;
+use kafkarium_observer::client_counters::{
+    ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
+};
 use kafkarium_observer::observation::recorder::{
     ClusterStateRecorder, FRAME_INTERVAL_MS, FULL_DETAIL_MS, LIMITS, OLD_FRAME_INTERVAL_MS,
 };
-use kafkarium_observer::view::ViewRequest;
+use kafkarium_protocol::ids::ConnectionId;
+use kafkarium_view::ViewRequest;
+use std::sync::Arc;
 
 /// Half a minute of a cluster: what is held beyond what its observer alone holds, and what the recording says it is.
 fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, ClusterStateRecorder, SnapshotFeed) {
@@ -54,4 +59,30 @@ fn a_recording_reports_its_size_and_ten_busy_minutes_take_less_than_150_mib() {
         let view = recorder.view_at(&mut feed.observer, &request, then_ms).expect("it is recorded");
         assert_eq!((view.at_ms, recorder.memory_bytes()), (then_ms, reported));
     }
+}
+
+#[test]
+fn a_recording_reports_the_size_of_short_lived_clients() {
+    let (mut feed, mut recorder) = (SnapshotFeed::new(3, 3, 0), ClusterStateRecorder::new(LIMITS));
+    for number in 0..240 {
+        feed.advance(FRAME_INTERVAL_MS);
+        let topic = *feed.observer.metadata_image().topics.keys().next().expect("a topic");
+        let name: Arc<str> = Arc::from(format!("client-{number}"));
+        let traffic = ConnectionTopicTraffic { records: 20, bytes: 2_000, ..ConnectionTopicTraffic::default() };
+        let report = ConnectionTrafficReport {
+            connection: ConnectionId(number),
+            identity: Arc::new(ConnectionIdentity { client_id: Arc::clone(&name), group: name, ..Default::default() }),
+            flows: [((topic, TopicTrafficDirection::Reads), traffic)].into(),
+            pause_ms: 0,
+            throttle_ms: 0,
+            measured: None,
+            read_replicas: Vec::new(),
+        };
+        feed.observer.apply_client_counts(&[report], |_| None);
+        recorder.record_if_due(&feed.observer);
+    }
+    let (with_recording, reported) = (held_bytes(), recorder.memory_bytes());
+    drop(recorder);
+    let held = usize::try_from(with_recording - held_bytes()).expect("a recording takes something");
+    assert!(held < reported * 5 / 4, "{held} bytes are held, {reported} reported");
 }

@@ -1,7 +1,7 @@
 //! `--secure`: a cluster of ours that asks for TLS and a login, met by our own client with the settings that it hands out.
 
 use super::run;
-use crate::support::{ServerProcess, eventually, free_ports};
+use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafkarium_net::http;
@@ -12,7 +12,7 @@ use rustls::pki_types::pem::PemObject;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::Output;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 /// A secured cluster, and the folder with its clients' settings.
 struct SecuredCluster {
@@ -169,7 +169,7 @@ fn the_http_api_and_the_schema_registry_speak_tls_with_a_certificate_of_the_clus
         let url = ready[field].as_str().expect("its address");
         assert!(url.starts_with("https://127.0.0.1:"), "{url}");
         let get = |url: &str, trusted: &[CertificateDer<'static>]| {
-            let agent = http::build_agent(url, Some(trusted), Duration::from_secs(10)).expect("an agent");
+            let agent = http::build_agent(url, Some(trusted), TIMEOUT).expect("an agent");
             agent.get(format!("{url}{path}")).call().map(|response| response.status().as_u16())
         };
         assert_eq!(get(url, std::slice::from_ref(&ca)).expect("an answer"), expected);

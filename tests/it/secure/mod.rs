@@ -7,6 +7,7 @@ mod named;
 mod proxy;
 mod scram;
 
+use crate::child_process::run_with_input;
 use crate::support::{ServerProcess, eventually};
 use certificates::{TestCa, server_tls_config};
 use kafkarium_admin::Transport;
@@ -18,7 +19,7 @@ use proxy::{ProxyConfig, SaslConfig, SecureProxy};
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -75,11 +76,7 @@ impl SecureFixture {
 fn run(home: &Path, args: &[&str], input: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
     command.env_clear().env("HOME", home).env("PATH", "/usr/bin:/bin").current_dir(home).args(args);
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().expect("it starts");
-    // Whoever refuses its options does not read.
-    let _ = child.stdin.take().expect("a pipe").write_all(input.as_bytes());
-    child.wait_with_output().expect("it ends")
+    run_with_input(&mut command, input)
 }
 
 /// A configuration as Java's clients have it.

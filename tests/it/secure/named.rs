@@ -1,8 +1,8 @@
 //! Clusters by their names: an entry in `clusters.toml` applies to all commands.
 
 use super::{PASSWORD, SASL, SecureFixture};
-use std::io::Write;
-use std::process::{Command, Output, Stdio};
+use crate::child_process::run_with_input;
+use std::process::{Command, Output};
 use std::sync::atomic::Ordering;
 
 const CHANGE_SCRIPT: &str = "topic list\ntopic create invoices --partitions 1\n";
@@ -18,11 +18,7 @@ fn run_with_password(
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
     command.env_clear().env("HOME", home).env("KAFKARIUM_CLUSTERS", "clusters.toml").current_dir(home);
     command.envs(password.map(|password| ("LAB_PASSWORD", password))).args(args.split(' '));
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().expect("it starts");
-    // Whoever refuses its options does not read.
-    let _ = child.stdin.take().expect("a pipe").write_all(input.as_bytes());
-    let Output { status, stdout, stderr } = child.wait_with_output().expect("it ends");
+    let Output { status, stdout, stderr } = run_with_input(&mut command, input);
     let output = String::from_utf8([stdout, stderr].concat()).expect("UTF-8");
     assert!(!password.is_some_and(|password| output.contains(password)), "{output}");
     (status.code(), output)

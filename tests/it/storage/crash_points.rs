@@ -7,7 +7,7 @@ use crate::support::{env_number, on_all_cores};
 use kafkarium_engine::data_loss::StoreDataLoss;
 use kafkarium_engine::io::{LogReader, LogStore, StorageOp};
 use kafkarium_protocol::ids::LogId;
-use kafkarium_storage::{BrokerStore, StoreOptions, compact_database, noop_listener};
+use kafkarium_storage::{BrokerStore, StoreOptions, compact_log_dir, noop_listener};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
@@ -77,13 +77,13 @@ fn collect_crash_points(options: &StoreOptions, steps: &[StoreAction]) -> (Vec<S
         acknowledged.store(rig.synced, Ordering::SeqCst);
         rig.step(&StoreAction::PowerLoss);
         drop(rig);
-        compact_database(folder.path(), options).expect("compacted");
+        compact_log_dir(folder.path(), options).expect("compacted");
     });
     (history, points)
 }
 
 /// Opens a store, and compares it with the allowed states. A note about a loss is a value that no state has.
-fn check_recovery(folder: &Path, allowed: &[StoreModel]) -> Result<(), String> {
+pub(super) fn check_recovery(folder: &Path, allowed: &[StoreModel]) -> Result<(), String> {
     let store = BrokerStore::open(folder, busy_options(), noop_listener()).map_err(|error| error.to_string())?;
     if !allowed.contains(&StoreModel::read_from(&store)) {
         return Err(format!("it has {:?} and {:?}", store.log_summaries(), StoreDataLoss::read(&store)));
@@ -92,7 +92,7 @@ fn check_recovery(folder: &Path, allowed: &[StoreModel]) -> Result<(), String> {
 }
 
 /// Checks each crash point, and those of the recovery from every `nested`-th one. Returns how many they are together.
-fn check_crash_points(history: &[StoreModel], points: &[CrashPoint], nested: usize) -> usize {
+pub(super) fn check_crash_points(history: &[StoreModel], points: &[CrashPoint], nested: usize) -> usize {
     let count = AtomicUsize::new(points.len());
     on_all_cores(&points.iter().enumerate().collect::<Vec<_>>(), |(number, point)| {
         let check = |folder: &Path, then: &str| {

@@ -24,6 +24,13 @@ fn journal_files(directory: &Path) -> BTreeSet<u64> {
     files.filter_map(|file| Some(file.metadata().ok()?.ino())).collect()
 }
 
+/// The number of the journal's files that are not marked as spare.
+fn used_segment_count(directory: &Path) -> usize {
+    let files = std::fs::read_dir(directory).expect("a directory").flatten();
+    let files = files.filter(|file| file.file_name().to_string_lossy().starts_with("journal-"));
+    files.filter(|file| std::fs::read(file.path()).is_ok_and(|bytes| !bytes.starts_with(b"kkspare2"))).count()
+}
+
 /// Writes forty segments, each with 200 kB of a new log and 100 bytes of log 0. Returns the new log.
 fn fill_segments(rig: &mut StoreHarness) -> LogId {
     let log = LogId(rig.next_log);
@@ -138,6 +145,7 @@ fn the_next_load_overwrites_the_files_of_the_last_one_and_a_stop_removes_them() 
     rig.step(&StoreAction::Create);
     let log = fill_segments(&mut rig);
     delete_filled(&mut rig, log);
+    repeat_until(&mut rig, |_| used_segment_count(directory.path()) <= 7, |_| ());
     let before = journal_files(directory.path());
     assert!(before.len() >= 40, "{} files", before.len());
     let log = fill_segments(&mut rig);
@@ -147,8 +155,11 @@ fn the_next_load_overwrites_the_files_of_the_last_one_and_a_stop_removes_them() 
     assert_eq!(rig.model().logs[&log].2.len(), 40, "old records in the files do not count");
 
     delete_filled(&mut rig, log);
+    // A stop keeps the segments that are not flushed yet.
+    repeat_until(&mut rig, |_| used_segment_count(directory.path()) <= 7, |_| ());
     rig.store.take().expect("open").close().expect("closes");
-    assert!(journal_files(directory.path()).len() <= 12);
+    let left = journal_files(directory.path()).len();
+    assert!(left <= 12, "{left} files");
 }
 
 #[test]

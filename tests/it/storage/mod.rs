@@ -1,7 +1,9 @@
 //! The stores against a simple model: whatever is written, however a life ends, what comes back is what the model says.
 
 mod crash_points;
+mod disk_space;
 mod load;
+mod stale_checksums;
 
 use crate::support::TIMEOUT;
 use bytes::Bytes;

@@ -32,6 +32,8 @@ __tracebackhide__ = True
 
 # So many faults, and so many other events, are kept for the report of a failed test.
 FACTS_KEPT = 40
+# One of Kafka's own topics, or a partition of it.
+INTERNAL_TOPIC = re.compile("__(consumer_offsets|transaction_state|share_group_state|cluster_metadata)(-[0-9]+)?")
 # What would make two clusters meet, or this one ask for a token.
 OF_OTHER_CLUSTERS = {"KAFKARIUM_DATA", "KAFKARIUM_SOCKET", "KAFKARIUM_HTTP_TOKEN"}
 # Whoever wants faults at random for longer than this says so by `run`.
@@ -306,7 +308,7 @@ class Cluster:
             event = json.loads(line)
             if event["event"] == "host":
                 self._faults.append(event)
-            elif not str(event.get("partition", event.get("topic"))).startswith("__"):
+            elif not INTERNAL_TOPIC.fullmatch(str(event.get("partition", event.get("topic")))):
                 self._facts.append(event)
             yield event
 

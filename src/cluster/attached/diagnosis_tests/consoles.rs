@@ -3,18 +3,18 @@
 use super::super::feed::PolledClusterEventEmitter;
 use super::super::handle::build_observer_config;
 use super::super::poller::{AttachedClusterPollScope, ClusterPoller};
-use crate::sim::run::SimRun;
-use crate::sim::run::timeline::SimTimeline;
-use crate::sim::world::wall_time;
 use kafkarium_client::{Client, ClientRequestError, ClientRequestResult, DestinationBroker};
-use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::parse_line;
+use kafkarium_faults::CLIENTS;
 use kafkarium_observer::observation::Observer;
-use kafkarium_observer::view::{
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_sim::run::SimRun;
+use kafkarium_sim::run::timeline::SimTimeline;
+use kafkarium_sim::world::wall_time;
+use kafkarium_tui::headline::cluster_headline;
+use kafkarium_view::{
     AttachedClusterStatus, ClusterProblemDiagnosis, ClusterView, GroupsViewParameters, ViewRequest, ViewTimeMode,
 };
-use kafkarium_protocol::ids::BrokerId;
-use kafkarium_tui::headline::cluster_headline;
 
 /// How often the attached console sends and receives, in virtual milliseconds.
 const POLL_MS: u64 = 50;

@@ -5,8 +5,8 @@ mod consoles;
 
 use consoles::{ConsoleAnswer, ObservedSimulation};
 use kafkarium_command::predicate::ClusterPredicateValueSource;
-use kafkarium_observer::view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionName};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionName};
 
 const SAMPLE_MS: u64 = 250;
 

@@ -19,9 +19,9 @@ use kafkarium_client::{
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_net::address::BrokerAddress;
-use kafkarium_observer::view::AttachedClusterDataKind;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::AttachedClusterDataKind;
 use poll_kind::AttachedClusterPollKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -48,6 +48,8 @@ const NEXT_GROUP_MS: u64 = 100;
 const FAST_POLL_WINDOW_MS: u64 = 30_000;
 /// With up to this many partitions, all metadata is requested each time; with more, less often.
 const FULL_POLL_PARTITIONS_MAX: u64 = 2_000;
+/// The same for partitions of which only the end is needed. The trend of a lag needs one every few seconds.
+const FULL_POLL_ENDS_MAX: u64 = 5_000;
 /// Requests to every broker take at most a quarter of the budget, and those for the view a half. The rest is for what comes into view.
 const BROKER_BUDGET_DIVISOR: u64 = 4;
 const VIEW_BUDGET_DIVISOR: u64 = 2;
@@ -296,6 +298,14 @@ impl ClusterPoller {
             && !self.polls_by_due_time(0).into_iter().any(|(_, kind)| is_pending(kind))
     }
 
+    /// Whether every broker that responds was asked for its log directories, and that request has ended.
+    pub(super) fn has_polled_log_dirs(&self) -> bool {
+        self.responding.keys().map(|broker| AttachedClusterPollKind::LogDirs(*broker)).all(|kind| {
+            (self.last_sent_ms.contains_key(&kind) || self.unsupported.contains(kind.name()))
+                && !self.in_flight.values().any(|pending| pending.kind == kind)
+        })
+    }
+
     /// Whether no broker answers at the configured addresses, and no request is in flight.
     pub(super) fn is_unreachable(&self) -> bool {
         self.bootstrap_error.is_some() && self.in_flight.is_empty()
@@ -344,6 +354,11 @@ impl ClusterPoller {
         view_ms.max(self.budget.cost_ms(leaders.len() + hosts.len()) * VIEW_BUDGET_DIVISOR)
     }
 
+    /// How often a broker is asked for high watermarks, in milliseconds.
+    pub(super) fn offsets_period_ms(&self, broker: BrokerId, now_ms: u64) -> u64 {
+        self.base_period_ms(AttachedClusterPollKind::HighWatermarks(broker), self.view_period_ms(now_ms))
+    }
+
     /// How often a kind of request is sent, in milliseconds, if data in view is requested every `view_ms`.
     fn period_ms(&self, kind: AttachedClusterPollKind, view_ms: u64) -> u64 {
         let period_ms = self.base_period_ms(kind, view_ms);
@@ -365,8 +380,8 @@ impl ClusterPoller {
             AttachedClusterPollKind::MetadataInView => view_ms,
             // Offsets of very many partitions cost it something too.
             AttachedClusterPollKind::HighWatermarks(_) => {
-                let count = self.scope.partitions.len().max(self.scope.ends.len());
-                view_ms * (count as u64 / FULL_POLL_PARTITIONS_MAX + 1)
+                let shown = self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX;
+                view_ms * (shown.max(self.scope.ends.len() as u64 / FULL_POLL_ENDS_MAX) + 1)
             }
             AttachedClusterPollKind::EndOffsets(_) => {
                 view_ms * (self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX + 1)

@@ -4,8 +4,8 @@
 
 use kafkarium_command::ClusterPredicate;
 use kafkarium_command::predicate::{ClusterMetric, GroupMetric, PartitionMetric};
-use kafkarium_observer::view::AttachedClusterDataKind;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::AttachedClusterDataKind;
 
 /// A kind of request that is repeated. In the order in which the first view needs them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

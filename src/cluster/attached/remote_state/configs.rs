@@ -8,7 +8,7 @@ use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_engine::controller::config_def::ConfigScope;
 use kafkarium_engine::controller::config_table;
 use kafkarium_engine::controller::record::ConfigResource;
-use kafkarium_observer::view::{AttachedClusterDataKind, TopicConfigRow, TopicConfigSourceView};
+use kafkarium_view::{AttachedClusterDataKind, TopicConfigRow, TopicConfigSourceView};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 

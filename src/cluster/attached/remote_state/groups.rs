@@ -20,10 +20,10 @@ use kafkarium_engine::group::snapshot::{
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::coordinator_pseudo_partition;
-use kafkarium_observer::view::AttachedClusterDataKind;
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_view::AttachedClusterDataKind;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -26,9 +26,9 @@ use kafkarium_engine::observe::{ProducerStateDetail, ReplicaRole, ReplicaStateRe
 use kafkarium_engine::time::Instant;
 use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
 use kafkarium_observer::observation::DiskUsage;
-use kafkarium_observer::view::{AttachedClusterDataKind, TopicConfigRow, UnavailableClusterData};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
+use kafkarium_view::{AttachedClusterDataKind, TopicConfigRow, UnavailableClusterData};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use uuid::Uuid;
@@ -415,9 +415,9 @@ impl PolledClusterState {
         }
         self.mark_data_available(AttachedClusterDataKind::Sizes);
         if total > 0 {
-            self.disks.insert(broker, DiskUsage { bytes: used, limit: Some(total) });
+            self.disks.insert(broker, DiskUsage { bytes: used, limit: Some(total), is_full: used == total });
         } else if is_full {
-            self.disks.insert(broker, DiskUsage { bytes: logs, limit: None });
+            self.disks.insert(broker, DiskUsage { bytes: logs, ..DiskUsage::default() });
         }
     }
 

@@ -5,9 +5,9 @@ use kafka_protocol::messages::DescribeQuorumResponse;
 use kafka_protocol::messages::describe_quorum_response::ReplicaState;
 use kafkarium_engine::observe::{QuorumNodeStatus, QuorumRole};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::view::AttachedClusterDataKind;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::AttachedClusterDataKind;
 use std::collections::BTreeMap;
 
 /// A member that has fetched nothing for this long does not take part, in milliseconds (Kafka's `controller.quorum.fetch.timeout.ms` is 2 s).

@@ -7,8 +7,8 @@ use kafkarium_engine::log::DescribedProducerState;
 use kafkarium_engine::observe::ProducerStateDetail;
 use kafkarium_engine::txn::metadata::{TransactionMetadata, TransactionStatus};
 use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
-use kafkarium_observer::view::AttachedClusterDataKind;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::AttachedClusterDataKind;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -2,8 +2,8 @@
 //! older records are committed with it (Raft §5.4.2 and its figure 8). Without this rule a record can be lost only with
 //! a third leader that never had it, so this checks the rule itself.
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::LogId;
 

@@ -1,7 +1,7 @@
 //! The committed decisions of the controller, from the broker that has applied most of the metadata, for the rules
 //! about ISR, ELR and leaders. (A controller that is cut off can still act as one for a while.)
 
-use crate::sim::world::{SimStepOutcome, World};
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 /// The newest metadata that any broker has applied.
 #[derive(Debug, Clone, Default)]
-pub struct NewestAppliedMetadata {
+pub(crate) struct NewestAppliedMetadata {
     image: Arc<MetadataImage>,
 }
 
@@ -24,16 +24,16 @@ impl NewestAppliedMetadata {
         Some(std::mem::replace(&mut self.image, Arc::clone(image)))
     }
 
-    pub fn image(&self) -> &MetadataImage {
+    pub(crate) fn image(&self) -> &MetadataImage {
         &self.image
     }
 
-    pub fn partition(&self, id: PartitionId) -> Option<&PartitionState> {
+    pub(crate) fn partition(&self, id: PartitionId) -> Option<&PartitionState> {
         self.image.partition(id)
     }
 
     /// Whether a broker is in the ISR or the ELR of a partition: it may be made the leader.
-    pub fn is_in_isr_or_elr(&self, id: PartitionId, broker: BrokerId) -> bool {
+    pub(crate) fn is_in_isr_or_elr(&self, id: PartitionId, broker: BrokerId) -> bool {
         self.partition(id).is_some_and(|state| state.isr.contains(&broker) || state.elr.contains(&broker))
     }
 }

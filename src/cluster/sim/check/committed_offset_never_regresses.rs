@@ -3,10 +3,10 @@
 //! from its commit marker on, and for responses: a member that is assigned a partition gets at least the offset that
 //! was acknowledged to the previous owners.
 
-use crate::sim::check::history::SimNewlyCommittedBatches;
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::clients::{READERS_GROUP, SimClient, SimClientId, SimMemberCommittedOffset};
-use crate::sim::world::World;
+use crate::check::history::SimNewlyCommittedBatches;
+use crate::check::{CommittedBatchHistory, InvariantViolation};
+use crate::clients::{READERS_GROUP, SimClient, SimClientId, SimMemberCommittedOffset};
+use crate::world::World;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_engine::group::OFFSETS_TOPIC;
 use kafkarium_engine::group::record::GroupRecord;
@@ -25,7 +25,7 @@ type OffsetCommitRecord = (i64, i64);
 
 /// Checks that the committed offsets of a group never decrease.
 #[derive(Debug, Clone, Default)]
-pub struct OffsetCommitRegressionChecker {
+pub(crate) struct OffsetCommitRegressionChecker {
     /// The log's state.
     committed: BTreeMap<GroupPartition, OffsetCommitRecord>,
     /// By producer id: what counts once its transaction commits.

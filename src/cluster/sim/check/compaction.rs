@@ -6,33 +6,45 @@
 //! replacement it does not have yet either, so its keys are not checked. A former leader can have uncommitted records
 //! beyond the compacted part, so only the part before them is checked.
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::world::chunked_list::ChunkedList;
+use crate::world::{SimStepOutcome, World};
 use bytes::Bytes;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::records;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 const RULE: &str = "CompactionKeepsLast";
 
 /// A key and a value.
 type KeyValue = (Option<Bytes>, Option<Bytes>);
 
+/// A committed record.
+#[derive(Debug, Clone)]
+struct CompactionCheckRecord {
+    offset: i64,
+    content: KeyValue,
+    is_transactional: bool,
+}
+
 /// The committed records of a partition.
 #[derive(Debug, Clone, Default)]
 struct CompactionCheckRecords {
     end: i64,
-    records: BTreeMap<i64, KeyValue>,
-    /// Those of transactions.
-    transactional: BTreeSet<i64>,
+    /// In the order of their offsets.
+    records: ChunkedList<CompactionCheckRecord>,
+    /// How far any replica is compacted.
+    cleaned_end: i64,
+    /// Before this offset, only the records that have to remain are known.
+    complete_from: i64,
 }
 
 /// Checks that compaction keeps the last committed record of every key.
 #[derive(Debug, Clone, Default)]
-pub struct CompactionChecker {
+pub(crate) struct CompactionChecker {
     partitions: BTreeMap<PartitionId, CompactionCheckRecords>,
 }
 
@@ -44,7 +56,12 @@ impl CompactionChecker {
                 EventKind::HighWatermark { partition, offset, .. } => {
                     self.record_committed(world, partition, id, offset)
                 }
-                EventKind::LogCleaned { partition, end, .. } => self.check_replica(world, id, partition, end)?,
+                EventKind::LogCleaned { partition, end, .. } => {
+                    self.check_replica(world, id, partition, end)?;
+                    if let Some(contents) = self.partitions.get_mut(&partition) {
+                        contents.cleaned_end = contents.cleaned_end.max(end);
+                    }
+                }
                 _ => {}
             }
         }
@@ -59,6 +76,16 @@ impl CompactionChecker {
         Ok(())
     }
 
+    /// Forgets the records that compaction or retention has removed from any replica.
+    pub(super) fn forget_deleted(&mut self, world: &World) {
+        self.partitions.retain(|partition, contents| {
+            let logs = world.nodes.values().filter_map(|node| node.disk.partition_log(*partition));
+            let Some(start) = logs.map(|log| log.start_offset).max() else { return false };
+            contents.forget_deleted(start);
+            true
+        });
+    }
+
     /// Adds what a leader's high watermark has just passed.
     fn record_committed(&mut self, world: &World, partition: PartitionId, leader: BrokerId, high_watermark: i64) {
         // The leader can have failed in this step: any broker's metadata will do, and its disk is still there.
@@ -70,16 +97,18 @@ impl CompactionChecker {
             if batch.header.next_offset() > high_watermark {
                 return;
             }
-            contents.end = batch.header.next_offset();
+            let known_end = std::mem::replace(&mut contents.end, batch.header.next_offset());
             if batch.header.is_control() {
                 continue;
             }
-            for record in records::decode(batch).unwrap_or_default() {
-                if batch.header.is_transactional() {
-                    contents.transactional.insert(record.offset);
-                }
-                contents.records.insert(record.offset, (record.key, record.value));
-            }
+            let is_transactional = batch.header.is_transactional();
+            let new =
+                records::decode(batch).unwrap_or_default().into_iter().filter(|record| record.offset >= known_end);
+            contents.records.extend(new.map(|record| CompactionCheckRecord {
+                offset: record.offset,
+                content: (record.key, record.value),
+                is_transactional,
+            }));
         }
     }
 
@@ -101,11 +130,11 @@ impl CompactionChecker {
             found.extend(decoded.into_iter().map(|record| (record.offset, (record.key, record.value))));
         }
         let mut committed = found.range(..contents.end);
-        let other = committed.find(|(offset, pair)| contents.records.get(offset) != Some(*pair)).map(|(at, _)| *at);
+        let other = committed.find(|(offset, pair)| contents.contradicts(**offset, pair)).map(|(at, _)| *at);
         // A former leader can also have a transaction's marker where a record was committed.
         let markers =
             log.batches.iter().filter(|batch| batch.header.is_control()).map(|batch| batch.header.base_offset);
-        let other = markers.filter(|offset| contents.records.contains_key(offset)).chain(other).min();
+        let other = markers.filter(|offset| contents.record_at(*offset).is_some()).chain(other).min();
         if let Some(offset) = other.filter(|offset| *offset < clean_end) {
             return Err(build_violation(partition, id, &format!("what is at {offset} was not committed there")));
         }
@@ -128,17 +157,45 @@ impl CompactionChecker {
 }
 
 impl CompactionCheckRecords {
+    /// The index of the first record at or after an offset.
+    fn index_of(&self, offset: i64) -> usize {
+        self.records.partition_point(|record| record.offset < offset)
+    }
+
+    fn record_at(&self, offset: i64) -> Option<&CompactionCheckRecord> {
+        self.records.get(self.index_of(offset)).filter(|record| record.offset == offset)
+    }
+
+    /// Whether something else was committed at an offset, as far as that is still known.
+    fn contradicts(&self, offset: i64, content: &KeyValue) -> bool {
+        self.record_at(offset).map_or(offset >= self.complete_from, |record| record.content != *content)
+    }
+
     /// The offset of each key's last record within a range, if it has to remain.
     fn last_offsets_by_key(&self, from: i64, to: i64) -> BTreeMap<&Bytes, i64> {
         let mut last = BTreeMap::new();
-        for (offset, (key, value)) in self.records.range(from..to.max(from)) {
-            let Some(key) = key else { continue };
+        for record in self.records.range(self.index_of(from)..self.index_of(to)) {
+            let (Some(key), value) = &record.content else { continue };
             match value {
-                Some(_) if !self.transactional.contains(offset) => last.insert(key, *offset),
+                Some(_) if !record.is_transactional => last.insert(key, record.offset),
                 _ => last.remove(key),
             };
         }
         last
+    }
+
+    /// Forgets the records before a log start offset, and those of the compacted part that need not remain.
+    fn forget_deleted(&mut self, start_offset: i64) {
+        self.records.remove_prefix(self.index_of(start_offset));
+        if self.cleaned_end > self.complete_from {
+            let last = self.last_offsets_by_key(start_offset, self.cleaned_end);
+            let remains = |record: &&CompactionCheckRecord| {
+                record.offset >= self.cleaned_end
+                    || record.content.0.as_ref().is_some_and(|key| last.get(key) == Some(&record.offset))
+            };
+            self.records = self.records.iter().filter(remains).cloned().collect();
+        }
+        self.complete_from = self.complete_from.max(self.cleaned_end).max(start_offset);
     }
 }
 
@@ -150,4 +207,31 @@ fn is_compacted(image: &MetadataImage, partition: PartitionId) -> bool {
 
 fn build_violation(partition: PartitionId, id: BrokerId, what: &str) -> InvariantViolation {
     InvariantViolation { rule: RULE, what: format!("{partition} on broker {id}: {what}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn content(key: &'static str, value: Option<&'static str>) -> KeyValue {
+        (Some(Bytes::from(key)), value.map(Bytes::from))
+    }
+
+    #[test]
+    fn of_the_compacted_part_only_the_last_record_of_each_key_is_kept_and_still_required() {
+        let written = [("a", Some("1")), ("b", Some("1")), ("c", Some("1")), ("b", Some("2")), ("c", None)];
+        let records = (0..).zip(written.into_iter().chain([("b", Some("3"))])).map(|(offset, (key, value))| {
+            CompactionCheckRecord { offset, content: content(key, value), is_transactional: false }
+        });
+        let mut contents =
+            CompactionCheckRecords { end: 6, records: records.collect(), cleaned_end: 5, complete_from: 0 };
+        let before = contents.clone();
+        contents.forget_deleted(0);
+        assert_eq!(contents.records.iter().map(|record| record.offset).collect::<Vec<_>>(), [0, 3, 5]);
+        assert_eq!(contents.last_offsets_by_key(0, 6), before.last_offsets_by_key(0, 6));
+        assert!(!contents.contradicts(1, &content("b", Some("1"))), "another replica compacts later");
+        assert!(contents.contradicts(3, &content("b", Some("1"))));
+        contents.forget_deleted(4);
+        assert_eq!(contents.records.len(), 1);
+    }
 }

@@ -1,11 +1,11 @@
 //! ConsistentRead: a consumer gets only committed records, at the offsets at which they were committed, from leaders
 //! and followers (KIP-392). Compacted batches are not compared.
 
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
+use crate::check::{CommittedBatchHistory, InvariantViolation};
 use kafkarium_protocol::fetch::ClientFetchResponse;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
-pub(in crate::sim) fn check(
+pub(crate) fn check(
     history: &CommittedBatchHistory,
     broker: BrokerId,
     partition: PartitionId,

@@ -2,9 +2,9 @@
 //! `__consumer_offsets`, and the transactions those in `__transaction_state`. Checked after a coordinator has loaded,
 //! from time to time, and when the cluster is idle (redpanda#31483).
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::disk::SimDiskPartitionLog;
-use crate::sim::world::{SimBroker, SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::world::disk::SimDiskPartitionLog;
+use crate::world::{SimBroker, SimStepOutcome, World};
 use bytes::Bytes;
 use kafkarium_engine::group::image::{GroupImageChange, GroupShardImage};
 use kafkarium_engine::group::record::GroupRecord;
@@ -23,7 +23,7 @@ const DELAY_PER_BATCH_MS: u64 = 4;
 
 /// Checks that the in-memory state of group and transaction coordinators equals a replay of their logs.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct CoordinatorReplayChecker {
+pub(crate) struct CoordinatorReplayChecker {
     next_check: Option<Instant>,
 }
 

@@ -5,9 +5,9 @@
 //! Not here: whether deleted records stay deleted. A broker that was down can become the leader as the last one with
 //! all records, and then they are back, as in Kafka, whose leader waits only for live replicas (KIP-107).
 
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::clients::{SimAdminClient, SimClient};
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::{CommittedBatchHistory, InvariantViolation};
+use crate::clients::{SimAdminClient, SimClient};
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 

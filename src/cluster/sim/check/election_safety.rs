@@ -3,16 +3,19 @@
 //!
 //! A vote counts when it is synced on the voter's disk, because only then the voter responds.
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_observer::rules::election_safety::{ElectionSafetyChecker, RULE};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use std::collections::BTreeMap;
 
+/// The votes of so many epochs are kept in a run without an end.
+const EPOCHS_RETAINED: i32 = 64;
+
 /// Leaders and votes.
 #[derive(Debug, Clone, Default)]
-pub struct QuorumElectionChecker {
+pub(crate) struct QuorumElectionChecker {
     leaders: ElectionSafetyChecker,
     /// The candidate of each directory in each epoch.
     votes: BTreeMap<(DirectoryId, i32), BrokerId>,
@@ -43,6 +46,12 @@ impl QuorumElectionChecker {
             }
         }
         self.check_votes_persisted(world, broker)
+    }
+
+    /// Forgets the votes of old epochs.
+    pub(super) fn forget_old_votes(&mut self) {
+        let newest = self.votes.keys().map(|(_, epoch)| *epoch).max().unwrap_or(0);
+        self.votes.retain(|(_, epoch), _| *epoch >= newest - EPOCHS_RETAINED);
     }
 
     fn check_votes_persisted(&mut self, world: &World, broker: BrokerId) -> Result<(), InvariantViolation> {

@@ -3,8 +3,8 @@
 //! when a segment changes and after a truncation. If compaction or damage has removed the first records of an epoch, it
 //! starts where the previous one ends.
 
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::{CommittedBatchHistory, InvariantViolation};
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 

@@ -1,16 +1,16 @@
 //! ExactlyOnce: for each record that a group processes in transactions, a consumer with read_committed sees exactly one
 //! result; at the end for every record (KIP-98, KIP-447).
 
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::clients::{SimClient, SimClientId, SimClientRole, SimTxnTestRecord};
-use crate::sim::world::World;
+use crate::check::{CommittedBatchHistory, InvariantViolation};
+use crate::clients::{SimClient, SimClientId, SimClientRole, SimTxnTestRecord};
+use crate::world::World;
 use std::collections::{BTreeMap, BTreeSet};
 
 const RULE: &str = "ExactlyOnce";
 
 /// Checks that each input record has exactly one committed result.
 #[derive(Debug, Clone, Default)]
-pub struct ExactlyOnceChecker {
+pub(crate) struct ExactlyOnceChecker {
     checked: BTreeMap<SimClientId, usize>,
     processed: BTreeMap<SimClientId, BTreeSet<(i32, i64)>>,
 }

@@ -1,8 +1,8 @@
 //! HighWatermarkMonotonic (`observer/rules/high_watermark_monotonic.rs`): checked whenever a leader's high watermark
 //! changes, and from time to time for all replicas of a broker.
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
 use kafkarium_observer::rules::high_watermark_monotonic::{
     HighWatermarkChecker, RULE, check_epoch_start, check_within_log,
@@ -14,7 +14,7 @@ const FULL_CHECK_ONE_IN: u64 = 16;
 
 /// Checks that a leader's high watermark never falls and stays within its log.
 #[derive(Debug, Clone, Default)]
-pub struct SimHighWatermarkChecker {
+pub(crate) struct SimHighWatermarkChecker {
     known: HighWatermarkChecker,
     steps: u64,
 }

@@ -6,11 +6,12 @@
 //! faults that were each allowed exceed the contract together: unclean stops of as many replicas as the minimum ISR
 //! can empty ISR and ELR (KIP-966), and Kafka then elects the last known leader (`PartitionChangeBuilder`).
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::chunked_list::ChunkedList;
-use crate::sim::world::disk::SimDiskPartitionLog;
-use crate::sim::world::{SimBroker, SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::world::chunked_list::ChunkedList;
+use crate::world::disk::SimDiskPartitionLog;
+use crate::world::{SimBroker, SimStepOutcome, World};
 use kafkarium_engine::controller::configs::min_insync_replicas;
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{EventKind, PartitionElectionReason};
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
@@ -19,7 +20,7 @@ use std::ops::Range;
 
 /// A committed batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SimCommittedBatch {
+pub(crate) struct SimCommittedBatch {
     /// Its header: the checksum covers the records.
     pub header: BatchHeader,
     /// The epoch of the leader whose high watermark passed it first.
@@ -28,7 +29,7 @@ pub struct SimCommittedBatch {
 
 impl SimCommittedBatch {
     /// Whether a batch on a disk is this one.
-    pub fn matches(&self, header: &BatchHeader) -> bool {
+    pub(crate) fn matches(&self, header: &BatchHeader) -> bool {
         self.header.crc == header.crc
             && self.header.base_offset == header.base_offset
             && self.header.leader_epoch == header.leader_epoch
@@ -37,16 +38,16 @@ impl SimCommittedBatch {
 
 /// Batches that have just been committed.
 #[derive(Debug, Clone)]
-pub struct SimNewlyCommittedBatches {
+pub(crate) struct SimNewlyCommittedBatches {
     pub partition: PartitionId,
     pub leader: BrokerId,
     /// Index of the first in the partition's history.
     pub from: usize,
 }
 
-/// Every batch that was ever committed, by partition: the reference for all rules about records.
+/// The committed batches by partition: the reference for all rules about records. The run of a seed keeps them all.
 #[derive(Debug, Clone, Default)]
-pub struct CommittedBatchHistory {
+pub(crate) struct CommittedBatchHistory {
     partitions: BTreeMap<PartitionId, ChunkedList<SimCommittedBatch>>,
     /// The highest high watermark of each partition.
     ends: BTreeMap<PartitionId, i64>,
@@ -59,45 +60,47 @@ pub struct CommittedBatchHistory {
     reset_epochs: BTreeMap<PartitionId, i32>,
     /// Partitions that some replica has compacted.
     compacted: BTreeSet<PartitionId>,
+    /// The end of each partition's latest compaction, until its batches are forgotten.
+    cleaned_ends: BTreeMap<PartitionId, i64>,
     /// The replicas that have started after an unclean stop since their partition's last commit.
     unclean: BTreeMap<PartitionId, BTreeSet<BrokerId>>,
 }
 
 impl CommittedBatchHistory {
     /// A partition's committed batches, in order.
-    pub fn batches(&self, partition: PartitionId) -> &ChunkedList<SimCommittedBatch> {
+    pub(crate) fn batches(&self, partition: PartitionId) -> &ChunkedList<SimCommittedBatch> {
         self.partitions.get(&partition).unwrap_or(&self.empty)
     }
 
     /// The offset after a partition's last committed record.
-    pub fn end_offset(&self, partition: PartitionId) -> i64 {
+    pub(crate) fn end_offset(&self, partition: PartitionId) -> i64 {
         self.ends.get(&partition).copied().unwrap_or(0)
     }
 
     /// All partitions with committed records.
-    pub fn partitions(&self) -> impl Iterator<Item = (&PartitionId, &ChunkedList<SimCommittedBatch>)> {
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = (&PartitionId, &ChunkedList<SimCommittedBatch>)> {
         self.partitions.iter()
     }
 
     /// The ids of topics with committed records that have or had a name.
-    pub fn topic_ids_by_name(&self, name: &str) -> impl Iterator<Item = TopicId> {
+    pub(crate) fn topic_ids_by_name(&self, name: &str) -> impl Iterator<Item = TopicId> {
         self.topics.get(name).into_iter().flatten().copied()
     }
 
     /// A topic's names; none if nothing was committed in it.
-    pub fn names_of_topic(&self, topic: TopicId) -> impl Iterator<Item = &str> {
+    pub(crate) fn names_of_topic(&self, topic: TopicId) -> impl Iterator<Item = &str> {
         self.topics.iter().filter(move |(_, ids)| ids.contains(&topic)).map(|(name, _)| name.as_str())
     }
 
     /// The batch at an offset.
-    pub fn batch_at(&self, partition: PartitionId, base_offset: i64) -> Option<&SimCommittedBatch> {
+    pub(crate) fn batch_at(&self, partition: PartitionId, base_offset: i64) -> Option<&SimCommittedBatch> {
         let batches = self.batches(partition);
         let index = batches.partition_point(|batch| batch.header.base_offset < base_offset);
         batches.get(index).filter(|batch| batch.header.base_offset == base_offset)
     }
 
     /// Whether an offset of a topic with this name was committed and removed in one step.
-    pub fn was_committed_and_removed(&self, name: &str, partition: i32, offset: i64) -> bool {
+    pub(crate) fn was_committed_and_removed(&self, name: &str, partition: i32, offset: i64) -> bool {
         // A topic without other committed batches has no known name.
         let is_named = |topic| self.names_of_topic(topic).next().is_none_or(|known| known == name);
         self.skipped
@@ -107,12 +110,12 @@ impl CommittedBatchHistory {
 
     /// Whether a replica has compacted a partition. Its batches then differ from the committed ones, and
     /// CompactionKeepsLast checks them.
-    pub fn was_compacted(&self, partition: PartitionId) -> bool {
+    pub(crate) fn was_compacted(&self, partition: PartitionId) -> bool {
         self.compacted.contains(&partition)
     }
 
     /// Whether a log has a committed batch, or had it before compaction.
-    pub fn is_in_log(
+    pub(crate) fn is_in_log(
         &self,
         partition: PartitionId,
         log: Option<&SimDiskPartitionLog>,
@@ -125,8 +128,34 @@ impl CommittedBatchHistory {
     }
 
     /// Whether any partition's history restarted: records acknowledged before can be missing.
-    pub fn was_reset(&self) -> bool {
+    pub(crate) fn was_reset(&self) -> bool {
         !self.reset_epochs.is_empty()
+    }
+
+    /// Forgets the batches that any replica has deleted, and the partitions that no broker has any more. Not the
+    /// replica that has deleted least counts, because a broker may stay down.
+    pub(super) fn forget_deleted(&mut self, world: &World, image: &MetadataImage) {
+        let logs = |id: PartitionId| world.nodes.values().filter_map(move |node| node.disk.partition_log(id));
+        let exists = |id: &PartitionId| image.partition(*id).is_some() || logs(*id).next().is_some();
+        self.partitions.retain(|id, _| exists(id));
+        self.ends.retain(|id, _| exists(id));
+        self.unclean.retain(|id, _| exists(id));
+        self.compacted.retain(exists);
+        self.skipped.clear();
+        let known: BTreeSet<TopicId> = self.partitions.keys().map(|id| id.topic).collect();
+        self.topics.retain(|_, ids| {
+            ids.retain(|id| known.contains(id));
+            !ids.is_empty()
+        });
+        for (id, batches) in &mut self.partitions {
+            // Compaction has replaced the batches before the end of its pass, and CompactionKeepsLast checks those.
+            let cleaned_end = self.cleaned_ends.get(id).copied();
+            let start = logs(*id).map(|log| log.start_offset).chain(cleaned_end).max().unwrap_or(0);
+            let deleted = batches.partition_point(|batch| batch.header.next_offset() <= start);
+            // The next commit continues after the last batch.
+            batches.remove_prefix(deleted.min(batches.len().saturating_sub(1)));
+        }
+        self.cleaned_ends.clear();
     }
 
     fn reset_after_data_loss(&mut self, world: &World, outcome: &SimStepOutcome, stepped: BrokerId) {
@@ -194,6 +223,9 @@ impl CommittedBatchHistory {
             self.compacted.extend(node.disk.compacted_partitions());
         }
         for event in &outcome.events {
+            if let EventKind::LogCleaned { partition, end, .. } = event.kind {
+                self.cleaned_ends.insert(partition, end);
+            }
             let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else { continue };
             // A former leader may not know yet that it was replaced.
             if self.reset_epochs.get(&partition).is_some_and(|epoch| leader_epoch < *epoch) {

@@ -4,21 +4,28 @@
 //! Deleted records are an exception: a new replica that starts at the leader's log start offset does not know earlier
 //! producers, as in Kafka.
 
-use crate::sim::check::history::SimNewlyCommittedBatches;
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::world::World;
+use crate::check::history::SimNewlyCommittedBatches;
+use crate::check::{CommittedBatchHistory, InvariantViolation};
+use crate::world::World;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
 
 /// Checks that each sequence number of an idempotent producer is committed once and in order.
 #[derive(Debug, Clone, Default)]
-pub struct IdempotenceChecker {
+pub(crate) struct IdempotenceChecker {
     /// The last batch of each producer and epoch in each partition.
     last: BTreeMap<(PartitionId, i64, i16), BatchHeader>,
 }
 
 impl IdempotenceChecker {
+    /// Forgets the producers whose last batch the history has forgotten.
+    pub(super) fn forget_deleted(&mut self, history: &CommittedBatchHistory) {
+        self.last.retain(|(partition, _, _), last| {
+            history.batches(*partition).get(0).is_some_and(|first| first.header.base_offset <= last.base_offset)
+        });
+    }
+
     pub(super) fn check(
         &mut self,
         history: &CommittedBatchHistory,

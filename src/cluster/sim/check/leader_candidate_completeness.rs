@@ -3,11 +3,11 @@
 //! is committed; this rule checks the ELR, new members of the ISR, and both after a truncation. A broker that has lost
 //! unsynced data is exempt until it is back, because it then registers as unclean.
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::check::committed_metadata::NewestAppliedMetadata;
-use crate::sim::check::history::{CommittedBatchHistory, SimNewlyCommittedBatches};
-use crate::sim::check::strong_isr::StrongIsrChecker;
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::check::committed_metadata::NewestAppliedMetadata;
+use crate::check::history::{CommittedBatchHistory, SimNewlyCommittedBatches};
+use crate::check::strong_isr::StrongIsrChecker;
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::EventKind;
 

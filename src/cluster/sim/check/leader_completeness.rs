@@ -2,9 +2,9 @@
 //! KIP-966 model). A broker that learns late about an epoch that has ended need not have later records. Unclean
 //! elections break the rule by design, so runs that allow them do not check it.
 
-use crate::sim::check::history::SimCommittedBatch;
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::history::SimCommittedBatch;
+use crate::check::{CommittedBatchHistory, InvariantViolation};
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 
 pub(super) fn check(

@@ -1,7 +1,7 @@
 //! LeaderInIsr (`observer/rules/leader_in_isr.rs`): checked for every partition after each decision of the controller.
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::check::committed_metadata::NewestAppliedMetadata;
+use crate::check::InvariantViolation;
+use crate::check::committed_metadata::NewestAppliedMetadata;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_observer::rules::leader_in_isr::check;
 

@@ -1,8 +1,8 @@
 //! LedgerBalances: consumers find each acknowledged record of an idempotent producer once and in order (FifoPerKey: the
 //! records of a key are in one partition); at the end all of them. Live clusters have the same ledger.
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::World;
+use crate::check::InvariantViolation;
+use crate::world::World;
 
 const RULE: &str = "LedgerBalances";
 

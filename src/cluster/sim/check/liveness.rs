@@ -7,8 +7,8 @@
 //! First this is checked while one broker stays down: every partition that can have a leader has one and makes
 //! progress.
 
-use crate::sim::clients::{OwnedPartitions, SimClient, SimClientId, SimClientRole, SimGroupMember};
-use crate::sim::world::{SimBroker, SimProcessState, World};
+use crate::clients::{OwnedPartitions, SimClient, SimClientId, SimClientRole, SimGroupMember};
+use crate::world::{SimBroker, SimProcessState, World};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
@@ -21,11 +21,11 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
 
 /// The rule's name.
-pub const RULE: &str = "Liveness";
+pub(crate) const RULE: &str = "Liveness";
 
 /// What the cluster lacks to make progress while a broker is down; `None` if nothing. Partitions that only this broker
 /// can lead wait for it, and so do their clients.
-pub fn find_blocker_with_broker_down(world: &World, down: BrokerId) -> Option<String> {
+pub(crate) fn find_blocker_with_broker_down(world: &World, down: BrokerId) -> Option<String> {
     if let Some(missing) = find_metadata_blocker(world, Some(down)) {
         return Some(missing);
     }
@@ -79,7 +79,7 @@ fn any_metadata_image(world: &World) -> Option<&Arc<MetadataImage>> {
 
 /// What the cluster lacks until it has recovered; `None` if nothing. Members read as long as they stay: first their
 /// groups become stable, then they leave.
-pub fn find_recovery_blocker(world: &mut World) -> Option<String> {
+pub(crate) fn find_recovery_blocker(world: &mut World) -> Option<String> {
     let reads = |role: &SimClientRole| matches!(role, SimClientRole::Consumer(_));
     let missing = find_metadata_blocker(world, None).or_else(|| find_client_blocker(world, |role| !reads(role)));
     if let Some(missing) = missing.or_else(|| find_group_blocker(world)) {

@@ -2,9 +2,9 @@
 //! there (Raft, figure 3). Each replica compacts at its own time; CompactionKeepsLast checks the remaining records. A
 //! replica that fetches lost records again is not checked until it has them.
 
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::world::disk::SimDiskPartitionLog;
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::{CommittedBatchHistory, InvariantViolation};
+use crate::world::disk::SimDiskPartitionLog;
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::data_loss;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::EventKind;
@@ -20,7 +20,7 @@ const COMPARED_BATCHES: usize = 16;
 
 /// Checks that two replicas with the same batch at an offset have the same batches before it.
 #[derive(Debug, Clone, Default)]
-pub struct LogMatchingChecker {
+pub(crate) struct LogMatchingChecker {
     advances: u64,
 }
 

@@ -2,9 +2,9 @@
 //! epochs (Raft, figure 3: Leader Completeness; `LeaderHasAllAckedValues` of the KRaft models). A suspended candidate
 //! can learn late that it was elected, when later leaders have more records.
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::check::metadata_prefix::MetadataPrefixChecker;
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::check::metadata_prefix::MetadataPrefixChecker;
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::{EventKind, QuorumRole};
 use kafkarium_protocol::ids::LogId;
 

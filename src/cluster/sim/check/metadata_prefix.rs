@@ -1,14 +1,14 @@
 //! MetadataPrefix: all brokers have the same committed metadata records at the same offsets (state machine safety of
 //! Raft; `MetadataLogMatching` of the KRaft models).
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::world::{SimStepOutcome, World};
 use kafkarium_protocol::ids::{BrokerId, LogId};
 use std::collections::BTreeMap;
 
 /// The committed metadata log, and up to where each broker's copy was compared with it.
 #[derive(Debug, Clone, Default)]
-pub struct MetadataPrefixChecker {
+pub(crate) struct MetadataPrefixChecker {
     committed: BTreeMap<i64, (i32, u32, BrokerId)>,
     /// The quorum's epoch in which each became known.
     committed_in: BTreeMap<i64, i32>,
@@ -21,6 +21,14 @@ impl MetadataPrefixChecker {
         let is_required = move |offset: &i64| self.committed_in.get(offset).is_some_and(|epoch| *epoch < before_epoch);
         let committed = self.committed.range(offset..).filter(move |(offset, _)| is_required(offset));
         committed.map(|(offset, (epoch, crc, _))| (*offset, *epoch, *crc))
+    }
+
+    /// Forgets the batches that any broker has replaced with a snapshot.
+    pub(super) fn forget_deleted(&mut self, world: &World) {
+        let logs = world.nodes.values().filter_map(|node| node.disk.log(LogId::METADATA));
+        let start = logs.map(|log| log.start_offset).max().unwrap_or(0);
+        self.committed = self.committed.split_off(&start);
+        self.committed_in = self.committed_in.split_off(&start);
     }
 
     pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {

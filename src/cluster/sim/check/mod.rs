@@ -5,7 +5,7 @@ mod commit_in_own_epoch;
 mod committed_metadata;
 mod committed_offset_never_regresses;
 mod compaction;
-pub mod consistent_read;
+pub(crate) mod consistent_read;
 mod coordinators_replay;
 mod deleted_as_requested;
 mod election_safety;
@@ -18,29 +18,29 @@ mod leader_candidate_completeness;
 mod leader_completeness;
 mod leader_in_isr;
 mod ledger_balances;
-pub mod liveness;
+pub(crate) mod liveness;
 mod log_matching;
 mod metadata_leader_completeness;
 mod metadata_prefix;
 mod no_committed_record_lost;
 mod no_disruptive_candidate;
-pub mod no_hanging_transaction;
+pub(crate) mod no_hanging_transaction;
 mod nothing_without_acl;
 mod one_owner_per_partition;
 mod read_committed;
 mod replay_equals_live;
 mod replication_quorum_superset;
-pub mod share_groups;
+pub(crate) mod share_groups;
 mod strong_isr;
 mod valid_isr_and_elr;
 
-use crate::sim::clients::SimClient;
-use crate::sim::world::{SimStepOutcome, World};
+use crate::clients::SimClient;
+use crate::world::{SimStepOutcome, World};
 use history::SimNewlyCommittedBatches;
 use kafkarium_engine::controller::image::MetadataImage;
 
-pub use history::{CommittedBatchHistory, SimCommittedBatch};
-pub use kafkarium_observer::rules::InvariantViolation;
+pub(crate) use history::{CommittedBatchHistory, SimCommittedBatch};
+pub(crate) use kafkarium_observer::rules::InvariantViolation;
 
 /// All rules with their state.
 #[derive(Debug, Clone, Default)]
@@ -138,7 +138,7 @@ impl SimInvariantCheckers {
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub fn check_final(&mut self, world: &World) -> Result<(), InvariantViolation> {
+    pub(crate) fn check_final(&mut self, world: &World) -> Result<(), InvariantViolation> {
         log_matching::check_all(&self.history, world)?;
         epoch_cache_matches_log::check_all(&self.history, world)?;
         nothing_without_acl::check_final(world)?;
@@ -159,8 +159,19 @@ impl SimInvariantCheckers {
         ledger_balances::check_final(world)
     }
 
+    /// Forgets what the brokers have deleted. Only for a run without the clients of a seed and without
+    /// [`SimInvariantCheckers::check_final`], which need the whole history.
+    pub(crate) fn forget_deleted(&mut self, world: &World) {
+        self.history.forget_deleted(world, self.metadata.image());
+        self.idempotent_append.forget_deleted(&self.history);
+        self.compaction.forget_deleted(world);
+        self.strong_isr.forget_deleted(&self.metadata);
+        self.metadata_prefix.forget_deleted(world);
+        self.election_safety.forget_old_votes();
+    }
+
     /// What was committed.
-    pub fn committed_history(&self) -> &CommittedBatchHistory {
+    pub(crate) fn committed_history(&self) -> &CommittedBatchHistory {
         &self.history
     }
 }

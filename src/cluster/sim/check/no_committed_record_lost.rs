@@ -2,9 +2,9 @@
 //! leader still has all committed records (`NoCommittedRecordLostGlobally`). A response that no correct cluster returns
 //! is reported here too.
 
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation, SimCommittedBatch};
-use crate::sim::clients::{SimClient, SimClientId};
-use crate::sim::world::World;
+use crate::check::{CommittedBatchHistory, InvariantViolation, SimCommittedBatch};
+use crate::clients::{SimClient, SimClientId};
+use crate::world::World;
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ const RULE: &str = "NoCommittedRecordLost";
 
 /// How many acknowledgements of each client were checked.
 #[derive(Debug, Clone, Default)]
-pub struct RecordLossChecker {
+pub(crate) struct RecordLossChecker {
     checked: BTreeMap<SimClientId, usize>,
 }
 

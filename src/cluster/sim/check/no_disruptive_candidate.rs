@@ -1,8 +1,8 @@
 //! NoDisruptiveCandidate: a voter that was cut off from the majority does not raise the epoch, so its return does not
 //! depose the leader (KIP-996: pre-votes).
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::{SimProcessState, SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::world::{SimProcessState, SimStepOutcome, World};
 use kafkarium_engine::observe::{EventKind, QuorumRole};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -14,7 +14,7 @@ const GRACE_MS: u64 = 1_500;
 
 /// Since when each voter reaches no majority.
 #[derive(Debug, Clone, Default)]
-pub struct PreVoteChecker {
+pub(crate) struct PreVoteChecker {
     isolated_since: BTreeMap<BrokerId, Instant>,
     /// The directions that were cut at the last check.
     cuts: Vec<(BrokerId, BrokerId)>,

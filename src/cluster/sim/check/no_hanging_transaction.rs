@@ -1,17 +1,17 @@
 //! NoHangingTransaction: some time after the last fault no transaction is open for longer than its timeout: its
 //! producer or its coordinator has ended it, and the last stable offset equals the high watermark (KIP-98, KIP-664).
 
-use crate::sim::world::{World, wall_time};
+use crate::world::{World, wall_time};
 use kafkarium_engine::observe::BrokerSnapshotScope;
 
 /// The rule's name.
-pub const RULE: &str = "NoHangingTransaction";
+pub(crate) const RULE: &str = "NoHangingTransaction";
 
 /// How long a transaction is open when it hangs, in milliseconds: more than any transaction timeout and any clock error.
 const HANGING_AFTER_MS: i64 = 15_000;
 
 /// A transaction that hangs.
-pub fn find_hanging(world: &World) -> Option<String> {
+pub(crate) fn find_hanging(world: &World) -> Option<String> {
     let now_ms = wall_time(world.now).0;
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };

@@ -3,8 +3,8 @@
 //!
 //! Checked on copies of the brokers when the cluster is idle, so that it does not affect the run.
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::{SimBroker, SimProcessState, World};
+use crate::check::InvariantViolation;
+use crate::world::{SimBroker, SimProcessState, World};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{FetchRequest, ProduceRequest, TopicName};

@@ -2,9 +2,9 @@
 //! two members whose state the coordinator confirms, only one owns it (`NoDoubleClientAssignment` of the KIP-848
 //! model). A removed member that does not know it yet has an older generation, and cannot commit.
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::clients::{OwnedPartitions, SimClient, SimGroupMember};
-use crate::sim::world::World;
+use crate::check::InvariantViolation;
+use crate::clients::{OwnedPartitions, SimClient, SimGroupMember};
+use crate::world::World;
 use kafkarium_engine::group;
 
 const RULE: &str = "OneOwnerPerPartition";

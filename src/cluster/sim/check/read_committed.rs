@@ -4,9 +4,9 @@
 //! TransfersBalance: of a committed transfer both sides are read, of an aborted one none, and of one with an unknown
 //! end both or none, so the sum of all accounts never changes.
 
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::clients::{SimClient, SimClientId, SimClientRole, SimConsumer, SimTxnTestRecord};
-use crate::sim::world::World;
+use crate::check::{CommittedBatchHistory, InvariantViolation};
+use crate::clients::{SimClient, SimClientId, SimClientRole, SimConsumer, SimTxnTestRecord};
+use crate::world::World;
 use kafkarium_client::transaction::TransactionOutcome;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{PartitionId, TopicId};
@@ -36,7 +36,7 @@ struct ReadCommittedCheckProgress {
 
 /// Checks that a `read_committed` consumer gets exactly the records of committed transactions.
 #[derive(Debug, Clone, Default)]
-pub struct ReadCommittedChecker {
+pub(crate) struct ReadCommittedChecker {
     partitions: BTreeMap<PartitionId, ReadCommittedCheckerPartition>,
     readers: BTreeMap<SimClientId, ReadCommittedCheckProgress>,
 }

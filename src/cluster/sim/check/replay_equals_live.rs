@@ -2,8 +2,8 @@
 //! batches on the disk, and compared when a replica becomes the leader and after a truncation. Metadata is applied from
 //! the first record on, and compared when the cluster is idle (redpanda#31483).
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::{SimBroker, SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::world::{SimBroker, SimStepOutcome, World};
 use kafkarium_engine::config::TopicConfig;
 use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage};
 use kafkarium_engine::controller::record;

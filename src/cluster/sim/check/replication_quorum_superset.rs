@@ -2,9 +2,9 @@
 //! every replica that the controller counts as in sync (`ReplicationQuorumSuperset` of the KIP-966 model). Checked when
 //! a high watermark or the metadata has changed.
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::check::committed_metadata::NewestAppliedMetadata;
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::check::committed_metadata::NewestAppliedMetadata;
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind, ReplicaRole};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 

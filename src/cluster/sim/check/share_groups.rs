@@ -7,9 +7,9 @@
 //! in the newest metadata count. An acknowledgement without a response may or may not be stored, and so may one of
 //! records that the leader delivered in an earlier epoch.
 
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::clients::{SimClient, SimClientId, SimShareMember};
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::{CommittedBatchHistory, InvariantViolation};
+use crate::clients::{SimClient, SimClientId, SimShareMember};
+use crate::world::{SimStepOutcome, World};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::share::{AcknowledgeType, AcquiredOffsetRange, ShareAckOutcome};
 use kafkarium_engine::observe::{BrokerSnapshotScope, ReplicaRole};
@@ -21,7 +21,7 @@ const ONE_MEMBER: &str = "OneMemberPerRecord";
 /// One record, one acceptance.
 const ACCEPTED_ONCE: &str = "AcceptedOnce";
 /// The rules that only share groups can break.
-pub const RULES: [&str; 2] = [ONE_MEMBER, ACCEPTED_ONCE];
+pub(crate) const RULES: [&str; 2] = [ONE_MEMBER, ACCEPTED_ONCE];
 
 /// A broker's leadership, in one epoch and one start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,7 +45,7 @@ struct ShareAcceptedOffsets {
 
 /// Checks that a record of a share group is held by one member at a time and accepted once.
 #[derive(Debug, Clone, Default)]
-pub struct ShareGroupChecker {
+pub(crate) struct ShareGroupChecker {
     /// How many deliveries and acknowledgements were checked.
     checked: BTreeMap<SimClientId, (usize, usize)>,
     partitions: BTreeMap<(String, TopicPartition), ShareAcceptedOffsets>,

@@ -2,17 +2,17 @@
 //! of the Kafka replication model). A member that has lost power since it joined is exempt: it registers as unclean and
 //! is removed from the ISR (KIP-966).
 
-use crate::sim::check::committed_metadata::NewestAppliedMetadata;
-use crate::sim::check::history::SimNewlyCommittedBatches;
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::committed_metadata::NewestAppliedMetadata;
+use crate::check::history::SimNewlyCommittedBatches;
+use crate::check::{CommittedBatchHistory, InvariantViolation};
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeMap;
 
 /// How many power losses a broker had before it joined each ISR.
 #[derive(Debug, Clone, Default)]
-pub struct StrongIsrChecker {
+pub(crate) struct StrongIsrChecker {
     joined_after: BTreeMap<(PartitionId, BrokerId), u32>,
     /// How many power losses a broker had before it registered.
     registered_after: BTreeMap<BrokerId, u32>,
@@ -60,6 +60,11 @@ impl StrongIsrChecker {
             }
         }
         Ok(())
+    }
+
+    /// Forgets the partitions of deleted topics.
+    pub(super) fn forget_deleted(&mut self, metadata: &NewestAppliedMetadata) {
+        self.joined_after.retain(|(partition, _), _| metadata.partition(*partition).is_some());
     }
 
     /// Whether a broker lost power since it joined the ISR: it may have lost records.

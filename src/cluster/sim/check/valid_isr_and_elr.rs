@@ -1,9 +1,9 @@
 //! ValidIsrAndElr (`observer/rules/valid_isr_and_elr.rs`): checked for every partition after each decision of the
 //! controller; and a broker that returns after an unclean stop is in neither ISR nor ELR (KIP-966).
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::check::committed_metadata::NewestAppliedMetadata;
-use crate::sim::world::{SimStepOutcome, World};
+use crate::check::InvariantViolation;
+use crate::check::committed_metadata::NewestAppliedMetadata;
+use crate::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::EventKind;
@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 /// Brokers after an unclean stop.
 #[derive(Debug, Clone, Default)]
-pub struct IsrElrChecker {
+pub(crate) struct IsrElrChecker {
     unclean: BTreeMap<BrokerId, Uuid>,
 }
 

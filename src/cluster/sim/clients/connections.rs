@@ -15,7 +15,7 @@ use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The call id of ApiVersions: clients count their calls from 1.
-pub const API_VERSIONS_CALL_ID: u64 = 0;
+pub(crate) const API_VERSIONS_CALL_ID: u64 = 0;
 
 /// Where a call goes: to a broker, or to it as a coordinator, on another connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,7 +26,7 @@ pub struct SimConnectionKey {
 
 /// Which of a client's connections to a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SimConnectionKind {
+pub(crate) enum SimConnectionKind {
     /// For all other requests.
     Plain,
     /// For requests to a coordinator.
@@ -60,18 +60,18 @@ impl SimConnection {
     }
 
     /// When a message arrives: at `earliest`, but not before the previous one.
-    pub fn schedule_arrival(&mut self, earliest: Instant) -> Instant {
+    pub(crate) fn schedule_arrival(&mut self, earliest: Instant) -> Instant {
         self.last_arrival = earliest.max(Instant(self.last_arrival.0 + 1));
         self.last_arrival
     }
 
     /// Later messages do not arrive before this moment.
-    pub fn delay_arrivals_until(&mut self, at: Instant) {
+    pub(crate) fn delay_arrivals_until(&mut self, at: Instant) {
         self.last_arrival = self.last_arrival.max(at);
     }
 
     /// The newest version that both sides support, if any.
-    pub fn usable_version(&self, api: ApiKey) -> Option<i16> {
+    pub(crate) fn usable_version(&self, api: ApiKey) -> Option<i16> {
         let &(min, max) = self.versions.as_ref()?.get(&api.key())?;
         let version = max.min(max_request_version(api));
         (version >= min.max(api.min_version())).then_some(version)
@@ -96,12 +96,16 @@ impl SimConnectionPool {
     }
 
     /// Adds addresses from a client's metadata.
-    pub fn add_addresses(&mut self, addresses: Vec<(BrokerId, String, u16)>) {
+    pub(crate) fn add_addresses(&mut self, addresses: Vec<(BrokerId, String, u16)>) {
         self.addresses.extend(addresses.into_iter().map(|(broker, _, _)| broker));
     }
 
     /// Where a call goes; `None` if the broker's address is not known.
-    pub fn connection_key_for_request(&mut self, to: DestinationBroker, is_second: bool) -> Option<SimConnectionKey> {
+    pub(crate) fn connection_key_for_request(
+        &mut self,
+        to: DestinationBroker,
+        is_second: bool,
+    ) -> Option<SimConnectionKey> {
         let plain = if is_second { SimConnectionKind::Second } else { SimConnectionKind::Plain };
         let (broker, kind) = match to {
             DestinationBroker::Any => return self.next_broker().map(|broker| SimConnectionKey { broker, kind: plain }),
@@ -123,7 +127,7 @@ impl SimConnectionPool {
     }
 
     /// The plain connection to a broker, if there is one.
-    pub fn main_connection(&self, broker: BrokerId) -> Option<&SimConnection> {
+    pub(crate) fn main_connection(&self, broker: BrokerId) -> Option<&SimConnection> {
         self.connections.get(&SimConnectionKey { broker, kind: SimConnectionKind::Plain })
     }
 
@@ -138,18 +142,23 @@ impl SimConnectionPool {
     }
 
     /// The route of an open connection.
-    pub fn key_of(&self, id: ConnectionId) -> Option<SimConnectionKey> {
+    pub(crate) fn key_of(&self, id: ConnectionId) -> Option<SimConnectionKey> {
         self.connections().find(|(_, connection)| connection.id == id).map(|(key, _)| key)
     }
 
     /// Whether a connection to a broker was closed and replaced by a newer one.
-    pub fn has_newer_connection(&self, broker: BrokerId, than: ConnectionId) -> bool {
+    pub(crate) fn has_newer_connection(&self, broker: BrokerId, than: ConnectionId) -> bool {
         let here = || self.connections().filter(|(key, _)| key.broker == broker).map(|(_, other)| other.id);
         here().all(|other| other != than) && here().any(|other| other > than)
     }
 
     /// Adds a call to a connection. Returns whether it can be sent now; else it waits for the versions.
-    pub fn enqueue_request(&mut self, now: Instant, key: SimConnectionKey, call: &OutgoingClientRequest) -> bool {
+    pub(crate) fn enqueue_request(
+        &mut self,
+        now: Instant,
+        key: SimConnectionKey,
+        call: &OutgoingClientRequest,
+    ) -> bool {
         let connection = self.connections.get_mut(&key).expect("a call goes to an open connection");
         if call.expects_response {
             connection.in_flight.push_back((call.id, None));
@@ -162,12 +171,12 @@ impl SimConnectionPool {
     }
 
     /// Whether calls wait for the versions.
-    pub fn has_calls_awaiting_versions(&self) -> bool {
+    pub(crate) fn has_calls_awaiting_versions(&self) -> bool {
         self.connections.values().any(|connection| !connection.queued.is_empty())
     }
 
     /// Stores the versions. Returns the calls that waited for them.
-    pub fn on_api_versions(&mut self, key: SimConnectionKey, response: &Response) -> Vec<OutgoingClientRequest> {
+    pub(crate) fn on_api_versions(&mut self, key: SimConnectionKey, response: &Response) -> Vec<OutgoingClientRequest> {
         let Some(connection) = self.connections.get_mut(&key) else { return Vec::new() };
         let Response::ApiVersions(response) = response else { return Vec::new() };
         let range = |api: &kafka_protocol::messages::api_versions_response::ApiVersion| {
@@ -198,7 +207,7 @@ impl SimConnectionPool {
     }
 
     /// Removes a call that cannot be sent.
-    pub fn cancel_request(&mut self, key: SimConnectionKey, call: u64) {
+    pub(crate) fn cancel_request(&mut self, key: SimConnectionKey, call: u64) {
         self.deadlines.remove(&call);
         if let Some(connection) = self.connections.get_mut(&key) {
             connection.in_flight.retain(|(waiting, _)| *waiting != call);
@@ -215,12 +224,12 @@ impl SimConnectionPool {
     }
 
     /// The route of a call that has timed out.
-    pub fn timed_out_connection(&self, now: Instant) -> Option<SimConnectionKey> {
+    pub(crate) fn timed_out_connection(&self, now: Instant) -> Option<SimConnectionKey> {
         self.deadlines.values().find(|(deadline, _)| *deadline <= now).map(|(_, key)| *key)
     }
 
     /// When the next call times out.
-    pub fn next_deadline(&self) -> Option<Instant> {
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
         self.deadlines.values().map(|(deadline, _)| *deadline).min()
     }
 }

@@ -5,7 +5,7 @@
 use super::{BankTransferLeg, ClientContext, SimProcessedRecordId};
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::ledger::position_tracker::LedgerConsumerPositionTracker;
+use kafkarium_view::ledger::position_tracker::LedgerConsumerPositionTracker;
 
 /// The longest wait of a fetch, in milliseconds.
 const FETCH_MAX_WAIT_MS: u32 = 500;
@@ -93,7 +93,7 @@ impl SimConsumer {
     }
 
     /// The topic whose committed records it reads, if it does that.
-    pub fn read_committed_topic(&self) -> Option<&str> {
+    pub(crate) fn read_committed_topic(&self) -> Option<&str> {
         self.committed_topic.as_deref()
     }
 

@@ -161,7 +161,7 @@ impl SimGroupMember {
     }
 
     /// Whether it writes results in transactions.
-    pub fn is_processor(&self) -> bool {
+    pub(crate) fn is_processor(&self) -> bool {
         self.config.output.is_some()
     }
 
@@ -211,13 +211,13 @@ impl SimGroupMember {
     }
 
     /// Makes it leave its group for good.
-    pub fn leave_permanently(&mut self) {
+    pub(crate) fn leave_permanently(&mut self) {
         self.is_retired = true;
         self.next_change_at = Instant::ZERO;
     }
 
     /// Whether it has to leave for good.
-    pub fn must_leave(&self) -> bool {
+    pub(crate) fn must_leave(&self) -> bool {
         self.is_retired
     }
 

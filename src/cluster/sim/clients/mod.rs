@@ -7,7 +7,7 @@
 //! Not here: connections (`connections`), the path of a message (`world/clients`), and the rules for guarantees (`check`).
 
 mod commanded;
-pub mod connections;
+pub(crate) mod connections;
 mod consumer;
 mod group_member;
 mod operator;
@@ -19,29 +19,31 @@ mod share_member;
 mod topic_creator;
 mod transfer_producer;
 
-pub use commanded::{SimOneShotProducer, SimWorkloadClient};
-pub use consumer::{SimConsumer, SimConsumerConfig, SimTxnTestRecord};
-pub use group_member::{OwnedPartitions, RebalanceProtocol, SimGroupMember, SimMemberCommittedOffset, SimMemberConfig};
-pub use operator::{SimAdminClient, SimAdminConfig};
-pub use processor::SimProcessedRecordId;
-pub use producer::{SimAckedBatch, SimProducer, SimProducerConfig};
-pub use random_committer::RandomOffsetCommitter;
-pub use share_member::{SimShareMember, SimShareMemberConfig};
-pub use topic_creator::{NewTopic, SimTopicCreator};
-pub use transfer_producer::{BankTransferConfig, BankTransferLeg, BankTransferProducer};
+pub(crate) use commanded::{SimOneShotProducer, SimWorkloadClient};
+pub(crate) use consumer::{SimConsumer, SimConsumerConfig, SimTxnTestRecord};
+pub(crate) use group_member::{
+    OwnedPartitions, RebalanceProtocol, SimGroupMember, SimMemberCommittedOffset, SimMemberConfig,
+};
+pub(crate) use operator::{SimAdminClient, SimAdminConfig};
+pub(crate) use processor::SimProcessedRecordId;
+pub(crate) use producer::{SimProducer, SimProducerConfig};
+pub(crate) use random_committer::RandomOffsetCommitter;
+pub(crate) use share_member::{SimShareMember, SimShareMemberConfig};
+pub(crate) use topic_creator::{NewTopic, SimTopicCreator};
+pub(crate) use transfer_producer::{BankTransferConfig, BankTransferLeg, BankTransferProducer};
 
-use crate::sim::clients::connections::SimConnectionPool;
+use crate::clients::connections::SimConnectionPool;
 use kafkarium_client::{Client, ClientRequestResult};
 use kafkarium_engine::time::{Instant, WallTime};
-use kafkarium_observer::ledger::Ledger;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::ledger::Ledger;
 use std::time::Duration;
 
 /// The group of `RandomOffsetCommitter`: its offsets are committed and deleted at random, and only have to match the log.
-pub const RANDOM_COMMITS_GROUP: &str = "loose";
+pub(crate) const RANDOM_COMMITS_GROUP: &str = "loose";
 
 /// The group of the members that a seed draws: its offsets are never reset.
-pub const READERS_GROUP: &str = "readers";
+pub(crate) const READERS_GROUP: &str = "readers";
 
 /// A client's id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,7 +72,7 @@ pub enum SimClientRole {
 }
 
 /// What a client knows of the simulated cluster when it is polled.
-pub struct ClientContext<'a> {
+pub(crate) struct ClientContext<'a> {
     /// The virtual time.
     pub now: Instant,
     /// Wall time, for timestamps.
@@ -122,17 +124,17 @@ impl SimClient {
     }
 
     /// The client of a command, if it is one.
-    pub fn as_workload(&self) -> Option<&SimWorkloadClient> {
+    pub(crate) fn as_workload(&self) -> Option<&SimWorkloadClient> {
         if let SimClientRole::Command(commanded) = &self.role { Some(commanded) } else { None }
     }
 
     /// The same, to be changed.
-    pub fn as_workload_mut(&mut self) -> Option<&mut SimWorkloadClient> {
+    pub(crate) fn as_workload_mut(&mut self) -> Option<&mut SimWorkloadClient> {
         if let SimClientRole::Command(commanded) = &mut self.role { Some(commanded) } else { None }
     }
 
     /// The producer, if it is one.
-    pub fn as_producer(&self) -> Option<&SimProducer> {
+    pub(crate) fn as_producer(&self) -> Option<&SimProducer> {
         match &self.role {
             SimClientRole::Producer(producer) => Some(producer),
             _ => None,
@@ -140,7 +142,7 @@ impl SimClient {
     }
 
     /// The operator, if it is one.
-    pub fn as_admin(&self) -> Option<&SimAdminClient> {
+    pub(crate) fn as_admin(&self) -> Option<&SimAdminClient> {
         match &self.role {
             SimClientRole::Operator(operator) => Some(operator),
             _ => None,
@@ -148,7 +150,7 @@ impl SimClient {
     }
 
     /// The member of a group, if it is one.
-    pub fn as_group_member(&self) -> Option<&SimGroupMember> {
+    pub(crate) fn as_group_member(&self) -> Option<&SimGroupMember> {
         match &self.role {
             SimClientRole::GroupMember(member) => Some(member),
             _ => None,
@@ -156,7 +158,7 @@ impl SimClient {
     }
 
     /// The member of a share group, if it is one.
-    pub fn as_share_member(&self) -> Option<&SimShareMember> {
+    pub(crate) fn as_share_member(&self) -> Option<&SimShareMember> {
         match &self.role {
             SimClientRole::ShareMember(consumer) => Some(consumer),
             _ => None,
@@ -164,7 +166,7 @@ impl SimClient {
     }
 
     /// Whether it is a member of a group and does not have to leave for good.
-    pub fn is_staying_in_group(&self) -> bool {
+    pub(crate) fn is_staying_in_group(&self) -> bool {
         match &self.role {
             SimClientRole::GroupMember(member) => !member.must_leave(),
             SimClientRole::ShareMember(consumer) => !consumer.must_leave(),
@@ -173,7 +175,7 @@ impl SimClient {
     }
 
     /// Makes it leave its group for good, if it is in one.
-    pub fn leave_permanently(&mut self) {
+    pub(crate) fn leave_permanently(&mut self) {
         match &mut self.role {
             SimClientRole::GroupMember(member) => member.leave_permanently(),
             SimClientRole::ShareMember(consumer) => consumer.leave_permanently(),
@@ -182,7 +184,7 @@ impl SimClient {
     }
 
     /// Whether it processes the records of others.
-    pub fn is_processor(&self) -> bool {
+    pub(crate) fn is_processor(&self) -> bool {
         self.as_group_member().is_some_and(SimGroupMember::is_processor)
     }
 
@@ -200,7 +202,7 @@ impl SimClient {
     }
 
     /// Whether it writes nothing any more, if it ever did.
-    pub fn has_stopped_writing(&self, now: Instant) -> bool {
+    pub(crate) fn has_stopped_writing(&self, now: Instant) -> bool {
         match &self.role {
             SimClientRole::TopicCreator(_)
             | SimClientRole::Consumer(_)
@@ -232,7 +234,7 @@ impl SimClient {
     }
 
     /// Ends its time: from now on it only finishes its work.
-    pub fn stop_new_work(&mut self, now: Instant) {
+    pub(crate) fn stop_new_work(&mut self, now: Instant) {
         match &mut self.role {
             SimClientRole::TopicCreator(_) | SimClientRole::Command(_) => {}
             SimClientRole::Producer(producer) => producer.load.until = producer.load.until.min(now),
@@ -248,7 +250,7 @@ impl SimClient {
     }
 
     /// What it still has to do; `None` when it is done.
-    pub fn describe_pending_work(&self, now: Instant) -> Option<String> {
+    pub(crate) fn describe_pending_work(&self, now: Instant) -> Option<String> {
         match &self.role {
             SimClientRole::TopicCreator(topics) => (!topics.is_done).then(|| "topics to make".to_owned()),
             SimClientRole::Producer(producer) => {

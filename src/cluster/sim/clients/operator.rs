@@ -34,7 +34,7 @@ const RETENTION_MS_MIN: u64 = 100;
 const RETENTION_MS_MAX: u64 = 10_000;
 
 /// A topic, and how many partitions it has.
-pub type TopicAndPartitionCount = (String, i32);
+pub(crate) type TopicAndPartitionCount = (String, i32);
 
 /// What an operator works on.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,7 +91,7 @@ impl SimAdminClient {
     }
 
     /// The highest log start offset that its commands can have caused.
-    pub fn max_log_start_offset(&self, topic: &str, partition: i32) -> i64 {
+    pub(crate) fn max_log_start_offset(&self, topic: &str, partition: i32) -> i64 {
         if self.config.expiring.as_ref().is_some_and(|(name, _)| name == topic) {
             return i64::MAX;
         }
@@ -100,7 +100,7 @@ impl SimAdminClient {
     }
 
     /// Whether it may have deleted a topic.
-    pub fn may_have_deleted_topic(&self, topic: &str) -> bool {
+    pub(crate) fn may_have_deleted_topic(&self, topic: &str) -> bool {
         self.config.recreated.as_ref().is_some_and(|(name, _)| name == topic)
     }
 

@@ -5,7 +5,7 @@
 //! committed offsets. It starts nothing before it knows its revoked partitions, as `onPartitionsRevoked` runs before
 //! `poll` returns in a new generation.
 
-use crate::sim::clients::pair::merge_outputs;
+use crate::clients::pair::merge_outputs;
 use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::group::GroupConsumer;

@@ -7,8 +7,8 @@ use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, Produc
 use kafkarium_command::Acks;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{Instant, WallTime};
-use kafkarium_observer::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;
 
 /// A client repeats an unanswered request after this time, in milliseconds.
@@ -132,7 +132,7 @@ impl SimProducer {
     }
 
     /// Whether it still writes new records.
-    pub fn is_producing(&self, now: Instant) -> bool {
+    pub(crate) fn is_producing(&self, now: Instant) -> bool {
         now < self.load.until
     }
 

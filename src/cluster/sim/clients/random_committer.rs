@@ -3,7 +3,7 @@
 //! log in any order of these requests.
 
 use super::RANDOM_COMMITS_GROUP;
-use crate::sim::clients::pair::merge_outputs;
+use crate::clients::pair::merge_outputs;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use kafka_protocol::messages::{FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetDeleteRequest};

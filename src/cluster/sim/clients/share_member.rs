@@ -88,17 +88,17 @@ impl SimShareMember {
     }
 
     /// The records it has not acknowledged.
-    pub fn unacknowledged_ranges(&self) -> &[AcquiredOffsetRange] {
+    pub(crate) fn unacknowledged_ranges(&self) -> &[AcquiredOffsetRange] {
         self.consumer.as_ref().map_or(&[], ShareConsumer::unacknowledged_ranges)
     }
 
     /// Makes it leave its group for good.
-    pub fn leave_permanently(&mut self) {
+    pub(crate) fn leave_permanently(&mut self) {
         self.is_retired = true;
     }
 
     /// Whether it has to leave for good.
-    pub fn must_leave(&self) -> bool {
+    pub(crate) fn must_leave(&self) -> bool {
         self.is_retired
     }
 

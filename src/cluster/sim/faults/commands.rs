@@ -1,7 +1,7 @@
 //! Faults as commands of the command language, for plans and for the trace.
 
-use crate::sim::faults::links::{MIN_EXTRA_DELAY, SimLinkFault};
-use crate::sim::faults::{SimDiskFault, SimFault, corruption};
+use crate::faults::links::{MIN_EXTRA_DELAY, SimLinkFault};
+use crate::faults::{SimDiskFault, SimFault, corruption};
 use kafkarium_command::values::{ApiKeyArg, ByteRate, ByteSize, LinkSelector, Percentage, SkewMillis};
 use kafkarium_command::{
     ApiMessageSelector, BrokerSelector, ClockSkewArgs, ClockSkewCommand, Command, DiskFaultCommand, DropMessageCommand,
@@ -11,7 +11,7 @@ use kafkarium_protocol::ids::BrokerId;
 use std::time::Duration;
 
 /// A fault's line, in a cluster of so many brokers.
-pub fn format_fault(fault: SimFault, brokers: i32) -> String {
+pub(crate) fn format_fault(fault: SimFault, brokers: i32) -> String {
     match fault {
         SimFault::Disk(broker, SimDiskFault::Damage(damage, place)) => corruption::format_line(broker, damage, place),
         fault => to_command(fault, brokers).to_string(),
@@ -19,7 +19,7 @@ pub fn format_fault(fault: SimFault, brokers: i32) -> String {
 }
 
 /// The command for a fault.
-fn to_command(fault: SimFault, brokers: i32) -> Command {
+pub(super) fn to_command(fault: SimFault, brokers: i32) -> Command {
     let who = |id| BrokerSelector::Ids(vec![id]);
     let all = || (1..=brokers).map(BrokerId).collect::<Vec<_>>();
     let link = LinkSelector::new;

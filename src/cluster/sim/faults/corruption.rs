@@ -8,9 +8,9 @@
 //!
 //! Not here: the simulated disk (`disk/damage/mod.rs`), and incomplete writes after a power loss (`faults/disks`).
 
-use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault, can_elect_without, is_healthy_except, links};
-use crate::sim::world::disk::DiskDamageKind;
-use crate::sim::world::{SimBroker, SimProcessState, World};
+use crate::faults::{FaultPlan, SimDiskFault, SimFault, can_elect_without, is_healthy_except, links};
+use crate::world::disk::DiskDamageKind;
+use crate::world::{SimBroker, SimProcessState, World};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
@@ -27,13 +27,7 @@ const START_DELAY_MS_MAX: u64 = 900;
 const SHORT_RUN_MS_MAX: u64 = 400;
 
 /// Adds damage to a plan.
-pub(in crate::sim) fn plan_faults(
-    plan: &mut FaultPlan,
-    mut rng: Prng,
-    brokers: &[BrokerId],
-    from: Instant,
-    until: Instant,
-) {
+pub(crate) fn plan_faults(plan: &mut FaultPlan, mut rng: Prng, brokers: &[BrokerId], from: Instant, until: Instant) {
     if !rng.chance(1, 3) {
         return;
     }
@@ -83,7 +77,7 @@ pub(in crate::sim) fn plan_faults(
 }
 
 /// Whether all other replicas have the lost data.
-pub(in crate::sim) fn is_allowed(world: &World, broker: BrokerId, damage: DiskDamageKind) -> bool {
+pub(crate) fn is_allowed(world: &World, broker: BrokerId, damage: DiskDamageKind) -> bool {
     let is_down = |node: &SimBroker| node.power == SimProcessState::Off;
     if damage == DiskDamageKind::Quorum {
         return world.nodes.get(&broker).is_some_and(is_down) && other_votes_intact(world, broker);
@@ -105,7 +99,7 @@ fn other_votes_intact(world: &World, broker: BrokerId) -> bool {
     })
 }
 
-pub(in crate::sim) fn inject(world: &mut World, broker: BrokerId, damage: DiskDamageKind, position: u32) {
+pub(crate) fn inject(world: &mut World, broker: BrokerId, damage: DiskDamageKind, position: u32) {
     let Some(node) = world.nodes.get_mut(&broker) else { return };
     let is_down = node.power == SimProcessState::Off;
     if !node.disk.inject_damage(damage, position, is_down) {
@@ -121,7 +115,7 @@ pub(in crate::sim) fn inject(world: &mut World, broker: BrokerId, damage: DiskDa
 }
 
 /// Its name in a run's summary.
-pub(in crate::sim) fn summary_label(damage: DiskDamageKind) -> &'static str {
+pub(crate) fn summary_label(damage: DiskDamageKind) -> &'static str {
     match damage {
         DiskDamageKind::Record => "records damaged",
         DiskDamageKind::Stretch => "stretches damaged",
@@ -141,13 +135,13 @@ const NAMES: [(&str, DiskDamageKind); 5] = [
 ];
 
 /// A line of a plan: the command language has no command for it.
-pub(in crate::sim) fn format_line(broker: BrokerId, damage: DiskDamageKind, position: u32) -> String {
+pub(crate) fn format_line(broker: BrokerId, damage: DiskDamageKind, position: u32) -> String {
     let (token, _) = NAMES.iter().find(|(_, named)| *named == damage).expect("every kind has a name");
     format!("damage {broker} {token} {position}")
 }
 
 /// Reads [`format_line()`].
-pub(in crate::sim) fn parse_line(line: &str) -> Option<SimFault> {
+pub(crate) fn parse_line(line: &str) -> Option<SimFault> {
     let mut tokens = line.strip_prefix("damage ")?.split(' ');
     let broker = BrokerId(tokens.next()?.parse().ok()?);
     let token = tokens.next()?;
@@ -159,7 +153,7 @@ pub(in crate::sim) fn parse_line(line: &str) -> Option<SimFault> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::run::{self, SimOptions};
+    use crate::run::{self, SimOptions};
 
     fn has_damage(seed: u64) -> bool {
         let brokers = [BrokerId(1), BrokerId(2), BrokerId(3)];

@@ -6,15 +6,13 @@
 //!
 //! Not here: the simulated disk (`disk`), and the broker's reaction (`world`).
 
-use crate::sim::faults::{
+use crate::faults::{
     FaultPlan, SimDiskFault, SimFault, corruption, has_complete_replica_without, is_healthy_except, links,
 };
-use crate::sim::world::disk::DiskFailureMode;
-use crate::sim::world::{SimProcessState, World};
+use crate::world::{SimProcessState, World};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
-use std::time::Duration;
 
 /// Time between two disk faults, in milliseconds.
 const INTERVAL_MS_MIN: u64 = 300;
@@ -50,7 +48,7 @@ impl EnabledDiskFaults {
 }
 
 /// Adds faults of disks to a plan.
-pub(in crate::sim) fn plan_faults(
+pub(crate) fn plan_faults(
     plan: &mut FaultPlan,
     mut rng: Prng,
     brokers: &[BrokerId],
@@ -87,7 +85,7 @@ pub(in crate::sim) fn plan_faults(
 }
 
 /// Whether Kafka's guarantees survive a fault now.
-pub(in crate::sim) fn is_allowed(world: &mut World, broker: BrokerId, fault: SimDiskFault) -> bool {
+pub(crate) fn is_allowed(world: &mut World, broker: BrokerId, fault: SimDiskFault) -> bool {
     match fault {
         SimDiskFault::Full | SimDiskFault::Fail => has_complete_replica_without(world, broker),
         SimDiskFault::DamageTail => {
@@ -99,25 +97,16 @@ pub(in crate::sim) fn is_allowed(world: &mut World, broker: BrokerId, fault: Sim
     }
 }
 
-pub(in crate::sim) fn inject(world: &mut World, broker: BrokerId, fault: SimDiskFault) {
+/// Damages the last write of a broker that is down. A broker that runs has already read its disk.
+pub(crate) fn damage_tail(world: &mut World, broker: BrokerId) {
     let Some(node) = world.nodes.get_mut(&broker) else { return };
-    match fault {
-        SimDiskFault::Slow(us) => node.write_delay = Duration::from_micros(us),
-        SimDiskFault::Full => node.disk.set_fault(Some(DiskFailureMode::Full)),
-        SimDiskFault::Fail => node.disk.set_fault(Some(DiskFailureMode::Failing)),
-        SimDiskFault::DamageTail => {
-            // A broker that runs has already read its disk.
-            if node.power == SimProcessState::Off && node.damage_tail() == Some(true) {
-                *world.counts.entry("synced tails lost").or_default() += 1;
-            }
-        }
-        SimDiskFault::Damage(damage, position) => corruption::inject(world, broker, damage, position),
-        SimDiskFault::Heal => node.heal_disk(),
+    if node.power == SimProcessState::Off && node.damage_tail() == Some(true) {
+        *world.counts.entry("synced tails lost").or_default() += 1;
     }
 }
 
 /// Its name in a run's summary.
-pub(in crate::sim) fn summary_label(fault: SimDiskFault) -> &'static str {
+pub(crate) fn summary_label(fault: SimDiskFault) -> &'static str {
     match fault {
         SimDiskFault::Slow(_) => "slow disks",
         SimDiskFault::Full => "full disks",
@@ -167,9 +156,9 @@ mod tests {
         assert!(!is_allowed(&mut world, broker, SimDiskFault::DamageTail), "it runs");
         world.kill_broker(broker);
         assert!(is_allowed(&mut world, broker, SimDiskFault::DamageTail));
-        inject(&mut world, BrokerId(3), SimDiskFault::Full);
+        super::super::apply_fault(&mut world, &SimFault::Disk(BrokerId(3), SimDiskFault::Full));
         assert!(!is_allowed(&mut world, broker, SimDiskFault::DamageTail), "another is about to end");
-        inject(&mut world, BrokerId(3), SimDiskFault::Heal);
+        super::super::apply_fault(&mut world, &SimFault::Disk(BrokerId(3), SimDiskFault::Heal));
         world.network.set_cut(BrokerId(1), BrokerId(3), true);
         assert!(!is_allowed(&mut world, broker, SimDiskFault::DamageTail), "the others do not hear each other");
     }

@@ -1,7 +1,7 @@
 //! Adds the faults of the nemesis and of its scenarios to a running simulation and to its plan.
 
-use crate::sim::faults::{FaultPlan, SimFault};
-use crate::sim::world::{ScheduledSimEvent, World};
+use crate::faults::{FaultPlan, SimFault};
+use crate::world::{ScheduledSimEvent, World};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
@@ -9,7 +9,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
 
 /// Adds faults to the plan and to the simulated cluster.
-pub(in crate::sim) struct FaultInjector<'a> {
+pub(crate) struct FaultInjector<'a> {
     pub rng: &'a mut Prng,
     pub world: &'a mut World,
     pub plan: &'a mut FaultPlan,
@@ -18,7 +18,7 @@ pub(in crate::sim) struct FaultInjector<'a> {
 
 impl FaultInjector<'_> {
     /// Schedules `fault` in `at_us` microseconds, and `recovery` in `recover_ms` milliseconds.
-    pub fn schedule_with_recovery(&mut self, at_us: u64, fault: SimFault, recover_ms: u64, recovery: SimFault) {
+    pub(crate) fn schedule_with_recovery(&mut self, at_us: u64, fault: SimFault, recover_ms: u64, recovery: SimFault) {
         let at = instant_after_micros(self.world.now, at_us);
         if at >= self.until {
             return;
@@ -28,26 +28,26 @@ impl FaultInjector<'_> {
         self.schedule(recover_at, recovery);
     }
 
-    pub fn schedule(&mut self, at: Instant, fault: SimFault) {
+    pub(crate) fn schedule(&mut self, at: Instant, fault: SimFault) {
         self.world.schedule(at, ScheduledSimEvent::Fault(Arc::new(fault)));
         self.plan.faults.push((at, fault));
     }
 
     /// The active controller, if there is one now.
-    pub fn controller(&self) -> Option<BrokerId> {
-        let is_active = |node: &crate::sim::world::SimBroker| {
+    pub(crate) fn controller(&self) -> Option<BrokerId> {
+        let is_active = |node: &crate::world::SimBroker| {
             node.broker.as_ref().is_some_and(kafkarium_engine::broker::Broker::is_active_controller)
         };
         self.world.nodes.iter().find(|(_, node)| is_active(node)).map(|(id, _)| *id)
     }
 
     /// A partition as a broker knows it.
-    pub fn partition_state(&self, broker: BrokerId, partition: PartitionId) -> Option<PartitionState> {
+    pub(crate) fn partition_state(&self, broker: BrokerId, partition: PartitionId) -> Option<PartitionState> {
         self.world.nodes[&broker].broker.as_ref()?.metadata_image().partition(partition).cloned()
     }
 
     /// A number of milliseconds within a range.
-    pub fn random_ms(&mut self, low: u64, high: u64) -> u64 {
+    pub(crate) fn random_ms(&mut self, low: u64, high: u64) -> u64 {
         self.rng.next_between(low, high)
     }
 }

@@ -7,16 +7,17 @@
 //! are lost, never changed. Data of clients is never lost, because TCP sends it again. A message arrives twice only if
 //! the sender has repeated it on a new connection.
 //!
-//! Not here: the effect on a message (`command/link_faults.rs`), cuts and constant delays (`faults`), and links that reorder
+//! Not here: the effect on a message (`faults/links.rs`), cuts and constant delays (`faults`), and links that reorder
 //! (`repeated`).
 
-use crate::sim::faults::{FaultPlan, SimFault, has_complete_replica_without};
-use crate::sim::world::World;
+use crate::faults::{FaultPlan, SimFault, has_complete_replica_without};
+use crate::world::World;
 use kafka_protocol::messages::ApiKey;
-use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults, MessageDropRule};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::{CLIENTS, Fault, FaultEdit, FaultTarget, Link};
 use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Time between two faults, in milliseconds.
@@ -26,7 +27,7 @@ const INTERVAL_MS_MAX: u64 = 5_000;
 const DURATION_MS_MIN: u64 = 20;
 const DURATION_MS_MAX: u64 = 4_000;
 /// The least extra delay on a late link.
-pub const MIN_EXTRA_DELAY: Duration = Duration::from_millis(1);
+pub(crate) const MIN_EXTRA_DELAY: Duration = Duration::from_millis(1);
 /// The most extra delay, in microseconds.
 const DELAY_US_MIN: u64 = 10_000;
 const DELAY_US_MAX: u64 = 1_500_000;
@@ -119,7 +120,7 @@ enum PlannableFaultKind {
 }
 
 /// Adds these faults to a plan.
-pub(in crate::sim) fn plan_faults(
+pub(crate) fn plan_faults(
     plan: &mut FaultPlan,
     mut rng: Prng,
     brokers: &[BrokerId],
@@ -190,64 +191,37 @@ fn candidate_faults(swarm: EnabledLinkFaults, rng: &mut Prng) -> Vec<PlannableFa
 }
 
 /// Whether Kafka's guarantees survive a link fault now: a broker without a connection can soon leave ISRs.
-pub(in crate::sim) fn is_allowed(world: &mut World, (from, to): Link, fault: SimLinkFault) -> bool {
+pub(crate) fn is_allowed(world: &mut World, (from, to): Link, fault: SimLinkFault) -> bool {
     let is_harmless = fault == SimLinkFault::Heal || from == CLIENTS || to == CLIENTS;
     is_harmless || has_complete_replica_without(world, from) && has_complete_replica_without(world, to)
 }
 
 /// Whether a link between brokers has a fault that can keep messages from arriving.
-pub(in crate::sim) fn any_link_broken(world: &World) -> bool {
+pub(crate) fn any_link_broken(world: &World) -> bool {
     world.network.has_cuts() || world.links.faulty_links().any(|((from, to), _)| from != CLIENTS && to != CLIENTS)
 }
 
-pub(in crate::sim) fn inject(world: &mut World, link: Link, fault: SimLinkFault) {
-    let released = world.links.update_faults(link, |faults| match fault {
-        SimLinkFault::Stop => faults.is_cut = true,
-        SimLinkFault::Late(us) => (faults.delay, faults.jitter) = (MIN_EXTRA_DELAY, Duration::from_micros(us)),
-        SimLinkFault::Lose(per_million) => faults.loss_per_million = per_million,
-        SimLinkFault::Reorder(per_million) => faults.reordered_per_million = per_million,
-        SimLinkFault::Hold => faults.is_held = true,
-        SimLinkFault::Narrow(bytes_per_s) => faults.bytes_per_s = Some(bytes_per_s),
-        SimLinkFault::Heal => *faults = LinkFaults::default(),
-    });
-    if !released.is_empty() {
-        *world.counts.entry("bursts of held messages").or_default() += 1;
-    }
-    for message in released {
-        world.schedule_delivery(link.0, link.1, world.now, message);
-    }
-    world.send_stalled_messages(link);
+/// Heals the links between brokers.
+pub(crate) fn heal_peer_links(world: &mut World) {
+    heal_targets(world, |target| matches!(target, FaultTarget::Link((from, to)) if *from != CLIENTS && *to != CLIENTS));
 }
 
-/// Drops the next request of an API to a broker, or the next response.
-pub(in crate::sim) fn drop_next(world: &mut World, broker: BrokerId, api: ApiKey, drops_responses: bool) {
-    world.links.add_drop_rule(MessageDropRule {
-        drops_responses,
-        api: format!("{api:?}"),
-        sender: Some(broker),
-        remaining: 1,
-    });
+/// Ends every fault, except that brokers are down or suspended.
+pub(crate) fn heal_all(world: &mut World) {
+    heal_targets(world, |_| true);
 }
 
-/// Heals the links between brokers, or all links.
-pub(in crate::sim) fn heal(world: &mut World, clients_too: bool) {
-    let of_brokers = |(from, to): Link| from != CLIENTS && to != CLIENTS;
-    let faulty = world.links.faulty_links().map(|(link, _)| link).filter(|link| clients_too || of_brokers(*link));
-    for link in faulty.collect::<Vec<_>>() {
-        inject(world, link, SimLinkFault::Heal);
-    }
-}
-
-/// Heals every link and clock. Nothing more is dropped.
-pub(in crate::sim) fn heal_all(world: &mut World) {
+fn heal_targets(world: &mut World, is_healed: fn(&FaultTarget) -> bool) {
     world.network.heal();
-    heal(world, true);
-    world.links.clear_message_rules();
-    world.nodes.values_mut().for_each(|node| node.skew_ms = 0);
+    let targets: BTreeSet<FaultTarget> = world.faults.injected().map(Fault::target).filter(is_healed).collect();
+    for target in targets {
+        world.edit_faults(FaultEdit::Heal(target));
+    }
+    world.observe_faults();
 }
 
 /// Its name in a run's summary.
-pub(in crate::sim) fn summary_label((from, to): Link, fault: SimLinkFault) -> &'static str {
+pub(crate) fn summary_label((from, to): Link, fault: SimLinkFault) -> &'static str {
     let is_clients = from == CLIENTS || to == CLIENTS;
     match (fault, is_clients) {
         (SimLinkFault::Stop, _) => "clients' links stopped",

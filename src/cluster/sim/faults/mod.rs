@@ -5,30 +5,30 @@
 //! ISR and every other broker runs and is connected, or while its disk has all its records, which makes the power failure equal to a kill. A plan
 //! written by hand can remove this limit (`may-lose-records`).
 
-pub mod commands;
-pub mod corruption;
-pub mod disks;
+pub(crate) mod commands;
+pub(crate) mod corruption;
+pub(crate) mod disks;
 mod injector;
-pub mod links;
-pub mod nemesis;
-pub mod network_partitions;
-pub mod repeated;
+pub(crate) mod links;
+pub(crate) mod nemesis;
+pub(crate) mod network_partitions;
+pub(crate) mod repeated;
 mod scenarios;
 
-use crate::sim::faults::disks::EnabledDiskFaults;
-use crate::sim::faults::links::{EnabledLinkFaults, SimLinkFault};
-use crate::sim::world::disk::{DiskDamageKind, DiskFailureMode};
-use crate::sim::world::{self, ScheduledSimEvent, SimBroker, SimProcessState, SimStepOutcome, World};
+use crate::faults::disks::EnabledDiskFaults;
+use crate::faults::links::{EnabledLinkFaults, SimLinkFault};
+use crate::world::disk::{DiskDamageKind, DiskFailureMode};
+use crate::world::{self, ScheduledSimEvent, SimBroker, SimProcessState, SimStepOutcome, World};
 use kafka_protocol::messages::ApiKey;
-use kafkarium_command::link_faults::{Link, LinkFaults};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::{FaultEdit, FaultTarget, Link, LinkFaults, fault_edits};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A fault, or its end.
+/// A step of a plan: it begins or ends faults, on several links or brokers at once, or damages data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SimFault {
     /// kill −9.
@@ -155,7 +155,7 @@ impl FaultPlan {
     }
 
     /// Adds replaced disks, in a quarter of all seeds.
-    pub(in crate::sim) fn plan_wipes(&mut self, mut rng: Prng, brokers: &[BrokerId], from: Instant, until: Instant) {
+    pub(crate) fn plan_wipes(&mut self, mut rng: Prng, brokers: &[BrokerId], from: Instant, until: Instant) {
         if !rng.chance(1, 4) {
             return;
         }
@@ -224,7 +224,7 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         | SimFault::HealOneWay(..)
         | SimFault::HealLinks => true,
     };
-    let line = commands::format_fault(*fault, world.nodes.keys().last().map_or(0, |last| last.0));
+    let line = commands::format_fault(*fault, last_broker_id(world));
     if !is_allowed && !world.may_lose_records {
         world.trace.add_line(world.now, format_args!("refused {line}"));
         *world.counts.entry("faults refused").or_default() += 1;
@@ -238,6 +238,10 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         *world.counts.entry(summary_label(fault)).or_default() += 1;
     }
     outcome
+}
+
+fn last_broker_id(world: &World) -> i32 {
+    world.nodes.keys().last().map_or(0, |last| last.0)
 }
 
 /// What faults change.
@@ -303,16 +307,18 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         }
         SimFault::HealOneWay(from, to) => {
             world.network.link_mut(from, to).is_cut = false;
-            links::inject(world, (from, to), SimLinkFault::Heal);
+            world.edit_faults(FaultEdit::Heal(FaultTarget::Link((from, to))));
         }
-        SimFault::HealLinks => {
-            world.network.heal();
-            links::heal(world, false);
+        SimFault::HealLinks => links::heal_peer_links(world),
+        SimFault::Disk(broker, SimDiskFault::DamageTail) => disks::damage_tail(world, broker),
+        SimFault::Disk(broker, SimDiskFault::Damage(damage, position)) => {
+            corruption::inject(world, broker, damage, position)
         }
-        SimFault::Disk(broker, fault) => disks::inject(world, broker, fault),
-        SimFault::Link(from, to, fault) => links::inject(world, (from, to), fault),
-        SimFault::DropNext { broker, api, of_responses } => links::drop_next(world, broker, api, of_responses),
-        SimFault::Skew(broker, skew_ms) => world.nodes.get_mut(&broker).expect("a broker").skew_ms = skew_ms,
+        // These have the effect of their commands.
+        SimFault::Disk(..) | SimFault::Link(..) | SimFault::DropNext { .. } | SimFault::Skew(..) => {
+            let edits = fault_edits(&commands::to_command(*fault, last_broker_id(world)));
+            edits.into_iter().flatten().for_each(|edit| world.edit_faults(edit));
+        }
         SimFault::KillAll => {
             let has_all_voters = world.nodes.keys().all(|id| can_elect_without(world, *id));
             let died_healthy_at = (has_all_voters && is_cluster_healthy(world)).then_some(world.now);
@@ -321,6 +327,7 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
             ids.into_iter().for_each(|id| world.kill_broker(id));
         }
     }
+    world.observe_faults();
     if matches!(fault, SimFault::Cut(..) | SimFault::Isolate(_))
         && let Some(shape) = network_partitions::topology_label(world)
     {
@@ -331,7 +338,7 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
 
 /// Whether a replica with all records remains without a broker for a while, although others in the ISR may have lost
 /// theirs. A broker that serves clients has registered again: its losses no longer matter.
-pub(in crate::sim) fn has_complete_replica_without(world: &mut World, broker: BrokerId) -> bool {
+pub(crate) fn has_complete_replica_without(world: &mut World, broker: BrokerId) -> bool {
     let mut without = refresh_brokers_missing_records(world);
     without.retain(|id| *id != broker);
     // A broker that is cut off can soon leave the ISR, so the one with all records has to be connected.
@@ -347,7 +354,7 @@ fn has_unapplied_metadata(world: &World) -> bool {
 }
 
 /// Whether the others can continue without a broker after healing: none of them has lost records, or is shutting down.
-pub(in crate::sim) fn can_recover_without(world: &mut World, broker: BrokerId) -> bool {
+pub(crate) fn can_recover_without(world: &mut World, broker: BrokerId) -> bool {
     let lost = refresh_brokers_missing_records(world);
     let stays = |node: &SimBroker| node.broker.as_ref().is_none_or(|broker| !broker.is_shutting_down());
     lost.iter().all(|id| *id == broker)
@@ -357,7 +364,7 @@ pub(in crate::sim) fn can_recover_without(world: &mut World, broker: BrokerId) -
 
 /// Whether a majority of the voters has its disk without a broker: a voter with a replaced disk votes again only after
 /// the others have added it (KIP-853).
-pub(in crate::sim) fn can_elect_without(world: &World, broker: BrokerId) -> bool {
+pub(crate) fn can_elect_without(world: &World, broker: BrokerId) -> bool {
     let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.metadata_image()));
     let Some(image) = images.max_by_key(|image| image.end_offset) else { return false };
     let has_its_disk = |(id, directory): &(&BrokerId, &DirectoryId)| {
@@ -368,7 +375,7 @@ pub(in crate::sim) fn can_elect_without(world: &World, broker: BrokerId) -> bool
 
 /// Whether recovering voters and a broker that is down leave no majority. A voter that has voted despite its loss counts
 /// as back, but recovers again if it restarts before it has stored the end of its recovery.
-pub(in crate::sim) fn lacks_majority_for_recovery(world: &World, down: BrokerId) -> bool {
+pub(crate) fn lacks_majority_for_recovery(world: &World, down: BrokerId) -> bool {
     let running = || world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)));
     let images = running().map(|(_, broker)| broker.metadata_image());
     let Some(image) = images.max_by_key(|image| image.end_offset) else { return false };
@@ -404,7 +411,7 @@ fn is_cluster_healthy(world: &World) -> bool {
 }
 
 /// [`is_cluster_healthy`] for all brokers but `without`, which may be down or have lost records.
-pub(in crate::sim) fn is_healthy_except(world: &World, without: &[BrokerId]) -> bool {
+pub(crate) fn is_healthy_except(world: &World, without: &[BrokerId]) -> bool {
     world.nodes.iter().filter(|(id, _)| !without.contains(id)).all(|(_, node)| {
         node.power == SimProcessState::On
             && node.disk.fault().is_none()

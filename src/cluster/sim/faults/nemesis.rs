@@ -7,11 +7,11 @@
 //!
 //! Not here: the choice of brokers (`faults/mod.rs`), and sequences of several faults (`scenarios.rs`).
 
-use crate::sim::faults::injector::{FaultInjector, instant_after_micros};
-use crate::sim::faults::scenarios::FaultScenario;
-use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault};
-use crate::sim::world::disk::DiskDamageKind;
-use crate::sim::world::{SimProcessState, SimStepOutcome, World};
+use crate::faults::injector::{FaultInjector, instant_after_micros};
+use crate::faults::scenarios::FaultScenario;
+use crate::faults::{FaultPlan, SimDiskFault, SimFault};
+use crate::world::disk::DiskDamageKind;
+use crate::world::{SimProcessState, SimStepOutcome, World};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
 use kafkarium_engine::prng::Prng;
@@ -43,7 +43,7 @@ struct NemesisFaultKinds {
 
 /// Injects faults at critical moments: just after a vote, an election, a registration or a write.
 #[derive(Debug, Clone)]
-pub struct Nemesis {
+pub(crate) struct Nemesis {
     rng: Prng,
     until: Instant,
     kinds: NemesisFaultKinds,
@@ -60,7 +60,7 @@ pub struct Nemesis {
 impl Nemesis {
     /// Draws the fault kinds of a seed; a third of the seeds have none. Independently, in an eighth a voter loses its
     /// vote.
-    pub fn random(mut rng: Prng, mut vote_loss: Prng, until: Instant) -> Nemesis {
+    pub(crate) fn random(mut rng: Prng, mut vote_loss: Prng, until: Instant) -> Nemesis {
         let is_enabled = rng.chance(2, 3);
         let mut on = || is_enabled && rng.chance(1, 3);
         let kinds = NemesisFaultKinds {
@@ -80,7 +80,7 @@ impl Nemesis {
     }
 
     /// After a step. New faults are added to the plan too.
-    pub fn on_step(&mut self, world: &mut World, plan: &mut FaultPlan, outcome: &SimStepOutcome) {
+    pub(crate) fn on_step(&mut self, world: &mut World, plan: &mut FaultPlan, outcome: &SimStepOutcome) {
         let Some(broker) = outcome.stepped.filter(|_| world.now < self.until) else { return };
         for event in &outcome.events {
             let mut injector = FaultInjector { rng: &mut self.rng, world, plan, until: self.until };

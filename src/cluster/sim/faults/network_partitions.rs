@@ -6,8 +6,8 @@
 //!
 //! Not here: slow and lossy links (`faults/links`), single cuts and isolated brokers (`faults`).
 
-use crate::sim::faults::{FaultPlan, SimFault};
-use crate::sim::world::World;
+use crate::faults::{FaultPlan, SimFault};
+use crate::world::World;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -21,13 +21,7 @@ const DURATION_MS_MIN: u64 = 100;
 const DURATION_MS_MAX: u64 = 6_000;
 
 /// Adds such partitions of the cluster to a plan, in a third of all seeds.
-pub(in crate::sim) fn plan_faults(
-    plan: &mut FaultPlan,
-    mut rng: Prng,
-    brokers: &[BrokerId],
-    from: Instant,
-    until: Instant,
-) {
+pub(crate) fn plan_faults(plan: &mut FaultPlan, mut rng: Prng, brokers: &[BrokerId], from: Instant, until: Instant) {
     if !rng.chance(1, 3) {
         return;
     }
@@ -68,7 +62,7 @@ fn random_links_to_cut(rng: &mut Prng, brokers: &[BrokerId]) -> Vec<(BrokerId, B
 }
 
 /// The present shape of a cluster, by the cuts between its brokers; `None` if all are connected.
-pub(in crate::sim) fn topology_label(world: &World) -> Option<&'static str> {
+pub(crate) fn topology_label(world: &World) -> Option<&'static str> {
     let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
     let are_connected =
         |one: BrokerId, other: BrokerId| !world.network.is_cut(one, other) && !world.network.is_cut(other, one);

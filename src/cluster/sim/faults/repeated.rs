@@ -4,13 +4,13 @@
 //! Invariants: each kind occurs in a fifth of all seeds, independently. A random generator of its own keeps the other
 //! faults of a seed unchanged. Each fault can be refused and shrunk on its own.
 //!
-//! Not here: the clients (`run/clients`), and the effect on a message (`command/link_faults.rs`).
+//! Not here: the clients (`run/clients`), and the effect on a message (`faults/links.rs`).
 
-use crate::sim::faults::links::SimLinkFault;
-use crate::sim::faults::{FaultPlan, SimFault};
-use kafkarium_command::link_faults::{CLIENTS, Link};
+use crate::faults::links::SimLinkFault;
+use crate::faults::{FaultPlan, SimFault};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::{CLIENTS, Link};
 use kafkarium_protocol::ids::BrokerId;
 
 /// Time between two repeated faults, in milliseconds.
@@ -34,7 +34,7 @@ const OUTAGE_MS_MAX: u64 = 4_000;
 
 /// Which kinds of repeated faults a seed has.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(in crate::sim) struct RepeatedFaults {
+pub(crate) struct RepeatedFaults {
     /// Links that reorder, between brokers and to clients.
     pub reordering: bool,
     /// A broker that is killed whenever it is up.
@@ -45,14 +45,14 @@ pub(in crate::sim) struct RepeatedFaults {
 
 impl RepeatedFaults {
     /// Draws the kinds of a seed.
-    pub fn random(rng: &mut Prng) -> RepeatedFaults {
+    pub(crate) fn random(rng: &mut Prng) -> RepeatedFaults {
         let mut on = || rng.chance(1, 5);
         RepeatedFaults { reordering: on(), crash_loops: on(), retry_storms: on() }
     }
 }
 
 /// Adds the repeated faults to a plan.
-pub(in crate::sim) fn plan_faults(
+pub(crate) fn plan_faults(
     plan: &mut FaultPlan,
     mut rng: Prng,
     brokers: &[BrokerId],

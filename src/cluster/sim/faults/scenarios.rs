@@ -4,8 +4,8 @@
 //! Invariant: each part is a fault of the nemesis, planned and removed like any other. A sequence that makes no
 //! progress is dropped.
 
-use crate::sim::faults::SimFault;
-use crate::sim::faults::injector::FaultInjector;
+use crate::faults::SimFault;
+use crate::faults::injector::FaultInjector;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -15,7 +15,7 @@ const PHASE_MS: u64 = 5_000;
 
 /// A scenario against one partition, and what it waits for.
 #[derive(Debug, Clone)]
-pub(in crate::sim) enum FaultScenario {
+pub(crate) enum FaultScenario {
     /// Three leaders in a row, each with records that the next does not have (KIP-279): the second is cut off and
     /// killed when it has become the leader.
     DivergentTails { partition: PartitionId, first: BrokerId },
@@ -25,7 +25,7 @@ pub(in crate::sim) enum FaultScenario {
 
 /// The phases of [`FaultScenario::StaleFollower`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::sim) enum StaleFollowerPhase {
+pub(crate) enum StaleFollowerPhase {
     /// Waits for another leader.
     NewLeader,
     /// Waits for the old leader in the ISR.
@@ -35,7 +35,7 @@ pub(in crate::sim) enum StaleFollowerPhase {
 
 impl FaultScenario {
     /// Begins a scenario, if three replicas are in sync.
-    pub fn begin(
+    pub(crate) fn begin(
         injector: &mut FaultInjector,
         leader: BrokerId,
         partition: PartitionId,
@@ -56,7 +56,7 @@ impl FaultScenario {
     }
 
     /// Handles an event. Returns whether the scenario is over.
-    pub fn on_event(&mut self, injector: &mut FaultInjector, broker: BrokerId, event: &EventKind) -> bool {
+    pub(crate) fn on_event(&mut self, injector: &mut FaultInjector, broker: BrokerId, event: &EventKind) -> bool {
         match self {
             FaultScenario::DivergentTails { partition, first } => match *event {
                 EventKind::BecameLeader { partition: now, .. } if now == *partition && broker != *first => {

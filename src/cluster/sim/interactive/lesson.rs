@@ -6,12 +6,12 @@
 //! Not here: the text of a lesson (`lessons`).
 
 use super::{InteractiveSim, NORMAL_SPEED, SimOrigin};
-use crate::execute::without_fault_count;
-use crate::sim::run::SimRun;
-use crate::sim::run::timeline::SimTimeline;
+use crate::run::SimRun;
+use crate::run::timeline::SimTimeline;
+use kafkarium_cluster::execute::without_fault_count;
 use kafkarium_command::{Command, Reply, RunCommandDuration};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::view::{LessonReaderAction, LessonView};
+use kafkarium_view::{LessonReaderAction, LessonView};
 use std::time::Duration;
 
 /// A lesson in an interactive simulation. It stops before each action and at each question; no time passes while it

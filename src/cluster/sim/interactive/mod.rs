@@ -7,6 +7,8 @@
 //! Not here: threads and real clocks (`backend`), and the effects of commands (`execute`).
 
 mod lesson;
+#[cfg(test)]
+mod memory_tests;
 mod run_link;
 #[cfg(test)]
 mod tests;
@@ -14,12 +16,12 @@ mod tests;
 pub use lesson::SimLessonDriver;
 pub use run_link::{RunLink, RunLinkError, SimOrigin};
 
-use crate::execute::with_http_url;
-use crate::sim::run::timeline::SimTimeline;
-use crate::sim::run::timeline::execute::resolve_brokers;
-use crate::sim::run::timeline::execute::tail::SimTailReader;
-use crate::sim::run::{SimPhase, SimRun};
-use crate::sim::world::World;
+use crate::run::timeline::execute::resolve_brokers;
+use crate::run::timeline::execute::tail::SimTailReader;
+use crate::run::timeline::{SimMoment, SimTimeline};
+use crate::run::{SimPhase, SimRun};
+use crate::world::World;
+use kafkarium_cluster::execute::with_http_url;
 use kafkarium_command::values::ApiNameArg;
 use kafkarium_command::{
     ClusterPredicate, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput,
@@ -27,11 +29,11 @@ use kafkarium_command::{
     resolve_selector,
 };
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
-use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
-use kafkarium_observer::view::{
+use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
+use kafkarium_view::command_history::ClusterCommandHistory;
+use kafkarium_view::{
     ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, NetworkMessageRow, NetworkMessagesRequest,
     PredictedCommandEffect, SimulationInfo, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
     ViewChangeLevel, ViewRequest, ViewTimeMode,
@@ -161,12 +163,12 @@ impl InteractiveSim {
         Ok(RunLink::of(origin.ok_or(RunLinkError::NoOrigin)?, &self.timeline))
     }
 
-    pub(crate) fn timeline_mut(&mut self) -> &mut SimTimeline {
+    pub fn timeline_mut(&mut self) -> &mut SimTimeline {
         &mut self.timeline
     }
 
     /// Goes to the first broken rule of this branch, running it to its end to find it. False if every rule holds.
-    pub fn go_to_violation(&mut self) -> bool {
+    pub(crate) fn go_to_violation(&mut self) -> bool {
         if self.timeline.first_violation().is_none() {
             // In a copy, so that nothing changes if no rule is broken.
             let mut ahead = self.timeline.clone();
@@ -299,7 +301,7 @@ impl InteractiveSim {
     }
 
     /// Pauses time at the requested moment. Returns the moment as text.
-    pub(crate) fn pause_at_current_time(&mut self) -> String {
+    pub fn pause_at_current_time(&mut self) -> String {
         self.is_paused = true;
         self.target_time = self.timeline.now();
         let now = self.timeline.now().as_millis();
@@ -332,7 +334,11 @@ impl InteractiveSim {
     fn step(&mut self, count: u64, back: bool) -> Reply {
         let before = self.timeline.step_count();
         if back {
-            self.timeline.go_to_step(before.saturating_sub(count));
+            let step = before.saturating_sub(count);
+            if let Some(limit) = self.timeline.rewind_limit().filter(|limit| Some(step) < limit.step) {
+                return Reply::failed(describe_rewind_limit(limit));
+            }
+            self.timeline.go_to_step(step);
         } else {
             for _ in 0..count {
                 if self.timeline.step().is_none() {
@@ -390,6 +396,11 @@ impl InteractiveSim {
             if self.timeline.phase() == SimPhase::Interactive && self.timeline.first_violation().is_none() {
                 return Reply::failed("every rule holds so far, and this world has no end to run to");
             }
+            if let Some(broken) = self.timeline.first_violation()
+                && let Some(limit) = self.timeline.rewind_limit().filter(|limit| Some(broken.step) < limit.step)
+            {
+                return Reply::failed(format!("{broken}; {}", describe_rewind_limit(limit)));
+            }
             if !self.go_to_violation() {
                 return Reply::failed("every rule holds to the end of the run");
             }
@@ -404,6 +415,9 @@ impl InteractiveSim {
         };
         if end && !self.timeline.is_in_the_past() {
             return Reply::failed("this is the latest moment already");
+        }
+        if let Some(limit) = self.timeline.rewind_limit().filter(|limit| !end && moment < limit.at) {
+            return Reply::failed(describe_rewind_limit(limit));
         }
         if end {
             self.timeline.go_to_latest();
@@ -511,6 +525,13 @@ impl InteractiveSim {
     }
 }
 
+/// Why a run cannot go back further, with the command that goes back as far as possible.
+fn describe_rewind_limit(limit: SimMoment) -> String {
+    // Rounded up, so that the command is not refused too.
+    let seconds = limit.at.0.div_ceil(1_000_000_000);
+    format!("this run goes back only to T {seconds} s, to limit its memory: `rewind --to {seconds}s`")
+}
+
 impl ConsoleBackend for InteractiveSim {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         let clock = self.clock_mode();
@@ -551,7 +572,9 @@ impl ConsoleBackend for InteractiveSim {
         }
         if self.timeline.has_seeded_plan() {
             let seed = self.seed;
-            return Err(format!("this world's faults are its plan's: `kafkarium sim --seed {seed} --emit-demo FILE`"));
+            return Err(format!(
+                "this world's faults are its plan's: `kafkarium sim --seed {seed} --emit-lesson FILE`"
+            ));
         }
         Ok(self.timeline.command_history(self.seed))
     }

@@ -12,8 +12,8 @@
 //!
 //! Not here: running it (`player`).
 
-use crate::racks::Racks;
-use crate::sim::run::timeline::{SimMoment, SimTimeline};
+use crate::run::timeline::{SimMoment, SimTimeline};
+use kafkarium_command::racks::Racks;
 use kafkarium_command::{Command, ProduceOrStopCommand, parse_line};
 use kafkarium_engine::time::Instant;
 use std::fmt;
@@ -115,7 +115,7 @@ impl RunLink {
     ///
     /// # Errors
     /// If it exceeds a limit.
-    pub fn to_checked_string(&self) -> Result<String, RunLinkError> {
+    pub(crate) fn to_checked_string(&self) -> Result<String, RunLinkError> {
         let text = self.to_string();
         text.parse::<RunLink>().map(|_| text)
     }

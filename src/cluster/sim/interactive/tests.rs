@@ -1,7 +1,7 @@
 //! Tests of an interactive simulation: its clock, commands and views.
 
 use super::*;
-use kafkarium_observer::view::TailStart;
+use kafkarium_view::TailStart;
 
 fn loaded_sim(seed: u64) -> InteractiveSim {
     let mut sim = InteractiveSim::new(SimRun::interactive(seed, 3), seed);
@@ -118,7 +118,7 @@ fn a_command_in_the_past_and_branch_forget_what_came_after() {
     assert_eq!((sim.timeline().branch_count(), sim.timeline().commands().len()), (1, 1));
     assert!(execute_line(&mut sim, "run 2s").is_success());
     assert_eq!(position(&sim).0, 3_500);
-    assert!(sim.timeline().world().nodes.values().all(|node| node.power == crate::sim::world::SimProcessState::On));
+    assert!(sim.timeline().world().nodes.values().all(|node| node.power == crate::world::SimProcessState::On));
     assert!(execute_line(&mut sim, "run until log-end orders-0 > 100").is_success());
     let mut quiet = InteractiveSim::new(SimRun::interactive(5, 3), 5);
     assert!(!execute_line(&mut quiet, "run until alive = 1").is_success(), "nobody dies");

@@ -3,13 +3,13 @@
 //!
 //! Not here: the behaviour of each client (`clients`), and clients that commands start (`execute/clients.rs`).
 
-use crate::sim::clients::{
+use crate::clients::{
     BankTransferConfig, BankTransferProducer, NewTopic, READERS_GROUP, RandomOffsetCommitter, RebalanceProtocol,
     SimAdminClient, SimAdminConfig, SimClient, SimClientId, SimClientRole, SimConsumer, SimConsumerConfig,
     SimGroupMember, SimMemberConfig, SimProducer, SimProducerConfig, SimShareMember, SimShareMemberConfig,
     SimTopicCreator,
 };
-use crate::sim::world::{ScheduledSimEvent, World};
+use crate::world::{ScheduledSimEvent, World};
 use kafkarium_client::consumer::StartOffset;
 use kafkarium_command::Acks;
 use kafkarium_engine::group::OFFSETS_TOPIC;
@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 const PARTITIONS: i32 = 2;
 const REPLICAS: i16 = 3;
 /// The racks of a seed that has some.
-pub(in crate::sim) const RACKS: &str = "a,b,c";
+pub(crate) const RACKS: &str = "a,b,c";
 /// The short delivery timeout of some producers, in milliseconds.
 const SHORT_DELIVERY_MS_MIN: u64 = 1_600;
 const SHORT_DELIVERY_MS_MAX: u64 = 5_000;
@@ -91,7 +91,7 @@ const SHARE_HEARTBEAT_MS: u64 = 500;
 const SHARE_PARTITIONS: i32 = 2;
 
 /// Changes the configuration of a cluster for its clients, before any broker has started.
-pub(in crate::sim) fn configure_cluster(world: &mut World, mut rng: Prng) {
+pub(crate) fn configure_cluster(world: &mut World, mut rng: Prng) {
     if rng.chance(1, 3) {
         let mut bytes = || rng.next_between(COORDINATORS_SEGMENT_MIN, COORDINATORS_SEGMENT_MAX);
         let (offsets_bytes, txn_bytes) = (bytes(), bytes());
@@ -114,7 +114,7 @@ pub(in crate::sim) fn configure_cluster(world: &mut World, mut rng: Prng) {
 }
 
 /// Adds clients that transfer amounts in transactions and a consumer with read_committed, in a third of all seeds or on request.
-pub(in crate::sim) fn add_transfer_clients(world: &mut World, mut rng: Prng, until: Instant, is_forced: bool) {
+pub(crate) fn add_transfer_clients(world: &mut World, mut rng: Prng, until: Instant, is_forced: bool) {
     if !rng.chance(1, 3) && !is_forced {
         return;
     }
@@ -146,7 +146,7 @@ pub(in crate::sim) fn add_transfer_clients(world: &mut World, mut rng: Prng, unt
 }
 
 /// Adds clients that write values and tombstones of a few keys to a compacted topic with short segments, in a third of all seeds.
-pub(in crate::sim) fn add_compaction_clients(world: &mut World, mut rng: Prng, until: Instant) {
+pub(crate) fn add_compaction_clients(world: &mut World, mut rng: Prng, until: Instant) {
     if !rng.chance(1, 3) {
         return;
     }
@@ -170,7 +170,7 @@ pub(in crate::sim) fn add_compaction_clients(world: &mut World, mut rng: Prng, u
 }
 
 /// Adds members of a group, in two of five seeds. In some they process records in transactions, and a read_committed consumer reads the results.
-pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant) {
+pub(crate) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant) {
     if rng.chance(1, 6) {
         let span = (world.now.plus_millis(500), until);
         let committer = RandomOffsetCommitter::new("topic-0", PARTITIONS, span, rng.fork("staging"));
@@ -222,7 +222,7 @@ pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until:
 }
 
 /// Adds members of a share group, in some seeds or on request.
-pub(in crate::sim) fn add_share_clients(world: &mut World, mut rng: Prng, until: Instant, is_forced: bool) {
+pub(crate) fn add_share_clients(world: &mut World, mut rng: Prng, until: Instant, is_forced: bool) {
     if world.seed() % SHARES_ONE_IN != SHARES_REMAINDER && !is_forced {
         return;
     }
@@ -244,7 +244,7 @@ pub(in crate::sim) fn add_share_clients(world: &mut World, mut rng: Prng, until:
 }
 
 /// Adds an operator, in a third of all seeds, and producers for the topics whose records it deletes.
-pub(in crate::sim) fn add_operator(world: &mut World, mut rng: Prng, until: Instant) {
+pub(crate) fn add_operator(world: &mut World, mut rng: Prng, until: Instant) {
     if !rng.chance(1, 3) {
         return;
     }
@@ -286,7 +286,7 @@ pub(in crate::sim) fn add_operator(world: &mut World, mut rng: Prng, until: Inst
 }
 
 /// Adds clients that read from the replicas in their rack, some of them with read_committed.
-pub(in crate::sim) fn add_rack_consumers(world: &mut World, mut rng: Prng, until: Instant) {
+pub(crate) fn add_rack_consumers(world: &mut World, mut rng: Prng, until: Instant) {
     let transfers = world.clients.values().any(|client| matches!(client.role, SimClientRole::TransferProducer(_)));
     for rack in RACKS.split(',').filter(|_| rng.chance(2, 3)).collect::<Vec<_>>() {
         let read_committed = transfers && rng.chance(1, 2);
@@ -301,7 +301,7 @@ pub(in crate::sim) fn add_rack_consumers(world: &mut World, mut rng: Prng, until
 }
 
 /// Adds many clients that write seldom and retry soon without a response.
-pub(in crate::sim) fn add_retry_storm_clients(world: &mut World, mut rng: Prng, until: Instant) {
+pub(crate) fn add_retry_storm_clients(world: &mut World, mut rng: Prng, until: Instant) {
     for _ in 0..rng.next_between(STORM_CLIENTS_MIN, STORM_CLIENTS_MAX) {
         let interval_ms = rng.next_between(STORM_INTERVAL_MS_MIN, STORM_INTERVAL_MS_MAX);
         let retry_backoff_ms = rng.next_between(STORM_BACKOFF_MS_MIN, STORM_BACKOFF_MS_MAX);
@@ -313,7 +313,7 @@ pub(in crate::sim) fn add_retry_storm_clients(world: &mut World, mut rng: Prng, 
 
 /// Pauses clients for a while, in a third of all seeds: they become zombies that continue with outdated knowledge, or
 /// slow readers.
-pub(in crate::sim) fn plan_client_pauses(world: &mut World, mut rng: Prng, until: Instant) {
+pub(crate) fn plan_client_pauses(world: &mut World, mut rng: Prng, until: Instant) {
     if !rng.chance(1, 3) {
         return;
     }
@@ -332,7 +332,7 @@ pub(in crate::sim) fn plan_client_pauses(world: &mut World, mut rng: Prng, until
 }
 
 /// Adds the clients that a seed draws; they write until a moment.
-pub(in crate::sim) fn add_base_clients(world: &mut World, choices: &mut Prng, until: Instant) {
+pub(crate) fn add_base_clients(world: &mut World, choices: &mut Prng, until: Instant) {
     let producers = choices.next_between(1, 3);
     let names: Vec<String> = (0..producers.min(2)).map(|number| format!("topic-{number}")).collect();
     let topics: Vec<NewTopic> = names.iter().map(|name| new_topic(name, PARTITIONS, REPLICAS)).collect();

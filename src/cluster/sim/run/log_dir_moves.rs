@@ -2,8 +2,8 @@
 //!
 //! Not here: what a crash leaves in each directory (`world/disk`).
 
-use crate::sim::run::SimOptions;
-use crate::sim::world::{ScheduledSimEvent, SimFaultInjector, SimStepOutcome, World};
+use crate::run::SimOptions;
+use crate::world::{ScheduledSimEvent, SimFaultInjector, SimStepOutcome, World};
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -43,7 +43,7 @@ pub(super) struct LogDirMovePlanner {
 
 impl LogDirMovePlanner {
     /// Gives brokers several log directories in some seeds or on request, before any of them has started.
-    pub fn set_up_for_seed(world: &mut World, options: SimOptions) -> Option<LogDirMovePlanner> {
+    pub(crate) fn set_up_for_seed(world: &mut World, options: SimOptions) -> Option<LogDirMovePlanner> {
         let is_forced = options.has_log_dirs || options.mutant == Some(Mutant::MovedTooEarly);
         if options.seed % DIRS_ONE_IN != DIRS_REMAINDER && !is_forced {
             return None;
@@ -58,7 +58,7 @@ impl LogDirMovePlanner {
     }
 
     /// Plans moves until a moment.
-    pub fn schedule_moves(self, world: &mut World, until: Instant) {
+    pub(crate) fn schedule_moves(self, world: &mut World, until: Instant) {
         let LogDirMovePlanner { dirs, mut rng } = self;
         let brokers: Vec<BrokerId> = world.nodes.keys().copied().collect();
         let pause_ms = rng.next_between(PAUSE_MS_MIN, PAUSE_MS_MAX);

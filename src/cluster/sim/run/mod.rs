@@ -1,32 +1,32 @@
 //! The run of a seed. The cluster forms, a load starts, and faults are injected (safety). Then every fault is removed, and the cluster has to recover
 //! within bounded virtual time (liveness). A run is a value: it can advance by one event, and be cloned at any time.
 
-pub mod clients;
+pub(crate) mod clients;
 mod log_dir_moves;
 pub mod mutants;
-pub mod observer_feed;
+pub(crate) mod observer_feed;
 pub mod plan_file;
-pub mod probe;
+pub(crate) mod probe;
 pub mod shrink;
 pub mod timeline;
 
-use crate::racks::Racks;
-use crate::sim::check::{InvariantViolation, SimInvariantCheckers, liveness, no_hanging_transaction, share_groups};
-use crate::sim::faults;
-use crate::sim::faults::disks::EnabledDiskFaults;
-use crate::sim::faults::links::EnabledLinkFaults;
-use crate::sim::faults::nemesis::Nemesis;
-use crate::sim::faults::repeated::{self, RepeatedFaults};
-use crate::sim::faults::{FaultPlan, Swarm, corruption, disks, links, network_partitions};
-use crate::sim::run::log_dir_moves::LogDirMovePlanner;
-use crate::sim::run::probe::ReadConsistencyProbe;
-use crate::sim::world::{SimBroker, SimStepOutcome, World};
+use crate::check::{InvariantViolation, SimInvariantCheckers, liveness, no_hanging_transaction, share_groups};
+use crate::faults;
+use crate::faults::disks::EnabledDiskFaults;
+use crate::faults::links::EnabledLinkFaults;
+use crate::faults::nemesis::Nemesis;
+use crate::faults::repeated::{self, RepeatedFaults};
+use crate::faults::{FaultPlan, Swarm, corruption, disks, links, network_partitions};
+use crate::run::log_dir_moves::LogDirMovePlanner;
+use crate::run::probe::ReadConsistencyProbe;
+use crate::world::{SimStepOutcome, World};
+use kafkarium_command::racks::Racks;
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::ledger;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::ledger;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -49,6 +49,13 @@ const SNAPSHOT_BYTES_MAX: u64 = 20_000;
 /// How many partitions a step handles at most, in seeds with small steps.
 const STEP_PARTITIONS_MIN: u64 = 2;
 const STEP_PARTITIONS_MAX: u64 = 8;
+/// The segments of the coordinators' topics in a run without an end, in bytes. Only closed segments are compacted, and
+/// Kafka's 100 MiB would take a gigabyte of memory.
+const INTERACTIVE_SEGMENT_BYTES: u64 = 256 * 1024;
+/// The metadata between two snapshots in such a run, in bytes.
+const INTERACTIVE_SNAPSHOT_BYTES: u64 = 1024 * 1024;
+/// How often such a run removes what it no longer needs, in virtual milliseconds.
+const CLEANUP_INTERVAL_MS: u64 = 5_000;
 /// The name of the random generator for racks. With this name, seeds that were recorded before racks existed get none, and stay unchanged.
 const RACKS_RNG_NAME: &str = "racks 27696";
 /// How many brokers a simulated cluster has: its topics have three replicas.
@@ -95,13 +102,13 @@ impl SimOptions {
     }
 
     /// The longest virtual time that a run can take, in milliseconds.
-    pub fn max_duration_ms(&self) -> u64 {
+    pub(crate) fn max_duration_ms(&self) -> u64 {
         self.fault_phase_ms() + 2 * LIVENESS_MS + 2 * CHECK_INTERVAL_MS
     }
 }
 
 /// A panic of the engine as a broken rule.
-pub(in crate::sim) fn panic_violation(panic: &(dyn Any + Send)) -> InvariantViolation {
+pub(crate) fn panic_violation(panic: &(dyn Any + Send)) -> InvariantViolation {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("it says no more");
     InvariantViolation { rule: ASSERTION_RULE, what: text.to_owned() }
@@ -185,6 +192,8 @@ pub struct SimRun {
     end_of_faults: Instant,
     /// A rule that was broken outside a step; the next step returns it.
     pending_violation: Option<InvariantViolation>,
+    /// When old state is removed next; `None` in the run of a seed, whose last checks need its whole history.
+    next_cleanup: Option<Instant>,
 }
 
 /// Runs a seed to its end.
@@ -224,7 +233,7 @@ fn add_optional_clients(world: &mut World, options: SimOptions, until: Instant) 
 impl SimRun {
     /// The same run without a nemesis, healing or an end. Faults that are already scheduled still happen.
     #[must_use]
-    pub fn into_interactive(mut self) -> SimRun {
+    pub(crate) fn into_interactive(mut self) -> SimRun {
         (self.phase, self.nemesis) = (SimPhase::Interactive, None);
         self
     }
@@ -304,7 +313,7 @@ impl SimRun {
 
     /// The same with brokers in racks, each with so many log directories.
     pub fn interactive_in_racks(seed: u64, brokers: i32, racks: &Racks, log_dirs: u8) -> SimRun {
-        let mut world = new_world(SimOptions::for_seed(seed), brokers, Timing::Lab);
+        let mut world = new_interactive_world(seed, brokers, Timing::Lab);
         world.set_log_dir_count(log_dirs);
         world.set_racks(racks);
         SimRun::start_interactive(world)
@@ -318,7 +327,7 @@ impl SimRun {
         racks: &Racks,
         configure: impl Fn(&mut ClusterConfig),
     ) -> SimRun {
-        let mut world = new_world(SimOptions::for_seed(seed), brokers, timing);
+        let mut world = new_interactive_world(seed, brokers, timing);
         world.set_racks(racks);
         world.configure_brokers(configure);
         SimRun::start_interactive(world)
@@ -327,14 +336,22 @@ impl SimRun {
     fn start_interactive(world: World) -> SimRun {
         let mut run = SimRun::start(world);
         run.checkers.is_interactive = true;
+        run.next_cleanup = Some(run.world.now);
         run
     }
 
     fn start(world: World) -> SimRun {
-        let (checkers, plan) = (SimInvariantCheckers::default(), FaultPlan::default());
-        let end_of_faults = Instant::ZERO;
-        let (nemesis, fetch_probe, phase, pending_violation) = (None, None, SimPhase::Interactive, None);
-        let mut run = SimRun { world, checkers, plan, nemesis, fetch_probe, phase, end_of_faults, pending_violation };
+        let mut run = SimRun {
+            world,
+            checkers: SimInvariantCheckers::default(),
+            plan: FaultPlan::default(),
+            nemesis: None,
+            fetch_probe: None,
+            phase: SimPhase::Interactive,
+            end_of_faults: Instant::ZERO,
+            pending_violation: None,
+            next_cleanup: None,
+        };
         run.start_brokers_except(None);
         run
     }
@@ -358,7 +375,6 @@ impl SimRun {
                 self.world.advance_to(self.end_of_faults);
                 links::heal_all(&mut self.world);
                 self.world.late_ends_one_in = 0;
-                self.world.nodes.values_mut().for_each(SimBroker::heal_disk);
                 let down = self.pick_broker_to_keep_down();
                 let deadline = self.world.now.plus_millis(LIVENESS_MS);
                 if let Some(down) = down {
@@ -377,6 +393,7 @@ impl SimRun {
                 self.check_recovery(deadline)
             }
             SimPhase::Safety | SimPhase::OneBrokerDown { .. } | SimPhase::Liveness { .. } | SimPhase::Interactive => {
+                self.clean_up_if_due();
                 let Some(outcome) = self.world.step() else { return Ok(None) };
                 if let Some(nemesis) = &mut self.nemesis {
                     nemesis.on_step(&mut self.world, &mut self.plan, &outcome);
@@ -389,6 +406,15 @@ impl SimRun {
                 }
                 Ok(Some(outcome))
             }
+        }
+    }
+
+    /// Bounds the memory of a run without an end.
+    fn clean_up_if_due(&mut self) {
+        if self.next_cleanup.is_some_and(|at| at <= self.world.now) {
+            self.next_cleanup = Some(self.world.now.plus_millis(CLEANUP_INTERVAL_MS));
+            self.checkers.forget_deleted(&self.world);
+            self.world.expire_waiting_messages();
         }
     }
 
@@ -426,7 +452,7 @@ impl SimRun {
     }
 
     /// Checks the rules after an event outside a step.
-    pub fn check_invariants(&mut self, outcome: &SimStepOutcome) {
+    pub(crate) fn check_invariants(&mut self, outcome: &SimStepOutcome) {
         if let Err(violation) = self.checkers.check(&self.world, outcome) {
             self.pending_violation.get_or_insert(violation);
         }
@@ -513,6 +539,18 @@ fn add_clock_drift(world: &mut World, mut rng: Prng) {
         let faster = rng.next_between(0, 2 * DRIFT_MAX).cast_signed() - DRIFT_MAX.cast_signed();
         world.set_clock_drift(id, faster);
     }
+}
+
+/// The cluster of a run without an end, whose internal logs stay short.
+fn new_interactive_world(seed: u64, brokers: i32, timing: Timing) -> World {
+    let mut world = new_world(SimOptions::for_seed(seed), brokers, timing);
+    world.configure_brokers(|cluster| {
+        cluster.offsets_topic_segment_bytes = INTERACTIVE_SEGMENT_BYTES;
+        cluster.transaction_topic_segment_bytes = INTERACTIVE_SEGMENT_BYTES;
+        cluster.share.topic_segment_bytes = INTERACTIVE_SEGMENT_BYTES;
+        cluster.metadata_snapshot_bytes = INTERACTIVE_SNAPSHOT_BYTES;
+    });
+    world
 }
 
 /// The cluster of a run, before any broker has started.

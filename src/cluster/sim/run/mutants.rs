@@ -4,7 +4,7 @@
 //! Invariant: a bug counts as found only by one of its expected rules. Other broken rules and failed assertions of the
 //! engine are counted separately.
 
-use crate::sim::run::{self, SimOptions};
+use crate::run::{self, SimOptions};
 use kafkarium_engine::mutant::{MUTANTS, Mutant};
 use std::collections::BTreeMap;
 use std::fmt::Write;

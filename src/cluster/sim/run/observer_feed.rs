@@ -1,60 +1,56 @@
 //! The observer of a simulated cluster.
 //!
 //! Invariants: its input depends only on the run, never on the viewer or the speed, so the same run gives the same
-//! views. A clone is the view at a checkpoint. The observer gets each event once, and a report of all brokers each
+//! views. A clone is the view at a checkpoint. The observer gets no event twice, and a report of all brokers each
 //! `SNAPSHOT_INTERVAL_MS` of virtual time.
 //!
 //! Not here: advancing time (`interactive`), and the resulting view (`observation`).
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::world::disk::DiskFailureMode;
-use crate::sim::world::{SimBroker, SimProcessState, World, wall_time};
+use crate::check::InvariantViolation;
+use crate::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_engine::observe::{self, BrokerEvent};
 use kafkarium_engine::replica::moves::current_logs;
-use kafkarium_engine::time::{Instant, format_duration};
+use kafkarium_engine::time::Instant;
+use kafkarium_faults::{BrokerExit, FaultCategory};
 use kafkarium_observer::messages::MessageCaptureRing;
-use kafkarium_observer::observation::active_faults::{self, ActiveFaultDescription};
-use kafkarium_observer::observation::{
-    ClusterTime, DisplayedFault, HostEventDescription, ObservedClusterInfo, Observer,
-};
-use kafkarium_observer::view::{BrokerState, FaultGlyphKind, HostCapabilities, TimelineEventKind, ViewTimeMode};
-use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::CausalEventId;
+use kafkarium_observer::observation::active_faults;
+use kafkarium_observer::observation::{ClusterTime, ObservedClusterInfo, Observer};
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
+use kafkarium_view::{BrokerState, HostCapabilities, ViewTimeMode};
 use std::collections::BTreeMap;
 
 /// How often the brokers report their state, in virtual milliseconds.
 const SNAPSHOT_INTERVAL_MS: u64 = 100;
 
 /// The last known state of a broker's process.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 struct SimBrokerProcessState {
     incarnation: u32,
     power: SimProcessState,
-    power_losses: u32,
-    /// It is in controlled shutdown.
-    is_stopping: bool,
+    /// It changes with the disk.
+    directory: DirectoryId,
 }
 
-/// When an active fault began, and the event that reports it.
-#[derive(Debug, Clone)]
-struct SimFaultStart {
-    since: Instant,
-    event: Option<CausalEventId>,
+impl SimBrokerProcessState {
+    fn of(node: &SimBroker) -> SimBrokerProcessState {
+        SimBrokerProcessState { incarnation: node.incarnation, power: node.power, directory: node.config.directory }
+    }
 }
 
 /// Feeds an observer with the events, snapshots and faults of a simulated cluster.
 #[derive(Debug, Clone)]
-pub struct SimObserver {
+pub(crate) struct SimObserver {
     /// The resulting view.
     pub observer: Observer,
     processes: BTreeMap<BrokerId, SimBrokerProcessState>,
-    active_faults: BTreeMap<String, SimFaultStart>,
+    /// The revision of the faults that the observer has.
+    fault_revision: u64,
     next_snapshot: Instant,
 }
 
 impl SimObserver {
     /// Starts to observe a cluster, which then records its events.
-    pub fn new(world: &mut World) -> SimObserver {
+    pub(crate) fn new(world: &mut World) -> SimObserver {
         world.observed_events = Some(Vec::new());
         world.wire = Some(MessageCaptureRing::default());
         let cluster = world.nodes.values().next().expect("a cluster has brokers").config.cluster.clone();
@@ -68,7 +64,7 @@ impl SimObserver {
                 rewind: true,
                 faults: true,
                 demo: true,
-                secure: world.expired_certs.is_some(),
+                secure: world.uses_tls,
                 ..HostCapabilities::default()
             },
             quit_loses: None,
@@ -79,7 +75,7 @@ impl SimObserver {
         let mut feed = SimObserver {
             observer: Observer::new(setup),
             processes: BTreeMap::new(),
-            active_faults: BTreeMap::new(),
+            fault_revision: 0,
             next_snapshot: Instant::ZERO,
         };
         feed.process_new_events(world);
@@ -87,16 +83,21 @@ impl SimObserver {
     }
 
     /// Processes new events.
-    pub fn process_new_events(&mut self, world: &mut World) {
+    pub(crate) fn process_new_events(&mut self, world: &mut World) {
         let events = world.observed_events.as_mut().map(std::mem::take).unwrap_or_default();
         let is_due = world.now >= self.next_snapshot;
-        if events.is_empty() && !is_due && !self.has_process_changed(world) {
+        let has_new_faults = world.faults.revision() != self.fault_revision;
+        if events.is_empty() && !is_due && !has_new_faults && !self.has_process_changed(world) {
             return;
         }
         self.update_time(world);
+        if has_new_faults {
+            self.update_faults(world);
+        }
         self.report_process_changes(world, &events);
-        for event in &events {
-            self.observer.apply_event(event);
+        // Retention alone shows nothing. The observer would keep the cause of each such event, in every checkpoint.
+        if !events.iter().all(|event| matches!(event.kind, observe::EventKind::LogStartMoved { .. })) {
+            events.iter().for_each(|event| self.observer.apply_event(event));
         }
         if is_due {
             self.next_snapshot = world.now.plus_millis(SNAPSHOT_INTERVAL_MS);
@@ -105,14 +106,14 @@ impl SimObserver {
     }
 
     /// Updates everything to this moment, for a view.
-    pub fn refresh_for_view(&mut self, world: &World, clock: ViewTimeMode) {
+    pub(crate) fn refresh_for_view(&mut self, world: &World, clock: ViewTimeMode) {
         let moment = self.cluster_time(world);
         self.observer.set_time(ClusterTime { clock, ..moment });
         self.refresh_snapshots(world);
     }
 
     /// Reports a violated invariant.
-    pub fn on_violation(&mut self, violation: &InvariantViolation) {
+    pub(crate) fn on_violation(&mut self, violation: &InvariantViolation) {
         self.observer.set_machine_notice(Some(format!("{} is broken", violation.rule)));
         self.observer.record_invariant_result(Err(violation.clone()));
     }
@@ -128,9 +129,7 @@ impl SimObserver {
     fn has_process_changed(&self, world: &World) -> bool {
         self.processes.len() != world.nodes.len()
             || world.nodes.iter().any(|(id, node)| {
-                self.processes
-                    .get(id)
-                    .is_none_or(|observed| (observed.incarnation, observed.power) != (node.incarnation, node.power))
+                self.processes.get(id).is_none_or(|observed| *observed != SimBrokerProcessState::of(node))
             })
     }
 
@@ -147,14 +146,12 @@ impl SimObserver {
                 let observed = SimBrokerProcessState {
                     incarnation: 0,
                     power: SimProcessState::Off,
-                    power_losses: 0,
-                    is_stopping: false,
+                    directory: node.config.directory,
                 };
                 self.processes.insert(*id, observed);
             }
             let stops = |event: &BrokerEvent| event.id.broker == *id && event.kind == observe::EventKind::ShutdownBegan;
             if events.iter().any(stops) {
-                self.processes.get_mut(id).expect("was added").is_stopping = true;
                 self.observer.set_broker_state(*id, BrokerState::Stopping, None);
             }
             let disk_error = events.iter().find_map(|event| match &event.kind {
@@ -168,31 +165,24 @@ impl SimObserver {
     /// Reports how a broker's process has changed since the last time.
     fn report_process_change(&mut self, id: BrokerId, node: &SimBroker, disk_error: Option<&String>) {
         let observed = self.processes.get_mut(&id).expect("every broker was seen");
-        if (observed.incarnation, observed.power) == (node.incarnation, node.power) {
+        if *observed == SimBrokerProcessState::of(node) {
             return;
         }
-        let before = std::mem::replace(
-            observed,
-            SimBrokerProcessState {
-                incarnation: node.incarnation,
-                power: node.power,
-                power_losses: node.power_losses,
-                is_stopping: observed.is_stopping
-                    && node.power != SimProcessState::Off
-                    && node.incarnation == observed.incarnation,
-            },
-        );
+        let before = std::mem::replace(observed, SimBrokerProcessState::of(node));
         let has_ended = before.power != SimProcessState::Off
             && (node.power == SimProcessState::Off || node.incarnation != before.incarnation);
         if has_ended {
-            let exit = match disk_error {
-                Some(error) => BrokerState::Crashed { message: error.clone() },
-                None if before.is_stopping => BrokerState::Stopped,
-                None if node.power_losses > before.power_losses => BrokerState::PowerLost,
-                None => BrokerState::Killed,
+            let exit = match node.last_exit {
+                BrokerExit::Crashed => BrokerState::Crashed { message: disk_error.cloned().unwrap_or_default() },
+                BrokerExit::Stopped => BrokerState::Stopped,
+                BrokerExit::PowerLost => BrokerState::PowerLost,
+                BrokerExit::Killed => BrokerState::Killed,
             };
             self.observer.set_broker_state(id, exit, None);
             self.observer.apply_stored_log_offsets(id, &current_logs(&node.disk));
+        }
+        if node.config.directory != before.directory {
+            self.observer.record_disk_replacement(id);
         }
         if node.incarnation != before.incarnation && node.power != SimProcessState::Off {
             self.observer.set_broker_state(id, BrokerState::Starting, None);
@@ -219,143 +209,31 @@ impl SimObserver {
             }
         }
         self.observer.set_client_traffic(world.client_traffic());
-        let faults = self.update_faults(world);
-        self.observer.set_faults(faults);
+        self.observer.set_client_errors(world.client_errors().clone());
+        self.update_faults(world);
         self.observer.set_links(active_faults::link_reports(&world.links, &BTreeMap::new()));
         self.observer.set_ledger_report(world.ledger_report());
         self.observer.take_deleted_topics();
     }
 
-    /// The active faults, newest first. Reports new ones, and those that have ended.
-    fn update_faults(&mut self, world: &World) -> Vec<DisplayedFault> {
-        let found = find_active_faults(world);
-        let ended: Vec<String> =
-            self.active_faults.keys().filter(|text| !found.iter().any(|found| found.text == **text)).cloned().collect();
-        for text in ended {
-            if let Some(event) = self.active_faults.remove(&text).and_then(|active_faults| active_faults.event) {
-                self.observer.end_host_event(event);
+    /// Updates the active faults, and records an event for each new one.
+    fn update_faults(&mut self, world: &World) {
+        self.fault_revision = world.faults.revision();
+        let faults = world.faults.list(&world.links, world.now);
+        for fault in faults.iter().rev() {
+            if let Some(category) = fault.kind.category()
+                && !fault.ids.iter().all(|id| self.observer.has_fault_event(*id))
+            {
+                let brokers: Vec<BrokerId> = fault.badges.iter().map(|(id, _)| *id).collect();
+                self.observer.record_fault_event(category, fault.text.clone(), &brokers, fault.ids.clone());
             }
         }
-        for found in &found {
-            if self.active_faults.contains_key(&found.text) {
-                continue;
-            }
-            let event = fault_event_kind(found).map(|kind| {
-                let text = found.text.clone();
-                let brokers = found.brokers();
-                let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
-                self.observer.record_host_event(HostEventDescription {
-                    kind,
-                    text,
-                    broker,
-                    cause: None,
-                    is_ongoing: true,
-                })
-            });
-            self.active_faults.insert(found.text.clone(), SimFaultStart { since: world.now, event });
-        }
-        active_faults::to_displayed_faults(found, |text| {
-            self.active_faults.get(text).map_or(0, |active_faults| active_faults.since.as_millis())
-        })
+        self.observer.set_faults(faults);
     }
-}
 
-/// The event for the start of a fault; stopped and suspended brokers have their own.
-fn fault_event_kind(fault: &ActiveFaultDescription) -> Option<TimelineEventKind> {
-    match fault.kind {
-        FaultGlyphKind::Down | FaultGlyphKind::Suspended => None,
-        FaultGlyphKind::Cut => Some(TimelineEventKind::LinkCut),
-        FaultGlyphKind::Slow if fault.text.starts_with("disk") => Some(TimelineEventKind::DiskSlow),
-        FaultGlyphKind::Slow => Some(TimelineEventKind::LinkSlow),
-        FaultGlyphKind::Loss => Some(TimelineEventKind::LinkLossy),
-        FaultGlyphKind::Disk => Some(TimelineEventKind::DiskFault),
-        FaultGlyphKind::Clock => Some(TimelineEventKind::Clock),
-        FaultGlyphKind::Access => Some(TimelineEventKind::Access),
+    /// Records the event of `disk corrupt`.
+    pub(crate) fn on_data_corrupted(&mut self, world: &World, id: BrokerId) {
+        self.update_time(world);
+        self.observer.record_fault_event(FaultCategory::DiskFault, format!("disk corrupt {id}"), &[id], Vec::new());
     }
-}
-
-/// The active faults.
-pub(super) fn find_active_faults(world: &World) -> Vec<ActiveFaultDescription> {
-    let mut found = broker_faults(world);
-    found.extend(link_faults(world));
-    found
-}
-
-fn broker_faults(world: &World) -> Vec<ActiveFaultDescription> {
-    let mut found = Vec::new();
-    for (id, node) in &world.nodes {
-        match node.power {
-            SimProcessState::Off => {
-                found.push(ActiveFaultDescription::new(
-                    FaultGlyphKind::Down,
-                    format!("broker {id} is down"),
-                    &format!("start {id}"),
-                ));
-            }
-            SimProcessState::Suspended => {
-                let undo = format!("resume {id}");
-                found.push(ActiveFaultDescription::new(
-                    FaultGlyphKind::Suspended,
-                    format!("broker {id} suspended"),
-                    &undo,
-                ));
-            }
-            SimProcessState::On => {}
-        }
-        if world.expired_certs.as_ref().is_some_and(|expired| expired.contains(id)) {
-            let text = format!("certificate of {id} expired");
-            found.push(
-                ActiveFaultDescription::new(FaultGlyphKind::Access, text, &format!("cert renew {id}"))
-                    .with_broker_label(*id, "expired"),
-            );
-        }
-        if node.skew_ms != 0 {
-            let by = active_faults::format_signed_ms(node.skew_ms);
-            let undo = format!("clock skew {id} +0s");
-            found.push(
-                ActiveFaultDescription::new(FaultGlyphKind::Clock, format!("clock of {id} {by}"), &undo)
-                    .with_broker_label(*id, &by),
-            );
-        }
-        let undo = format!("disk heal {id}");
-        if let Some(fault) = node.disk.fault() {
-            let how = match fault {
-                DiskFailureMode::Full => "full",
-                DiskFailureMode::Failing => "failing",
-            };
-            found.push(
-                ActiveFaultDescription::new(FaultGlyphKind::Disk, format!("disk of {id} {how}"), &undo)
-                    .with_broker_label(*id, how),
-            );
-        }
-        if !node.write_delay.is_zero() {
-            let by = active_faults::format_delay(node.write_delay);
-            found.push(
-                ActiveFaultDescription::new(FaultGlyphKind::Slow, format!("disk of {id} {by}"), &undo)
-                    .with_broker_label(*id, &by),
-            );
-        }
-    }
-    found
-}
-
-/// Faults of links, by commands or by the plan.
-fn link_faults(world: &World) -> Vec<ActiveFaultDescription> {
-    let mut found = active_faults::describe_link_faults(&world.links, world.now);
-    for ((from, to), link) in world.network.faulty_links() {
-        let undo = format!("link heal {from} to {to}");
-        found.push(if link.is_cut {
-            let text = format!("link {from} → {to} cut");
-            ActiveFaultDescription::new(FaultGlyphKind::Cut, text, &undo)
-                .with_links(vec![(from, to)])
-                .with_broker_label(from, &format!("cut {to}"))
-                .with_broker_label(to, &format!("cut {from}"))
-        } else {
-            let by = format!("+{}", format_duration(link.delay_us_max / 1_000));
-            ActiveFaultDescription::new(FaultGlyphKind::Slow, format!("link {from} → {to} {by}"), &undo)
-                .with_links(vec![(from, to)])
-                .with_broker_label(from, &by)
-        });
-    }
-    found
 }

@@ -5,11 +5,10 @@
 //!
 //! Invariant: a plan that was written and read gives exactly the same run.
 
-use crate::sim::faults::commands::format_fault;
-use crate::sim::faults::links::SimLinkFault;
-use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault, corruption};
-use crate::sim::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions, SimRun, SimRunReport};
-use kafkarium_command::link_faults::CLIENTS;
+use crate::faults::commands::format_fault;
+use crate::faults::links::SimLinkFault;
+use crate::faults::{FaultPlan, SimDiskFault, SimFault, corruption};
+use crate::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions, SimRun, SimRunReport};
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
     BrokerSelector, ClockSkewCommand, Command, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection,
@@ -17,6 +16,7 @@ use kafkarium_command::{
 };
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::CLIENTS;
 use kafkarium_protocol::ids::BrokerId;
 use std::fmt::Write;
 use std::ops::RangeInclusive;
@@ -305,7 +305,7 @@ fn disk_command_to_fault(command: &DiskFaultCommand) -> Option<SimFault> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::world::disk::DiskDamageKind;
+    use crate::world::disk::DiskDamageKind;
     use kafka_protocol::messages::ApiKey;
 
     #[test]

@@ -2,8 +2,8 @@
 //!
 //! It has no group and no position, and sends the same requests as any client.
 
-use crate::sim::check::{CommittedBatchHistory, InvariantViolation, consistent_read};
-use crate::sim::world::{SimProcessState, World};
+use crate::check::{CommittedBatchHistory, InvariantViolation, consistent_read};
+use crate::world::{SimProcessState, World};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{FetchRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -19,7 +19,7 @@ const REQUEST_TIMEOUT_MS: u64 = 5_000;
 
 /// Fetches the ends of logs from random replicas, and checks that only committed records are returned.
 #[derive(Debug, Clone)]
-pub struct ReadConsistencyProbe {
+pub(crate) struct ReadConsistencyProbe {
     rng: Prng,
     next_at: Instant,
     interval_ms: u64,
@@ -36,7 +36,7 @@ struct ReadConsistencyProbeFetch {
 
 impl ReadConsistencyProbe {
     /// Creates a probe that fetches about once per interval.
-    pub fn new(rng: Prng, interval_ms: u64) -> ReadConsistencyProbe {
+    pub(crate) fn new(rng: Prng, interval_ms: u64) -> ReadConsistencyProbe {
         ReadConsistencyProbe { rng, next_at: Instant::ZERO, interval_ms, in_flight: Vec::new() }
     }
 
@@ -44,7 +44,11 @@ impl ReadConsistencyProbe {
     ///
     /// # Errors
     /// If a broker returned an uncommitted batch.
-    pub fn poll(&mut self, world: &mut World, history: &CommittedBatchHistory) -> Result<(), InvariantViolation> {
+    pub(crate) fn poll(
+        &mut self,
+        world: &mut World,
+        history: &CommittedBatchHistory,
+    ) -> Result<(), InvariantViolation> {
         let mut waiting = Vec::new();
         for fetch in std::mem::take(&mut self.in_flight) {
             match world.take_admin_response(fetch.id) {

@@ -1,8 +1,8 @@
 //! Reduces a failing plan: removes faults, first halves, then smaller parts, as long as the same rule fails (delta
 //! debugging). The result needs every remaining fault, unless the limit of attempts was reached first.
 
-use crate::sim::faults::FaultPlan;
-use crate::sim::run::{SimOptions, SimRun};
+use crate::faults::FaultPlan;
+use crate::run::{SimOptions, SimRun};
 
 /// The rule that a plan breaks, if any.
 pub fn find_broken_rule(options: SimOptions, plan: &FaultPlan) -> Option<&'static str> {
@@ -37,7 +37,7 @@ pub fn shrink(plan: &FaultPlan, tries_max: usize, mut fails: impl FnMut(&FaultPl
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::faults::SimFault;
+    use crate::faults::SimFault;
     use kafkarium_engine::time::Instant;
     use kafkarium_protocol::ids::BrokerId;
 

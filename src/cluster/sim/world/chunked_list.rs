@@ -51,7 +51,7 @@ impl<T> ChunkedList<T> {
         })
     }
 
-    pub fn iter_from(&self, index: usize) -> impl DoubleEndedIterator<Item = &T> {
+    pub(crate) fn iter_from(&self, index: usize) -> impl DoubleEndedIterator<Item = &T> {
         self.range(index..usize::MAX)
     }
 
@@ -81,9 +81,21 @@ impl<T: Clone> ChunkedList<T> {
     /// Adds an item.
     pub fn push(&mut self, item: T) {
         match self.chunks.last_mut() {
-            Some(last) if last.len() < CHUNK_LEN => Arc::make_mut(last).push(item),
+            Some(last) if last.len() < CHUNK_LEN => {
+                let chunk = Arc::make_mut(last);
+                chunk.push(item);
+                if chunk.len() == CHUNK_LEN {
+                    // A chunk that was copied on its way has grown to up to twice its length.
+                    chunk.shrink_to_fit();
+                }
+            }
             _ => self.chunks.push(Arc::new(vec![item])),
         }
+    }
+
+    /// The last item, to change it.
+    pub fn last_mut(&mut self) -> Option<&mut T> {
+        Arc::make_mut(self.chunks.last_mut()?).last_mut()
     }
 
     /// Keeps the first so many items.
@@ -102,7 +114,7 @@ impl<T: Clone> ChunkedList<T> {
     }
 
     /// Removes the first so many items.
-    pub fn remove_prefix(&mut self, count: usize) {
+    pub(crate) fn remove_prefix(&mut self, count: usize) {
         if count >= self.len() {
             return self.clear();
         }
@@ -112,7 +124,7 @@ impl<T: Clone> ChunkedList<T> {
     }
 
     /// Replaces some items with others.
-    pub fn splice(&mut self, range: Range<usize>, items: impl IntoIterator<Item = T>) {
+    pub(crate) fn splice(&mut self, range: Range<usize>, items: impl IntoIterator<Item = T>) {
         let rest: Vec<T> = self.iter_from(range.end).cloned().collect();
         self.truncate(range.start);
         self.extend(items);
@@ -123,6 +135,14 @@ impl<T: Clone> ChunkedList<T> {
 impl<T: Clone> Extend<T> for ChunkedList<T> {
     fn extend<I: IntoIterator<Item = T>>(&mut self, items: I) {
         items.into_iter().for_each(|item| self.push(item));
+    }
+}
+
+impl<T: Clone> FromIterator<T> for ChunkedList<T> {
+    fn from_iter<I: IntoIterator<Item = T>>(items: I) -> ChunkedList<T> {
+        let mut list = ChunkedList::default();
+        list.extend(items);
+        list
     }
 }
 
@@ -164,6 +184,14 @@ mod tests {
         assert!(chunks.iter().rev().eq(plain.iter().rev()));
         assert_eq!((chunks.len(), chunks.last()), (plain.len(), plain.last()));
         assert_eq!(chunks.is_empty(), plain.is_empty());
+    }
+
+    #[test]
+    fn a_full_chunk_has_no_spare_capacity_after_it_was_shared() {
+        let mut list: ChunkedList<usize> = (0..CHUNK_LEN - 1).collect();
+        let copy = list.clone();
+        list.push(0);
+        assert_eq!((list.chunks[0].capacity(), copy.len()), (CHUNK_LEN, CHUNK_LEN - 1));
     }
 
     #[test]

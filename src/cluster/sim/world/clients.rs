@@ -6,14 +6,16 @@
 //! Not here: the clients (`clients`), and their side of the connections (`clients/connections`).
 
 use super::{ScheduledSimEvent, SimProcessState, SimStepOutcome, SimUnansweredRequest, World, wall_time};
-use crate::sim::clients::connections::{API_VERSIONS_CALL_ID, SimConnection, SimConnectionKey};
-use crate::sim::clients::{ClientContext, SimClient, SimClientId};
+use crate::clients::connections::{API_VERSIONS_CALL_ID, SimConnection, SimConnectionKey};
+use crate::clients::{ClientContext, SimClient, SimClientId};
 use kafka_protocol::messages::ApiVersionsRequest;
 use kafkarium_client::{ClientRequestError, ClientRequestResult, OutgoingClientRequest, max_request_version};
 use kafkarium_command::client_faults::matches_id;
-use kafkarium_command::link_faults::{CLIENTS, Link};
+use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::{Input, RequestToken};
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::{CLIENTS, Link};
+use kafkarium_observer::client_errors::CERTIFICATE_EXPIRED;
 use kafkarium_observer::messages::{InFlightMessageKey, RpcDirection};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
@@ -77,14 +79,14 @@ impl InFlightSimRequest {
 
 impl World {
     /// Adds a client, which begins at once.
-    pub fn add_client(&mut self, client: SimClient) {
+    pub(crate) fn add_client(&mut self, client: SimClient) {
         let id = client.id();
         self.clients.insert(id, client);
         self.schedule(self.now, ScheduledSimEvent::ClientPoll { client: id });
     }
 
     /// Ends a client's process, and closes its connections.
-    pub fn remove_client(&mut self, id: SimClientId) -> Option<SimClient> {
+    pub(crate) fn remove_client(&mut self, id: SimClientId) -> Option<SimClient> {
         let mut client = self.clients.remove(&id)?;
         self.deferred.remove(&id);
         self.close_client_connections(&mut client);
@@ -92,24 +94,24 @@ impl World {
     }
 
     /// The id for a new client.
-    pub fn next_client_id(&self) -> SimClientId {
+    pub(crate) fn next_client_id(&self) -> SimClientId {
         self.clients.keys().next_back().map_or(SimClientId(0), |last| SimClientId(last.0 + 1))
     }
 
     /// Schedules a poll of a client at once, after a command has changed it.
-    pub fn poll_client_soon(&mut self, id: SimClientId) {
+    pub(crate) fn poll_client_soon(&mut self, id: SimClientId) {
         self.schedule(self.now, ScheduledSimEvent::ClientPoll { client: id });
     }
 
     /// Pauses a client's process; messages to it wait.
-    pub fn pause_client(&mut self, id: SimClientId) {
+    pub(crate) fn pause_client(&mut self, id: SimClientId) {
         if let Some(client) = self.clients.get_mut(&id) {
             client.is_paused = true;
         }
     }
 
     /// Resumes a client's process, which gets the messages that waited.
-    pub fn resume_client(&mut self, id: SimClientId) {
+    pub(crate) fn resume_client(&mut self, id: SimClientId) {
         let Some(client) = self.clients.get_mut(&id) else { return };
         client.is_paused = false;
         client.planned_wake = None;
@@ -121,14 +123,14 @@ impl World {
 
     /// Whether records are still on their way, or have arrived so recently that consumers may lack them. Records that a
     /// client has given up, or that need no response, can arrive after its end.
-    pub fn has_recent_writes(&self) -> bool {
+    pub(crate) fn has_recent_writes(&self) -> bool {
         let writes = |event: &ScheduledSimEvent| matches!(event, ScheduledSimEvent::Request(sent) if matches!(sent.request, Request::Produce(_)));
-        let stopped = self.stalled_messages.iter().map(|(_, event)| event);
+        let stopped = self.stalled_messages.iter().map(|(_, _, event)| event);
         self.now < self.last_write_at.plus_millis(READ_AFTER_MS) || self.queue.values().chain(stopped).any(writes)
     }
 
     /// Makes members leave their groups for good. Returns whether there were any.
-    pub fn stop_group_members(&mut self) -> bool {
+    pub(crate) fn stop_group_members(&mut self) -> bool {
         let retired: Vec<SimClientId> = self
             .clients
             .values_mut()
@@ -172,7 +174,7 @@ impl World {
             return SimStepOutcome::default();
         }
         let label = request.api().name();
-        if self.links.apply_drop_rule(broker, false, label) {
+        if self.faults.take_drop(broker, false, label) {
             self.trace.add_line(self.now, format_args!("{broker} never gets {label}"));
             self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
             return SimStepOutcome::default();
@@ -203,8 +205,8 @@ impl World {
         self.pending_requests
             .insert(token, SimUnansweredRequest { client, connection, attempt, broker, header: header.clone() });
         let error = self.nodes[&broker].broker.as_ref().and_then(|running| {
-            let target = (broker, &**running.metadata_image());
-            self.links.error_rules.take_error(target, (&header, &request), self.now, &mut self.rng)
+            let applies = |error: &InjectedError| error.applies_to(running, version, &request);
+            self.faults.take_error((broker, &header), applies, self.now, &mut self.rng)
         });
         let input = Input::from_request((token, connection), header, request, error);
         let outcome = self.step_broker(broker, incarnation, input, label);
@@ -218,7 +220,7 @@ impl World {
         let SimUnansweredRequest { client, connection, attempt, broker, header } = pending;
         self.count_response(broker, (connection, token), Some(&response));
         let key = self.record_response_sent((client, connection, attempt), broker, &header, &response);
-        if self.links.apply_drop_rule(broker, true, header.api.name()) {
+        if self.faults.take_drop(broker, true, header.api.name()) {
             self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
             return self.trace.add_line(self.now, format_args!("{broker} answers {} to nobody", header.api.name()));
         }
@@ -279,7 +281,7 @@ impl World {
     }
 
     /// Resets the connections of the clients whose ids match a pattern, at one broker or at all. Returns their number.
-    pub fn disconnect_clients(&mut self, pattern: &str, broker: Option<BrokerId>) -> usize {
+    pub(crate) fn disconnect_clients(&mut self, pattern: &str, broker: Option<BrokerId>) -> usize {
         let mut reset = Vec::new();
         for client in self.clients.values().filter(|client| matches_id(pattern, client.client_id().unwrap_or(""))) {
             let open = client.connections.connections().filter(|(route, _)| broker.is_none_or(|id| id == route.broker));
@@ -291,8 +293,19 @@ impl World {
         reset.len()
     }
 
+    /// Notifies a broker that requests of an API fail from now on.
+    pub(crate) fn start_injection(&mut self, broker: BrokerId, api: ApiKey, error: InjectedError) -> SimStepOutcome {
+        let input = Input::InjectionStarted { api, error };
+        self.step_broker(broker, self.nodes[&broker].incarnation, input, "injection starts")
+    }
+
     /// Starts a rebalance of a group at its coordinator, without the evicted members.
-    pub fn force_rebalance(&mut self, coordinator: BrokerId, group: &str, evicted: Vec<Arc<str>>) -> SimStepOutcome {
+    pub(crate) fn force_rebalance(
+        &mut self,
+        coordinator: BrokerId,
+        group: &str,
+        evicted: Vec<Arc<str>>,
+    ) -> SimStepOutcome {
         let input = Input::Rebalance { group: group.to_owned(), evicted };
         self.step_broker(coordinator, self.nodes[&coordinator].incarnation, input, "forced rebalance")
     }
@@ -306,7 +319,7 @@ impl World {
     /// Sends a message between a broker and a client. On a stopped link it waits, as in a TCP connection.
     fn send_over_link(&mut self, link: Link, at: Instant, event: ScheduledSimEvent) {
         if self.links.faults(link).is_blocked() {
-            self.stalled_messages.push((link, event));
+            self.stalled_messages.push((self.now, link, event));
         } else {
             self.schedule(at, event);
         }
@@ -316,16 +329,18 @@ impl World {
     fn arrival_time_with_faults(&mut self, link: Link, base_arrival: Instant, bytes: impl FnOnce() -> u64) -> Instant {
         let bytes = if self.links.faults(link).bytes_per_s.is_some() { bytes() } else { 0 };
         let late = self.links.reserve_arrival(link, bytes, self.now, &mut self.rng).duration_since(self.now);
+        self.traffic.errors.record_transit(link, self.now, self.now + late);
         base_arrival + late
     }
 
     /// Sends the messages that waited for a link, if it is open again.
-    pub fn send_stalled_messages(&mut self, link: Link) {
+    pub(crate) fn send_stalled_messages(&mut self, link: Link) {
         if self.links.faults(link).is_blocked() {
             return;
         }
-        for (stopped, event) in std::mem::take(&mut self.stalled_messages) {
-            if stopped == link { self.schedule(self.now, event) } else { self.stalled_messages.push((stopped, event)) }
+        let released: Vec<_> = self.stalled_messages.extract_if(.., |(_, stopped, _)| *stopped == link).collect();
+        for (_, _, event) in released {
+            self.schedule(self.now, event);
         }
     }
 
@@ -345,7 +360,7 @@ impl World {
         let key = InFlightMessageKey::Client(connection, attempt, RpcDirection::Response);
         self.with_capture_ring(|ring, now| ring.record_delivered(key, now));
         if id == ADMIN_CLIENT {
-            self.admin_responses.insert(attempt, response.map(|response| *response));
+            self.admin_responses.insert(attempt, (self.now, response.map(|response| *response)));
             return;
         }
         let Some(mut client) = self.clients.remove(&id) else { return };
@@ -440,7 +455,9 @@ impl World {
             return false;
         };
         if client.connections.connection(route).is_none() {
-            if self.expired_certs.as_ref().is_some_and(|expired| expired.contains(&route.broker)) {
+            if self.faults.is_cert_expired(route.broker) {
+                let name = client.client_id().unwrap_or("a client");
+                self.traffic.errors.record_failed_handshake(name, route.broker, CERTIFICATE_EXPIRED, now);
                 let reason = format!("broker {}: its certificate has expired", route.broker);
                 client.on_result(
                     now,
@@ -586,7 +603,7 @@ impl World {
 
     /// The response to [`World::send_admin_request`]; `Some(None)` if the connection was closed instead.
     pub fn take_admin_response(&mut self, request_id: u64) -> Option<Option<Response>> {
-        self.admin_responses.remove(&request_id)
+        self.admin_responses.remove(&request_id).map(|(_, response)| response)
     }
 }
 

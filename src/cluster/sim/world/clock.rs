@@ -11,7 +11,7 @@ const MILLION: i128 = 1_000_000;
 
 /// A simulated broker's monotonic clock, which may run faster or slower than the simulation's.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct DriftingClock {
+pub(crate) struct DriftingClock {
     /// It runs faster by so many parts in a million.
     drift_ppm: i64,
     /// Since when, by the simulation's clock and by its own.
@@ -20,20 +20,20 @@ pub struct DriftingClock {
 
 impl DriftingClock {
     /// From now on it runs faster by so many parts in a million; slower if negative.
-    pub fn set_drift(&mut self, now: Instant, drift_ppm: i64) {
+    pub(crate) fn set_drift(&mut self, now: Instant, drift_ppm: i64) {
         self.since = (now, self.local_time(now));
         self.drift_ppm = drift_ppm;
     }
 
     /// Its time at a moment of the simulation.
-    pub fn local_time(&self, now: Instant) -> Instant {
+    pub(crate) fn local_time(&self, now: Instant) -> Instant {
         let passed = i128::from(now.0) - i128::from(self.since.0.0);
         let local_elapsed = passed + passed * i128::from(self.drift_ppm) / MILLION;
         saturating_instant(i128::from(self.since.1.0) + local_elapsed)
     }
 
     /// The first moment of the simulation at which it shows at least this.
-    pub fn to_sim_time(&self, local: Instant) -> Instant {
+    pub(crate) fn to_sim_time(self, local: Instant) -> Instant {
         let local_elapsed = i128::from(local.0) - i128::from(self.since.1.0);
         let pace = MILLION + i128::from(self.drift_ppm);
         let passed = (local_elapsed * MILLION).div_euclid(pace);

@@ -3,26 +3,28 @@
 
 pub mod chunked_list;
 mod clients;
-pub mod clock;
-pub mod disk;
+pub(crate) mod clock;
+pub(crate) mod disk;
+mod event_targets;
+mod expiry;
+mod fault_effects;
 mod names;
-pub mod network;
+pub(crate) mod network;
 mod node;
 mod quotas;
 mod reordering;
 #[cfg(test)]
 mod tests;
-pub mod trace;
+pub(crate) mod trace;
 mod traffic;
 mod wire_capture;
 
-use crate::racks::Racks;
-use crate::sim::clients::{SimClient, SimClientId};
-use crate::sim::world::disk::DiskCrashOutcome;
-use crate::sim::world::network::SimNetwork;
-use crate::sim::world::trace::SimTrace;
+use crate::clients::{SimClient, SimClientId};
+use crate::world::disk::DiskCrashOutcome;
+use crate::world::network::SimNetwork;
+use crate::world::trace::SimTrace;
 pub use clock::wall_time;
-use kafkarium_command::link_faults::{Link, LinkDeliveryDecision, LinkFaultTable};
+use kafkarium_command::racks::Racks;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig, Timing};
 use kafkarium_engine::controller::image::MetadataImage;
@@ -31,13 +33,14 @@ use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::ledger::{Ledger, LedgerReport};
+use kafkarium_faults::{BrokerExit, DiskFault, Fault, FaultEdit, FaultSet, Link, LinkDeliveryDecision, LinkFaultTable};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
 use kafkarium_protocol::peer::{CausalEventId, PeerMessage};
+use kafkarium_view::ledger::{Ledger, LedgerReport};
 use names::{event_counter_name, message_name};
 use node::build_broker_config;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -133,10 +136,12 @@ pub struct World {
     pub nodes: BTreeMap<BrokerId, SimBroker>,
     /// The links between them.
     pub network: SimNetwork,
-    /// Faults of links, as on a live host.
+    /// The active faults. [`World::apply_faults`] gives a change its effect.
+    pub faults: FaultSet,
+    /// The messages on links with faults.
     pub links: LinkFaultTable,
-    /// The brokers whose certificate has expired. `None`: clients connect without TLS.
-    pub expired_certs: Option<BTreeSet<BrokerId>>,
+    /// Whether clients check the brokers' certificates.
+    pub uses_tls: bool,
     /// Whether every client's message also goes through the codec: it changes nothing unless the codec is wrong.
     pub uses_codec: bool,
     /// One in so many EndTxn requests is late by seconds, and its connection with it; 0 for none.
@@ -164,10 +169,10 @@ pub struct World {
     /// How many connections clients have opened.
     connections: u64,
     pending_requests: BTreeMap<RequestToken, SimUnansweredRequest>,
-    /// What waits until a link between a broker and its clients is no longer stopped.
-    stalled_messages: Vec<(Link, ScheduledSimEvent)>,
-    /// Responses to [`World::send_admin_request`].
-    admin_responses: BTreeMap<u64, Option<Response>>,
+    /// What waits until a link between a broker and its clients is no longer stopped, and since when.
+    stalled_messages: Vec<(Instant, Link, ScheduledSimEvent)>,
+    /// Responses to [`World::send_admin_request`], and when each arrived.
+    admin_responses: BTreeMap<u64, (Instant, Option<Response>)>,
     /// Messages between brokers that are being overtaken.
     overtaken: Vec<reordering::ReorderedMessage>,
     /// The clients that have failed just now, and when.
@@ -221,7 +226,8 @@ impl World {
             nodes,
             network: SimNetwork::default(),
             links: LinkFaultTable::default(),
-            expired_certs: None,
+            faults: FaultSet::default(),
+            uses_tls: false,
             uses_codec: false,
             late_ends_one_in: 0,
             clients: BTreeMap::new(),
@@ -254,7 +260,7 @@ impl World {
     }
 
     /// Plants a bug in every broker, or removes it, from its next start on.
-    pub fn plant_mutant(&mut self, mutant: Option<Mutant>) {
+    pub(crate) fn plant_mutant(&mut self, mutant: Option<Mutant>) {
         for node in self.nodes.values_mut() {
             node.config.cluster = node.config.cluster.clone().with_mutant(mutant);
             node.disk.mutant = mutant;
@@ -262,12 +268,12 @@ impl World {
     }
 
     /// Changes the configuration of all brokers, before any of them has started.
-    pub fn configure_brokers(&mut self, change: impl Fn(&mut ClusterConfig)) {
+    pub(crate) fn configure_brokers(&mut self, change: impl Fn(&mut ClusterConfig)) {
         self.nodes.values_mut().for_each(|node| change(&mut node.config.cluster));
     }
 
     /// Gives the brokers racks, before any of them has started; consumers read from the replica in theirs.
-    pub fn set_racks(&mut self, racks: &Racks) {
+    pub(crate) fn set_racks(&mut self, racks: &Racks) {
         for (index, node) in self.nodes.values_mut().enumerate() {
             node.config.rack = racks.rack_for_broker_index(index).cloned();
             node.config.cluster.clients.selects_by_rack = node.config.rack.is_some();
@@ -275,7 +281,7 @@ impl World {
     }
 
     /// Gives each broker several log directories, before any of them has started.
-    pub fn set_log_dir_count(&mut self, log_dirs: u8) {
+    pub(crate) fn set_log_dir_count(&mut self, log_dirs: u8) {
         self.configure_brokers(|cluster| cluster.log_dirs = log_dirs);
         self.nodes.values_mut().for_each(|node| node.disk.set_dir_count(log_dirs));
     }
@@ -311,7 +317,7 @@ impl World {
     }
 
     /// When the next event happens.
-    pub fn next_event_at(&self) -> Option<Instant> {
+    pub(crate) fn next_event_at(&self) -> Option<Instant> {
         self.queue.first_key_value().map(|((at, _), _)| *at)
     }
 
@@ -483,7 +489,7 @@ impl World {
                 }
                 Effect::ShutdownComplete => {
                     outcome.last_metadata = self.broker_metadata_image(id);
-                    self.crash_broker(id, |node, _| {
+                    self.crash_broker(id, BrokerExit::Stopped, |node, _| {
                         node.disk.close();
                         DiskCrashOutcome::default()
                     });
@@ -494,7 +500,7 @@ impl World {
         if has_failed {
             outcome.last_metadata = outcome.last_metadata.or_else(|| self.broker_metadata_image(id));
             // Its only log directory is offline: the process ends, as Kafka's does.
-            self.kill_broker(id);
+            self.end_process(id, BrokerExit::Crashed);
         }
         self.schedule_wake(id);
         outcome
@@ -519,6 +525,9 @@ impl World {
         let key = self.record_peer_message_sent(from, to, &message);
         if !self.overtaken.is_empty() {
             self.record_overtaking_message((from, to), &message);
+        }
+        if self.faults.take_peer_drop(from, &message) {
+            return self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "lost on the link"));
         }
         match self.links.decide_delivery((from, to), message, self.now, &mut self.rng) {
             LinkDeliveryDecision::Now(message) => self.schedule_delivery(from, to, self.now, message),
@@ -560,7 +569,7 @@ impl World {
     }
 
     /// Starts a broker's process.
-    pub fn start_broker(&mut self, id: BrokerId) -> SimStepOutcome {
+    pub(crate) fn start_broker(&mut self, id: BrokerId) -> SimStepOutcome {
         let now = self.now;
         let incarnation_id = self.rng.uuid();
         let node = self.nodes.get_mut(&id).expect("a broker");
@@ -602,6 +611,7 @@ impl World {
             }
         }
         node.disk.mark_opened();
+        self.observe_faults();
         self.trace.add_line(now, format_args!("{id} starts"));
         self.schedule(now.plus_millis(FLUSH_INTERVAL_MS), ScheduledSimEvent::Flush { broker: id, incarnation });
         self.execute_effects(id, incarnation, out)
@@ -622,11 +632,12 @@ impl World {
     }
 
     /// Removes a broker from the cluster, with its process and its disk.
-    pub fn remove_broker(&mut self, id: BrokerId) {
+    pub(crate) fn remove_broker(&mut self, id: BrokerId) {
         self.kill_broker(id);
         self.nodes.remove(&id);
         self.queue.retain(|_, event| !event.involves_broker(id));
         self.links.reset_broker_connections(id);
+        self.observe_faults();
     }
 
     /// The disk refused a write: the broker reports it and ends (KIP-112: its only log directory is offline).
@@ -644,7 +655,7 @@ impl World {
     }
 
     /// A broker's clock runs faster from now on, by so many parts in a million.
-    pub fn set_clock_drift(&mut self, id: BrokerId, per_million: i64) {
+    pub(crate) fn set_clock_drift(&mut self, id: BrokerId, per_million: i64) {
         let now = self.now;
         let node = self.nodes.get_mut(&id).expect("a broker");
         node.clock.set_drift(now, per_million);
@@ -660,7 +671,7 @@ impl World {
     }
 
     /// Lets the election timers of all running voters but the leader end at a moment.
-    pub fn align_election_timers(&mut self, at: Instant) {
+    pub(crate) fn align_election_timers(&mut self, at: Instant) {
         let ids: Vec<BrokerId> = self.nodes.keys().copied().collect();
         for id in ids {
             let node = self.nodes.get_mut(&id).expect("a broker");
@@ -673,15 +684,19 @@ impl World {
     }
 
     /// kill −9: the process ends, its peers' connections are reset, what was persisted stays.
-    pub fn kill_broker(&mut self, id: BrokerId) {
-        self.crash_broker(id, |node, rng| node.disk.on_process_killed(rng));
+    pub(crate) fn kill_broker(&mut self, id: BrokerId) {
+        self.end_process(id, BrokerExit::Killed);
+    }
+
+    fn end_process(&mut self, id: BrokerId, exit: BrokerExit) {
+        self.crash_broker(id, exit, |node, rng| node.disk.on_process_killed(rng));
         self.reset_peer_connections(id);
         self.reset_client_connections(id);
     }
 
     /// The machine loses power: no connection is reset, and unsynced writes can be lost.
-    pub fn cut_power(&mut self, id: BrokerId) {
-        self.crash_broker(id, |node, rng| {
+    pub(crate) fn cut_power(&mut self, id: BrokerId) {
+        self.crash_broker(id, BrokerExit::PowerLost, |node, rng| {
             node.power_losses += 1;
             node.has_lost_records |= node.disk.has_unsynced_data();
             node.disk.on_power_loss(rng)
@@ -689,7 +704,7 @@ impl World {
     }
 
     /// Replaces the disk: logs and directory id are new.
-    pub fn wipe_disk(&mut self, id: BrokerId) {
+    pub(crate) fn wipe_disk(&mut self, id: BrokerId) {
         self.kill_broker(id);
         let directory = DirectoryId(self.rng.uuid());
         let node = self.nodes.get_mut(&id).expect("a broker");
@@ -697,18 +712,22 @@ impl World {
         node.config.directory = directory;
         node.power_losses += 1;
         node.has_lost_records = true;
+        for fault in [DiskFault::Full, DiskFault::Failing] {
+            self.edit_faults(FaultEdit::Remove(Fault::Disk(id, fault)));
+        }
     }
 
     /// Suspends the process.
-    pub fn suspend_broker(&mut self, id: BrokerId) {
+    pub(crate) fn suspend_broker(&mut self, id: BrokerId) {
         let node = self.nodes.get_mut(&id).expect("a broker");
         if node.power == SimProcessState::On {
             node.power = SimProcessState::Suspended;
+            self.observe_faults();
         }
     }
 
     /// Resumes the process, which gets the events that waited.
-    pub fn resume_broker(&mut self, id: BrokerId) {
+    pub(crate) fn resume_broker(&mut self, id: BrokerId) {
         let node = self.nodes.get_mut(&id).expect("a broker");
         if node.power != SimProcessState::Suspended {
             return;
@@ -718,27 +737,35 @@ impl World {
         for (_, event) in std::mem::take(&mut node.deferred) {
             self.schedule(self.now, event);
         }
+        self.observe_faults();
         self.schedule_wake(id);
     }
 
     /// A controlled shutdown: the broker first hands over its leadership.
-    pub fn stop_broker(&mut self, id: BrokerId) -> SimStepOutcome {
+    pub(crate) fn stop_broker(&mut self, id: BrokerId) -> SimStepOutcome {
         let incarnation = self.nodes[&id].incarnation;
         self.step_broker(id, incarnation, Input::ControlledShutdown, "controlled shutdown")
     }
 
-    fn crash_broker(&mut self, id: BrokerId, disk: impl FnOnce(&mut SimBroker, &mut Prng) -> DiskCrashOutcome) {
+    fn crash_broker(
+        &mut self,
+        id: BrokerId,
+        exit: BrokerExit,
+        disk: impl FnOnce(&mut SimBroker, &mut Prng) -> DiskCrashOutcome,
+    ) {
         let node = self.nodes.get_mut(&id).expect("a broker");
         if node.power == SimProcessState::Off {
             return;
         }
         node.power = SimProcessState::Off;
+        node.last_exit = exit;
         node.last_image = node.broker.take().map(|broker| Arc::clone(broker.metadata_image()));
         node.deferred.clear();
         node.planned_wake = None;
         let outcome = disk(node, &mut self.rng);
         self.count_lossy_crash(outcome);
         self.drop_requests(id);
+        self.observe_faults();
     }
 
     fn reset_peer_connections(&mut self, id: BrokerId) {
@@ -748,52 +775,6 @@ impl World {
             if let Some(at) = self.network.reserve_arrival(id, peer, self.now, &mut self.rng) {
                 self.schedule(at, ScheduledSimEvent::LinkDown { at: peer, incarnation, peer: id });
             }
-        }
-    }
-}
-
-impl ScheduledSimEvent {
-    /// The broker whose process has to run for this.
-    fn target_broker(&self) -> Option<BrokerId> {
-        match self {
-            Self::Wake { broker, .. }
-            | Self::Deliver { to: broker, .. }
-            | Self::LinkDown { at: broker, .. }
-            | Self::Disconnected { broker, .. } => Some(*broker),
-            Self::Request(sent) => Some(sent.broker()),
-            // A suspended process's disk continues; its completion event waits with the rest.
-            Self::Persisted { broker, .. } | Self::HasCapacity { broker, .. } => Some(*broker),
-            _ => None,
-        }
-    }
-
-    /// Whether the event is obsolete once this broker is removed.
-    fn involves_broker(&self, id: BrokerId) -> bool {
-        match self {
-            Self::Wake { broker, .. }
-            | Self::Persisted { broker, .. }
-            | Self::Flush { broker, .. }
-            | Self::HasCapacity { broker, .. }
-            | Self::Disconnected { broker, .. } => *broker == id,
-            Self::Deliver { from: one, to: other, .. } | Self::LinkDown { at: one, peer: other, .. } => {
-                *one == id || *other == id
-            }
-            // A connection to a removed broker is refused.
-            Self::Request(_)
-            | Self::Response { .. }
-            | Self::ClientWake { .. }
-            | Self::ClientPoll { .. }
-            | Self::ClientPause { .. }
-            | Self::ClientResume { .. }
-            | Self::Fault(_) => false,
-        }
-    }
-
-    /// The client whose process has to run for this.
-    fn target_client(&self) -> Option<SimClientId> {
-        match self {
-            Self::Response { client, .. } | Self::ClientWake { client } | Self::ClientPoll { client } => Some(*client),
-            _ => None,
         }
     }
 }

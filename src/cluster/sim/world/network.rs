@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 /// One direction between two brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SimLink {
+pub(crate) struct SimLink {
     /// Messages are lost without an error.
     pub is_cut: bool,
     /// The least delay, in microseconds.
@@ -35,12 +35,18 @@ pub struct SimNetwork {
 
 impl SimNetwork {
     /// A direction, to change it.
-    pub fn link_mut(&mut self, from: BrokerId, to: BrokerId) -> &mut SimLink {
+    pub(crate) fn link_mut(&mut self, from: BrokerId, to: BrokerId) -> &mut SimLink {
         self.links.entry((from, to)).or_default()
     }
 
     /// When a message that is sent now arrives; `None` if it is lost.
-    pub fn reserve_arrival(&mut self, from: BrokerId, to: BrokerId, now: Instant, rng: &mut Prng) -> Option<Instant> {
+    pub(crate) fn reserve_arrival(
+        &mut self,
+        from: BrokerId,
+        to: BrokerId,
+        now: Instant,
+        rng: &mut Prng,
+    ) -> Option<Instant> {
         let link = self.link_mut(from, to);
         let mut delay_us = rng.next_between(link.delay_us_min, link.delay_us_max);
         if link.tail_one_in > 0 && rng.chance(1, link.tail_one_in) {
@@ -55,7 +61,7 @@ impl SimNetwork {
     }
 
     /// Cuts or restores both directions.
-    pub fn set_cut(&mut self, a: BrokerId, b: BrokerId, is_cut: bool) {
+    pub(crate) fn set_cut(&mut self, a: BrokerId, b: BrokerId, is_cut: bool) {
         self.link_mut(a, b).is_cut = is_cut;
         self.link_mut(b, a).is_cut = is_cut;
     }
@@ -66,15 +72,22 @@ impl SimNetwork {
     }
 
     /// Every direction with a fault.
-    pub fn faulty_links(&self) -> impl Iterator<Item = ((BrokerId, BrokerId), &SimLink)> {
+    pub(crate) fn faulty_links(&self) -> impl Iterator<Item = ((BrokerId, BrokerId), &SimLink)> {
         let default_link = SimLink::default();
         let is_faulty = move |link: &SimLink| link.is_cut || link.delay_us_max != default_link.delay_us_max;
         self.links.iter().filter(move |(_, link)| is_faulty(link)).map(|(ends, link)| (*ends, link))
     }
 
     /// Whether anything is cut.
-    pub fn has_cuts(&self) -> bool {
+    pub(crate) fn has_cuts(&self) -> bool {
         self.links.values().any(|link| link.is_cut)
+    }
+
+    /// Resets one direction to the default values.
+    pub(crate) fn heal_link(&mut self, ends: (BrokerId, BrokerId)) {
+        if let Some(link) = self.links.get_mut(&ends) {
+            *link = SimLink { last_arrival: link.last_arrival, ..SimLink::default() };
+        }
     }
 
     /// Resets all links to the default values.

@@ -3,14 +3,15 @@
 //! Not here: its behaviour and its faults (`world`).
 
 use super::{ScheduledSimEvent, wall_time};
-use crate::sim::world::clock::DriftingClock;
-use crate::sim::world::disk::SimDisk;
+use crate::world::clock::DriftingClock;
+use crate::world::disk::SimDisk;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::{Ctx, Effect, Input, RequestToken, WriteAndEventSequences};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{Instant, WallTime};
+use kafkarium_faults::BrokerExit;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
 use std::collections::BTreeMap;
@@ -35,6 +36,8 @@ pub struct SimBroker {
     pub config: BrokerConfig,
     /// Whether it runs.
     pub power: SimProcessState,
+    /// How its last process has ended.
+    pub last_exit: BrokerExit,
     /// The state machine, while it has a process.
     pub broker: Option<Broker>,
     /// The metadata that its last process had applied, used while no broker runs.
@@ -86,6 +89,7 @@ impl SimBroker {
         SimBroker {
             config,
             power: SimProcessState::Off,
+            last_exit: BrokerExit::Stopped,
             broker: None,
             last_image: None,
             disk,
@@ -108,22 +112,16 @@ impl SimBroker {
 
     /// Damages the last write on the disk of a broker that is down, if it is a data batch, which other replicas may
     /// have. Returns whether it was synced; `None` if it is no data batch.
-    pub fn damage_tail(&mut self) -> Option<bool> {
+    pub(crate) fn damage_tail(&mut self) -> Option<bool> {
         let was_synced = self.disk.damage_tail()?;
         self.power_losses += 1;
         self.has_lost_records = true;
         Some(was_synced)
     }
 
-    /// Heals the disk: it is fast, works and has space.
-    pub fn heal_disk(&mut self) {
-        self.write_delay = Duration::ZERO;
-        self.disk.set_fault(None);
-    }
-
     /// The responses of its broker to a client without ACLs, if it had an authorizer. A copy responds, so neither state
     /// nor random numbers change.
-    pub fn responses_if_unauthorized(&self, now: Instant, requests: Vec<(i16, Request)>) -> Vec<Response> {
+    pub(crate) fn responses_if_unauthorized(&self, now: Instant, requests: Vec<(i16, Request)>) -> Vec<Response> {
         let mut copy = self.clone();
         let Some(mut broker) = copy.broker.take().map(Broker::clone_with_authorizer) else { return Vec::new() };
         let mut out = Vec::new();

@@ -21,6 +21,13 @@ pub(super) struct SimQuotaState {
     connection_quotas: BTreeMap<BrokerId, ConnectionQuotas>,
 }
 
+impl SimQuotaState {
+    /// Forgets the connections that are no longer muted.
+    pub(super) fn remove_ended_mutes(&mut self, now: Instant) {
+        self.muted_until.retain(|_, until| *until > now);
+    }
+}
+
 impl World {
     /// Delays all requests on a connection for some milliseconds, except those from outside the simulation.
     pub(super) fn mute_connection(&mut self, connection: ConnectionId, milliseconds: u64) {

@@ -1,10 +1,10 @@
 //! Counts reordered messages between brokers, and requests that arrive twice because of it, to prove that this occurs.
 //!
-//! Invariant: it uses no random numbers and plans nothing. Not here: which messages are reordered (`command/link_faults.rs`).
+//! Invariant: it uses no random numbers and plans nothing. Not here: which messages are reordered (`faults/links.rs`).
 
 use super::World;
-use kafkarium_command::link_faults::Link;
 use kafkarium_engine::time::Instant;
+use kafkarium_faults::Link;
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 
 /// A message that later messages overtake.

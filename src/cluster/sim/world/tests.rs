@@ -1,6 +1,6 @@
 //! Tests the durations in a simulated cluster.
 
-use crate::sim::world::World;
+use crate::world::World;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::Timing;
 use kafkarium_engine::time::Instant;

@@ -2,7 +2,7 @@
 //!
 //! Invariant: no line has the debug output of one of our types, so a rename does not change a hash.
 
-use crate::event_json;
+use kafkarium_cluster::event_json;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -37,7 +37,7 @@ impl Default for SimTrace {
 
 impl SimTrace {
     /// Adds a line.
-    pub fn add_line(&mut self, now: Instant, text: fmt::Arguments) {
+    pub(crate) fn add_line(&mut self, now: Instant, text: fmt::Arguments) {
         let oldest = if self.last.len() == LAST_LINES { self.last.pop_front() } else { None };
         let mut line = oldest.unwrap_or_default();
         line.clear();
@@ -55,7 +55,7 @@ impl SimTrace {
     }
 
     /// Adds the line of a broker's event, with the name and the fields that it has in JSON.
-    pub fn add_event(&mut self, now: Instant, broker: BrokerId, kind: &EventKind) {
+    pub(crate) fn add_event(&mut self, now: Instant, broker: BrokerId, kind: &EventKind) {
         // Most events are one of the first two, which are written without an allocation.
         match kind {
             EventKind::Appended { partition, leader_epoch, first, last, crc, .. } => self.add_line(
@@ -81,11 +81,11 @@ impl SimTrace {
     }
 
     /// How many lines there were.
-    pub fn line_count(&self) -> u64 {
+    pub(crate) fn line_count(&self) -> u64 {
         self.line_count
     }
 
-    pub fn last_lines(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn last_lines(&self) -> impl Iterator<Item = &str> {
         self.last.iter().map(String::as_str)
     }
 }

@@ -9,11 +9,12 @@ use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::client_counters::ClientTrafficCounters;
+use kafkarium_observer::client_errors::ClientErrorLog;
 use kafkarium_observer::observation::ClusterTime;
 use kafkarium_observer::observation::client_traffic::ObservedClientTraffic;
-use kafkarium_observer::view::ViewTimeMode;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use kafkarium_view::ViewTimeMode;
 
 /// How often the counts are combined, in virtual milliseconds.
 const AGGREGATE_INTERVAL_MS: u64 = 100;
@@ -23,6 +24,7 @@ const AGGREGATE_INTERVAL_MS: u64 = 100;
 pub(super) struct SimClientTrafficCounter {
     counters: ClientTrafficCounters,
     flows: ObservedClientTraffic,
+    pub(super) errors: ClientErrorLog,
     next_aggregate_at: Instant,
     requests: ClientRequestCounts,
 }
@@ -64,16 +66,23 @@ impl World {
         key: (ConnectionId, RequestToken),
         response: Option<&Response>,
     ) {
-        let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
-        self.traffic.counters.on_response(key, response, broker.metadata_image(), self.now);
+        let Some(running) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
+        self.traffic.counters.on_response(key, response, running.metadata_image(), self.now);
+        for error in self.traffic.counters.errors_in(key.0, broker, response, running.metadata_image()) {
+            self.traffic.errors.record(error, self.now);
+        }
     }
 
-    pub fn request_counts(&self) -> &ClientRequestCounts {
+    pub(crate) fn client_errors(&self) -> &ClientErrorLog {
+        &self.traffic.errors
+    }
+
+    pub(crate) fn request_counts(&self) -> &ClientRequestCounts {
         &self.traffic.requests
     }
 
     /// What clients write and read.
-    pub fn client_traffic(&self) -> ObservedClientTraffic {
+    pub(crate) fn client_traffic(&self) -> ObservedClientTraffic {
         let mut traffic = self.traffic.clone();
         traffic.update_traffic_flows(self.now);
         traffic.flows

@@ -8,14 +8,14 @@
 
 use super::clients::{InFlightSimRequest, to_correlation_id};
 use super::{ScheduledSimEvent, World};
-use crate::sim::clients::SimClientId;
+use crate::clients::SimClientId;
 use kafkarium_command::{InFlightMessageCommand, values};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::{CapturedMessageBody, InFlightMessageKey, MessageCaptureRing, RpcDirection};
-use kafkarium_observer::view::{CapturedMessageEndpoint, NetworkMessageState};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
+use kafkarium_view::{CapturedMessageEndpoint, NetworkMessageState};
 
 /// The key of a message between brokers.
 pub(super) fn peer_message_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> InFlightMessageKey {
@@ -60,7 +60,7 @@ impl World {
     ///
     /// # Errors
     /// If it is not in flight, with the reason.
-    pub fn apply_message_command(&mut self, command: &InFlightMessageCommand) -> Result<String, String> {
+    pub(crate) fn apply_message_command(&mut self, command: &InFlightMessageCommand) -> Result<String, String> {
         let (InFlightMessageCommand::Deliver { id }
         | InFlightMessageCommand::Drop { id }
         | InFlightMessageCommand::Delay { id, .. }) = command;

@@ -71,7 +71,7 @@ pub(crate) struct Authorizer<'a> {
 
 impl<'a> Authorizer<'a> {
     /// The rights of a handler's client; `None` if its access is not limited.
-    pub fn for_client(
+    pub(crate) fn for_client(
         image: &'a MetadataImage,
         config: &'a ClusterConfig,
         client: Option<&'a ClientPrincipalAndHost>,
@@ -80,7 +80,7 @@ impl<'a> Authorizer<'a> {
     }
 
     /// Whether it may perform an operation on a resource.
-    pub fn allows(&self, operation: Operation, on: ResourceType, name: &str) -> bool {
+    pub(crate) fn allows(&self, operation: Operation, on: ResourceType, name: &str) -> bool {
         let decision =
             self.image.access.acls.authorize(&self.config.access, self.client.as_acl_client(), operation, (on, name));
         if !decision.is_allowed() {
@@ -96,33 +96,33 @@ impl<'a> Authorizer<'a> {
     }
 
     /// Whether it may perform an operation on the cluster.
-    pub fn allows_cluster(&self, operation: Operation) -> bool {
+    pub(crate) fn allows_cluster(&self, operation: Operation) -> bool {
         self.allows(operation, ResourceType::Cluster, CLUSTER_NAME)
     }
 
     /// Whether it may perform an operation on a topic.
-    pub fn allows_topic(&self, operation: Operation, name: &str) -> bool {
+    pub(crate) fn allows_topic(&self, operation: Operation, name: &str) -> bool {
         self.allows(operation, ResourceType::Topic, name)
     }
 
     /// Whether it may read a topic that is given by name or id. True for an unknown id, so the caller has to look the
     /// topic up in the same metadata.
-    pub fn allows_topic_read(&self, name: &str, id: Uuid) -> bool {
+    pub(crate) fn allows_topic_read(&self, name: &str, id: Uuid) -> bool {
         self.topic_name(name, id).is_none_or(|name| self.allows_topic(Operation::Read, name))
     }
 
     /// Whether it may perform an operation on a group.
-    pub fn allows_group(&self, operation: Operation, id: &str) -> bool {
+    pub(crate) fn allows_group(&self, operation: Operation, id: &str) -> bool {
         self.allows(operation, ResourceType::Group, id)
     }
 
     /// Whether it may perform an operation on a transactional id.
-    pub fn allows_transactional_id(&self, operation: Operation, id: &str) -> bool {
+    pub(crate) fn allows_transactional_id(&self, operation: Operation, id: &str) -> bool {
         self.allows(operation, ResourceType::TransactionalId, id)
     }
 
     /// Whether it may perform an operation on at least one topic.
-    pub fn allows_any_topic(&self, operation: Operation) -> bool {
+    pub(crate) fn allows_any_topic(&self, operation: Operation) -> bool {
         let on = ResourceType::Topic;
         let is_allowed = self.image.access.acls.authorize_by_resource_type(
             &self.config.access,
@@ -137,14 +137,14 @@ impl<'a> Authorizer<'a> {
     }
 
     /// The allowed ones of some operations, as a bit field (`AuthHelper.authorizedOperations`).
-    pub fn authorized_operations(&self, all: i32, on: ResourceType, name: &str) -> i32 {
+    pub(crate) fn authorized_operations(&self, all: i32, on: ResourceType, name: &str) -> i32 {
         let bit = |operation: &Operation| 1_i32 << operation.code();
         let of_these = Operation::ALL.iter().filter(|operation| all & bit(operation) != 0);
         of_these.filter(|operation| self.allows(**operation, on, name)).map(bit).sum()
     }
 
     /// The name of a topic that is given by name or id; `None` if the id is unknown.
-    pub fn topic_name(&self, name: &'a str, id: Uuid) -> Option<&'a str> {
+    pub(crate) fn topic_name(&self, name: &'a str, id: Uuid) -> Option<&'a str> {
         if id.is_nil() { Some(name) } else { self.image.topics.get(&TopicId(id)).map(|topic| topic.name.as_str()) }
     }
 }

@@ -12,7 +12,7 @@ macro_rules! with {
 
 mod denied;
 mod indirect;
-mod requests;
+pub(crate) mod requests;
 mod tokens;
 
 use crate::access::acl::{Acl, Operation, PatternType, Permission, ResourceType};
@@ -119,13 +119,13 @@ impl Cluster {
     }
 
     /// Creates a topic with one partition, and returns its id.
-    fn add_topic(&mut self, name: &str) -> Uuid {
+    pub(crate) fn add_topic(&mut self, name: &str) -> Uuid {
         let created = self.as_admin(|cluster| call!(cluster, CreateTopics, 7, requests::create_topic(name)));
         assert_eq!(created.topics[0].error_code, 0, "{created:?}");
         created.topics[0].topic_id
     }
 
-    fn topic_id(&self, name: &str) -> Uuid {
+    pub(crate) fn topic_id(&self, name: &str) -> Uuid {
         self.broker().metadata_image().topic_ids[name].0
     }
 

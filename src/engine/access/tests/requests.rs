@@ -12,12 +12,12 @@ use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_placeholder};
 use uuid::Uuid;
 
 /// A consumer, a share and a Streams group, and a transactional id. In a populated cluster all of them use `orders`.
-pub const EXISTING_IDS: [&str; 4] = ["consumers", "sharers", "streamers", "payments"];
+pub(crate) const EXISTING_IDS: [&str; 4] = ["consumers", "sharers", "streamers", "payments"];
 
 /// The rights that a request of [`all_requests`] needs, each of them (`KafkaApis`, `ControllerApis`). Without any, every client
 /// may send it. A new API does not compile without its line.
 #[rustfmt::skip]
-pub fn required_rights(request: &Request, version: i16) -> &'static [(Operation, ResourceType)] {
+pub(crate) fn required_rights(request: &Request, version: i16) -> &'static [(Operation, ResourceType)] {
     use Operation::{Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs, Read, Write};
     use Request as R;
     use ResourceType::{Cluster, Group, Topic, TransactionalId};
@@ -68,20 +68,20 @@ pub fn required_rights(request: &Request, version: i16) -> &'static [(Operation,
     }
 }
 
-pub fn create_topic(name: &str) -> m::CreateTopicsRequest {
+pub(crate) fn create_topic(name: &str) -> m::CreateTopicsRequest {
     let topic = m::create_topics_request::CreatableTopic::default().with_name(m::TopicName(to_str_bytes(name)));
     with!(m::CreateTopicsRequest, topics = vec![topic.with_num_partitions(1).with_replication_factor(1)])
 }
 
 /// A Metadata request that allows automatic creation.
-pub fn metadata(name: &str, id: Uuid) -> m::MetadataRequest {
+pub(crate) fn metadata(name: &str, id: Uuid) -> m::MetadataRequest {
     let topic =
         with!(m::metadata_request::MetadataRequestTopic, name = Some(m::TopicName(to_str_bytes(name))), topic_id = id);
     with!(m::MetadataRequest, topics = Some(vec![topic]), allow_auto_topic_creation = true)
 }
 
 /// A fetch of the member `a` that adds the first partition of each topic to its session.
-pub fn share_fetch(group: &str, epoch: i32, topics: &[Uuid]) -> m::ShareFetchRequest {
+pub(crate) fn share_fetch(group: &str, epoch: i32, topics: &[Uuid]) -> m::ShareFetchRequest {
     let topic =
         |id: &Uuid| with!(m::share_fetch_request::FetchTopic, topic_id = *id, partitions = vec![Default::default()]);
     m::ShareFetchRequest::default()
@@ -94,7 +94,7 @@ pub fn share_fetch(group: &str, epoch: i32, topics: &[Uuid]) -> m::ShareFetchReq
 }
 
 /// The member `a` joins a share group.
-pub fn share_join(group: &str, topic: &str) -> m::ShareGroupHeartbeatRequest {
+pub(crate) fn share_join(group: &str, topic: &str) -> m::ShareGroupHeartbeatRequest {
     m::ShareGroupHeartbeatRequest::default()
         .with_group_id(m::GroupId(to_str_bytes(group)))
         .with_member_id(to_str_bytes("a"))
@@ -102,7 +102,7 @@ pub fn share_join(group: &str, topic: &str) -> m::ShareGroupHeartbeatRequest {
 }
 
 /// A member joins a consumer group, without a subscription.
-pub fn consumer_join(group: &str, member: &str) -> m::ConsumerGroupHeartbeatRequest {
+pub(crate) fn consumer_join(group: &str, member: &str) -> m::ConsumerGroupHeartbeatRequest {
     m::ConsumerGroupHeartbeatRequest::default()
         .with_group_id(m::GroupId(to_str_bytes(group)))
         .with_member_id(to_str_bytes(member))
@@ -111,7 +111,7 @@ pub fn consumer_join(group: &str, member: &str) -> m::ConsumerGroupHeartbeatRequ
 }
 
 /// The member `a` joins a Streams group.
-pub fn streams_join(group: &str, sources: &[&str], changelogs: &[&str]) -> StreamsGroupHeartbeatRequest {
+pub(crate) fn streams_join(group: &str, sources: &[&str], changelogs: &[&str]) -> StreamsGroupHeartbeatRequest {
     let changelog = |name: &&str| TopicInfo { name: to_str_bytes(name), ..TopicInfo::default() };
     let subtopology = Subtopology {
         source_topics: sources.iter().map(|name| to_str_bytes(name)).collect(),
@@ -136,7 +136,7 @@ fn topic() -> m::TopicName {
     m::TopicName(to_str_bytes("orders"))
 }
 
-pub fn group() -> m::GroupId {
+pub(crate) fn group() -> m::GroupId {
     m::GroupId(to_str_bytes("billing"))
 }
 
@@ -382,7 +382,7 @@ fn unrestricted_requests() -> Vec<Request> {
 }
 
 /// The requests of all APIs that have this version. `id` is the id of `orders`.
-pub fn all_requests(id: Uuid, version: i16) -> Vec<Request> {
+pub(crate) fn all_requests(id: Uuid, version: i16) -> Vec<Request> {
     let groups = [group_requests(id, version), share_group_requests(id)].concat();
     let cluster = [cluster_requests(id, version), unrestricted_requests()].concat();
     let all_requests = [topic_requests(id, version), groups, transaction_requests(), cluster].concat();

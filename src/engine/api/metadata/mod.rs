@@ -29,7 +29,16 @@ impl BrokerWideRequestHandler for MetadataRequest {
     }
 }
 
-fn build_response(view: &BrokerMetadataContext, header: &RequestHeader, request: &MetadataRequest) -> Response {
+/// The topics that a request names; `None` for all. Version 0 has no null: an empty list means all.
+pub(crate) fn requested_topics(request: &MetadataRequest, version: i16) -> Option<&[MetadataRequestTopic]> {
+    request.topics.as_deref().filter(|topics| version > 0 || !topics.is_empty())
+}
+
+pub(crate) fn build_response(
+    view: &BrokerMetadataContext,
+    header: &RequestHeader,
+    request: &MetadataRequest,
+) -> Response {
     let &BrokerMetadataContext { image, config, controller, .. } = view;
     let brokers = visible::visible_brokers(image).map(|(id, broker)| {
         MetadataResponseBroker::default()
@@ -47,15 +56,14 @@ fn build_response(view: &BrokerMetadataContext, header: &RequestHeader, request:
             visible::OPERATIONS_OMITTED
         },
     };
-    let topics = match &request.topics {
-        // Version 0 has no null: an empty list means all.
-        Some(requested) if !(header.version == 0 && requested.is_empty()) => {
+    let topics = match requested_topics(request, header.version) {
+        Some(requested) => {
             // Each topic once, as in Kafka: a response may be thousands of times as large as the request.
             let mut unique = BTreeSet::new();
             let new = requested.iter().filter(|requested| unique.insert(describer.topic_key(requested)));
             new.map(|requested| describer.describe_requested(requested)).collect()
         }
-        _ => image.topic_ids.values().map(|id| describer.describe_topic(&image.topics[id])).collect(),
+        None => image.topic_ids.values().map(|id| describer.describe_topic(&image.topics[id])).collect(),
     };
     let cluster_operations = if request.include_cluster_authorized_operations && header.version >= 8 {
         visible::CLUSTER_OPERATIONS

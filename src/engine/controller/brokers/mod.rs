@@ -15,7 +15,7 @@ use crate::controller::image::{BrokerImage, MetadataImage};
 use crate::controller::leaders::{self};
 use crate::controller::record::MetadataRecord;
 use crate::mutant::Mutant;
-use crate::observe::EventKind;
+use crate::observe::{EventKind, FencingReason};
 use crate::time::Instant;
 use kafka_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -60,7 +60,7 @@ pub(super) struct BrokerHeartbeatSessions {
 
 impl BrokerHeartbeatSessions {
     /// A new session for every registered broker.
-    pub fn from_image(image: &MetadataImage, now: Instant, timeout_ms: u64) -> BrokerHeartbeatSessions {
+    pub(crate) fn from_image(image: &MetadataImage, now: Instant, timeout_ms: u64) -> BrokerHeartbeatSessions {
         let mut sessions = BrokerHeartbeatSessions { timeout_ms, by_broker: BTreeMap::new(), restart_grace_until: now };
         for (broker, registration) in &image.brokers {
             sessions.renew(*broker, now, -1).is_fenced = registration.fenced;
@@ -69,18 +69,18 @@ impl BrokerHeartbeatSessions {
     }
 
     /// The unfenced brokers, each with the time at which its session runs out.
-    pub fn unfenced_expiries(&self) -> impl Iterator<Item = (BrokerId, Instant)> {
+    pub(crate) fn unfenced_expiries(&self) -> impl Iterator<Item = (BrokerId, Instant)> {
         let unfenced = self.by_broker.iter().filter(|(_, session)| !session.is_fenced);
         unfenced.map(|(broker, session)| (*broker, session.expires_at))
     }
 
     /// When the first of these sessions expires.
-    pub fn next_expiry(&self) -> Option<Instant> {
+    pub(crate) fn next_expiry(&self) -> Option<Instant> {
         self.unfenced_expiries().map(|(_, expires_at)| expires_at).min()
     }
 
     /// Records whether the metadata log has the broker fenced.
-    pub fn set_fenced(&mut self, broker: BrokerId, is_fenced: bool) {
+    pub(crate) fn set_fenced(&mut self, broker: BrokerId, is_fenced: bool) {
         if let Some(session) = self.by_broker.get_mut(&broker) {
             session.is_fenced = is_fenced;
         }
@@ -186,7 +186,7 @@ pub(super) fn register_broker(
     let is_unfenced = existing.is_some_and(|existing| !existing.fenced);
     let has_left = LeaderAndIsrSweep::new(kind).run_before_registration(draft, is_unfenced);
     if is_unfenced {
-        draft.emit_event(EventKind::BrokerFenced { broker });
+        draft.emit_event(EventKind::BrokerFenced { broker, reason: FencingReason::Restarted });
     }
     if !has_left {
         return error_response(ErrorCode::OperationNotAttempted);
@@ -326,7 +326,9 @@ fn apply_state_transition(
     match next {
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow if registration.fenced => true,
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow => {
-            draft.emit_event(EventKind::BrokerFenced { broker });
+            let is_shutdown = next == BrokerControlState::ShutdownNow;
+            let reason = if is_shutdown { FencingReason::ControlledShutdown } else { FencingReason::Requested };
+            draft.emit_event(EventKind::BrokerFenced { broker, reason });
             LeaderAndIsrSweep::with_fencing(BulkPartitionChangeCause::BrokerLeft(broker)).run_batch(draft)
         }
         BrokerControlState::Unfenced => {
@@ -357,7 +359,8 @@ pub(super) fn fence_expired_brokers(
         session.shutdown_offset = None;
         brokers.push(*broker);
         unclean.extend(session.restart.is_some_and(|restart| !restart.is_clean).then_some(*broker));
-        draft.emit_event(EventKind::BrokerFenced { broker: *broker });
+        let reason = if session.restart.is_some() { FencingReason::Restarted } else { FencingReason::SessionExpired };
+        draft.emit_event(EventKind::BrokerFenced { broker: *broker, reason });
     }
     if !brokers.is_empty() {
         LeaderAndIsrSweep::with_fencing(BulkPartitionChangeCause::SessionsExpired { brokers, unclean })
@@ -379,7 +382,7 @@ pub(super) fn unregister_broker(
             .with_error_message(Some(StrBytes::from_string(message)));
     };
     if !registration.fenced {
-        draft.emit_event(EventKind::BrokerFenced { broker });
+        draft.emit_event(EventKind::BrokerFenced { broker, reason: FencingReason::Unregistered });
     }
     leaders::on_broker_unregistered(draft, broker);
     draft.push_record(MetadataRecord::UnregisterBroker { broker, broker_epoch: registration.broker_epoch });

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 /// A feature and the levels that are supported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SupportedFeatureRange {
+pub(crate) struct SupportedFeatureRange {
     /// Kafka's name.
     pub name: &'static str,
     /// The lowest level; 0 if it can be off.
@@ -25,21 +25,21 @@ pub struct SupportedFeatureRange {
 }
 
 /// Groups: 1 has the consumer protocol (KIP-848).
-pub const GROUP_VERSION: &str = "group.version";
+pub(crate) const GROUP_VERSION: &str = "group.version";
 
 /// Kafka's version of the metadata: 30 is 4.3-IV0, 7 is 3.3-IV3.
-pub const METADATA_VERSION: &str = "metadata.version";
+pub(crate) const METADATA_VERSION: &str = "metadata.version";
 
 /// Share groups: 1 has them (KIP-932).
-pub const SHARE_VERSION: &str = "share.version";
+pub(crate) const SHARE_VERSION: &str = "share.version";
 /// Groups of Kafka Streams: 1 has the Streams protocol (KIP-1071).
-pub const STREAMS_VERSION: &str = "streams.version";
+pub(crate) const STREAMS_VERSION: &str = "streams.version";
 
 /// Transactions: 1 has a record format with tagged fields, 2 is KIP-890.
-pub const TRANSACTION_VERSION: &str = "transaction.version";
+pub(crate) const TRANSACTION_VERSION: &str = "transaction.version";
 
 /// All features by name, as ApiVersions reports them.
-pub const FEATURES: &[SupportedFeatureRange] = &[
+pub(crate) const FEATURES: &[SupportedFeatureRange] = &[
     SupportedFeatureRange { name: ELIGIBLE_LEADER_REPLICAS, min: 0, max: 1, initial: 1 },
     SupportedFeatureRange { name: GROUP_VERSION, min: 0, max: 1, initial: 1 },
     SupportedFeatureRange { name: "kraft.version", min: 0, max: 1, initial: 1 },

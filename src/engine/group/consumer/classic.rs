@@ -23,7 +23,7 @@ const MEMBER_ID_REQUIRED_FROM: i16 = 4;
 ///
 /// # Errors
 /// `GROUP_MAX_SIZE_REACHED`, `INCONSISTENT_GROUP_PROTOCOL` or `MEMBER_ID_REQUIRED`.
-pub fn check_join(
+pub(crate) fn check_join(
     image: &ConsumerGroupImage,
     join: &JoinGroupParams,
     config: &ClusterConfig,
@@ -48,7 +48,7 @@ pub fn check_join(
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `FENCED_INSTANCE_ID`, or the error of a regular expression in the group.
-pub fn join(
+pub(crate) fn join(
     update: &mut ConsumerGroupUpdater,
     id: &Arc<str>,
     join: &JoinGroupParams,
@@ -91,7 +91,7 @@ pub fn join(
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, also for a member of the consumer protocol, `FENCED_INSTANCE_ID` or `ILLEGAL_GENERATION`.
-pub fn find_classic_member<'a>(
+pub(crate) fn find_classic_member<'a>(
     image: &'a ConsumerGroupImage,
     id: &str,
     instance: Option<&str>,
@@ -106,7 +106,7 @@ pub fn find_classic_member<'a>(
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
-pub fn find_member<'a>(
+pub(crate) fn find_member<'a>(
     image: &'a ConsumerGroupImage,
     id: &str,
     instance: Option<&str>,
@@ -124,7 +124,7 @@ pub fn find_member<'a>(
 ///
 /// # Errors
 /// `INCONSISTENT_GROUP_PROTOCOL`.
-pub fn check_sync_protocol(classic: &ClassicMemberMetadata, sync: &SyncGroupParams) -> Result<(), ErrorCode> {
+pub(crate) fn check_sync_protocol(classic: &ClassicMemberMetadata, sync: &SyncGroupParams) -> Result<(), ErrorCode> {
     let chosen = classic.protocols.first().map(|(name, _)| name);
     let has_other_type = sync.protocol_type.as_deref().is_some_and(|kind| *kind != *CONSUMER_PROTOCOL_TYPE);
     let has_other_name = sync.protocol.is_some() && sync.protocol.as_ref() != chosen;
@@ -132,13 +132,13 @@ pub fn check_sync_protocol(classic: &ClassicMemberMetadata, sync: &SyncGroupPara
 }
 
 /// Whether a member has to rejoin before SyncGroup. One that revokes partitions has already rejoined.
-pub fn must_rejoin_before_sync(image: &ConsumerGroupImage, id: &str) -> bool {
+pub(crate) fn must_rejoin_before_sync(image: &ConsumerGroupImage, id: &str) -> bool {
     let current = image.current_assignment(id);
     image.epoch() > current.epoch && current.state != MemberReconciliationState::UnrevokedPartitions
 }
 
 /// Whether a member has to rejoin: the group has changed, it has to revoke partitions, or awaited ones are free.
-pub fn must_rejoin(image: &ConsumerGroupImage, id: &str) -> bool {
+pub(crate) fn must_rejoin(image: &ConsumerGroupImage, id: &str) -> bool {
     let current = image.current_assignment(id);
     let is_waiting = || {
         let missing = super::reconcile::difference(&image.target_assignment(id), &current.assigned);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use kafkarium_protocol::consumer_protocol::{decode_assignment, encode_assignment};
 
 /// Converts partitions with topic names to topic ids. Omits unknown topics.
-pub fn to_topic_ids(named: &[(String, i32)], metadata: &MetadataImage) -> PartitionSet {
+pub(crate) fn to_topic_ids(named: &[(String, i32)], metadata: &MetadataImage) -> PartitionSet {
     let mut partitions = PartitionSet::new();
     for (topic, number) in named {
         if let Some(id) = metadata.topic_ids.get(topic) {
@@ -18,12 +18,12 @@ pub fn to_topic_ids(named: &[(String, i32)], metadata: &MetadataImage) -> Partit
 }
 
 /// The partitions of an assignment; none if it cannot be read.
-pub fn read_assignment(bytes: &Bytes, metadata: &MetadataImage) -> PartitionSet {
+pub(crate) fn read_assignment(bytes: &Bytes, metadata: &MetadataImage) -> PartitionSet {
     to_topic_ids(&decode_assignment(bytes.clone()).unwrap_or_default(), metadata)
 }
 
 /// Writes partitions as an assignment.
-pub fn write_assignment(partitions: &PartitionSet, metadata: &MetadataImage) -> Bytes {
+pub(crate) fn write_assignment(partitions: &PartitionSet, metadata: &MetadataImage) -> Bytes {
     let mut named = Vec::new();
     for (topic, numbers) in partitions {
         let Some(topic) = metadata.topics.get(topic) else { continue };

@@ -44,7 +44,7 @@ impl GroupShard {
     }
 
     /// The part of a consumer group's state that is not in its records.
-    pub fn consumer_in_memory_state(&self, id: &str) -> Option<&InMemoryGroupState> {
+    pub(crate) fn consumer_in_memory_state(&self, id: &str) -> Option<&InMemoryGroupState> {
         self.consumers.get(id)
     }
 
@@ -110,7 +110,12 @@ impl GroupShard {
         let before = group_stability_status(update.image());
         let has_waited =
             self.consumers.get(id).is_some_and(|group| group.is_assignment_unacknowledged(&heartbeat.member));
-        let result = heartbeat::handle_heartbeat(&mut update, heartbeat, has_new_topics, has_waited)?;
+        let mut result = heartbeat::handle_heartbeat(&mut update, heartbeat, has_new_topics, has_waited)?;
+        if self.consumers.get(id).is_some_and(|group| group.has_reconnected(&heartbeat.member, heartbeat.connection)) {
+            // librdkafka waits one heartbeat interval for a response, and then repeats the request unchanged on a new connection.
+            // Kafka sends an assignment only once, but its interval is ten times ours.
+            result.assignment = Some(result.current.assigned.clone());
+        }
         let cause = match (is_new, has_new_topics) {
             (true, _) => format!("{} joined", heartbeat.member),
             (false, false) => format!("{} subscribes to something else", heartbeat.member),
@@ -175,6 +180,7 @@ impl GroupShard {
         );
         group.cancel_timer(&heartbeat.member, MemberTimer::Join);
         group.cancel_timer(&heartbeat.member, MemberTimer::Sync);
+        group.set_connection(&heartbeat.member, heartbeat.connection);
         group.set_assignment_unacknowledged(&heartbeat.member, result.is_acquiring);
         if result.current.state == MemberReconciliationState::UnrevokedPartitions {
             let timeout_ms = u64::try_from(member.rebalance_timeout_ms).unwrap_or(0);
@@ -489,13 +495,13 @@ fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
 }
 
 /// The response to a rejected heartbeat.
-pub fn heartbeat_error_response(error: &GroupCoordinatorError) -> ConsumerGroupHeartbeatResponse {
+pub(crate) fn heartbeat_error_response(error: &GroupCoordinatorError) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse::default()
         .with_error_code(error.error.code())
         .with_error_message(Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()))
 }
 
 /// The response to a rejected SyncGroup.
-pub fn sync_error_response(sync: &SyncGroupParams, error: ErrorCode) -> SyncGroupResponse {
+pub(crate) fn sync_error_response(sync: &SyncGroupParams, error: ErrorCode) -> SyncGroupResponse {
     responses::sync_response(sync.request.version, error, None, None, Bytes::new())
 }

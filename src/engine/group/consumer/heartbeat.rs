@@ -18,11 +18,11 @@ use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// The epoch of a member that leaves for good.
-pub const LEAVE_EPOCH: i32 = -1;
+pub(crate) const LEAVE_EPOCH: i32 = -1;
 
 /// The content of a heartbeat response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConsumerHeartbeatResult {
+pub(crate) struct ConsumerHeartbeatResult {
     pub epoch: i32,
     /// Its new assignment, if that has changed.
     pub assignment: Option<PartitionSet>,
@@ -38,7 +38,7 @@ pub struct ConsumerHeartbeatResult {
 ///
 /// # Errors
 /// The error for the client.
-pub fn handle_heartbeat(
+pub(crate) fn handle_heartbeat(
     update: &mut ConsumerGroupUpdater,
     heartbeat: &ConsumerHeartbeat,
     has_new_topics: bool,
@@ -212,7 +212,7 @@ fn updated_member(image: &ConsumerGroupImage, heartbeat: &ConsumerHeartbeat) -> 
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
-pub fn find_leaving_member_id(
+pub(crate) fn find_leaving_member_id(
     image: &ConsumerGroupImage,
     heartbeat: &ConsumerHeartbeat,
 ) -> Result<Arc<str>, GroupCoordinatorError> {
@@ -228,7 +228,7 @@ pub fn find_leaving_member_id(
 }
 
 /// A static member leaves temporarily: it keeps its partitions until its session expires.
-pub fn leave_temporarily(update: &mut ConsumerGroupUpdater, id: &Arc<str>) {
+pub(crate) fn leave_temporarily(update: &mut ConsumerGroupUpdater, id: &Arc<str>) {
     let current = update.image().current_assignment(id);
     // When it rejoins it may commit with any epoch, so its partitions count as assigned since epoch 0.
     let assignment_epochs = iter_partitions(&current.assigned).map(|partition| (partition, 0)).collect();
@@ -242,7 +242,7 @@ pub fn leave_temporarily(update: &mut ConsumerGroupUpdater, id: &Arc<str>) {
 }
 
 /// Removes members and their assignments, and raises the group epoch.
-pub fn fence_members(update: &mut ConsumerGroupUpdater, ids: &[Arc<str>]) {
+pub(crate) fn fence_members(update: &mut ConsumerGroupUpdater, ids: &[Arc<str>]) {
     for id in ids {
         update.remove_member(id);
     }

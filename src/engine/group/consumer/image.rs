@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The epoch of a static member that has left temporarily.
-pub const STATIC_LEAVE_EPOCH: i32 = -2;
+pub(crate) const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// The state of a consumer group (`ConsumerGroupState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -62,7 +62,7 @@ impl ConsumerGroupImage {
     }
 
     /// Whether there are no records of it.
-    pub fn has_no_records(&self) -> bool {
+    pub(crate) fn has_no_records(&self) -> bool {
         *self == ConsumerGroupImage::default()
     }
 
@@ -72,7 +72,7 @@ impl ConsumerGroupImage {
     }
 
     /// A hash of the topics that the members subscribe to.
-    pub fn metadata_hash(&self) -> i64 {
+    pub(crate) fn metadata_hash(&self) -> i64 {
         self.epoch.map_or(0, |epoch| epoch.metadata_hash)
     }
 
@@ -85,7 +85,7 @@ impl ConsumerGroupImage {
         self.members.iter()
     }
 
-    pub fn member_count(&self) -> usize {
+    pub(crate) fn member_count(&self) -> usize {
         self.members.len()
     }
 
@@ -94,7 +94,7 @@ impl ConsumerGroupImage {
     }
 
     /// The static member of a `group.instance.id`.
-    pub fn static_member_id(&self, instance: &str) -> Option<&Arc<str>> {
+    pub(crate) fn static_member_id(&self, instance: &str) -> Option<&Arc<str>> {
         let found = self.members.iter().find(|(_, member)| member.instance.as_deref() == Some(instance));
         found.map(|(id, _)| id)
     }
@@ -105,12 +105,12 @@ impl ConsumerGroupImage {
     }
 
     /// The target assignments of all members.
-    pub fn target_assignments(&self) -> impl Iterator<Item = (&Arc<str>, &PartitionSet)> {
+    pub(crate) fn target_assignments(&self) -> impl Iterator<Item = (&Arc<str>, &PartitionSet)> {
         self.targets.iter().map(|(member, target)| (member, &**target))
     }
 
     /// A member's current assignment; empty, in epoch 0, for a new member.
-    pub fn current_assignment(&self, member: &str) -> ConsumerMemberAssignment {
+    pub(crate) fn current_assignment(&self, member: &str) -> ConsumerMemberAssignment {
         self.assignments.get(member).map(|current| (**current).clone()).unwrap_or_default()
     }
 
@@ -119,27 +119,27 @@ impl ConsumerGroupImage {
     }
 
     /// The epoch in which a member got a partition that it owns or has to revoke.
-    pub fn partition_assignment_epoch(&self, member: &str, partition: (TopicId, i32)) -> Option<i32> {
+    pub(crate) fn partition_assignment_epoch(&self, member: &str, partition: (TopicId, i32)) -> Option<i32> {
         self.assignments.get(member)?.assignment_epochs.get(&partition).copied()
     }
 
     /// The member that owns a partition or still has to revoke it.
-    pub fn partition_owner(&self, topic: TopicId, partition: i32) -> Option<&Arc<str>> {
+    pub(crate) fn partition_owner(&self, topic: TopicId, partition: i32) -> Option<&Arc<str>> {
         self.owners.get(&(topic, partition))
     }
 
     /// The regular expressions that members subscribe to, and their topics.
-    pub fn resolved_regexes(&self) -> impl Iterator<Item = (&Arc<str>, &Arc<ResolvedRegex>)> {
+    pub(crate) fn resolved_regexes(&self) -> impl Iterator<Item = (&Arc<str>, &Arc<ResolvedRegex>)> {
         self.regexes.iter()
     }
 
     /// The topics of a regular expression.
-    pub fn resolved_regex(&self, regex: &str) -> Option<&Arc<ResolvedRegex>> {
+    pub(crate) fn resolved_regex(&self, regex: &str) -> Option<&Arc<ResolvedRegex>> {
         self.regexes.get(regex)
     }
 
     /// Whether a member has its target assignment.
-    pub fn is_member_reconciled(&self, member: &str) -> bool {
+    pub(crate) fn is_member_reconciled(&self, member: &str) -> bool {
         self.assignments.get(member).is_some_and(|current| {
             current.state == MemberReconciliationState::Stable && current.epoch == self.target_epoch()
         })
@@ -159,7 +159,7 @@ impl ConsumerGroupImage {
     }
 
     /// Whether any member subscribes to a topic.
-    pub fn is_subscribed_to(&self, topic: &str) -> bool {
+    pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         self.members.values().any(|member| self.is_member_subscribed(member, topic))
     }
 
@@ -169,13 +169,13 @@ impl ConsumerGroupImage {
     }
 
     /// The names of all topics that a member subscribes to.
-    pub fn member_topics<'a>(&'a self, member: &'a ConsumerGroupMember) -> impl Iterator<Item = &'a Arc<str>> {
+    pub(crate) fn member_topics<'a>(&'a self, member: &'a ConsumerGroupMember) -> impl Iterator<Item = &'a Arc<str>> {
         let by_regex = member.regex.as_ref().and_then(|regex| self.regexes.get(regex));
         member.topics.iter().chain(by_regex.into_iter().flat_map(|resolved| &resolved.topics))
     }
 
     /// The tombstones of all its records.
-    pub fn tombstones(&self) -> Vec<ConsumerGroupRecord> {
+    pub(crate) fn tombstones(&self) -> Vec<ConsumerGroupRecord> {
         let mut records = Vec::new();
         records.extend(self.assignments.keys().map(|member| ConsumerGroupRecord::Current(Arc::clone(member), None)));
         records.extend(self.targets.keys().map(|member| ConsumerGroupRecord::Target(Arc::clone(member), None)));

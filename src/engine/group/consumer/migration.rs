@@ -29,7 +29,7 @@ const ASSIGNORS: [&str; 4] = ["range", "roundrobin", "sticky", "cooperative-stic
 ///
 /// # Errors
 /// `GROUP_ID_NOT_FOUND`: no consumer group has that name.
-pub fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(), GroupCoordinatorError> {
+pub(crate) fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(), GroupCoordinatorError> {
     let policy = config.group_consumer_migration_policy;
     let is_allowed = matches!(policy, GroupMigrationPolicy::Bidirectional | GroupMigrationPolicy::Upgrade)
         && group.protocol_type().is_some_and(|kind| **kind == *CONSUMER_PROTOCOL_TYPE)
@@ -48,7 +48,7 @@ pub fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(),
 /// # Errors
 /// `GROUP_ID_NOT_FOUND` if a member's subscription cannot be read, or if a custom assignor gave it data, which the
 /// coordinator's assignors ignore (`ConsumerGroup.fromClassicGroup`).
-pub fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -> Result<(), GroupCoordinatorError> {
+pub(crate) fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -> Result<(), GroupCoordinatorError> {
     // librdkafka sends data with `cooperative-sticky`, too.
     let is_custom = group.protocol().is_none_or(|name| !ASSIGNORS.contains(&&**name));
     if is_custom && group.members().any(|member| has_user_data(member.assignment.clone())) {
@@ -125,7 +125,7 @@ fn classic_member_metadata(member: &ClassicGroupMember) -> ClassicMemberMetadata
 
 /// Whether a consumer group becomes a classic one without some of its members: others are left, and all of them use the
 /// classic protocol.
-pub fn should_downgrade(image: &ConsumerGroupImage, without: &[Arc<str>], config: &ClusterConfig) -> bool {
+pub(crate) fn should_downgrade(image: &ConsumerGroupImage, without: &[Arc<str>], config: &ClusterConfig) -> bool {
     let policy = config.group_consumer_migration_policy;
     let mut left = image.members().filter(|(id, _)| !without.contains(id)).peekable();
     let is_allowed = matches!(policy, GroupMigrationPolicy::Bidirectional | GroupMigrationPolicy::Downgrade);
@@ -136,7 +136,11 @@ pub fn should_downgrade(image: &ConsumerGroupImage, without: &[Arc<str>], config
 }
 
 /// The records that convert a consumer group to a classic group of the remaining members.
-pub fn downgrade_records(group: &Arc<str>, update: ConsumerGroupUpdater, without: &[Arc<str>]) -> Vec<GroupRecord> {
+pub(crate) fn downgrade_records(
+    group: &Arc<str>,
+    update: ConsumerGroupUpdater,
+    without: &[Arc<str>],
+) -> Vec<GroupRecord> {
     let (image, env) = (update.image().clone(), update.env());
     let mut records = update.into_records();
     let consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };

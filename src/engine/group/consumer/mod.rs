@@ -13,15 +13,15 @@
 //!
 //! Not here: share groups, Streams groups, assignors in the client.
 
-pub mod assignor;
-pub mod classic;
-pub mod classic_conversion;
-pub mod handlers;
-pub mod heartbeat;
+pub(crate) mod assignor;
+pub(crate) mod classic;
+pub(crate) mod classic_conversion;
+pub(crate) mod handlers;
+pub(crate) mod heartbeat;
 pub mod image;
-pub mod migration;
-pub mod reconcile;
+pub(crate) mod migration;
+pub(crate) mod reconcile;
 pub mod record;
-pub mod regex;
-pub mod timers;
-pub mod update;
+pub(crate) mod regex;
+pub(crate) mod timers;
+pub(crate) mod update;

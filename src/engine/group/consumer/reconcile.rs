@@ -11,7 +11,7 @@ use kafkarium_protocol::ids::TopicId;
 use std::collections::BTreeSet;
 
 /// The input of a step.
-pub struct AssignmentReconciler<'a> {
+pub(crate) struct AssignmentReconciler<'a> {
     pub target_epoch: i32,
     /// The member's target assignment.
     pub target: &'a PartitionSet,
@@ -23,7 +23,7 @@ pub struct AssignmentReconciler<'a> {
 
 impl AssignmentReconciler<'_> {
     /// The member's state after the step; unchanged if it has to wait.
-    pub fn reconcile(&self, current: &ConsumerMemberAssignment) -> ConsumerMemberAssignment {
+    pub(crate) fn reconcile(&self, current: &ConsumerMemberAssignment) -> ConsumerMemberAssignment {
         match current.state {
             MemberReconciliationState::Stable if current.epoch == self.target_epoch => current.clone(),
             MemberReconciliationState::UnrevokedPartitions if self.still_owns(&current.pending_revocation) => {
@@ -116,7 +116,7 @@ fn intersection(a: &PartitionSet, b: &PartitionSet) -> PartitionSet {
 }
 
 /// The partitions in the first set that are not in the second.
-pub fn difference(a: &PartitionSet, b: &PartitionSet) -> PartitionSet {
+pub(crate) fn difference(a: &PartitionSet, b: &PartitionSet) -> PartitionSet {
     let keep = |(topic, numbers): (&TopicId, &BTreeSet<i32>)| {
         let left: BTreeSet<i32> = match b.get(topic) {
             Some(others) => numbers.difference(others).copied().collect(),

@@ -121,7 +121,7 @@ pub struct ConsumerMemberAssignment {
 pub type AssignmentEpochs = BTreeMap<(TopicId, i32), i32>;
 
 /// Partitions one by one.
-pub fn iter_partitions(partitions: &PartitionSet) -> impl Iterator<Item = (TopicId, i32)> {
+pub(crate) fn iter_partitions(partitions: &PartitionSet) -> impl Iterator<Item = (TopicId, i32)> {
     partitions.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)))
 }
 
@@ -157,7 +157,7 @@ impl ConsumerGroupRecord {
     pub const KINDS: [i16; 7] =
         [EPOCH_KEY, PARTITIONS_KEY, MEMBER_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, REGEX_KEY];
 
-    pub fn encode_key(&self, group: &str) -> Bytes {
+    pub(crate) fn encode_key(&self, group: &str) -> Bytes {
         let (kind, name) = match self {
             ConsumerGroupRecord::Epoch(_) => (EPOCH_KEY, None),
             ConsumerGroupRecord::TopicPartitions => (PARTITIONS_KEY, None),

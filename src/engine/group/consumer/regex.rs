@@ -12,7 +12,7 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// The error message.
-pub fn matching_topics(expression: &str, metadata: &MetadataImage) -> Result<BTreeSet<Arc<str>>, String> {
+pub(crate) fn matching_topics(expression: &str, metadata: &MetadataImage) -> Result<BTreeSet<Arc<str>>, String> {
     let compiled = pattern::compile_full_match(expression)?;
     let is_match = |name: &&String| !is_internal(name) && compiled.is_match(name);
     Ok(metadata.topic_ids.keys().filter(is_match).map(|name| Arc::from(name.as_str())).collect())

@@ -20,14 +20,15 @@ use crate::group::image::metadata_hash;
 use crate::group::record::GroupRecord;
 use crate::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::TopicId;
+use kafkarium_protocol::ids::{ConnectionId, TopicId};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A ConsumerGroupHeartbeat request. `None` means unchanged.
-#[derive(Debug, Clone, Default)]
-pub struct ConsumerHeartbeat {
+#[derive(Debug, Clone)]
+pub(crate) struct ConsumerHeartbeat {
+    pub connection: ConnectionId,
     pub member: Arc<str>,
     /// Its epoch: 0 to join, −1 to leave, −2 to leave temporarily.
     pub epoch: i32,
@@ -63,7 +64,7 @@ impl ConsumerHeartbeat {
 
 /// An error for a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupCoordinatorError {
+pub(crate) struct GroupCoordinatorError {
     /// The error code.
     pub error: ErrorCode,
     /// The error message.
@@ -72,14 +73,14 @@ pub struct GroupCoordinatorError {
 
 impl GroupCoordinatorError {
     /// An error with its message.
-    pub fn new(error: ErrorCode, message: impl Into<String>) -> GroupCoordinatorError {
+    pub(crate) fn new(error: ErrorCode, message: impl Into<String>) -> GroupCoordinatorError {
         GroupCoordinatorError { error, message: message.into() }
     }
 }
 
 /// The configuration and metadata that a decision uses.
 #[derive(Debug, Clone, Copy)]
-pub struct GroupUpdateEnv<'a> {
+pub(crate) struct GroupUpdateEnv<'a> {
     /// The configuration that all brokers share.
     pub config: &'a ClusterConfig,
     /// The topics.
@@ -90,7 +91,7 @@ pub struct GroupUpdateEnv<'a> {
 
 /// A change of a consumer group that is being built: the resulting group, and the records that are not appended yet.
 #[derive(Debug)]
-pub struct ConsumerGroupUpdater<'a> {
+pub(crate) struct ConsumerGroupUpdater<'a> {
     group: Arc<str>,
     env: GroupUpdateEnv<'a>,
     image: Cow<'a, ConsumerGroupImage>,
@@ -99,7 +100,7 @@ pub struct ConsumerGroupUpdater<'a> {
 
 impl<'a> ConsumerGroupUpdater<'a> {
     /// An update without changes.
-    pub fn new(
+    pub(crate) fn new(
         group: &Arc<str>,
         env: GroupUpdateEnv<'a>,
         image: Cow<'a, ConsumerGroupImage>,
@@ -108,33 +109,33 @@ impl<'a> ConsumerGroupUpdater<'a> {
     }
 
     /// The group with the changes so far.
-    pub fn image(&self) -> &ConsumerGroupImage {
+    pub(crate) fn image(&self) -> &ConsumerGroupImage {
         &self.image
     }
 
     /// The configuration and metadata that the decision uses.
-    pub fn env(&self) -> GroupUpdateEnv<'a> {
+    pub(crate) fn env(&self) -> GroupUpdateEnv<'a> {
         self.env
     }
 
     /// The records with the changes.
-    pub fn into_records(self) -> Vec<GroupRecord> {
+    pub(crate) fn into_records(self) -> Vec<GroupRecord> {
         self.records
     }
 
     /// Adds a record and applies it.
-    pub fn push_record(&mut self, record: ConsumerGroupRecord) {
+    pub(crate) fn push_record(&mut self, record: ConsumerGroupRecord) {
         self.image.to_mut().apply(&record);
         self.records.push(GroupRecord::Consumer { group: Arc::clone(&self.group), record });
     }
 
     /// Removes the classic group with the same name.
-    pub fn delete_classic_group(&mut self) {
+    pub(crate) fn delete_classic_group(&mut self) {
         self.records.push(GroupRecord::Group { group: Arc::clone(&self.group), value: None });
     }
 
     /// Updates a member. Returns whether the group's members or subscriptions change.
-    pub fn update_member(&mut self, id: &Arc<str>, member: ConsumerGroupMember) -> bool {
+    pub(crate) fn update_member(&mut self, id: &Arc<str>, member: ConsumerGroupMember) -> bool {
         let before = self.image.member(id);
         if before.is_some_and(|before| **before == member) {
             return false;
@@ -145,14 +146,14 @@ impl<'a> ConsumerGroupUpdater<'a> {
     }
 
     /// Removes a member and its assignments.
-    pub fn remove_member(&mut self, id: &Arc<str>) {
+    pub(crate) fn remove_member(&mut self, id: &Arc<str>) {
         self.push_record(ConsumerGroupRecord::Current(Arc::clone(id), None));
         self.push_record(ConsumerGroupRecord::Target(Arc::clone(id), None));
         self.push_record(ConsumerGroupRecord::Member(Arc::clone(id), None));
     }
 
     /// Gives a static member another id. It keeps its partitions and restarts at epoch 0 (KIP-345).
-    pub fn replace_static_member(&mut self, old: &Arc<str>, new: &Arc<str>) {
+    pub(crate) fn replace_static_member(&mut self, old: &Arc<str>, new: &Arc<str>) {
         let Some(member) = self.image.member(old).map(|member| (**member).clone()) else { return };
         let (target, current) = (self.image.target_assignment(old), self.image.current_assignment(old));
         self.remove_member(old);
@@ -168,7 +169,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
     ///
     /// # Errors
     /// `INVALID_REGULAR_EXPRESSION`.
-    pub fn refresh_subscriptions(
+    pub(crate) fn refresh_subscriptions(
         &mut self,
         has_changed: bool,
         heartbeat: Option<&ConsumerHeartbeat>,
@@ -244,7 +245,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
     }
 
     /// Computes the target assignments for the group epoch, if that has not happened yet.
-    pub fn update_target_assignment(&mut self) {
+    pub(crate) fn update_target_assignment(&mut self) {
         let epoch = self.image.epoch();
         if self.image.target_epoch() >= epoch {
             return;
@@ -271,7 +272,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
     }
 
     /// Moves a member one step towards its target.
-    pub fn reconcile_member(&mut self, id: &Arc<str>, owned: Option<&PartitionSet>) -> ConsumerMemberAssignment {
+    pub(crate) fn reconcile_member(&mut self, id: &Arc<str>, owned: Option<&PartitionSet>) -> ConsumerMemberAssignment {
         let before = self.image.current_assignment(id);
         let target = self.image.target_assignment(id);
         let gives_at_once = self.env.config.has_mutant(Mutant::AssignedBeforeRevoked);
@@ -287,7 +288,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
 }
 
 /// The supported assignor that most members request, or the first supported one (`group.consumer.assignors`).
-pub fn select_assignor(image: &ConsumerGroupImage, config: &ClusterConfig) -> ServerSideAssignor {
+pub(crate) fn select_assignor(image: &ConsumerGroupImage, config: &ClusterConfig) -> ServerSideAssignor {
     let supported = &config.group_consumer_assignors;
     let mut votes: BTreeMap<ServerSideAssignor, usize> = BTreeMap::new();
     for (_, member) in image.members() {

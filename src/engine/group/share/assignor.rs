@@ -9,11 +9,11 @@ use kafkarium_protocol::ids::TopicId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub const ASSIGNOR_NAME: &str = "simple";
+pub(crate) const ASSIGNOR_NAME: &str = "simple";
 
 /// A member that can get partitions.
 #[derive(Debug, Clone)]
-pub struct ShareAssignorMember {
+pub(crate) struct ShareAssignorMember {
     pub member: Arc<str>,
     /// The existing topics that it subscribes to.
     pub topics: BTreeSet<TopicId>,
@@ -24,7 +24,7 @@ pub struct ShareAssignorMember {
 type TopicIdPartition = (TopicId, i32);
 
 /// Computes each member's target from the partitions that can be assigned.
-pub fn assign(members: &[ShareAssignorMember], partitions: &PartitionSet) -> BTreeMap<Arc<str>, PartitionSet> {
+pub(crate) fn assign(members: &[ShareAssignorMember], partitions: &PartitionSet) -> BTreeMap<Arc<str>, PartitionSet> {
     let mut assigned: Vec<BTreeSet<TopicIdPartition>> = vec![BTreeSet::new(); members.len()];
     let is_uniform = members.windows(2).all(|pair| pair[0].topics == pair[1].topics);
     // With different subscriptions, each topic is shared separately.

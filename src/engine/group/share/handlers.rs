@@ -34,7 +34,7 @@ impl GroupShard {
     }
 
     /// The timers and rebalances of a share group.
-    pub fn share_in_memory_state(&self, id: &str) -> Option<&InMemoryGroupState> {
+    pub(crate) fn share_in_memory_state(&self, id: &str) -> Option<&InMemoryGroupState> {
         self.shares.get(id).map(|group| &group.timers)
     }
 
@@ -199,7 +199,7 @@ fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
 }
 
 /// The response to a rejected heartbeat.
-pub fn heartbeat_error_response(error: &GroupCoordinatorError) -> ShareGroupHeartbeatResponse {
+pub(crate) fn heartbeat_error_response(error: &GroupCoordinatorError) -> ShareGroupHeartbeatResponse {
     ShareGroupHeartbeatResponse::default()
         .with_error_code(error.error.code())
         .with_error_message(Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()))

@@ -27,7 +27,7 @@ impl ShareGroupImage {
     }
 
     /// Whether there are no records of it.
-    pub fn has_no_records(&self) -> bool {
+    pub(crate) fn has_no_records(&self) -> bool {
         *self == ShareGroupImage::default()
     }
 
@@ -37,7 +37,7 @@ impl ShareGroupImage {
     }
 
     /// A hash of the partitions that can be assigned.
-    pub fn metadata_hash(&self) -> i64 {
+    pub(crate) fn metadata_hash(&self) -> i64 {
         self.epoch.map_or(0, |epoch| epoch.metadata_hash)
     }
 
@@ -60,17 +60,17 @@ impl ShareGroupImage {
     }
 
     /// A member's current assignment; empty, in epoch 0, for a new member.
-    pub fn current_assignment(&self, member: &str) -> ShareAssignment {
+    pub(crate) fn current_assignment(&self, member: &str) -> ShareAssignment {
         self.assignments.get(member).map(|current| (**current).clone()).unwrap_or_default()
     }
 
     /// The partitions of which there is a state.
-    pub fn state_partition_metadata(&self) -> ShareGroupStatePartitions {
+    pub(crate) fn state_partition_metadata(&self) -> ShareGroupStatePartitions {
         self.state_metadata.as_deref().cloned().unwrap_or_default()
     }
 
     /// All partitions of which there is a state, or may be one.
-    pub fn partitions_with_state(&self) -> Vec<PartitionId> {
+    pub(crate) fn partitions_with_state(&self) -> Vec<PartitionId> {
         let Some(states) = &self.state_metadata else { return Vec::new() };
         let topics = states.initialized.iter().chain(&states.initializing);
         let mut all: Vec<PartitionId> =
@@ -86,7 +86,7 @@ impl ShareGroupImage {
     }
 
     /// The tombstones of all its records.
-    pub fn tombstones(&self) -> Vec<ShareGroupRecord> {
+    pub(crate) fn tombstones(&self) -> Vec<ShareGroupRecord> {
         let mut records = Vec::new();
         records.extend(self.assignments.keys().map(|member| ShareGroupRecord::Current(Arc::clone(member), None)));
         records.extend(self.targets.keys().map(|member| ShareGroupRecord::Target(Arc::clone(member), None)));

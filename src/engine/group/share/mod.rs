@@ -9,12 +9,12 @@
 //! - [`update`], [`assignor`]: decisions, which create records.
 //! - [`handlers`], [`states`]: the calls from the coordinator.
 
-pub mod assignor;
-pub mod handlers;
-pub mod image;
-pub mod record;
-pub mod states;
-pub mod update;
+pub(crate) mod assignor;
+pub(crate) mod handlers;
+pub(crate) mod image;
+pub(crate) mod record;
+pub(crate) mod states;
+pub(crate) mod update;
 
 use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::share::image::ShareGroupImage;
@@ -22,7 +22,7 @@ use crate::time::Instant;
 
 /// The part of a share group's state that is not in its records.
 #[derive(Debug, Clone, Default)]
-pub struct ShareGroupRuntime {
+pub(crate) struct ShareGroupRuntime {
     /// Its members' timers, and its last rebalances.
     pub timers: InMemoryGroupState,
     /// Whether share coordinators are initializing states of its partitions.
@@ -31,7 +31,7 @@ pub struct ShareGroupRuntime {
 
 impl ShareGroupRuntime {
     /// The group of an image: its members' sessions start now.
-    pub fn load(image: &ShareGroupImage, now: Instant, session_timeout_ms: u64) -> ShareGroupRuntime {
+    pub(crate) fn load(image: &ShareGroupImage, now: Instant, session_timeout_ms: u64) -> ShareGroupRuntime {
         let mut group = ShareGroupRuntime::default();
         for (id, _) in image.members() {
             group.timers.set_timer(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));

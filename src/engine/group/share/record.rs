@@ -55,7 +55,7 @@ pub struct ShareGroupTopicPartitions {
 }
 
 /// Topics with some of their partitions.
-pub type ShareStateTopics = BTreeMap<TopicId, ShareGroupTopicPartitions>;
+pub(crate) type ShareStateTopics = BTreeMap<TopicId, ShareGroupTopicPartitions>;
 
 /// The partitions that have a state.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -86,7 +86,7 @@ impl ShareGroupRecord {
     /// The record types, with which keys begin.
     pub const KINDS: [i16; 6] = [MEMBER_KEY, EPOCH_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, STATES_KEY];
 
-    pub fn encode_key(&self, group: &str) -> Bytes {
+    pub(crate) fn encode_key(&self, group: &str) -> Bytes {
         let (kind, member) = match self {
             ShareGroupRecord::Member(member, _) => (MEMBER_KEY, Some(member)),
             ShareGroupRecord::Epoch(_) => (EPOCH_KEY, None),

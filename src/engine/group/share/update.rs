@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 /// A ShareGroupHeartbeat request. `None` means unchanged.
 #[derive(Debug, Clone, Default)]
-pub struct ShareHeartbeat {
+pub(crate) struct ShareHeartbeat {
     pub member: Arc<str>,
     /// Its epoch: 0 to join, −1 to leave.
     pub epoch: i32,
@@ -31,7 +31,7 @@ pub struct ShareHeartbeat {
 
 /// A change of a share group that is being built: the resulting group, and the records that are not appended yet.
 #[derive(Debug)]
-pub struct ShareGroupUpdater<'a> {
+pub(crate) struct ShareGroupUpdater<'a> {
     group: Arc<str>,
     metadata: &'a MetadataImage,
     image: ShareGroupImage,
@@ -40,28 +40,28 @@ pub struct ShareGroupUpdater<'a> {
 
 impl<'a> ShareGroupUpdater<'a> {
     /// An update without changes.
-    pub fn new(group: &Arc<str>, metadata: &'a MetadataImage, image: ShareGroupImage) -> ShareGroupUpdater<'a> {
+    pub(crate) fn new(group: &Arc<str>, metadata: &'a MetadataImage, image: ShareGroupImage) -> ShareGroupUpdater<'a> {
         ShareGroupUpdater { group: Arc::clone(group), metadata, image, records: Vec::new() }
     }
 
     /// The group with the changes so far.
-    pub fn image(&self) -> &ShareGroupImage {
+    pub(crate) fn image(&self) -> &ShareGroupImage {
         &self.image
     }
 
     /// The records with the changes.
-    pub fn into_records(self) -> Vec<GroupRecord> {
+    pub(crate) fn into_records(self) -> Vec<GroupRecord> {
         self.records
     }
 
     /// Adds a record and applies it.
-    pub fn push_record(&mut self, record: ShareGroupRecord) {
+    pub(crate) fn push_record(&mut self, record: ShareGroupRecord) {
         self.image.apply(&record);
         self.records.push(GroupRecord::Share { group: Arc::clone(&self.group), record });
     }
 
     /// Removes the empty classic group with the same name.
-    pub fn delete_classic_group(&mut self) {
+    pub(crate) fn delete_classic_group(&mut self) {
         self.records.push(GroupRecord::Group { group: Arc::clone(&self.group), value: None });
     }
 
@@ -69,7 +69,7 @@ impl<'a> ShareGroupUpdater<'a> {
     ///
     /// # Errors
     /// The error for the client.
-    pub fn handle_heartbeat(
+    pub(crate) fn handle_heartbeat(
         &mut self,
         heartbeat: &ShareHeartbeat,
         max_size: usize,
@@ -126,7 +126,7 @@ impl<'a> ShareGroupUpdater<'a> {
     }
 
     /// Removes members.
-    pub fn remove_members(&mut self, ids: &[Arc<str>]) {
+    pub(crate) fn remove_members(&mut self, ids: &[Arc<str>]) {
         for id in ids {
             self.push_record(ShareGroupRecord::Current(Arc::clone(id), None));
             self.push_record(ShareGroupRecord::Target(Arc::clone(id), None));
@@ -182,7 +182,7 @@ impl<'a> ShareGroupUpdater<'a> {
     }
 
     /// Marks subscribed partitions without a state as initializing, and returns all that are to be initialized now.
-    pub fn mark_partitions_initializing(&mut self) -> Vec<PartitionId> {
+    pub(crate) fn mark_partitions_initializing(&mut self) -> Vec<PartitionId> {
         let mut states = self.image.state_partition_metadata();
         let mut missing = Vec::new();
         for id in self.subscribed_topics() {
@@ -204,7 +204,7 @@ impl<'a> ShareGroupUpdater<'a> {
     }
 
     /// Records which partitions have a state, if that has changed.
-    pub fn set_state_partition_metadata(&mut self, mut states: ShareGroupStatePartitions) {
+    pub(crate) fn set_state_partition_metadata(&mut self, mut states: ShareGroupStatePartitions) {
         states.initializing.retain(|_, of| !of.partitions.is_empty());
         states.initialized.retain(|_, of| !of.partitions.is_empty());
         if states != self.image.state_partition_metadata() {

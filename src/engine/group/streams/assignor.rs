@@ -16,7 +16,7 @@ type TaskId = (Arc<str>, i32);
 
 /// A member that can get tasks.
 #[derive(Debug, Clone)]
-pub struct TaskAssignorMember {
+pub(crate) struct TaskAssignorMember {
     pub member: Arc<str>,
     pub process: Arc<str>,
     /// Its previous target.
@@ -95,7 +95,7 @@ fn contains_task(tasks: &SubtopologyTasks, (subtopology, number): &TaskId) -> bo
 }
 
 /// Computes each member's target.
-pub fn assign(
+pub(crate) fn assign(
     candidates: &[TaskAssignorMember],
     topology: &ConfiguredTopology,
     standbys: usize,

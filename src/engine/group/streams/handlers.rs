@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The epoch of a member that leaves.
-pub const LEAVE_EPOCH: i32 = -1;
+pub(crate) const LEAVE_EPOCH: i32 = -1;
 /// The statuses that are not about topics (`StreamsGroupHeartbeatResponse.Status`).
 const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;
@@ -51,7 +51,7 @@ impl GroupShard {
     }
 
     /// The timers and rebalances of a Streams group.
-    pub fn streams_in_memory_state(&self, id: &str) -> Option<&InMemoryGroupState> {
+    pub(crate) fn streams_in_memory_state(&self, id: &str) -> Option<&InMemoryGroupState> {
         self.streams.get(id).map(|group| &group.timers)
     }
 
@@ -318,7 +318,7 @@ fn group_settings(context: &CoordinatorContext, id: &str) -> ResolvedStreamsConf
 }
 
 /// Tasks in the form of the protocol.
-pub fn tasks_to_wire(tasks: &SubtopologyTasks) -> Vec<TaskIds> {
+pub(crate) fn tasks_to_wire(tasks: &SubtopologyTasks) -> Vec<TaskIds> {
     let ids = |(id, numbers): (&Arc<str>, &BTreeSet<i32>)| TaskIds {
         subtopology_id: to_str_bytes(id),
         partitions: numbers.iter().copied().collect(),
@@ -327,7 +327,7 @@ pub fn tasks_to_wire(tasks: &SubtopologyTasks) -> Vec<TaskIds> {
 }
 
 /// The partitions that tasks read: in each source topic of their subtopology, the one with the task's number.
-pub fn task_partitions<'a>(
+pub(crate) fn task_partitions<'a>(
     image: &StreamsGroupImage,
     partitions_in: impl Fn(&str) -> Option<i32>,
     sets: impl IntoIterator<Item = &'a SubtopologyTasks>,
@@ -369,7 +369,7 @@ fn partitions_by_endpoint(image: &StreamsGroupImage, topology: &ConfiguredTopolo
 }
 
 /// The response to a rejected heartbeat.
-pub fn heartbeat_error_response(error: &GroupCoordinatorError) -> StreamsGroupHeartbeatResponse {
+pub(crate) fn heartbeat_error_response(error: &GroupCoordinatorError) -> StreamsGroupHeartbeatResponse {
     StreamsGroupHeartbeatResponse {
         error_code: error.error.code(),
         error_message: Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()),

@@ -57,7 +57,7 @@ impl StreamsGroupImage {
     }
 
     /// Whether there are no records of it.
-    pub fn has_no_records(&self) -> bool {
+    pub(crate) fn has_no_records(&self) -> bool {
         *self == StreamsGroupImage::default()
     }
 
@@ -67,7 +67,7 @@ impl StreamsGroupImage {
     }
 
     /// The group epoch, with its topics and settings.
-    pub fn epoch_metadata(&self) -> Option<&StreamsEpochRecord> {
+    pub(crate) fn epoch_metadata(&self) -> Option<&StreamsEpochRecord> {
         self.epoch.as_deref()
     }
 
@@ -94,17 +94,17 @@ impl StreamsGroupImage {
     }
 
     /// A member's current tasks; none, in epoch 0, for a new member.
-    pub fn current_assignment(&self, member: &str) -> StreamsAssignment {
+    pub(crate) fn current_assignment(&self, member: &str) -> StreamsAssignment {
         self.current_assignments.get(member).map(|current| (**current).clone()).unwrap_or_default()
     }
 
     /// The current tasks of all members.
-    pub fn current_assignments(&self) -> impl Iterator<Item = (&Arc<str>, &StreamsAssignment)> {
+    pub(crate) fn current_assignments(&self) -> impl Iterator<Item = (&Arc<str>, &StreamsAssignment)> {
         self.current_assignments.iter().map(|(member, current)| (member, &**current))
     }
 
     /// The ids of the subtopologies that read a topic.
-    pub fn subtopologies_reading<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
+    pub(crate) fn subtopologies_reading<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a str> {
         let subtopologies = self.topology.iter().flat_map(|topology| &topology.subtopologies);
         let reading = subtopologies.filter(move |one| {
             one.source_topics.iter().any(|name| name.as_str() == topic)
@@ -114,7 +114,7 @@ impl StreamsGroupImage {
     }
 
     /// Whether the application reads a topic.
-    pub fn is_subscribed_to(&self, topic: &str) -> bool {
+    pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         !self.members.is_empty() && self.subtopologies_reading(topic).next().is_some()
     }
 
@@ -139,7 +139,7 @@ impl StreamsGroupImage {
     }
 
     /// The tombstones of all its records.
-    pub fn tombstones(&self) -> Vec<StreamsGroupRecord> {
+    pub(crate) fn tombstones(&self) -> Vec<StreamsGroupRecord> {
         let mut records = Vec::new();
         records.extend(
             self.current_assignments.keys().map(|member| StreamsGroupRecord::Current(Arc::clone(member), None)),

@@ -12,13 +12,13 @@
 //!
 //! Not here, as in Kafka 4.2: static members, regular expressions for source topics, updates of a topology, warm-up tasks.
 
-pub mod assignor;
-pub mod handlers;
-pub mod image;
-pub mod reconcile;
-pub mod record;
-pub mod topics;
-pub mod update;
+pub(crate) mod assignor;
+pub(crate) mod handlers;
+pub(crate) mod image;
+pub(crate) mod reconcile;
+pub(crate) mod record;
+pub(crate) mod topics;
+pub(crate) mod update;
 
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
@@ -31,7 +31,7 @@ use std::sync::Arc;
 
 /// The part of a Streams group's state that is not in its records. It is lost with the coordinator.
 #[derive(Debug, Clone, Default)]
-pub struct StreamsGroupTransientState {
+pub(crate) struct StreamsGroupTransientState {
     /// Its members' timers, and when the topics were last checked.
     pub timers: InMemoryGroupState,
     /// The result of the last check of the topics.
@@ -46,7 +46,7 @@ pub struct StreamsGroupTransientState {
 
 impl StreamsGroupTransientState {
     /// The group of an image: its members' sessions start now.
-    pub fn load(image: &StreamsGroupImage, now: Instant, session_timeout_ms: u64) -> StreamsGroupTransientState {
+    pub(crate) fn load(image: &StreamsGroupImage, now: Instant, session_timeout_ms: u64) -> StreamsGroupTransientState {
         let mut group = StreamsGroupTransientState::default();
         for (id, member) in image.members() {
             group.timers.set_timer(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));

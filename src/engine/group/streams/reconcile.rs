@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// The tasks that other members run or have to revoke.
 #[derive(Debug, Default)]
-pub struct OtherMembersTasks {
+pub(crate) struct OtherMembersTasks {
     /// Active tasks, wherever they run.
     active: BTreeSet<(Arc<str>, i32)>,
     /// Tasks of any role in the member's own process.
@@ -21,7 +21,7 @@ pub struct OtherMembersTasks {
 
 impl OtherMembersTasks {
     /// The tasks of all other members in a group.
-    pub fn collect(image: &StreamsGroupImage, member: &str, process: &str) -> OtherMembersTasks {
+    pub(crate) fn collect(image: &StreamsGroupImage, member: &str, process: &str) -> OtherMembersTasks {
         let mut others = OtherMembersTasks::default();
         for (id, current) in image.current_assignments().filter(|(id, _)| ***id != *member) {
             let is_same_process = image.member(id).is_some_and(|other| *other.process == *process);
@@ -43,7 +43,7 @@ impl OtherMembersTasks {
 }
 
 /// Iterates over tasks as pairs of subtopology and number.
-pub fn iter_tasks(tasks: &SubtopologyTasks) -> impl Iterator<Item = (Arc<str>, i32)> {
+pub(crate) fn iter_tasks(tasks: &SubtopologyTasks) -> impl Iterator<Item = (Arc<str>, i32)> {
     tasks.iter().flat_map(|(id, numbers)| numbers.iter().map(move |number| (Arc::clone(id), *number)))
 }
 
@@ -68,7 +68,7 @@ fn still_owns(owned: Option<&TasksByRole>, tasks: &TasksByRole) -> bool {
 }
 
 /// A member's state after the step; unchanged if it has to wait.
-pub fn reconcile_step(
+pub(crate) fn reconcile_step(
     current: &StreamsAssignment,
     target_epoch: i32,
     target: &TasksByRole,

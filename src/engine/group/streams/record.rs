@@ -23,10 +23,10 @@ const TOPOLOGY_KEY: i16 = 23;
 /// The version of every value.
 const VALUE_VERSION: i16 = 0;
 /// No topology has been found valid.
-pub const NOT_VALIDATED: i32 = -1;
+pub(crate) const NOT_VALIDATED: i32 = -1;
 
 /// Tasks by subtopology. Each subtopology has at least one.
-pub type SubtopologyTasks = BTreeMap<Arc<str>, BTreeSet<i32>>;
+pub(crate) type SubtopologyTasks = BTreeMap<Arc<str>, BTreeSet<i32>>;
 
 /// What a member does with a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,7 +53,7 @@ pub struct TasksByRole {
 }
 
 impl TasksByRole {
-    pub fn tasks_for(&self, role: StreamsTaskRole) -> &SubtopologyTasks {
+    pub(crate) fn tasks_for(&self, role: StreamsTaskRole) -> &SubtopologyTasks {
         match role {
             StreamsTaskRole::Active => &self.active,
             StreamsTaskRole::Standby => &self.standby,
@@ -142,7 +142,7 @@ impl StreamsGroupRecord {
     /// The record types, with which keys begin.
     pub const KINDS: [i16; 6] = [EPOCH_KEY, MEMBER_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, TOPOLOGY_KEY];
 
-    pub fn encode_key(&self, group: &str) -> Bytes {
+    pub(crate) fn encode_key(&self, group: &str) -> Bytes {
         let (kind, member) = match self {
             StreamsGroupRecord::Epoch(_) => (EPOCH_KEY, None),
             StreamsGroupRecord::Member(member, _) => (MEMBER_KEY, Some(member)),
@@ -381,7 +381,7 @@ pub(in crate::group) mod tests {
     use crate::group::record::GroupRecord;
 
     /// Tasks of subtopologies.
-    pub fn tasks(all: &[(&str, &[i32])]) -> SubtopologyTasks {
+    pub(crate) fn tasks(all: &[(&str, &[i32])]) -> SubtopologyTasks {
         all.iter().map(|(subtopology, numbers)| (Arc::from(*subtopology), numbers.iter().copied().collect())).collect()
     }
 

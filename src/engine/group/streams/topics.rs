@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 /// The reason why a topology cannot run (`StreamsGroupHeartbeatResponse.Status`).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum StreamsTopologyProblem {
+pub(crate) enum StreamsTopologyProblem {
     /// Topics that it reads do not exist.
     MissingSources(String),
     /// Topics have the wrong numbers of partitions.
@@ -34,7 +34,7 @@ pub enum StreamsTopologyProblem {
 
 impl StreamsTopologyProblem {
     /// Its code in the protocol, and its message.
-    pub fn code_and_detail(&self) -> (i8, &str) {
+    pub(crate) fn code_and_detail(&self) -> (i8, &str) {
         match self {
             StreamsTopologyProblem::MissingSources(detail) => (1, detail),
             StreamsTopologyProblem::IncorrectlyPartitioned(detail) => (2, detail),
@@ -45,7 +45,7 @@ impl StreamsTopologyProblem {
 
 /// A topology with numbers of partitions.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct ConfiguredTopology {
+pub(crate) struct ConfiguredTopology {
     /// The number of tasks of each subtopology; empty while it is unknown.
     pub tasks: BTreeMap<Arc<str>, i32>,
     /// Subtopologies whose tasks have state.
@@ -62,13 +62,13 @@ pub struct ConfiguredTopology {
 
 impl ConfiguredTopology {
     /// Whether its tasks can run.
-    pub fn is_ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         self.status.is_none()
     }
 }
 
 /// The names of all topics that a topology reads, writes or creates. A name may occur several times.
-pub fn topic_names(topology: &Topology) -> impl Iterator<Item = &str> {
+pub(crate) fn topic_names(topology: &Topology) -> impl Iterator<Item = &str> {
     let names = topology.subtopologies.iter().flat_map(|one| {
         let internal = one.repartition_source_topics.iter().chain(&one.state_changelog_topics);
         one.source_topics.iter().chain(&one.repartition_sink_topics).chain(internal.map(|info| &info.name))
@@ -80,7 +80,7 @@ pub fn topic_names(topology: &Topology) -> impl Iterator<Item = &str> {
 ///
 /// # Errors
 /// `STREAMS_INVALID_TOPOLOGY` for one of Kafka's own topics, or for a name that no topic may have.
-pub fn check_topic_names(topology: &Topology) -> Result<(), GroupCoordinatorError> {
+pub(crate) fn check_topic_names(topology: &Topology) -> Result<(), GroupCoordinatorError> {
     let list = |is_listed: fn(&str) -> bool| {
         let mut seen = BTreeSet::new();
         let names: Vec<&str> = topic_names(topology).filter(|name| is_listed(name) && seen.insert(*name)).collect();
@@ -98,7 +98,7 @@ pub fn check_topic_names(topology: &Topology) -> Result<(), GroupCoordinatorErro
 ///
 /// # Errors
 /// The message of a `STREAMS_INVALID_TOPOLOGY`.
-pub fn resolve_topology(topology: &Topology, metadata: &MetadataImage) -> Result<ConfiguredTopology, String> {
+pub(crate) fn resolve_topology(topology: &Topology, metadata: &MetadataImage) -> Result<ConfiguredTopology, String> {
     let existing = |topic: &str| {
         let found = metadata.topic_by_name(topic)?;
         i32::try_from(found.partitions.len()).ok()
@@ -167,7 +167,7 @@ pub fn resolve_topology(topology: &Topology, metadata: &MetadataImage) -> Result
 }
 
 /// The first three items, and how many others there are (`InternalTopicManager.summarizeTopics`).
-pub fn summarize<T: Borrow<str>>(items: &[T], others: &str) -> String {
+pub(crate) fn summarize<T: Borrow<str>>(items: &[T], others: &str) -> String {
     match items.split_at_checked(3) {
         Some((shown, rest @ [_, ..])) => format!("{} and {} {others}", shown.join(", "), rest.len()),
         _ => items.join(", "),

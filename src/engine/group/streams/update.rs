@@ -26,7 +26,7 @@ const NUM_STANDBY_REPLICAS: &str = "num.standby.replicas";
 
 /// A StreamsGroupHeartbeat request. `None` means unchanged.
 #[derive(Debug, Clone, Default)]
-pub struct StreamsHeartbeat {
+pub(crate) struct StreamsHeartbeat {
     pub member: Arc<str>,
     /// 0 to join, −1 to leave.
     pub epoch: i32,
@@ -51,7 +51,7 @@ pub struct StreamsHeartbeat {
 
 /// The result of a heartbeat.
 #[derive(Debug, Clone)]
-pub struct StreamsHeartbeatResult {
+pub(crate) struct StreamsHeartbeatResult {
     pub current: StreamsAssignment,
     /// Whether the member has other tasks than before, or has just joined.
     pub has_new_tasks: bool,
@@ -70,7 +70,7 @@ pub struct StreamsHeartbeatResult {
 
 /// A change of a Streams group that is being built: the resulting group, and the records that are not appended yet.
 #[derive(Debug)]
-pub struct StreamsGroupUpdater<'a> {
+pub(crate) struct StreamsGroupUpdater<'a> {
     group: Arc<str>,
     env: GroupUpdateEnv<'a>,
     standbys: usize,
@@ -81,7 +81,7 @@ pub struct StreamsGroupUpdater<'a> {
 
 impl<'a> StreamsGroupUpdater<'a> {
     /// An update without changes. `standbys` is the number of standby replicas of each stateful task.
-    pub fn new(
+    pub(crate) fn new(
         group: &Arc<str>,
         env: GroupUpdateEnv<'a>,
         standbys: usize,
@@ -91,22 +91,22 @@ impl<'a> StreamsGroupUpdater<'a> {
     }
 
     /// Postpones the assignment of tasks.
-    pub fn delay_assignment(&mut self) {
+    pub(crate) fn delay_assignment(&mut self) {
         self.is_delayed = true;
     }
 
     /// The group with the changes so far.
-    pub fn image(&self) -> &StreamsGroupImage {
+    pub(crate) fn image(&self) -> &StreamsGroupImage {
         &self.image
     }
 
     /// The records with the changes.
-    pub fn into_records(self) -> Vec<GroupRecord> {
+    pub(crate) fn into_records(self) -> Vec<GroupRecord> {
         self.records
     }
 
     /// Removes the empty classic group with the same name.
-    pub fn delete_classic_group(&mut self) {
+    pub(crate) fn delete_classic_group(&mut self) {
         self.records.push(GroupRecord::Group { group: Arc::clone(&self.group), value: None });
     }
 
@@ -119,7 +119,7 @@ impl<'a> StreamsGroupUpdater<'a> {
     ///
     /// # Errors
     /// The error for the client.
-    pub fn handle_heartbeat(
+    pub(crate) fn handle_heartbeat(
         &mut self,
         heartbeat: &StreamsHeartbeat,
         checked_topology: Option<Arc<ConfiguredTopology>>,
@@ -331,7 +331,7 @@ impl<'a> StreamsGroupUpdater<'a> {
     }
 
     /// Removes members and their assignments, and raises the group epoch.
-    pub fn remove_members(&mut self, ids: &[Arc<str>]) {
+    pub(crate) fn remove_members(&mut self, ids: &[Arc<str>]) {
         for id in ids {
             self.push_record(StreamsGroupRecord::Current(Arc::clone(id), None));
             self.push_record(StreamsGroupRecord::Target(Arc::clone(id), None));

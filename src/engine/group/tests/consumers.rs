@@ -268,6 +268,20 @@ fn a_member_with_another_epoch_is_fenced_unless_its_response_was_lost() {
 }
 
 #[test]
+fn a_member_that_reconnects_gets_its_assignment_again() {
+    let mut cluster = Cluster::new();
+    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    settle(&mut cluster, &mut [&mut a]);
+    assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
+    let unchanged =
+        a.request().with_rebalance_timeout_ms(-1).with_subscribed_topic_names(None).with_topic_partitions(None);
+    let lost = cluster.consumer_heartbeat(unchanged.clone()).assignment.expect("it has to revoke a partition");
+    cluster.connection.0 += 1;
+    assert_eq!(cluster.consumer_heartbeat(unchanged.clone()).assignment, Some(lost));
+    assert_eq!(cluster.consumer_heartbeat(unchanged).assignment, None, "only once");
+}
+
+#[test]
 fn members_that_time_out_or_do_not_revoke_are_removed() {
     let mut cluster = Cluster::new();
     let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));

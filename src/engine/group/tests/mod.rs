@@ -4,6 +4,7 @@
 
 mod consumers;
 mod consumers_random;
+mod injected;
 mod joining;
 mod migration;
 mod offsets;
@@ -41,11 +42,11 @@ pub(crate) type Cluster = TestCluster<SingleBroker>;
 
 impl Cluster {
     /// A cluster with the topic and a coordinator.
-    pub fn new() -> Cluster {
+    pub(crate) fn new() -> Cluster {
         Cluster::with_config(|_| {})
     }
 
-    pub fn with_config(change: impl FnOnce(&mut ClusterConfig)) -> Cluster {
+    pub(crate) fn with_config(change: impl FnOnce(&mut ClusterConfig)) -> Cluster {
         let mut cluster = Cluster::stopped(1, 0);
         cluster.config.offsets_topic_num_partitions = 2;
         change(&mut cluster.config);
@@ -63,7 +64,7 @@ impl Cluster {
     }
 
     /// Crashes the process, and starts another one on the same store. The clients connect again.
-    pub fn restart(mut self) -> Cluster {
+    pub(crate) fn restart(mut self) -> Cluster {
         self.kill(ME);
         (self.responses, self.closed, self.muted) = Default::default();
         self.connection = ConnectionId(1);
@@ -72,7 +73,7 @@ impl Cluster {
         self
     }
 
-    pub fn broker(&self) -> &Broker {
+    pub(crate) fn broker(&self) -> &Broker {
         self.process(ME)
     }
 
@@ -95,21 +96,21 @@ impl Cluster {
     }
 
     /// While the disk does not respond, nothing is committed.
-    pub fn set_disk_slow(&mut self, is_slow: bool) {
+    pub(crate) fn set_disk_slow(&mut self, is_slow: bool) {
         self.slow_disks = is_slow.then_some(ME).into_iter().collect();
     }
 
     /// Sends a request, and returns the number of its response.
-    pub fn send(&mut self, version: i16, request: Request) -> u64 {
+    pub(crate) fn send(&mut self, version: i16, request: Request) -> u64 {
         self.send_to(ME, version, request)
     }
 
     /// The number of writes to the store: to any log, and to its other data.
-    pub fn write_count(&self) -> usize {
+    pub(crate) fn write_count(&self) -> usize {
         self.store(ME).ops().len()
     }
 
-    pub fn request(&mut self, version: i16, request: Request) -> Response {
+    pub(crate) fn request(&mut self, version: i16, request: Request) -> Response {
         let token = self.send(version, request);
         self.responses.remove(&token).expect("a response at once")
     }

@@ -148,7 +148,7 @@ impl PartitionLog {
     /// # Errors
     /// `CorruptMessage` for a wrong CRC or falling epochs, `OffsetOutOfRange` for batches that start before the log end
     /// offset. Then nothing is written.
-    pub fn append_as_follower(&mut self, cx: &mut Ctx<'_>, batches: &[Batch]) -> Result<(), AppendError> {
+    pub(crate) fn append_as_follower(&mut self, cx: &mut Ctx<'_>, batches: &[Batch]) -> Result<(), AppendError> {
         let Some(first) = batches.first() else { return Ok(()) };
         // The leader's log may start within a batch (DeleteRecords). A replica that starts there gets all of it.
         let starts_within = self.start_offset == self.end_offset

@@ -106,7 +106,7 @@ enum BatchRetention {
 
 impl PartitionLog {
     /// The end offset of the last pass: below it each key occurs once, except for newer records above.
-    pub fn first_dirty_offset(&self) -> i64 {
+    pub(crate) fn first_dirty_offset(&self) -> i64 {
         self.clean_end.max(self.start_offset)
     }
 
@@ -127,7 +127,7 @@ impl PartitionLog {
     }
 
     /// The priority of the log for compaction; `None` if there is nothing to do, or too little.
-    pub fn cleaning_priority(
+    pub(crate) fn cleaning_priority(
         &self,
         wall: WallTime,
         high_watermark: i64,
@@ -159,7 +159,7 @@ impl PartitionLog {
     }
 
     /// When the result of [`PartitionLog::cleaning_priority`] may change without a write, in milliseconds of wall time.
-    pub fn next_cleaning_check_ms(&self, wall: WallTime, config: &TopicConfig) -> Option<i64> {
+    pub(crate) fn next_cleaning_check_ms(&self, wall: WallTime, config: &TopicConfig) -> Option<i64> {
         let (_, closed) = self.segments.as_slice().split_last().expect("a log has a segment");
         let (min_lag_ms, max_lag_ms) = (config.min_compaction_lag_ms, config.max_compaction_lag_ms);
         let after = |at: i64, lag_ms: u64| at.saturating_add(i64::try_from(lag_ms).unwrap_or(i64::MAX));

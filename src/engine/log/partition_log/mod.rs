@@ -97,7 +97,7 @@ impl PartitionLog {
     }
 
     /// Applies the topic's limits for segments (`segment.bytes`, `segment.ms`). A leader's append also does it.
-    pub fn configure_segments(&mut self, config: &TopicConfig) {
+    pub(crate) fn configure_segments(&mut self, config: &TopicConfig) {
         self.segments.configure(config);
     }
 
@@ -144,7 +144,7 @@ impl PartitionLog {
 
     /// The largest epoch that is not above the requested one, with its end offset (KIP-279,
     /// `LeaderEpochFileCache.endOffsetFor`); −1 for both if the requested epoch is newer than all known ones.
-    pub fn end_offset_for_epoch(&self, epoch: i32) -> EpochEnd {
+    pub(crate) fn end_offset_for_epoch(&self, epoch: i32) -> EpochEnd {
         self.epochs.end_offset_for(epoch, self.end_offset)
     }
 
@@ -163,7 +163,7 @@ impl PartitionLog {
     ///
     /// # Panics
     /// If the log has a later epoch.
-    pub fn begin_epoch(&mut self, cx: &mut Ctx<'_>, epoch: i32) {
+    pub(crate) fn begin_epoch(&mut self, cx: &mut Ctx<'_>, epoch: i32) {
         assert!(self.last_epoch().is_none_or(|last| last <= epoch), "epoch {epoch} after {:?}", self.last_epoch());
         let is_new = self.epochs.assign(epoch, self.end_offset);
         self.write_epochs(cx, is_new);
@@ -245,7 +245,7 @@ impl PartitionLog {
     }
 
     /// Deletes all records and restarts at an offset: for a replica that is too far behind, or after a snapshot.
-    pub fn reset_to_offset(&mut self, cx: &mut Ctx<'_>, offset: i64, reason: TruncationReason) {
+    pub(crate) fn reset_to_offset(&mut self, cx: &mut Ctx<'_>, offset: i64, reason: TruncationReason) {
         let (from, held_records) = (self.end_offset, self.start_offset < self.end_offset);
         self.clear(cx, offset);
         if held_records {
@@ -275,13 +275,13 @@ impl PartitionLog {
     }
 
     /// The lowest offset from which on records were removed or replaced since the last call: a copy of the log is valid up to there.
-    pub fn take_first_changed_offset(&mut self) -> Option<i64> {
+    pub(crate) fn take_first_changed_offset(&mut self) -> Option<i64> {
         self.first_changed_offset.take()
     }
 
     /// The same log with another id, under which the store has all of its batches, and perhaps earlier ones from `stored_start` on.
     #[must_use]
-    pub fn move_to_log_id(&self, cx: &mut Ctx<'_>, id: LogId, stored_start: i64) -> PartitionLog {
+    pub(crate) fn move_to_log_id(&self, cx: &mut Ctx<'_>, id: LogId, stored_start: i64) -> PartitionLog {
         let mut log = PartitionLog { id, checkpoints: Vec::new(), ..self.clone() };
         if stored_start < self.start_offset {
             log.write_storage_op(cx, StorageOp::Trim { log: id, start_offset: self.start_offset });
@@ -305,7 +305,7 @@ impl PartitionLog {
 
     /// Handles `Persisted { seq }`: earlier writes are persisted. Returns whether [`PartitionLog::persisted_end`]
     /// changed.
-    pub fn on_persisted(&mut self, seq: u64) -> bool {
+    pub(crate) fn on_persisted(&mut self, seq: u64) -> bool {
         let before = self.persisted_end;
         while let Some(&(pending_seq, end)) = self.pending_writes.front()
             && pending_seq <= seq
@@ -317,7 +317,8 @@ impl PartitionLog {
     }
 
     /// Whether some writes are not persisted yet.
-    pub fn has_pending_writes(&self) -> bool {
+    #[cfg(test)]
+    pub(crate) fn has_pending_writes(&self) -> bool {
         !self.pending_writes.is_empty()
     }
 
@@ -332,7 +333,7 @@ impl PartitionLog {
 
     /// The aborted transactions with records from `from` to before `upper`, for the response to a Fetch with
     /// read_committed.
-    pub fn aborted_transactions(&self, from: i64, upper: i64) -> Vec<AbortedTransaction> {
+    pub(crate) fn aborted_transactions(&self, from: i64, upper: i64) -> Vec<AbortedTransaction> {
         self.producers.transactions.aborted_between(from, upper)
     }
 
@@ -342,12 +343,12 @@ impl PartitionLog {
     }
 
     /// Whether a producer is remembered.
-    pub fn has_producer(&self, producer_id: i64) -> bool {
+    pub(crate) fn has_producer(&self, producer_id: i64) -> bool {
         self.producers.last_offset_of(producer_id).is_some()
     }
 
     /// Whether the log already has a client's batch.
-    pub fn is_duplicate_batch(&self, header: &BatchHeader) -> bool {
+    pub(crate) fn is_duplicate_batch(&self, header: &BatchHeader) -> bool {
         self.producers.find_duplicate(header).is_some()
     }
 
@@ -357,7 +358,7 @@ impl PartitionLog {
     }
 
     /// The remembered producers with their last offsets, by id.
-    pub fn producer_details(&self) -> impl Iterator<Item = ProducerStateDetail> + '_ {
+    pub(crate) fn producer_details(&self) -> impl Iterator<Item = ProducerStateDetail> + '_ {
         self.producers.producer_details()
     }
 
@@ -377,12 +378,12 @@ impl PartitionLog {
     }
 
     /// Drops transactions that are decided below a high watermark.
-    pub fn remove_replicated_transactions(&mut self, high_watermark: i64) {
+    pub(crate) fn remove_replicated_transactions(&mut self, high_watermark: i64) {
         self.producers.transactions.remove_replicated(high_watermark);
     }
 
     /// Removes producers that have been idle for this long (`producer.id.expiration.ms`) and have no open transaction.
-    pub fn expire_producers(&mut self, wall: WallTime, expiration_ms: u64) {
+    pub(crate) fn expire_producers(&mut self, wall: WallTime, expiration_ms: u64) {
         let expiration_ms = i64::try_from(expiration_ms).unwrap_or(i64::MAX);
         self.producers.expire(wall.0.saturating_sub(expiration_ms));
     }

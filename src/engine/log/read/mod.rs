@@ -46,7 +46,11 @@ impl PartitionLog {
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn batch_header_at(&self, read: &dyn LogReader, offset: i64) -> Result<Option<BatchHeader>, LogReadError> {
+    pub(crate) fn batch_header_at(
+        &self,
+        read: &dyn LogReader,
+        offset: i64,
+    ) -> Result<Option<BatchHeader>, LogReadError> {
         self.find_batch_header(read, offset, |_| true)
     }
 
@@ -54,7 +58,7 @@ impl PartitionLog {
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn offset_for_time(
+    pub(crate) fn offset_for_time(
         &self,
         read: &dyn LogReader,
         timestamp_ms: i64,
@@ -84,7 +88,7 @@ impl PartitionLog {
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn offset_of_max_timestamp(
+    pub(crate) fn offset_of_max_timestamp(
         &self,
         read: &dyn LogReader,
         limit_offset: i64,

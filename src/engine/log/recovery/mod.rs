@@ -173,14 +173,14 @@ impl PartitionLog {
 
     /// Writes a checkpoint at the log end if there are changes, so that recovery does not read the log before it.
     /// Appends and retention call it themselves, and a controlled shutdown should too.
-    pub fn checkpoint_if_changed(&mut self, cx: &mut Ctx<'_>) {
+    pub(crate) fn checkpoint_if_changed(&mut self, cx: &mut Ctx<'_>) {
         if self.needs_checkpoint() {
             self.write_checkpoint(cx);
         }
     }
 
     /// Whether recovery would have to read records after the last checkpoint.
-    pub fn needs_checkpoint(&self) -> bool {
+    pub(crate) fn needs_checkpoint(&self) -> bool {
         let is_covered = self.checkpoints.last() == Some(&self.end_offset) || self.start_offset == self.end_offset;
         self.bytes_since_checkpoint > 0 || !is_covered
     }

@@ -40,7 +40,12 @@ impl PartitionLog {
     /// Applies `retention.ms` and `retention.bytes` (if `cleanup.policy` contains `delete`). Deletes complete segments
     /// below the high watermark, oldest first. The active one is deleted only if it is due too, and then a new one
     /// starts. Returns the new log start offset if it changed.
-    pub fn apply_retention(&mut self, cx: &mut Ctx<'_>, high_watermark: i64, config: &TopicConfig) -> Option<i64> {
+    pub(crate) fn apply_retention(
+        &mut self,
+        cx: &mut Ctx<'_>,
+        high_watermark: i64,
+        config: &TopicConfig,
+    ) -> Option<i64> {
         self.producers.transactions.remove_replicated(high_watermark);
         self.configure_segments(config);
         if !config.cleanup_delete {
@@ -60,7 +65,7 @@ impl PartitionLog {
 
     /// When [`PartitionLog::apply_retention`] next has segments to delete, in milliseconds of wall time, if nothing changes
     /// before. The high watermark may still prevent it. `None`: never.
-    pub fn retention_due_ms(&self, config: &TopicConfig) -> Option<i64> {
+    pub(crate) fn retention_due_ms(&self, config: &TopicConfig) -> Option<i64> {
         if !config.cleanup_delete || self.start_offset == self.end_offset {
             return None;
         }

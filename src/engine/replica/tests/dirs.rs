@@ -260,3 +260,16 @@ fn a_power_loss_during_a_move_loses_no_persisted_record() {
     }
     assert!(dirs.iter().all(|count| *count > 20), "before and after the move: {dirs:?}");
 }
+
+#[test]
+fn a_deleted_topic_leaves_no_preferred_directory_and_no_unreadable_log() {
+    let mut world = World::with_topic(2, &[1]);
+    world.process_mut(1).replicas.cleaner.unreadable.insert(P0);
+    world.process_mut(2).replicas.set_preferred_dir(P0, LogDirNumber(1));
+    let topic = world.fixture.image.topics.remove(&TOPIC).expect("the topic");
+    world.fixture.image.topic_ids.clear();
+    world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
+    world.run_until_idle();
+    assert!(world.process(1).replicas.cleaner.unreadable.is_empty());
+    assert!(world.process(2).replicas.moves.preferred.is_empty());
+}

@@ -128,7 +128,7 @@ impl Fixture for ReplicaFixture {
                 replicas.on_follower_fetch(cx, rpc, env, from, correlation_id, fetch);
             }
             Input::Request { token, connection, header, request } => {
-                let caller = RequestContext { token, connection, header, client: None, login: None };
+                let caller = RequestContext { token, connection, header, client: None, login: None, injected: None };
                 handle_request(replicas, cx, rpc, env, &caller, request);
             }
             _ => {}

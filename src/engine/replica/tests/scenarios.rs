@@ -134,6 +134,24 @@ fn what_a_producer_sent_behind_a_refused_batch_is_not_out_of_order() {
 }
 
 #[test]
+fn a_full_disk_refuses_batches_in_order_and_serves_reads() {
+    let mut world = World::with_topic(3, &[1, 2, 3]);
+    let produce = |world: &mut World, sequence| {
+        let batch = BatchBuilder::new().with_producer(7, 0, sequence).with_keyless_record(100, b"v").build();
+        let token = world.produce_batch(1, -1, 30_000, &batch.expect("a batch"));
+        world.run_until_idle();
+        error_code(world.produce_response(token))
+    };
+    assert_eq!(produce(&mut world, 0), Some(ErrorCode::None));
+    world.store_mut(1).is_disk_full = true;
+    assert_eq!(produce(&mut world, 1), Some(ErrorCode::KafkaStorageError));
+    assert_eq!(world.fetch_one(1, 0).records.len(), 1);
+    world.store_mut(1).is_disk_full = false;
+    assert_eq!(produce(&mut world, 2), Some(ErrorCode::KafkaStorageError), "it would be out of order");
+    assert_eq!([1, 2].map(|sequence| produce(&mut world, sequence)), [Some(ErrorCode::None); 2]);
+}
+
+#[test]
 fn a_new_leader_keeps_what_it_has_beyond_its_high_watermark() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     let token = world.produce(1, -1, &["a"]);

@@ -8,7 +8,7 @@ use super::{AcquisitionLock, InFlightState, ShareInFlightRecords, ShareLogBatchO
 
 /// A request for records.
 #[derive(Debug, Clone)]
-pub struct ShareAcquireParams {
+pub(crate) struct ShareAcquireParams {
     /// The lock for the records: the member and the expiry.
     pub lock: AcquisitionLock,
     /// The maximum number of records.
@@ -25,7 +25,7 @@ pub struct ShareAcquireParams {
 
 /// Records that a member has acquired.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AcquiredRecords {
+pub(crate) struct AcquiredRecords {
     /// The first offset.
     pub first: i64,
     pub last: i64,
@@ -36,7 +36,11 @@ pub struct AcquiredRecords {
 impl ShareInFlightRecords {
     /// Acquires records for a member. The batches are all that the log has from
     /// [`ShareInFlightRecords::next_available_offset`] up to the last of them.
-    pub fn acquire(&mut self, batches: &[ShareLogBatchOffsets], request: &ShareAcquireParams) -> Vec<AcquiredRecords> {
+    pub(crate) fn acquire(
+        &mut self,
+        batches: &[ShareLogBatchOffsets],
+        request: &ShareAcquireParams,
+    ) -> Vec<AcquiredRecords> {
         let (mut left, until) = match request.max_locks - self.in_flight_count() {
             ..=0 => (request.max_records, self.end_offset - 1),
             free => (request.max_records.min(free), i64::MAX),

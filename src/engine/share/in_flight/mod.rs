@@ -10,7 +10,7 @@ mod acquire;
 #[cfg(test)]
 mod tests;
 
-pub use acquire::{AcquiredRecords, ShareAcquireParams};
+pub(crate) use acquire::{AcquiredRecords, ShareAcquireParams};
 
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 /// An acquisition lock: the member that has acquired a record, and the expiry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AcquisitionLock {
+pub(crate) struct AcquisitionLock {
     pub member: Arc<str>,
     /// The member has to acknowledge the record before this time.
     pub until: Instant,
@@ -28,7 +28,7 @@ pub struct AcquisitionLock {
 
 /// The state of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum InFlightState {
+pub(crate) enum InFlightState {
     /// It can be delivered to a member.
     Available,
     /// A member has acquired it.
@@ -63,7 +63,7 @@ impl InFlightState {
 
 /// Adjacent records with the same state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShareInFlightRange {
+pub(crate) struct ShareInFlightRange {
     pub last: i64,
     /// Their state.
     pub state: InFlightState,
@@ -73,7 +73,7 @@ pub struct ShareInFlightRange {
 
 /// A batch in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ShareLogBatchOffsets {
+pub(crate) struct ShareLogBatchOffsets {
     /// The first offset.
     pub first: i64,
     pub last: i64,
@@ -99,7 +99,7 @@ const RENEW: i8 = 4;
 
 /// The settings of a group and of a request that affect acknowledgements.
 #[derive(Debug, Clone, Copy)]
-pub struct ShareGroupDeliveryConfig {
+pub(crate) struct ShareGroupDeliveryConfig {
     /// The maximum number of deliveries of a record.
     pub delivery_limit: i16,
     /// The new expiry of a lock that is renewed; `None` if the group does not allow that.
@@ -110,7 +110,7 @@ pub struct ShareGroupDeliveryConfig {
 
 /// How many records of a share partition are finished since this broker became its leader. The loaded state counts too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct FinishedShareRecordCounts {
+pub(crate) struct FinishedShareRecordCounts {
     /// Members have accepted them.
     pub acknowledged: u64,
     /// Members have rejected them, or they were delivered too often.
@@ -130,7 +130,7 @@ impl FinishedShareRecordCounts {
 
 /// The records of a share partition between its start offset and its end offset, with their delivery states.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShareInFlightRecords {
+pub(crate) struct ShareInFlightRecords {
     start_offset: i64,
     end_offset: i64,
     ranges: BTreeMap<i64, ShareInFlightRange>,
@@ -141,7 +141,7 @@ pub struct ShareInFlightRecords {
 
 impl ShareInFlightRecords {
     /// The states for a start offset, without any records after it.
-    pub fn new(start_offset: i64) -> ShareInFlightRecords {
+    pub(crate) fn new(start_offset: i64) -> ShareInFlightRecords {
         ShareInFlightRecords {
             start_offset,
             end_offset: start_offset,
@@ -152,7 +152,7 @@ impl ShareInFlightRecords {
     }
 
     /// Loads the stored state. Drops what is above the log end offset, because other records will be written there.
-    pub fn load(start: i64, batches: &[ShareStateBatch], log_end: i64) -> ShareInFlightRecords {
+    pub(crate) fn load(start: i64, batches: &[ShareStateBatch], log_end: i64) -> ShareInFlightRecords {
         let mut records = ShareInFlightRecords::new(start.min(log_end));
         for batch in batches.iter().filter(|batch| batch.last >= start && batch.first < log_end) {
             let first = batch.first.max(records.end_offset);
@@ -176,39 +176,39 @@ impl ShareInFlightRecords {
     }
 
     /// The first unfinished record.
-    pub fn start_offset(&self) -> i64 {
+    pub(crate) fn start_offset(&self) -> i64 {
         self.start_offset
     }
 
     /// The offset after the last record with a state.
-    pub fn end_offset(&self) -> i64 {
+    pub(crate) fn end_offset(&self) -> i64 {
         self.end_offset
     }
 
     /// How many records are finished.
-    pub fn finished_counts(&self) -> FinishedShareRecordCounts {
+    pub(crate) fn finished_counts(&self) -> FinishedShareRecordCounts {
         self.finished
     }
 
     /// All ranges, each with its first offset.
-    pub fn ranges(&self) -> impl Iterator<Item = (i64, &ShareInFlightRange)> {
+    pub(crate) fn ranges(&self) -> impl Iterator<Item = (i64, &ShareInFlightRange)> {
         self.ranges.iter().map(|(first, range)| (*first, range))
     }
 
     /// The next record that can be delivered, if it exists.
-    pub fn next_available_offset(&self) -> i64 {
+    pub(crate) fn next_available_offset(&self) -> i64 {
         let available = self.ranges().find(|(_, range)| range.state == InFlightState::Available);
         available.map_or(self.end_offset, |(first, _)| first)
     }
 
     /// How many offsets count towards the limit of record locks: all from the first unfinished record on, finished ones
     /// too (`SharePartition.numInFlightRecords`).
-    pub fn in_flight_count(&self) -> i64 {
+    pub(crate) fn in_flight_count(&self) -> i64 {
         self.end_offset - self.start_offset
     }
 
     /// Whether a member has acquired a record.
-    pub fn has_locks(&self) -> bool {
+    pub(crate) fn has_locks(&self) -> bool {
         self.ranges
             .values()
             .any(|of| matches!(of.state, InFlightState::Acquired(_) | InFlightState::Acknowledging { .. }))
@@ -271,7 +271,7 @@ impl ShareInFlightRecords {
     }
 
     /// The log start offset has risen. Members can still acknowledge deleted records that they have acquired.
-    pub fn archive_before(&mut self, log_start: i64) {
+    pub(crate) fn archive_before(&mut self, log_start: i64) {
         if self.start_offset < log_start {
             self.archive_range(self.start_offset, log_start - 1);
             self.merge_ranges();
@@ -279,13 +279,13 @@ impl ShareInFlightRecords {
     }
 
     /// There are no records for members from the next one up to an offset.
-    pub fn archive_available_until(&mut self, end: i64) {
+    pub(crate) fn archive_available_until(&mut self, end: i64) {
         self.archive_range(self.next_available_offset(), end - 1);
         self.merge_ranges();
     }
 
     /// Whether a batch has records that can be delivered.
-    pub fn has_available_in(&self, batch: &ShareLogBatchOffsets) -> bool {
+    pub(crate) fn has_available_in(&self, batch: &ShareLogBatchOffsets) -> bool {
         let is_new = batch.last >= self.end_offset;
         let mut known = self.ranges().skip_while(|(_, of)| of.last < batch.first);
         let is_available = |(_, of): (i64, &ShareInFlightRange)| of.state == InFlightState::Available;
@@ -297,7 +297,7 @@ impl ShareInFlightRecords {
     /// # Errors
     /// `INVALID_RECORD_STATE` if it has not acquired a record, acknowledges it twice, or may not renew its lock.
     /// `INVALID_REQUEST` if offsets lie after the records in flight, or as for [`parse_acks`].
-    pub fn acknowledge(
+    pub(crate) fn acknowledge(
         &mut self,
         member: &str,
         acks: &[AcknowledgementBatch],
@@ -350,7 +350,7 @@ impl ShareInFlightRecords {
     }
 
     /// A write has ended: its acknowledgements are final, or after a failure the members keep their locks.
-    pub fn on_write_done(&mut self, number: u64, is_written: bool) {
+    pub(crate) fn on_write_done(&mut self, number: u64, is_written: bool) {
         for (first, range) in &mut self.ranges {
             if let InFlightState::Acknowledging { lock, into, write } = &range.state
                 && *write <= number
@@ -368,12 +368,12 @@ impl ShareInFlightRecords {
     }
 
     /// Releases records whose locks have expired. Returns whether there were any.
-    pub fn expire_locks(&mut self, now: Instant, delivery_limit: i16) -> bool {
+    pub(crate) fn expire_locks(&mut self, now: Instant, delivery_limit: i16) -> bool {
         self.release_matching(delivery_limit, |lock| lock.until <= now)
     }
 
     /// Releases the records of a member that is gone. Returns whether it had any.
-    pub fn release_member_records(&mut self, member: &str, delivery_limit: i16) -> bool {
+    pub(crate) fn release_member_records(&mut self, member: &str, delivery_limit: i16) -> bool {
         self.release_matching(delivery_limit, |lock| *lock.member == *member)
     }
 
@@ -399,7 +399,7 @@ impl ShareInFlightRecords {
     }
 
     /// When the next lock expires.
-    pub fn next_lock_expiry(&self) -> Option<Instant> {
+    pub(crate) fn next_lock_expiry(&self) -> Option<Instant> {
         let until = |of: &ShareInFlightRange| match &of.state {
             InFlightState::Acquired(lock) => Some(lock.until),
             _ => None,
@@ -409,7 +409,7 @@ impl ShareInFlightRecords {
 
     /// The state to store, with acknowledgements that are being written: the first unfinished record, how many records
     /// after it are finished, and the state of each range. A current delivery does not count.
-    pub fn to_stored(&self) -> (i64, i32, Vec<ShareStateBatch>) {
+    pub(crate) fn to_stored(&self) -> (i64, i32, Vec<ShareStateBatch>) {
         let mut batches: Vec<ShareStateBatch> = Vec::with_capacity(self.ranges.len());
         let (mut start, mut complete) = (self.end_offset, 0_i64);
         for (first, range) in self.ranges() {
@@ -441,7 +441,7 @@ impl ShareInFlightRecords {
 ///
 /// # Errors
 /// `INVALID_REQUEST` if a type is unknown, or the batches are not in order.
-pub fn parse_acks(acks: &[AcknowledgementBatch], may_renew: bool) -> Result<Vec<(i64, i64, i8)>, ErrorCode> {
+pub(crate) fn parse_acks(acks: &[AcknowledgementBatch], may_renew: bool) -> Result<Vec<(i64, i64, i8)>, ErrorCode> {
     if acks.windows(2).any(|pair| pair[1].first < pair[0].last) {
         return Err(ErrorCode::InvalidRequest);
     }

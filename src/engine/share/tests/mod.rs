@@ -2,6 +2,7 @@
 //! `failover.rs` tests crashes of leaders and coordinators.
 
 mod failover;
+mod injected;
 mod offsets;
 
 use crate::test_cluster::TOPIC;

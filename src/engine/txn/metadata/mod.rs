@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Means: no producer id.
-pub const NO_PRODUCER: i64 = -1;
-pub const NO_EPOCH: i16 = -1;
+pub(crate) const NO_PRODUCER: i64 = -1;
+pub(crate) const NO_EPOCH: i16 = -1;
 /// From this transaction version on, each end raises the producer epoch (`TransactionVersion.supportsEpochBump`).
-pub const EPOCH_BUMP_VERSION: i16 = 2;
+pub(crate) const EPOCH_BUMP_VERSION: i16 = 2;
 
 /// A topic's name and a partition of it.
 pub type TopicPartition = (Arc<str>, i32);
@@ -170,7 +170,7 @@ impl TransactionMetadata {
     }
 
     /// The producer id and epoch that the client uses next.
-    pub fn next_id_and_epoch(&self) -> (i64, i16) {
+    pub(crate) fn next_id_and_epoch(&self) -> (i64, i16) {
         match self.next_producer_id {
             NO_PRODUCER => (self.producer_id, self.producer_epoch),
             next => (next, 0),
@@ -182,7 +182,7 @@ impl TransactionMetadata {
     /// # Errors
     /// `PRODUCER_FENCED`, `CONCURRENT_TRANSACTIONS` while a transaction ends, `COORDINATOR_LOAD_IN_PROGRESS` while no
     /// producer id is available.
-    pub fn init_producer(
+    pub(crate) fn init_producer(
         &self,
         init: InitProducerParams,
         now_ms: i64,
@@ -246,12 +246,37 @@ impl TransactionMetadata {
     ///
     /// # Errors
     /// `COORDINATOR_LOAD_IN_PROGRESS` while a producer id is needed and none is available.
-    pub fn prepare_fencing_abort(
+    pub(crate) fn prepare_fencing_abort(
         &self,
         now_ms: i64,
         next_id: ProducerIdSource,
     ) -> Result<TransactionMetadata, ErrorCode> {
         self.prepare_end(false, EPOCH_BUMP_VERSION, now_ms, next_id)
+    }
+
+    /// The state after a successor has started, or else after a timeout, from which the producer can recover (KIP-588).
+    ///
+    /// # Errors
+    /// `CONCURRENT_TRANSACTIONS` while a transaction ends, `COORDINATOR_LOAD_IN_PROGRESS` while no producer id is available.
+    pub(crate) fn fence(
+        &self,
+        has_successor: bool,
+        now_ms: i64,
+        next_id: ProducerIdSource,
+    ) -> Result<TransactionMetadata, ErrorCode> {
+        self.check_not_prepared()?;
+        let mut state = self.clone();
+        let is_open = self.status == TransactionStatus::Ongoing;
+        if !has_successor {
+            state.started_at_ms = if is_open { self.started_at_ms } else { now_ms };
+            return state.prepare_fencing_abort(now_ms, next_id);
+        }
+        // A successor takes one epoch for the abort and one for itself. After only one, old requests count as retries.
+        state.producer_epoch += i16::from(is_open && !is_epoch_exhausted(self.producer_epoch));
+        let init = InitProducerParams { timeout_ms: self.timeout_ms, expected: None };
+        let (InitProducerOutcome::Ready(next) | InitProducerOutcome::AbortFirst(next)) =
+            state.init_producer(init, now_ms, next_id)?;
+        Ok(next)
     }
 
     /// Checks that producer id and epoch are the current ones of this transactional id.
@@ -275,7 +300,7 @@ impl TransactionMetadata {
     ///
     /// # Errors
     /// `INVALID_PRODUCER_ID_MAPPING`, `PRODUCER_FENCED` or `CONCURRENT_TRANSACTIONS`.
-    pub fn add_partitions(
+    pub(crate) fn add_partitions(
         &self,
         (producer_id, producer_epoch): (i64, i16),
         partitions: &BTreeSet<TopicPartition>,
@@ -304,7 +329,7 @@ impl TransactionMetadata {
     ///
     /// # Errors
     /// As [`TransactionMetadata::add_partitions`].
-    pub fn verify_partition(
+    pub(crate) fn verify_partition(
         &self,
         (producer_id, producer_epoch): (i64, i16),
         partition: &TopicPartition,
@@ -319,7 +344,7 @@ impl TransactionMetadata {
     /// # Errors
     /// `INVALID_PRODUCER_ID_MAPPING`, `PRODUCER_FENCED`, `CONCURRENT_TRANSACTIONS`, `INVALID_TXN_STATE`, or
     /// `COORDINATOR_LOAD_IN_PROGRESS` while no producer id is available.
-    pub fn end_txn(
+    pub(crate) fn end_txn(
         &self,
         end: EndTxnParams,
         now_ms: i64,

@@ -2,6 +2,7 @@
 //! groups commit in transactions, and `random.rs` random histories.
 
 mod failover;
+mod injected;
 mod offsets;
 mod random;
 pub(crate) mod world;

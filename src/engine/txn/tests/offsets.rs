@@ -20,7 +20,7 @@ impl World {
         panic!("no coordinator");
     }
 
-    fn commit_offset(&mut self, version: i16, producer: ProducerIdAndEpoch, offset: i64) -> ErrorCode {
+    pub(super) fn commit_offset(&mut self, version: i16, producer: ProducerIdAndEpoch, offset: i64) -> ErrorCode {
         let coordinator = self.group_coordinator();
         let partition = m::txn_offset_commit_request::TxnOffsetCommitRequestPartition::default()
             .with_committed_offset(offset)
@@ -39,7 +39,7 @@ impl World {
         error(response.topics[0].partitions[0].error_code)
     }
 
-    fn add_offsets(&mut self, producer: ProducerIdAndEpoch) -> ErrorCode {
+    pub(super) fn add_offsets(&mut self, producer: ProducerIdAndEpoch) -> ErrorCode {
         let coordinator = self.coordinator();
         let add = m::AddOffsetsToTxnRequest::default()
             .with_transactional_id(transactional_id())
@@ -50,7 +50,7 @@ impl World {
         error(response.error_code)
     }
 
-    fn fetch_offset(&mut self, require_stable: bool) -> Result<i64, ErrorCode> {
+    pub(super) fn fetch_offset(&mut self, require_stable: bool) -> Result<i64, ErrorCode> {
         let coordinator = self.group_coordinator();
         let topic = m::offset_fetch_request::OffsetFetchRequestTopics::default()
             .with_name(m::TopicName(to_str_bytes(TOPIC)))

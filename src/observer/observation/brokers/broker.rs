@@ -8,10 +8,10 @@
 use super::super::partition::BrokerAvailability;
 use super::super::partitions::BrokerPartitionCounts;
 use crate::meter::{RateMeter, TimeSeriesRing};
-use crate::view::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, OutageSummary, QuorumRoleView};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumNodeStatus};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, OutageSummary, QuorumRoleView};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -30,6 +30,9 @@ pub struct DiskUsage {
     pub bytes: u64,
     /// The maximum size in bytes; `None` without a limit.
     pub limit: Option<u64>,
+    /// Whether the disk has no space for records.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_full: bool,
 }
 
 /// An outage of a broker, and its effects so far.
@@ -45,6 +48,8 @@ pub(crate) struct BrokerOutage {
     pub(crate) start_event: Option<CausalEventId>,
     /// A replica was elected since then that may lack acknowledged records.
     pub(crate) was_unclean: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) disk_replaced_at_ms: Option<u64>,
 }
 
 /// The observed state of one broker: the state of its process, its latest snapshot and its rates.
@@ -149,6 +154,7 @@ impl ObservedBroker {
                     back_at_ms,
                     start_event,
                     was_unclean,
+                    disk_replaced_at_ms: None,
                 });
                 self.truncated_records = 0;
                 self.is_back = false;
@@ -319,7 +325,7 @@ impl ObservedBroker {
         samples: usize,
     ) -> BrokerCard {
         let (bytes_in_per_s, bytes_out_per_s) = self.byte_rates();
-        let disk = self.disk.unwrap_or(DiskUsage { bytes: self.log_bytes, limit: None });
+        let disk = self.disk.unwrap_or(DiskUsage { bytes: self.log_bytes, ..DiskUsage::default() });
         let permille = |limit: u64| u16::try_from(disk.bytes.saturating_mul(1_000) / limit.max(1)).unwrap_or(u16::MAX);
         BrokerCard {
             id: self.id,

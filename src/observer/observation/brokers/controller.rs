@@ -4,9 +4,9 @@
 
 use super::super::{HostEventDescription, Observer};
 use super::broker::ObservedBroker;
-use crate::view::{BrokerState, QuorumRoleView, TimelineEventKind};
 use kafkarium_engine::observe;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{BrokerState, QuorumRoleView, TimelineEventKind};
 
 impl Observer {
     pub(crate) fn update_controller(&mut self) {

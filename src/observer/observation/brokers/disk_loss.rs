@@ -3,9 +3,9 @@
 //! Invariant: a loss that other replicas have repaired is forgotten. A permanent loss is shown as long as it is recent.
 
 use super::super::Observer;
-use crate::view::{CausalExplanation, CausalExplanationStep, DiskRecordLossView, TimelineEventKind};
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::{CausalExplanation, CausalExplanationStep, DiskRecordLossView, TimelineEventKind};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

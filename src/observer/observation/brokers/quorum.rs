@@ -9,13 +9,13 @@
 use super::super::Observer;
 use super::super::metadata_text::{MetadataRecordTopicNames, describe_record};
 use super::broker::ObservedBroker;
-use crate::view::{
-    BrokerState, CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, NextBrokerTimer, QuorumLeaderTerm,
-    QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
-};
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumNodeStatus, QuorumRole};
 use kafkarium_engine::quorum::{MetadataLogEntry, PendingQuorumRequestKind, VoteDecision, VoteRejection};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{
+    BrokerState, CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, NextBrokerTimer, QuorumLeaderTerm,
+    QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -6,11 +6,11 @@
 
 use super::super::Observer;
 use super::super::partition::{BrokerAvailability, LivenessByBroker, liveness_of};
-use crate::view::{GroupsScreenData, GroupsViewParameters, OpenTransaction, PartitionName, TransactionRow};
 use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::BrokerSnapshot;
 use kafkarium_engine::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{GroupsScreenData, GroupsViewParameters, OpenTransaction, PartitionName, TransactionRow};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;

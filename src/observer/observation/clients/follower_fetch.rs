@@ -7,8 +7,8 @@
 use super::super::Observer;
 use super::super::partition::ObservedPartition;
 use crate::pipelines::client_traffic::ObservedClient;
-use crate::view::{CausalExplanationStep, FollowerFetchConsumer, GroupDetail, GroupMember, TimelineEventKind};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{CausalExplanationStep, FollowerFetchConsumer, GroupDetail, GroupMember, TimelineEventKind};
 use std::collections::BTreeMap;
 
 /// The follower that a client reads a partition from, if it is one.

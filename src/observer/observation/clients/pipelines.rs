@@ -6,8 +6,8 @@ use super::super::Observer;
 use crate::client_counters::ConnectionTrafficReport;
 use crate::pipelines::client_traffic::{LocalProcess, ObservedClientTraffic};
 use crate::pipelines::{PipelineGraphInput, build_pipelines};
-use crate::view::PipelineGraph;
 use kafkarium_protocol::ids::ConnectionId;
+use kafkarium_view::PipelineGraph;
 
 /// The period over which rates are averaged, in milliseconds.
 const RATE_WINDOW_MS: u64 = 1_000;
@@ -19,6 +19,7 @@ impl Observer {
         connections: &[ConnectionTrafficReport],
         process_of: impl Fn(ConnectionId) -> Option<LocalProcess>,
     ) {
+        self.flows.forget_deleted_groups(self.groups.len(), |group| self.groups.contains(group));
         self.flows.apply_counts(connections, process_of, &self.time);
     }
 

@@ -6,10 +6,10 @@ use super::super::partition::{LivenessByBroker, ObservedPartition};
 use super::super::{ObservedPartitions, Observer};
 use super::coordinators::CoordinatorSnapshots;
 use crate::observation::partition::{BrokerAvailability, liveness_of};
-use crate::view::{GroupPartitionView, GroupsScreenData, PartitionName, SharePartitionView};
 use kafkarium_command::predicate::ShareRecordCounts;
 use kafkarium_engine::share::snapshot::{SharePartitionSnapshot, ShareRecordRange, ShareRecordState};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{GroupPartitionView, GroupsScreenData, PartitionName, SharePartitionView};
 use std::collections::BTreeMap;
 
 impl Observer {

@@ -5,10 +5,10 @@ use super::super::broker::ObservedBroker;
 use super::super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use super::certain_diagnosis;
 use super::io_anomalies::{DiskOrNetworkAnomaly, DiskOrNetworkAnomalyKind, MonitoredDiskOrLink};
-use crate::view::{BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionSeverity};
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionSeverity};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a diagnosis outlasts its symptom, in milliseconds: with a slow disk or link, stalls come and go.
@@ -19,6 +19,7 @@ impl Observer {
     pub(in crate::observation) fn cluster_diagnoses(&self) -> Vec<ClusterProblemDiagnosis> {
         let mut found: Vec<ClusterProblemDiagnosis> =
             self.brokers.values().filter_map(|one| self.diagnose_broker_process(one)).collect();
+        found.extend(self.diagnose_full_disks());
         found.extend(self.diagnose_io_anomalies());
         found.extend(self.disk_loss_view().map(|loss| {
             let (broker, name) = (loss.broker, loss.name);
@@ -64,6 +65,26 @@ impl Observer {
             }
         }
         Some(diagnosis)
+    }
+
+    /// The running brokers whose disk has no space for records.
+    pub fn brokers_with_full_disk(&self) -> Vec<BrokerId> {
+        let is_full = |known: &&ObservedBroker| !known.state.is_dead() && known.disk.is_some_and(|disk| disk.is_full);
+        self.brokers.values().filter(is_full).map(|known| known.id).collect()
+    }
+
+    fn diagnose_full_disks(&self) -> Option<ClusterProblemDiagnosis> {
+        let brokers = self.brokers_with_full_disk();
+        let summary = match brokers[..] {
+            [] => return None,
+            [broker] => format!("Broker {broker}'s disk is full."),
+            _ => format!("The disk of brokers {} is full.", join_ids(&brokers)),
+        };
+        let suspects = brokers.into_iter().map(|broker| FaultSuspect::Disk { broker }).collect();
+        let symptom = "Producers get KAFKA_STORAGE_ERROR.".to_owned();
+        let diagnosis = certain_diagnosis(DiagnosisCause::DiskFull, suspects, symptom, summary, self.time.at_ms);
+        let remedy = "Delete a topic, shorten its retention, or delete other files on the disk.".to_owned();
+        Some(ClusterProblemDiagnosis { details: vec![remedy], ..diagnosis })
     }
 
     fn diagnose_catch_up(&self, known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {

@@ -5,9 +5,9 @@
 //!
 //! Not here: whether an anomaly has a symptom (`cluster`).
 
-use kafkarium_command::link_faults::Link;
 use kafkarium_engine::io_metrics::{BrokerIoMetrics, PeerMessageArrivalMetrics};
 use kafkarium_engine::observe::BrokerSnapshot;
+use kafkarium_faults::Link;
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -8,12 +8,12 @@ use super::super::coordinators::format_member_count;
 use super::super::groups::{COMMIT_DELAY_MS, PartitionLagTrend};
 use super::super::numbers::format_thousands;
 use super::certain_diagnosis;
-use crate::view::{
-    ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupState,
-    GroupsScreenData, STUCK_AFTER_MS, shorten_member_ids,
-};
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{
+    ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupLagTrend, GroupState,
+    GroupSummaries, GroupsScreenData, STUCK_AFTER_MS, shorten_member_ids,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -63,18 +63,41 @@ fn format_number(value: u64) -> String {
 }
 
 impl Observer {
-    /// The selected group if it falls behind, else the worst one that does.
-    pub(in crate::observation) fn lagging_group_for(&self, view: &GroupsScreenData) -> Option<GroupLagDiagnosis> {
-        let selected = view.detail.as_ref().and_then(|detail| self.diagnose_lag(&detail.name));
+    /// The selected group if it falls behind, else the worst one that does and is not idle.
+    pub(in crate::observation) fn lagging_group_for(
+        &self,
+        view: Option<&GroupsScreenData>,
+    ) -> Option<GroupLagDiagnosis> {
+        let selected = view.and_then(|view| self.diagnose_lag(&view.detail.as_ref()?.name));
         selected.or_else(|| {
-            self.groups.lagging_group_names(CANDIDATES_MAX, false).iter().find_map(|name| self.diagnose_lag(name))
+            let names = self.groups.lagging_group_names(CANDIDATES_MAX, false, self.time.at_ms);
+            names
+                .iter()
+                .filter(|name| !self.groups.is_idle(name, self.time.at_ms))
+                .find_map(|name| self.diagnose_lag(name))
         })
+    }
+
+    /// The `count` worst groups, the first ones with the cause of a growing lag. `known` is a diagnosis of this moment.
+    pub(in crate::observation) fn group_summaries(
+        &self,
+        count: usize,
+        known: Option<&GroupLagDiagnosis>,
+    ) -> GroupSummaries {
+        let mut groups = self.groups.summaries(count, self.time.at_ms, &self.group_data_source());
+        for group in groups.rows.iter_mut().filter(|group| group.trend == GroupLagTrend::Grows).take(CANDIDATES_MAX) {
+            let known = known.filter(|known| known.group == group.row.name).cloned();
+            let diagnosis = known.or_else(|| self.diagnose_lag(&group.row.name)).map(|lagging| lagging.diagnosis);
+            group.cause = diagnosis.filter(|diagnosis| diagnosis.is_certain).map(|diagnosis| diagnosis.cause);
+        }
+        groups
     }
 
     /// Why a group falls behind; `None` if it does not, as far as is known.
     pub(in crate::observation) fn diagnose_lag(&self, name: &str) -> Option<GroupLagDiagnosis> {
         let is_growing = self.groups.is_lag_growing(name);
-        if !is_growing && self.partitions.health_counts().no_leader == 0 {
+        let deleted = self.groups.deleted_unread(name);
+        if !is_growing && deleted == 0 && self.partitions.health_counts().no_leader == 0 {
             return None;
         }
         let mut partitions = self.groups.lag_trends(name);
@@ -87,6 +110,16 @@ impl Observer {
         let behind_ms = behind_ms.and_then(|all| all.into_iter().max());
         let mut diagnosis = match self.leaderless_cause(&group) {
             Some((cause, suspects, summary)) => certain_diagnosis(cause, suspects, String::new(), summary, 0),
+            None if deleted > 0 => {
+                let summary = format!("Retention has deleted {} of its unread records.", format_number(deleted));
+                let cause = DiagnosisCause::RecordsDeleted;
+                let lag_cause = is_growing.then(|| self.diagnose_growing_lag(&group).summary);
+                let details = lag_cause.into_iter().chain(advice(&group, cause)).collect();
+                ClusterProblemDiagnosis {
+                    details,
+                    ..certain_diagnosis(cause, vec![group.group_suspect()], String::new(), summary, 0)
+                }
+            }
             None if is_growing && lag > 0 => self.diagnose_growing_lag(&group),
             None => return None,
         };
@@ -96,6 +129,11 @@ impl Observer {
             None => format!("{name} is {records} records behind{grows}."),
         };
         diagnosis.since_ms = self.time.at_ms;
+        if self.groups.is_idle(name, self.time.at_ms) {
+            diagnosis
+                .details
+                .push("It has been idle for long: `group delete` removes a group that is not needed.".to_owned());
+        }
         Some(GroupLagDiagnosis { group: Arc::clone(&group.detail.name), lag, behind_ms, diagnosis })
     }
 
@@ -137,14 +175,13 @@ impl Observer {
         Some((DiagnosisCause::NoLeader, vec![FaultSuspect::Partition { partition }], summary))
     }
 
-    /// A coordinator or leader that clients do not reach.
+    /// A coordinator or leader that clients reach slowly, or not at all.
     fn client_link_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
         let leaders = group.partitions_falling_behind().iter().filter_map(|trend| self.leader_of(trend));
         let needed: Vec<BrokerId> = leaders.chain([group.detail.coordinator]).collect();
-        let mut found = self.diagnose_io_anomalies().into_iter();
-        let link = found.find(|one| {
-            one.cause == DiagnosisCause::ClientLinkDown && needed.iter().any(|id| one.involves_broker(*id))
-        })?;
+        let down = self.diagnose_io_anomalies().into_iter().filter(|one| one.cause == DiagnosisCause::ClientLinkDown);
+        let mut found = down.chain(self.diagnose_slow_client_links());
+        let link = found.find(|one| needed.iter().any(|id| one.involves_broker(*id)))?;
         Some((link.cause, link.suspects, link.summary))
     }
 
@@ -228,11 +265,11 @@ fn no_member_cause(group: &LaggingGroup) -> Option<LagCause> {
 fn hot_partition_cause(group: &LaggingGroup) -> Option<LagCause> {
     let (hot, others) = group.partitions.split_first().filter(|(hot, _)| hot.is_advancing)?;
     let others: Vec<_> = others.iter().filter(|other| other.name.topic == hot.name.topic).collect();
-    let (written, lag) = others.iter().fold((0, 0), |sum, other| (sum.0 + other.written_per_s, sum.1 + other.lag));
+    let (written, lag) = others.iter().fold((0, 0), |sum, other| (sum.0 + other.written_per_min, sum.1 + other.lag));
     let average = written.checked_div(others.len() as u64)?;
-    let (rate, usual) = (format_number(hot.written_per_s), format_number(average));
+    let (rate, usual) = (format_number(hot.written_per_min / 60), format_number(average / 60));
     let summary = format!("{} is hot: it gets {rate} records/s, the others {usual}.", hot.name);
-    let is_hot = hot.written_per_s > average * HOT_FACTOR && hot.lag > lag * HOT_FACTOR;
+    let is_hot = hot.written_per_min > average * HOT_FACTOR && hot.lag > lag * HOT_FACTOR;
     is_hot
         .then(|| (DiagnosisCause::HotPartition, vec![FaultSuspect::Partition { partition: hot.name.clone() }], summary))
 }
@@ -252,8 +289,8 @@ fn slow_consumer_cause(group: &LaggingGroup) -> LagCause {
         let summary = format!("{subject} has committed nothing for {} or more.", format_duration(STUCK_AFTER_MS));
         return (DiagnosisCause::StuckConsumer, readers, summary);
     }
-    let committed = format_number(read().map(|trend| trend.committed_per_s).sum());
-    let written = format_number(read().map(|trend| trend.written_per_s).sum());
+    let committed = format_number(read().map(|trend| trend.committed_per_min).sum::<u64>() / 60);
+    let written = format_number(read().map(|trend| trend.written_per_min).sum::<u64>() / 60);
     (DiagnosisCause::SlowConsumer, readers, format!("{subject} takes {committed} records/s of {written}."))
 }
 
@@ -266,6 +303,9 @@ fn advice(group: &LaggingGroup, cause: DiagnosisCause) -> Option<String> {
         }
         DiagnosisCause::OpenTransaction => {
             "Consumers with read_committed wait until it ends: `transaction abort` ends it.".to_owned()
+        }
+        DiagnosisCause::RecordsDeleted => {
+            "A DeleteRecords request has the same effect. The group continues as auto.offset.reset defines.".to_owned()
         }
         DiagnosisCause::Quota => "`quota list` shows the limits.".to_owned(),
         DiagnosisCause::HotPartition => "More members do not help: one reads a partition. Other keys do.".to_owned(),

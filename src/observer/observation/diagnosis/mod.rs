@@ -6,6 +6,7 @@
 //!
 //! Not here: the headline (`tui`), and the events that followed from a cause (`explain`).
 
+mod clients;
 mod cluster;
 mod io_anomalies;
 mod lag;
@@ -15,8 +16,8 @@ mod symptoms;
 pub(super) use io_anomalies::BrokerIoAnomalyDetector;
 
 use super::Observer;
-use crate::view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
 use kafkarium_command::Reply;
+use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
 use measurements::{BrokerIoTimings, measurements_reply};
 use serde::Serialize;
 
@@ -26,7 +27,7 @@ const GROUPS_MAX: usize = 20;
 /// Everything that `status --why` reports.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 pub struct ClusterDiagnosisReport {
-    /// The problems of brokers, disks and links, the most severe first.
+    /// The problems of brokers, disks and links, the most severe first, then those of clients.
     pub cluster: Vec<ClusterProblemDiagnosis>,
     /// The groups that fall behind: those with members first, then by lag.
     pub groups: Vec<GroupLagDiagnosis>,
@@ -58,9 +59,10 @@ impl ClusterDiagnosisReport {
 impl Observer {
     /// The causes of all present problems.
     pub fn diagnosis_report(&self) -> ClusterDiagnosisReport {
-        let lagging = self.groups.lagging_group_names(GROUPS_MAX, self.partitions.health_counts().no_leader > 0);
+        let lagging =
+            self.groups.lagging_group_names(GROUPS_MAX, self.partitions.health_counts().no_leader > 0, self.time.at_ms);
         let groups = lagging.iter().filter_map(|name| self.diagnose_lag(name)).collect();
-        ClusterDiagnosisReport { cluster: self.cluster_diagnoses(), groups, measurements: self.broker_measurements() }
+        ClusterDiagnosisReport { cluster: self.all_diagnoses(), groups, measurements: self.broker_measurements() }
     }
 }
 

@@ -6,9 +6,9 @@ use super::super::Observer;
 use super::super::partition::ObservedPartition;
 use super::io_anomalies::{DiskOrNetworkAnomalyKind, MonitoredDiskOrLink};
 use crate::client_counters::TopicTrafficDirection;
-use crate::view::{BrokerState, PartitionSeverity};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{BrokerState, PartitionSeverity};
 use std::ops::Range;
 
 /// How many partitions with a problem are searched for a symptom.
@@ -61,7 +61,7 @@ impl Observer {
 
     /// The problem of a partition, with the number of others that have it.
     pub(super) fn partition_symptom(&self, partition: &ObservedPartition) -> String {
-        let totals = self.partitions.health_counts();
+        let totals = self.partitions.health_counts().without_internal(&self.partitions.internal_counts().totals);
         let (count, one, many) = match partition.counted.severity {
             PartitionSeverity::NoLeader => (totals.no_leader, "has no leader", "have no leader"),
             PartitionSeverity::Stalled => (totals.stalled, "stalls: acks=all waits", "stall: acks=all waits"),

@@ -9,7 +9,6 @@ use super::super::numbers::format_thousands;
 use super::super::partition::{BrokerAvailability, EventIdAndTime, liveness_of};
 use super::super::{LedgerReport, Observer};
 use super::event_ring::NewClusterEvent;
-use crate::view::{BrokerState, PartitionName, TimelineEventKind as TimelineKind, shorten_member_ids};
 use kafkarium_command::access::AclResource;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::log::CleanerStats;
@@ -17,6 +16,7 @@ use kafkarium_engine::observe::{
     BrokerEvent, CausalEventId, EventKind, GroupCoordinatorEvent, PartitionElectionReason, QuorumRole, TruncationReason,
 };
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::{BrokerState, PartitionName, TimelineEventKind as TimelineKind, shorten_member_ids};
 
 /// The entry for the state of a broker's process; `None` if another event describes it better.
 pub(crate) fn describe_process_state(broker: BrokerId, state: &BrokerState) -> Option<(TimelineKind, String)> {
@@ -53,9 +53,6 @@ fn format_offset_range(from: i64, until: Option<i64>) -> String {
         None => format!("offsets from {from} on"),
     }
 }
-
-/// Part of the text about a client without authorization.
-pub(crate) const UNAUTHORIZED_TEXT: &str = "has no right to";
 
 /// The kind, text and subject of an entry.
 struct EventDescription {
@@ -255,7 +252,7 @@ impl Observer {
     fn on_broker_event(&mut self, event: CausalEventId, at_ms: u64, kind: &EventKind) -> Option<EventDescription> {
         let reporter = event.broker;
         Some(match kind {
-            EventKind::BrokerFenced { broker: id } => {
+            EventKind::BrokerFenced { broker: id, .. } => {
                 if let Some(broker) = self.brokers.get_mut(id) {
                     (broker.fenced_at_ms, broker.fencing) = (Some(at_ms), Some(event));
                 }
@@ -316,14 +313,20 @@ impl Observer {
     /// the host knows why it is.
     fn infer_cause(&self, kind: &EventKind) -> Option<CausalEventId> {
         match kind {
-            EventKind::BrokerFenced { broker } => {
+            EventKind::BrokerFenced { broker, .. } => {
                 let known = self.brokers.get(broker)?;
                 match liveness_of(&self.liveness, *broker) {
-                    BrokerAvailability::Up { .. } => None,
+                    BrokerAvailability::Up { .. } if known.host_state != BrokerState::Stopping => None,
                     _ => known.state_event,
                 }
             }
             EventKind::BrokerUnfenced { broker } => self.brokers.get(broker)?.state_event,
+            // A periodic heartbeat, which has no cause, asks for a controlled shutdown.
+            EventKind::LeaderElected { partition, .. } | EventKind::IsrChanged { partition, shrunk: true, .. } => {
+                let replicas = &self.partitions.get(*partition)?.state.replicas;
+                let mut brokers = replicas.iter().filter_map(|id| self.brokers.get(id));
+                brokers.find(|broker| broker.host_state == BrokerState::Stopping)?.state_event
+            }
             EventKind::QuorumRole { to: QuorumRole::Leader | QuorumRole::Candidate, .. } => self.controller_lost,
             _ => None,
         }
@@ -344,7 +347,7 @@ impl Observer {
             partition.election = Some((mark, reason));
             Some(partition.set_leader(mark.at_ms, leader, epoch))
         })?;
-        self.record_leader_change(deposed, mark.at_ms);
+        self.record_leader_change(id, deposed, mark.at_ms);
         if matches!(reason, PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader) {
             let losses = self.brokers.values_mut().filter_map(|broker| broker.outage.as_mut());
             losses.for_each(|loss| loss.was_unclean = true);
@@ -465,7 +468,7 @@ fn describe_client_event(reporter: BrokerId, kind: &EventKind) -> Option<EventDe
             } else {
                 format!("acl add {user} {right} {on} allows it")
             };
-            EventDescription::new(TimelineKind::Access, format!("{user} {UNAUTHORIZED_TEXT} {right} {on}: {advice}"))
+            EventDescription::new(TimelineKind::Access, format!("{user} has no right to {right} {on}: {advice}"))
                 .with_broker(reporter)
         }
         _ => return None,

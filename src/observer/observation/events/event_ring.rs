@@ -7,10 +7,10 @@
 //!
 //! Not here: the meaning of the engine's events (`describe`), and explanations (`explain`).
 
-use crate::event_buffer::{NumberedEvent, RecentEventBuffer};
-use crate::view::{PartitionName, Timeline, TimelineEvent, TimelineEventKind};
-use kafkarium_engine::observe::{CausalEventId, EventKind, GroupCoordinatorEvent};
+use kafkarium_engine::observe::{CausalEventId, EventKind, FencingReason, GroupCoordinatorEvent};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::event_buffer::{NumberedEvent, RecentEventBuffer};
+use kafkarium_view::{BrokerState, PartitionName, Timeline, TimelineEvent, TimelineEventKind};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -48,6 +48,8 @@ pub(crate) struct ClusterEvent {
     pub(crate) partition: Option<PartitionName>,
     /// How many similar entries it combines.
     pub(crate) count: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) detail: Option<EventDetail>,
     /// The events that it combines, if they are still kept. A recording has neither them nor the following fields.
     #[serde(skip)]
     combined: Vec<ClusterEvent>,
@@ -59,6 +61,33 @@ pub(crate) struct ClusterEvent {
     pub(super) topic: Option<String>,
     #[serde(skip)]
     pub(super) group: Option<String>,
+}
+
+/// What an explanation needs to know of an event, beyond its kind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum EventDetail {
+    Killed,
+    PowerLost,
+    Fenced(FencingReason),
+    AuthorizationFailed,
+}
+
+impl EventDetail {
+    pub(crate) fn of_process_state(state: &BrokerState) -> Option<EventDetail> {
+        match state {
+            BrokerState::Killed => Some(EventDetail::Killed),
+            BrokerState::PowerLost => Some(EventDetail::PowerLost),
+            _ => None,
+        }
+    }
+
+    fn of_broker_event(kind: &EventKind) -> Option<EventDetail> {
+        match kind {
+            EventKind::BrokerFenced { reason, .. } => Some(EventDetail::Fenced(*reason)),
+            EventKind::AuthorizationFailed { .. } => Some(EventDetail::AuthorizationFailed),
+            _ => None,
+        }
+    }
 }
 
 /// A cluster event before it is added to the ring.
@@ -154,14 +183,15 @@ enum EventCauseLink {
     Cause(Option<CausalEventId>),
 }
 
-/// A bounded buffer of cluster events with their causes and durations. Similar events are merged.
+/// A bounded buffer of cluster events with their causes and durations. Similar events are merged. Clones share the
+/// entries and links until one of them changes: each checkpoint of a simulated cluster has a clone.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct EventRing {
-    ring: RecentEventBuffer<ClusterEvent, EVENTS_MAX>,
+    ring: Arc<RecentEventBuffer<ClusterEvent, EVENTS_MAX>>,
     /// In a state of a recording, the ring also has later events.
     last_id: u64,
-    links: HashMap<CausalEventId, EventCauseLink>,
-    order: VecDeque<CausalEventId>,
+    links: Arc<HashMap<CausalEventId, EventCauseLink>>,
+    order: Arc<VecDeque<CausalEventId>>,
     /// The ongoing entries, by kind and partition.
     #[serde(with = "crate::once")]
     #[serde(rename = "open")]
@@ -186,13 +216,14 @@ impl EventRing {
     }
 
     fn insert_cause_link(&mut self, event: CausalEventId, link: EventCauseLink) {
-        if self.links.insert(event, link).is_none() {
-            self.order.push_back(event);
+        let (links, order) = (Arc::make_mut(&mut self.links), Arc::make_mut(&mut self.order));
+        if links.insert(event, link).is_none() {
+            order.push_back(event);
         }
-        if self.order.len() > LINKS_MAX
-            && let Some(oldest) = self.order.pop_front()
+        if order.len() > LINKS_MAX
+            && let Some(oldest) = order.pop_front()
         {
-            self.links.remove(&oldest);
+            links.remove(&oldest);
         }
     }
 
@@ -230,6 +261,21 @@ impl EventRing {
         id
     }
 
+    pub(crate) fn set_detail(&mut self, id: u64, detail: Option<EventDetail>) {
+        if let Some(entry) = Arc::make_mut(&mut self.ring).by_number_mut(id) {
+            entry.detail = detail;
+        }
+    }
+
+    /// Derives details from kinds and texts, for a recording that has none.
+    pub(crate) fn fill_missing_details(&mut self, detail: fn(TimelineEventKind, &str) -> Option<EventDetail>) {
+        let missing = self.ring.iter().filter(|entry| entry.detail.is_none());
+        let found: Vec<_> = missing.filter_map(|entry| Some((entry.id, detail(entry.kind, &entry.text)?))).collect();
+        for (id, detail) in found {
+            self.set_detail(id, Some(detail));
+        }
+    }
+
     fn new_entry(&self, new: &NewClusterEvent, source: Option<&EventKind>) -> ClusterEvent {
         use GroupCoordinatorEvent::{Rebalancing, Stable};
         let (topic, group) = match source {
@@ -250,6 +296,7 @@ impl EventRing {
             broker: new.broker,
             partition: new.partition.as_ref().map(|(_, name)| name.clone()),
             count: 1,
+            detail: source.and_then(EventDetail::of_broker_event),
             combined: Vec::new(),
             arrival: self.revision,
             topic: topic.cloned(),
@@ -260,11 +307,11 @@ impl EventRing {
     fn merge_into(&mut self, id: u64, single: ClusterEvent) -> u64 {
         if self.combined_count >= COMBINED_MAX
             && let Some(oldest) = self.ring.iter().find(|entry| !entry.combined.is_empty()).map(|entry| entry.id)
-            && let Some(oldest) = self.ring.by_number_mut(oldest)
+            && let Some(oldest) = Arc::make_mut(&mut self.ring).by_number_mut(oldest)
         {
             self.combined_count -= std::mem::take(&mut oldest.combined).len();
         }
-        let entry = self.ring.by_number_mut(id).expect("the entry was found in the ring");
+        let entry = Arc::make_mut(&mut self.ring).by_number_mut(id).expect("the entry was found in the ring");
         if entry.count == 1 {
             entry.combined.push(entry.clone());
             self.combined_count += 1;
@@ -282,7 +329,7 @@ impl EventRing {
 
     fn push(&mut self, entry: ClusterEvent) -> u64 {
         self.last_id = entry.id;
-        let evicted = self.ring.push(entry);
+        let evicted = Arc::make_mut(&mut self.ring).push(entry);
         self.combined_count -= evicted.as_ref().map_or(0, |evicted| evicted.combined.len());
         if let Some(evicted) = evicted.filter(|evicted| self.ongoing.contains(&evicted.id)) {
             Arc::make_mut(&mut self.ongoing).remove(&evicted.id);
@@ -334,7 +381,7 @@ impl EventRing {
     }
 
     fn end_by_id(&mut self, id: u64, at_ms: u64) {
-        let Some(entry) = self.ring.by_number_mut(id) else { return };
+        let Some(entry) = Arc::make_mut(&mut self.ring).by_number_mut(id) else { return };
         if entry.open > 0 {
             self.revision += 1;
             entry.open -= 1;
@@ -567,6 +614,19 @@ mod tests {
         let timeline = events.timeline(10_000, 60_000);
         assert_eq!(timeline.events.len() + timeline.dropped as usize, EVENTS_MAX);
         assert!(events.ongoing.is_empty());
+    }
+
+    #[test]
+    fn a_clone_shares_the_history_and_does_not_see_later_events() {
+        let mut events = EventRing::default();
+        let death = new(&mut events, 1_000, TimelineEventKind::BrokerDied, None, None);
+        let cause = death.event;
+        events.add_or_merge(death);
+        let clone = events.clone();
+        assert!(Arc::ptr_eq(&clone.ring, &events.ring) && Arc::ptr_eq(&clone.links, &events.links));
+        events.end_for_event(cause, 2_000);
+        let until = |events: &EventRing| events.timeline(3_000, 60_000).events[0].until_ms;
+        assert_eq!((until(&clone), until(&events)), (None, Some(2_000)));
     }
 
     #[test]

@@ -1,21 +1,27 @@
 //! Adds diagnoses to explanations: the causes that no event reports, such as a slow disk or a silent link.
 
 use super::super::Observer;
-use crate::view::{
+use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause, TimelineEventKind,
 };
 
 /// The kind of event whose symbol stands for a cause.
 fn event_kind(cause: DiagnosisCause) -> TimelineEventKind {
     match cause {
-        DiagnosisCause::DiskFailed | DiagnosisCause::DiskDamaged => TimelineEventKind::DiskFault,
+        DiagnosisCause::DiskFailed | DiagnosisCause::DiskFull | DiagnosisCause::DiskDamaged => {
+            TimelineEventKind::DiskFault
+        }
         DiagnosisCause::BrokerDown | DiagnosisCause::BrokerUnreachable => TimelineEventKind::BrokerDied,
         DiagnosisCause::LinkDown | DiagnosisCause::ClientLinkDown => TimelineEventKind::LinkCut,
         DiagnosisCause::LinkLosesMessages => TimelineEventKind::LinkLossy,
         DiagnosisCause::SlowDisk => TimelineEventKind::DiskSlow,
-        DiagnosisCause::SlowLink => TimelineEventKind::LinkSlow,
+        DiagnosisCause::SlowLink | DiagnosisCause::SlowClientLink => TimelineEventKind::LinkSlow,
         DiagnosisCause::NoLeader => TimelineEventKind::LeaderLost,
         DiagnosisCause::Rebalances | DiagnosisCause::NoMember => TimelineEventKind::GroupRebalances,
+        DiagnosisCause::NotEnoughReplicas => TimelineEventKind::IsrShrunk,
+        DiagnosisCause::TlsHandshakeFailed | DiagnosisCause::LoginFailed | DiagnosisCause::AccessDenied => {
+            TimelineEventKind::Access
+        }
         DiagnosisCause::Quota => TimelineEventKind::Throttled,
         _ => TimelineEventKind::Mark,
     }
@@ -75,6 +81,27 @@ impl Observer {
         explanation.steps.push(self.symptom_step(&worst));
         self.prepend_diagnoses(&mut explanation, |_| true);
         Some(explanation)
+    }
+
+    /// What clients get, and why.
+    pub(super) fn explain_client_diagnosis(&self, diagnosis: &ClusterProblemDiagnosis) -> CausalExplanation {
+        let earlier = match diagnosis.cause {
+            // Denials name the ACL that would allow the request.
+            DiagnosisCause::AccessDenied => self.explain_denials().or_else(|| self.explain_faults()),
+            DiagnosisCause::Paused => self.explain_worst_problem(),
+            _ => self.explain_faults(),
+        };
+        let mut explanation = self.build_explanation("What do clients get?".to_owned(), None, None);
+        explanation.steps.extend(earlier.into_iter().flat_map(|earlier| earlier.steps));
+        self.append_diagnosis(&mut explanation, diagnosis);
+        explanation
+    }
+
+    /// Adds a symptom and its cause after the observed steps.
+    pub(super) fn append_diagnosis(&self, explanation: &mut CausalExplanation, diagnosis: &ClusterProblemDiagnosis) {
+        let observed = explanation.steps.iter().take_while(|step| !step.expected).count();
+        let cause = CausalExplanationStep { at_ms: self.time.at_ms, ..cause_step(diagnosis) };
+        explanation.steps.splice(observed..observed, [self.symptom_step(diagnosis), cause]);
     }
 
     /// The lag of a group and its cause; none if the group keeps up.

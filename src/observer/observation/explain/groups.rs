@@ -5,11 +5,11 @@
 use super::super::Observer;
 use super::super::numbers::format_thousands;
 use super::pipelines::PAUSE_MS;
-use crate::view::{
+use kafkarium_engine::time::format_duration;
+use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, GroupDetail, GroupMember, GroupState,
     StuckGroup, TimelineEventKind,
 };
-use kafkarium_engine::time::format_duration;
 
 /// An application that waits for records for less than this part of its time is busy, in millionths.
 const IDLE_RATIO_MIN: u64 = 100_000;

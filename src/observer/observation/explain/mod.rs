@@ -13,17 +13,16 @@ mod quorum;
 
 use super::Observer;
 use super::broker::{BrokerOutage, ObservedBroker};
-use super::describe::UNAUTHORIZED_TEXT;
-use super::event_ring::ClusterEvent;
+use super::event_ring::{ClusterEvent, EventDetail};
 use super::numbers::format_thousands;
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
-use crate::view::{
+use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
+use kafkarium_engine::observe::{CausalEventId, FencingReason};
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{
     BrokerState, CausalExplanation, CausalExplanationStep, DiagnosisCause, ExplanationSubject, PartitionSeverity,
     TimelineEventKind,
 };
-use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
-use kafkarium_engine::observe::CausalEventId;
-use kafkarium_protocol::ids::BrokerId;
 
 /// How long a loss that is over is still explained while there is no other problem, in milliseconds.
 const RECENT_MS: u64 = 120_000;
@@ -38,6 +37,9 @@ impl Observer {
             ExplanationSubject::Partition(name) => {
                 let partition = self.partitions.by_name(&name.topic, name.partition)?;
                 let mut explanation = self.explain_partition(partition);
+                if let Some(diagnosis) = self.diagnose_min_isr(partition) {
+                    self.append_diagnosis(&mut explanation, &diagnosis);
+                }
                 explanation.steps.extend(self.explain_follower_reads(partition));
                 explanation
             }
@@ -45,6 +47,13 @@ impl Observer {
             ExplanationSubject::Group(name) => self.explain_group(name)?,
             ExplanationSubject::Application(name) => self.explain_application(name)?,
             ExplanationSubject::Quorum => self.explain_quorum(),
+            ExplanationSubject::Diagnosis(cause) => {
+                self.explain_client_diagnosis(self.all_diagnoses().iter().find(|one| one.cause == *cause)?)
+            }
+            ExplanationSubject::ClientError(key) => {
+                let error = self.client_errors.series.iter().find(|error| error.key == *key)?;
+                self.explain_client_diagnosis(&self.diagnose_client_error(error))
+            }
             ExplanationSubject::Clock => self.explain_paused_clock(),
             ExplanationSubject::Transaction(id) => self.explain_transaction(id)?,
         };
@@ -76,15 +85,12 @@ impl Observer {
 
     pub(super) fn event_step(&self, entry: &ClusterEvent) -> CausalExplanationStep {
         let text = match (entry.kind, entry.broker) {
-            (TimelineEventKind::Fenced, Some(broker)) => {
-                let time = format_with_kafka_default(
-                    self.setup.cluster.broker_session_timeout_ms,
-                    kafka_default_config().broker_session_timeout_ms,
-                );
-                format!("The controller received no heartbeat from broker {broker} in time ({time}), and fenced it.")
-            }
-            (TimelineEventKind::BrokerDied, Some(broker)) if entry.text().starts_with("kill") => {
+            (TimelineEventKind::Fenced, Some(broker)) => self.describe_fencing(entry, broker),
+            (_, Some(broker)) if entry.detail == Some(EventDetail::Killed) => {
                 format!("Broker {broker} was killed (kill −9).")
+            }
+            (_, Some(broker)) if entry.detail == Some(EventDetail::PowerLost) => {
+                format!("Broker {broker} lost power, and with it the writes that were not synced.")
             }
             _ => {
                 let text = entry.text();
@@ -106,6 +112,38 @@ impl Observer {
             between => format!("{}{between}.", text.trim_end_matches('.')),
         };
         CausalExplanationStep { at_ms: entry.at_ms, kind: entry.kind, text, expected: false }
+    }
+
+    fn describe_fencing(&self, entry: &ClusterEvent, broker: BrokerId) -> String {
+        let outage = self.brokers.get(&broker).and_then(|broker| broker.outage.as_ref());
+        let is_stopped = outage.is_some_and(|outage| {
+            outage.at_ms <= entry.at_ms && matches!(outage.state, BrokerState::Stopping | BrokerState::Stopped)
+        });
+        let reason = match entry.detail {
+            Some(EventDetail::Fenced(reason)) => reason,
+            // A recording of an earlier version has no reason.
+            _ if is_stopped => FencingReason::ControlledShutdown,
+            _ => FencingReason::SessionExpired,
+        };
+        match reason {
+            FencingReason::SessionExpired => {
+                let time = format_with_kafka_default(
+                    self.setup.cluster.broker_session_timeout_ms,
+                    kafka_default_config().broker_session_timeout_ms,
+                );
+                format!("The controller received no heartbeat from broker {broker} in time ({time}), and fenced it.")
+            }
+            FencingReason::ControlledShutdown => {
+                format!(
+                    "Broker {broker} asked for a controlled shutdown. The controller fenced it once it led no partition."
+                )
+            }
+            FencingReason::Restarted => {
+                format!("A new process of broker {broker} asked to register, so the controller fenced the old one.")
+            }
+            FencingReason::Requested => format!("Broker {broker} asked the controller to fence it."),
+            FencingReason::Unregistered => format!("The controller unregistered broker {broker}, which fences it."),
+        }
     }
 
     pub(super) fn build_explanation(
@@ -211,8 +249,21 @@ impl Observer {
         if let Some(entry) =
             broker.state_event.filter(|_| broker.state.is_dead() || broker.state == BrokerState::Suspended)
         {
-            self.add_consequence_steps(&mut explanation, entry);
-            explanation.steps.extend(broker.outage.as_ref().and_then(|loss| self.no_loss_step(loss)));
+            // A controlled shutdown has its effects before the process ends.
+            let start = broker.outage.as_ref().and_then(|outage| outage.start_event);
+            let start = start.filter(|_| broker.state == BrokerState::Stopped).unwrap_or(entry);
+            // The fencing can have another cause: a later heartbeat, or an earlier fault.
+            if let Ok(Some(event)) = self.events.entry_or_nearest_cause(start)
+                && let step = self.event_step(event)
+                && !explanation.steps.iter().any(|other| other.text == step.text)
+            {
+                explanation.steps.insert(0, step);
+            }
+            explanation.steps.extend(disk_replacement_step(broker));
+            self.add_consequence_steps(&mut explanation, start);
+            if let Some(outage) = &broker.outage {
+                self.insert_no_loss_step(&mut explanation, outage);
+            }
         }
         explanation.steps.extend(self.expected_fence_step(id));
         explanation.steps.extend(self.no_majority_step().filter(|_| broker.state.is_dead()));
@@ -261,7 +312,11 @@ impl Observer {
                 Some(self.explain_partition(self.partitions.by_name(&worst.name.topic, worst.name.partition)?))
             }
             None => match health.stuck {
-                _ if health.disk.is_none() && !health.diagnoses.is_empty() => self.explain_diagnoses(),
+                _ if health.disk.is_none()
+                    && health.diagnoses.first().is_some_and(|one| one.cause != DiagnosisCause::Paused) =>
+                {
+                    self.explain_diagnoses().or_else(|| Some(self.explain_client_diagnosis(&health.diagnoses[0])))
+                }
                 Some(stuck) => self.explain_group(&stuck.name),
                 None if health.disk.is_some() => self.explain_disk_loss(),
                 None => {
@@ -280,7 +335,7 @@ impl Observer {
         let denials = self
             .events
             .of_kind_since(TimelineEventKind::Access, since_ms)
-            .filter(|entry| entry.text().contains(UNAUTHORIZED_TEXT));
+            .filter(|entry| entry.detail == Some(EventDetail::AuthorizationFailed));
         let step = |entry: &ClusterEvent| CausalExplanationStep {
             at_ms: entry.at_ms,
             kind: entry.kind,
@@ -307,9 +362,9 @@ impl Observer {
         let loss = broker.outage.as_ref()?;
         let question = format!("What did the loss of broker {} lead to?", broker.id);
         let mut explanation = self.build_explanation(question, loss.start_event, None);
+        explanation.steps.extend(disk_replacement_step(broker));
         self.add_consequence_steps(&mut explanation, loss.start_event?);
-        let after = explanation.steps.partition_point(|step| step.at_ms <= loss.last_election_ms);
-        explanation.steps.splice(after..after, self.no_loss_step(loss));
+        self.insert_no_loss_step(&mut explanation, loss);
         if let Some(at_ms) = loss.back_at_ms {
             let text = "It came back, copied what it missed, and is in sync again.".to_owned();
             explanation.steps.push(CausalExplanationStep {
@@ -330,12 +385,17 @@ impl Observer {
         Some(explanation)
     }
 
-    /// Why no acknowledged record was lost with a broker, if none was.
-    fn no_loss_step(&self, loss: &BrokerOutage) -> Option<CausalExplanationStep> {
+    /// Adds why no acknowledged record was lost with a broker, if none was, after the last election.
+    fn insert_no_loss_step(&self, explanation: &mut CausalExplanation, loss: &BrokerOutage) {
         let is_lossless = loss.elected > 0 && !loss.was_unclean && self.partitions.health_counts().no_leader == 0;
         let text = "Each new leader was in sync: it has every record that acks=all acknowledged, so none is lost.";
         let (at_ms, kind) = (loss.last_election_ms, TimelineEventKind::LeaderElected);
-        is_lossless.then(|| CausalExplanationStep { at_ms, kind, text: text.to_owned(), expected: false })
+        if is_lossless {
+            let after = explanation.steps.partition_point(|step| step.at_ms <= at_ms);
+            explanation
+                .steps
+                .insert(after, CausalExplanationStep { at_ms, kind, text: text.to_owned(), expected: false });
+        }
     }
 
     /// Adds the effects of an event after its causes: the fencing, new leaders and smaller ISRs.
@@ -505,6 +565,13 @@ impl Observer {
             expected: true,
         })
     }
+}
+
+/// The step for a `wipe` during the broker's last outage.
+fn disk_replacement_step(broker: &ObservedBroker) -> Option<CausalExplanationStep> {
+    let at_ms = broker.outage.as_ref()?.disk_replaced_at_ms?;
+    let text = format!("Broker {} got an empty disk: it has to fetch every record from the leaders.", broker.id);
+    Some(CausalExplanationStep { at_ms, kind: TimelineEventKind::DiskFault, text, expected: false })
 }
 
 /// The first cause first. A step that is detected late and dated back (a stalled high watermark) never comes before its cause.

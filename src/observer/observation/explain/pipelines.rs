@@ -5,10 +5,10 @@
 
 use super::super::Observer;
 use super::super::numbers::format_thousands;
-use crate::view::{
+use kafkarium_engine::time::format_duration;
+use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, GroupState, PipelineApplication, PipelineBottleneck, TimelineEventKind,
 };
-use kafkarium_engine::time::format_duration;
 
 /// A consumer that takes longer between two polls is busy with its records, in milliseconds.
 pub(super) const PAUSE_MS: u64 = 1_000;

@@ -4,9 +4,9 @@
 //! Invariants: as in `explain`. A step is marked as observed or expected.
 
 use super::super::Observer;
-use crate::view::{CausalExplanation, CausalExplanationStep, QuorumOutage, TimelineEventKind, VoterAnswer};
 use kafkarium_command::values::join_ids;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{CausalExplanation, CausalExplanationStep, QuorumOutage, TimelineEventKind, VoterAnswer};
 
 impl Observer {
     /// Why this controller was elected, or why there is none.

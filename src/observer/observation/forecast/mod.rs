@@ -6,12 +6,12 @@
 //! Not here: the general description of a command (the catalogue of the language).
 
 mod partitions;
+mod retention;
 
 use super::Observer;
 use super::coordinators::format_member_count;
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
-use crate::view::{BrokerState, CommandEffectSeverity, FaultGlyphKind, PredictedCommandEffect};
-use kafkarium_command::link_faults::CLIENTS;
+use kafkarium_command::placement::format_bytes;
 use kafkarium_command::resolve_selector;
 use kafkarium_command::values::{LinkSelector, format_duration_arg, join_ids};
 use kafkarium_command::{
@@ -19,7 +19,9 @@ use kafkarium_command::{
     LinkFaultCommand, ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserLoginFaultCommand,
 };
 use kafkarium_engine::time::format_duration;
+use kafkarium_faults::CLIENTS;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{BrokerState, CommandEffectSeverity, FaultGlyphKind, PredictedCommandEffect};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -84,10 +86,6 @@ fn known_log_bytes(partition: &ObservedPartition) -> Option<u64> {
     })
 }
 
-fn format_bytes(bytes: u64) -> String {
-    bytesize::ByteSize::b(bytes).display().si().to_string()
-}
-
 fn format_milliseconds(duration: u64) -> String {
     format_duration(duration)
 }
@@ -120,6 +118,7 @@ impl Observer {
             Command::User(UserLoginFaultCommand::Scram(_)) => None,
             Command::Cert(_) | Command::User(_) => self.predict_security_command(command),
             Command::Heal => self.predict_heal(),
+            expiring if expiring.may_expire_records() => self.predict_retention_change(expiring),
             Command::Topic(TopicCommand::Replicate { .. }) => self.predict_replica_moves(command),
             Command::Topic(topic) => self.predict_topic_command(topic),
             Command::Elect(ElectCommand::Unclean { partitions }) => self.predict_unclean_election(partitions),
@@ -135,10 +134,6 @@ impl Observer {
                 ),
             },
             moving if moving.reassign_options().is_some() => self.predict_replica_moves(moving),
-            expiring if expiring.may_expire_records() => predicted_effect(
-                CommandEffectSeverity::Severe,
-                "Records beyond the new limit are then deleted for good.",
-            ),
             Command::Group(group) => self.predict_group_command(group),
             Command::Transaction(TransactionCommand::Abort { name: Some(id), .. }) => {
                 self.predict_transaction_abort(id)
@@ -252,6 +247,7 @@ impl Observer {
 
     /// The effects if these brokers were lost.
     pub(super) fn outage_impact(&self, down: &[BrokerId]) -> OutageForecast {
+        let mut moved_internal = 0;
         let mut impact = OutageForecast::default();
         let stays = |broker: &&BrokerId| !down.contains(broker) && self.is_up(**broker);
         for partition in self.partitions.iter() {
@@ -270,6 +266,7 @@ impl Observer {
                 }
                 if in_sync > 0 || state.elr.iter().any(|broker| stays(&broker)) {
                     impact.moved += 1;
+                    moved_internal += usize::from(partition.name.is_internal());
                 } else {
                     impact.leaderless.push(partition.name.to_string());
                     continue;
@@ -283,6 +280,10 @@ impl Observer {
         }
         impact.leaderless.sort();
         impact.below_min_isr.sort();
+        // As in the headline, internal partitions count only if no others move.
+        if impact.moved > moved_internal {
+            impact.moved -= moved_internal;
+        }
         impact
     }
 
@@ -522,10 +523,7 @@ impl Observer {
     fn predict_heal(&self) -> Option<PredictedCommandEffect> {
         match self.faults.len() {
             0 => predicted_effect(CommandEffectSeverity::Harmless, "There is nothing to heal."),
-            1 => predicted_effect(
-                CommandEffectSeverity::Harmless,
-                format!("Ends one fault: {}.", self.faults[0].active.text),
-            ),
+            1 => predicted_effect(CommandEffectSeverity::Harmless, format!("Ends one fault: {}.", self.faults[0].text)),
             faults => predicted_effect(
                 CommandEffectSeverity::Harmless,
                 format!("Ends {faults} faults, and starts brokers that are down."),

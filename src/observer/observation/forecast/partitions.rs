@@ -6,13 +6,13 @@ use super::{
     PLANNED_MAX, format_bytes, format_partition_count, format_replica_count, known_log_bytes, predicted_effect,
     rejection_effect,
 };
-use crate::view::{CommandEffectSeverity, PredictedCommandEffect};
 use kafkarium_command::placement::{
     ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
 };
 use kafkarium_command::values::{PartitionArg, join_ids};
 use kafkarium_command::{Command, TopicCommand, resolve_selector};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect};
 
 impl Observer {
     pub(super) fn predict_topic_command(&self, command: &TopicCommand) -> Option<PredictedCommandEffect> {
@@ -182,7 +182,7 @@ impl Observer {
     /// What moves, how long it takes, and which partitions have fewer replicas meanwhile.
     pub(super) fn predict_replica_moves(&self, command: &Command) -> Option<PredictedCommandEffect> {
         if self.partitions.len() > PLANNED_MAX {
-            return predicted_effect(CommandEffectSeverity::Notice, "With --plan it shows what would move.");
+            return predicted_effect(CommandEffectSeverity::Notice, "With --dry-run it shows what would move.");
         }
         let command = match resolve_selector(command.clone(), |selector| self.resolve_brokers(selector)) {
             Ok(command) => command,

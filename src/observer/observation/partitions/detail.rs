@@ -9,14 +9,14 @@
 
 use super::super::Observer;
 use super::partition::{BrokerAvailability, ObservedPartition, ObservedReplica, liveness_of};
-use crate::view::{
-    PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaLogView, ReplicaView, TruncationStage,
-    TruncationView, epoch_at,
-};
 use kafkarium_engine::io::{LogReader, StoreLogSummary};
 use kafkarium_engine::observe::{BatchSummary, BrokerSnapshot, PartitionOffsetRange, ReplicaLogOutline, ReplicaRole};
 use kafkarium_engine::replica::moves::current_logs;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::{
+    PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaLogView, ReplicaView, TruncationStage,
+    TruncationView, epoch_at,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

@@ -1,29 +1,31 @@
 //! All partitions, with the totals and rankings of the console, updated with each change of a partition.
 //!
 //! Invariants: totals, the brokers' shares and both rankings are exact: a partition remembers what it has added, and
-//! subtracts it before it adds the new values. A change costs O(log n), and a view costs its visible rows; only another
-//! order or filter needs a pass over all.
+//! subtracts it before it adds the new values. A change costs O(log n), and a view costs its visible rows and a pass over
+//! the topics and the internal partitions. Only another order or filter needs a pass over all partitions.
 //!
 //! Not here: events and their causes (`events`).
 
 pub(super) mod detail;
 pub(super) mod partition;
 pub(super) mod ranked_set;
+mod topic_tree;
 pub(super) mod topics;
 
 use super::shared_map::CowMap;
-use crate::view::{
-    CollapsedPartitions, PartitionHealthCounts, PartitionName, PartitionRow, PartitionRowOrder, PartitionSeverity,
-    PipelineTopic, UnhealthyPartition, ViewRequest, VisiblePartitionRows,
-};
 use kafkarium_engine::observe::ReplicaStateReport;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
+use kafkarium_view::{
+    CollapsedPartitions, InternalTopicCounts, PartitionHealthCounts, PartitionName, PartitionRow, PartitionRowOrder,
+    PartitionSeverity, PipelineTopic, UnhealthyPartition, ViewRequest, VisiblePartitionRows,
+};
 use partition::{LivenessByBroker, ObservedPartition, ObservedReplicaUpdate, PartitionRateMeters};
 use ranked_set::RankedSet;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use topic_tree::{TopicTree, TreeRow};
 use topics::ObservedTopics;
 
 /// The approximate size of a name in a sorted set.
@@ -54,6 +56,8 @@ struct SortedPartitionRows {
     /// The counts in the shared row of each of the others.
     folded: BTreeMap<Arc<str>, CollapsedPartitions>,
     rows: RankedSet<PartitionRowKey>,
+    /// The topics of `rows`, if these are sorted by topic.
+    tree: Option<TopicTree>,
     /// It comes from a file, which has no rows.
     is_unsorted: bool,
 }
@@ -67,10 +71,11 @@ fn collapsed_row(name: &PartitionName, folded: CollapsedPartitions) -> Partition
     PartitionRow {
         name: name.clone(),
         folded,
+        summary: None,
         severity: collapsed_severity(folded),
         leader: None,
         leader_epoch: 0,
-        leader_since_ms: 0,
+        leader_changed_ms: None,
         is_under_replicated: folded.under_replicated > 0,
         isr: Vec::new(),
         elr: Vec::new(),
@@ -90,7 +95,9 @@ impl SortedPartitionRows {
     }
 
     fn is_built_for(&self, request: &ViewRequest) -> bool {
-        !self.is_unsorted && (self.sort, &self.filter, &self.opened) == (request.sort, &request.filter, &request.opened)
+        !self.is_unsorted
+            && (self.sort, &self.filter) == (request.sort, &request.filter)
+            && (self.tree.is_some() || self.opened == request.opened)
     }
 
     /// Whether a partition shares the row of its topic. One that lets clients wait has its own.
@@ -98,7 +105,8 @@ impl SortedPartitionRows {
         // A filter for a name shows every partition that matches.
         let is_sought = !self.filter.is_empty() && !self.filter.starts_with('!');
         let is_opened = self.opened.as_ref().is_none_or(|opened| opened.contains(&partition.name.topic));
-        !is_sought
+        self.tree.is_none()
+            && !is_sought
             && !is_opened
             && partition.name.is_internal()
             && partition.counted.severity >= PartitionSeverity::MissingCopy
@@ -106,6 +114,7 @@ impl SortedPartitionRows {
 
     /// Adds a partition to the list.
     fn add(&mut self, partition: &ObservedPartition) {
+        self.tree.iter_mut().for_each(|tree| tree.add_or_remove(partition, true));
         if !self.shares_topic_row(partition) {
             self.rows.insert(self.sort_key(partition));
             return;
@@ -115,6 +124,7 @@ impl SortedPartitionRows {
 
     /// Removes a partition from the list, with the same values as when it was added.
     fn remove(&mut self, partition: &ObservedPartition) {
+        self.tree.iter_mut().for_each(|tree| tree.add_or_remove(partition, false));
         if !self.shares_topic_row(partition) {
             self.rows.remove(&self.sort_key(partition));
             return;
@@ -146,7 +156,7 @@ impl SortedPartitionRows {
     fn sort_key(&self, partition: &ObservedPartition) -> PartitionRowKey {
         let counted = &partition.counted;
         let weight = match self.sort {
-            PartitionRowOrder::WorstFirst | PartitionRowOrder::Name => 0,
+            PartitionRowOrder::WorstFirst | PartitionRowOrder::Name | PartitionRowOrder::Topic => 0,
             PartitionRowOrder::RecordsBehind => counted.behind_max,
             PartitionRowOrder::Rate => counted.watermark_per_s,
         };
@@ -158,10 +168,10 @@ impl SortedPartitionRows {
         (self.severity_rank(collapsed_severity(folded)), true, Reverse(0), PartitionName::all_of_topic(topic))
     }
 
-    /// Sorted by severity, each is a group. Otherwise there are two: partitions that need attention, and the others.
+    /// Sorted by severity, each is a group, and sorted by topic all are one. Otherwise there are two: partitions that need attention, and the others.
     fn severity_rank(&self, severity: PartitionSeverity) -> u8 {
         let is_one_of_two = self.sort != PartitionRowOrder::WorstFirst && severity != PartitionSeverity::Healthy;
-        if is_one_of_two { 0 } else { severity as u8 }
+        if is_one_of_two || self.tree.is_some() { 0 } else { severity as u8 }
     }
 
     fn matches_filter(&self, name: &PartitionName) -> bool {
@@ -170,6 +180,15 @@ impl SortedPartitionRows {
             None => (false, self.filter.as_str()),
         };
         pattern.is_empty() || name.to_string().to_lowercase().contains(&pattern.to_lowercase()) != is_inverted
+    }
+}
+
+fn severity_count(totals: &mut PartitionHealthCounts, severity: PartitionSeverity) -> &mut u32 {
+    match severity {
+        PartitionSeverity::NoLeader => &mut totals.no_leader,
+        PartitionSeverity::Stalled => &mut totals.stalled,
+        PartitionSeverity::MissingCopy => &mut totals.missing_copy,
+        PartitionSeverity::Healthy => &mut totals.all_in_sync,
     }
 }
 
@@ -193,12 +212,7 @@ impl PartitionCountsAndRankings {
         let counted = &partition.counted;
         let step = |number: &mut u32| *number = if add { *number + 1 } else { *number - 1 };
         step(&mut self.totals.partitions);
-        step(match counted.severity {
-            PartitionSeverity::NoLeader => &mut self.totals.no_leader,
-            PartitionSeverity::Stalled => &mut self.totals.stalled,
-            PartitionSeverity::MissingCopy => &mut self.totals.missing_copy,
-            PartitionSeverity::Healthy => &mut self.totals.all_in_sync,
-        });
+        step(severity_count(&mut self.totals, counted.severity));
         if counted.is_under_replicated {
             step(&mut self.under_replicated);
         }
@@ -249,6 +263,9 @@ pub(crate) struct ObservedPartitions {
     /// The measurements behind the rates.
     #[serde(skip)]
     rates: BTreeMap<PartitionId, PartitionRateMeters>,
+    /// How often an attached cluster is asked for offsets; 0 if every report has new ones.
+    #[serde(skip)]
+    pub(super) poll_period_ms: u64,
     /// How many rows were built or compared for views. A test compares it with the size of the window.
     #[serde(skip)]
     pub(super) rows_touched: usize,
@@ -284,6 +301,24 @@ impl ObservedPartitions {
 
     pub(super) fn health_counts(&self) -> PartitionHealthCounts {
         self.tally.totals
+    }
+
+    /// The share of internal topics in the counts.
+    pub(super) fn internal_counts(&self) -> InternalTopicCounts {
+        let mut counts = InternalTopicCounts::default();
+        let names = self.names_with_prefix("__").filter(|name| name.is_internal());
+        for ObservedPartition { counted, .. } in names.filter_map(|name| self.map.get(self.names.get(name)?)) {
+            counts.totals.partitions += 1;
+            counts.totals.records_in_per_s += counted.records_per_s;
+            *severity_count(&mut counts.totals, counted.severity) += 1;
+            for (broker, is_out_of_sync, _) in &counted.replicas {
+                let share = counts.brokers.entry(*broker).or_default();
+                share.replicas += 1;
+                share.leaders += u32::from(counted.leader == Some(*broker));
+                share.out_of_sync += u32::from(*is_out_of_sync);
+            }
+        }
+        counts
     }
 
     pub(super) fn topics_mut(&mut self) -> &mut ObservedTopics {
@@ -361,13 +396,19 @@ impl ObservedPartitions {
         replica: &ReplicaStateReport,
     ) -> Option<ObservedReplicaUpdate> {
         let partition = self.map.get(&replica.partition)?;
-        partition.compute_replica_update(self.rates.entry(replica.partition).or_default(), at_ms, broker, replica)
+        partition.compute_replica_update(
+            self.rates.entry(replica.partition).or_default(),
+            self.poll_period_ms,
+            at_ms,
+            broker,
+            replica,
+        )
     }
 
     /// A copy without the measurements.
     pub(super) fn clone_for_recording(&self) -> ObservedPartitions {
         let (map, names, tally) = (self.map.clone(), Arc::clone(&self.names), self.tally.clone());
-        ObservedPartitions { map, names, tally, rates: BTreeMap::new(), rows_touched: 0 }
+        ObservedPartitions { map, names, tally, rates: BTreeMap::new(), poll_period_ms: 0, rows_touched: 0 }
     }
 
     /// Changes a partition, and updates all counts and orders. `None`: there is no such partition, or nothing changes.
@@ -403,6 +444,41 @@ impl ObservedPartitions {
         if !self.tally.listing.is_built_for(request) {
             self.rebuild_listing(request);
         }
+        let rows = match &self.tally.listing.tree {
+            Some(tree) => self.tree_rows(tree, request, liveness),
+            None => self.flat_rows(request, liveness),
+        };
+        self.rows_touched += rows.rows.len();
+        rows
+    }
+
+    fn tree_rows(&self, tree: &TopicTree, request: &ViewRequest, liveness: &LivenessByBroker) -> VisiblePartitionRows {
+        let listing = &self.tally.listing;
+        let selected = request.selected.as_ref().filter(|name| listing.matches_filter(name));
+        let selected = selected.and_then(|name| self.map.get(self.names.get(name)?));
+        let window = tree.window(request, selected.map(|partition| listing.rows.rank(&listing.sort_key(partition))));
+        let row = |row: &TreeRow| {
+            let partition = self.listed_at(row.rank)?;
+            Some(match row.topic {
+                Some((sums, is_expanded)) => sums.row(&partition.name.topic, is_expanded),
+                None => partition.row(liveness),
+            })
+        };
+        let rows = window.rows.iter().filter_map(row).collect();
+        VisiblePartitionRows {
+            total: window.total,
+            first: request.first_row,
+            rows,
+            selected_index: window.selected_index,
+        }
+    }
+
+    fn listed_at(&self, rank: usize) -> Option<&ObservedPartition> {
+        let (.., name) = self.tally.listing.rows.iter_from_rank(rank).next()?;
+        self.map.get(self.names.get(name)?)
+    }
+
+    fn flat_rows(&self, request: &ViewRequest, liveness: &LivenessByBroker) -> VisiblePartitionRows {
         let listing = &self.tally.listing;
         let row = |key: &PartitionRowKey| match listing.folded.get(&key.3.topic).filter(|_| key.3.is_all_of_topic()) {
             Some(folded) => Some(collapsed_row(&key.3, *folded)),
@@ -418,10 +494,8 @@ impl ObservedPartitions {
             let partition = self.map.get(self.names.get(name)?)?;
             (!listing.shares_topic_row(partition)).then(|| listing.sort_key(partition))
         });
-        self.rows_touched += rows.len();
         VisiblePartitionRows {
             total: listing.rows.len(),
-            attention_total: listing.rows.count_while(|key| key.0 < PartitionSeverity::Healthy as u8),
             first: request.first_row,
             selected_index: selected.map(|key| listing.rows.rank(&key)),
             rows,
@@ -433,12 +507,16 @@ impl ObservedPartitions {
             sort: request.sort,
             filter: request.filter.clone(),
             opened: request.opened.clone(),
+            tree: (request.sort == PartitionRowOrder::Topic).then(TopicTree::default),
             ..SortedPartitionRows::default()
         };
         self.rows_touched += self.map.len();
         let passing = self.map.values().filter(|partition| listing.matches_filter(&partition.name));
         let (folded, shown): (Vec<&ObservedPartition>, Vec<&ObservedPartition>) =
             passing.partition(|one| listing.shares_topic_row(one));
+        if let Some(tree) = &mut listing.tree {
+            shown.iter().for_each(|partition| tree.add_or_remove(partition, true));
+        }
         listing.rows = shown.into_iter().map(|partition| listing.sort_key(partition)).collect();
         folded.into_iter().for_each(|partition| listing.add(partition));
         self.tally.listing = listing;
@@ -468,9 +546,16 @@ impl ObservedPartitions {
         self.tally.attention.iter().filter_map(|(.., name)| self.names.get(name).copied())
     }
 
-    /// The partitions in a window of rows, in the order of the last request.
-    pub(super) fn ids_in_window(&self, first: usize, count: usize) -> impl Iterator<Item = PartitionId> {
-        self.tally.listing.rows.iter_from_rank(first).take(count).filter_map(|(.., name)| self.names.get(name).copied())
+    /// The partitions in the window of the last request.
+    pub(super) fn ids_in_window(&self, request: &ViewRequest) -> impl Iterator<Item = PartitionId> {
+        let listing = &self.tally.listing;
+        let ranks: Vec<usize> = match &listing.tree {
+            Some(tree) => {
+                tree.window(request, None).rows.iter().filter(|row| row.topic.is_none()).map(|row| row.rank).collect()
+            }
+            None => (request.first_row..listing.rows.len()).take(request.row_count).collect(),
+        };
+        ranks.into_iter().filter_map(|rank| Some(self.listed_at(rank)?.id))
     }
 
     /// Their size in memory, without the data that they share with others.
@@ -480,7 +565,9 @@ impl ObservedPartitions {
         let (tally, theirs) = (&self.tally, &other.tally);
         let is_shared = Arc::ptr_eq(&tally.attention, &theirs.attention);
         let attention = if is_shared { 0 } else { tally.attention.len() * NAME_BYTES };
-        let listed = tally.listing.rows.unshared_bytes(&theirs.listing.rows);
+        let no_tree = TopicTree::default();
+        let [tree, their_tree] = [tally, theirs].map(|tally| tally.listing.tree.as_ref().unwrap_or(&no_tree));
+        let listed = tally.listing.rows.unshared_bytes(&theirs.listing.rows) + tree.unshared_bytes(their_tree);
         own + names + attention + listed + tally.shares.len() * 64 + tally.topics.unshared_bytes(&theirs.topics)
     }
 }

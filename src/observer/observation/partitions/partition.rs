@@ -7,13 +7,13 @@
 //! Not here: the other partitions (`partitions`), and texts except the short reason in a row.
 
 use crate::meter::RateMeter;
-use crate::view::{
-    CollapsedPartitions, PartitionName, PartitionRow, PartitionSeverity, ReplicaSyncStatus, ReplicaView,
-};
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{self, CausalEventId, PartitionElectionReason, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::{
+    CollapsedPartitions, PartitionName, PartitionRow, PartitionSeverity, ReplicaSyncStatus, ReplicaView,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -124,6 +124,9 @@ pub(crate) struct ObservedPartition {
     #[serde(rename = "seen")]
     pub(crate) replica_reports: Vec<ObservedReplica>,
     pub(crate) leader_since_ms: u64,
+    /// When the leader took over from another broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    leader_changed_ms: Option<u64>,
     /// The last leader, even if there is none now.
     pub(crate) last_leader: Option<BrokerId>,
     pub(crate) election: Option<(EventIdAndTime, PartitionElectionReason)>,
@@ -152,6 +155,7 @@ impl ObservedPartition {
             min_isr,
             replica_reports: Vec::with_capacity(state.replicas.len()),
             leader_since_ms: at_ms,
+            leader_changed_ms: None,
             last_leader: state.leader,
             election: None,
             isr_change: None,
@@ -203,7 +207,9 @@ impl ObservedPartition {
         if leader.is_some() {
             self.last_leader = leader;
         }
-        before.filter(|before| leader.is_some_and(|leader| leader != *before))
+        before
+            .filter(|before| leader.is_some_and(|leader| leader != *before))
+            .inspect(|_| self.leader_changed_ms = Some(at_ms))
     }
 
     /// Returns to the committed metadata, because the decision in a newer event was never committed.
@@ -217,6 +223,7 @@ impl ObservedPartition {
     pub(crate) fn compute_replica_update(
         &self,
         rates: &mut PartitionRateMeters,
+        poll_period_ms: u64,
         at_ms: u64,
         broker: BrokerId,
         replica: &ReplicaStateReport,
@@ -253,8 +260,8 @@ impl ObservedPartition {
             && rates.end.is_redundant_sample(end)
             && self.stalled_since_ms.is_none()
             && stalled_since_ms.is_none();
-        rates.watermark.record(at_ms, watermark);
-        rates.end.record(at_ms, end);
+        rates.watermark.record_polled(at_ms, watermark, poll_period_ms);
+        rates.end.record_polled(at_ms, end, poll_period_ms);
         let (watermark_per_s, end_per_s) = (rates.watermark.per_second(), rates.end.per_second());
         let open_transaction_offset =
             Some(replica.last_stable_offset).filter(|offset| *offset < replica.high_watermark);
@@ -470,10 +477,11 @@ impl ObservedPartition {
         PartitionRow {
             name: self.name.clone(),
             folded: CollapsedPartitions::default(),
+            summary: None,
             severity,
             leader,
             leader_epoch: self.state.leader_epoch,
-            leader_since_ms: self.leader_since_ms,
+            leader_changed_ms: self.leader_changed_ms,
             is_under_replicated: self.counted.is_under_replicated,
             isr: self.state.isr.clone(),
             elr: self.state.elr.clone(),

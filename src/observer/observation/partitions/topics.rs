@@ -9,11 +9,6 @@ use super::super::shared_map::CowMap;
 use super::partition::PartitionTotalsContribution;
 use super::ranked_set::RankedSet;
 use crate::meter::TimeSeriesRing;
-use crate::partition_name::is_internal;
-use crate::view::{
-    AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,
-    TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort, TopicsViewRequest,
-};
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::config_entries;
 use kafkarium_engine::controller::configs::{self, ConfigSource};
@@ -21,6 +16,11 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::placement::ReplicaPlacer;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_engine::prng::Prng;
+use kafkarium_view::is_internal;
+use kafkarium_view::{
+    AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,
+    TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort, TopicsViewRequest,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -20,11 +20,10 @@ use super::super::Observer;
 use super::recorder::ClusterStateRecorder;
 pub use super::recorder::ClusterStateRecording;
 use crate::once::{with_read_deduplication, with_write_deduplication};
+use kafkarium_text::{FileSizeLimit, read_whole};
 use rmp_serde::decode::{self, ReadReader};
 use serde::{Deserialize, Serialize};
-use std::fs::File;
 use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Write};
-use std::path::Path;
 use std::sync::Arc;
 
 /// The first bytes of every recording.
@@ -34,9 +33,9 @@ const MAGIC_TEXT: &[u8] = b"KREC";
 /// The newest version of the format, which is written.
 pub const VERSION: u8 = 1;
 /// The largest file, in bytes.
-pub const SIZE_MAX: usize = 64 << 20;
+pub const SIZE_MAX: usize = FileSizeLimit::RECORDING.bytes();
 /// The maximum size of the decompressed content, in bytes.
-pub const CONTENT_MAX: u64 = 512 << 20;
+pub(crate) const CONTENT_MAX: u64 = 512 << 20;
 /// The maximum depth of nested lists and maps.
 const DEPTH_MAX: usize = 100;
 /// zstd's default. Recorded states are similar, so a higher level gains little.
@@ -63,7 +62,7 @@ pub enum RecordingFileError {
     #[error("it was cut short: its end is missing")]
     Truncated,
     /// It is larger than the maximum.
-    #[error("it is larger than any recording")]
+    #[error("it is too large: a recording has at most {} MiB, and {} MiB unpacked", SIZE_MAX >> 20, CONTENT_MAX >> 20)]
     TooLarge,
     /// Its content is not valid.
     #[error("it is damaged: {0}")]
@@ -112,9 +111,10 @@ impl ClusterStateRecording {
     ///
     /// # Errors
     /// Why the file cannot be shown.
-    pub fn from_reader(file: impl Read) -> Result<ClusterStateRecording, RecordingFileError> {
+    pub fn from_reader(mut file: impl Read) -> Result<ClusterStateRecording, RecordingFileError> {
+        // The mark and the version come first, so that a large file of another kind is reported as that.
         let mut bytes = Vec::new();
-        file.take(SIZE_MAX as u64 + 1).read_to_end(&mut bytes)?;
+        file.by_ref().take(MAGIC.len() as u64 + 1).read_to_end(&mut bytes)?;
         let Some((mark, rest)) = bytes.split_at_checked(MAGIC.len()) else {
             let is_prefix = !bytes.is_empty() && MAGIC.starts_with(&bytes);
             return Err(if is_prefix { RecordingFileError::Truncated } else { RecordingFileError::NotARecording });
@@ -127,8 +127,10 @@ impl ClusterStateRecording {
         match rest.split_first() {
             None => Err(RecordingFileError::Truncated),
             Some((version, _)) if !(1..=VERSION).contains(version) => Err(RecordingFileError::NewerFormat(*version)),
-            Some(_) if bytes.len() > SIZE_MAX => Err(RecordingFileError::TooLarge),
-            Some((_, packed)) => decode(packed),
+            Some(_) => match read_whole(bytes.as_slice().chain(file), FileSizeLimit::RECORDING) {
+                Err(error) if error.kind() == ErrorKind::FileTooLarge => Err(RecordingFileError::TooLarge),
+                whole => decode(&whole?[bytes.len()..]),
+            },
         }
     }
 
@@ -155,7 +157,7 @@ fn decode(packed: &[u8]) -> Result<ClusterStateRecording, RecordingFileError> {
         let frames = frames.collect::<Result<Vec<_>, _>>()?;
         Ok(ClusterStateRecording { frames, present: Observer::deserialize(&mut from)? })
     });
-    let recording = read.map_err(|cause| match cause {
+    let mut recording = read.map_err(|cause| match cause {
         decode::Error::InvalidMarkerRead(error) | decode::Error::InvalidDataRead(error) => to_recording_error(&error),
         other => RecordingFileError::Damaged(other.to_string()),
     })?;
@@ -165,6 +167,7 @@ fn decode(packed: &[u8]) -> Result<ClusterStateRecording, RecordingFileError> {
     if more > 0 || !follows.is_empty() {
         return Err(RecordingFileError::Damaged("there is more in it than there should be".to_owned()));
     }
+    recording.present.events.fill_missing_details(super::stored_faults::migrate_event);
     Ok(recording)
 }
 
@@ -172,20 +175,6 @@ fn to_recording_error(error: &io::Error) -> RecordingFileError {
     match error.kind() {
         ErrorKind::UnexpectedEof => RecordingFileError::Truncated,
         _ => RecordingFileError::Damaged(error.to_string()),
-    }
-}
-
-/// Writes a recording to a new file. Returns a message for the user.
-///
-/// # Errors
-/// If the file exists already, or cannot be written.
-pub fn write_new_file(path: &Path, recording: &[u8]) -> Result<String, String> {
-    let shown = path.display();
-    let written = File::create_new(path).and_then(|mut file| file.write_all(recording));
-    match written {
-        Ok(()) => Ok(format!("Wrote {shown}; kafkarium open {shown} shows it.")),
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(format!("{shown} is there already")),
-        Err(error) => Err(format!("cannot write {shown}: {error}")),
     }
 }
 

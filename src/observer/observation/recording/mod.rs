@@ -3,3 +3,4 @@
 pub mod file;
 pub(super) mod past;
 pub mod recorder;
+pub(super) mod stored_faults;

@@ -10,10 +10,10 @@ use super::super::groups::ObservedGroups;
 use super::super::{ClusterTime, Observer, STRIP_EVERY_MS};
 use crate::meter::TimeSeriesRing;
 use crate::rules::ObservedInvariantCheckers;
-use crate::view::{
+use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
+use kafkarium_view::{
     AttachedClusterStatus, ClusterHostView, ClusterView, HostCapabilities, Timeline, ViewRequest, ViewTimeMode,
 };
-use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -30,6 +30,7 @@ impl Observer {
             setup: Arc::clone(&self.setup),
             is_attached: self.is_attached,
             time: self.time,
+            wall_clock: Arc::clone(&self.wall_clock),
             brokers: self.brokers.clone(),
             liveness: self.liveness.clone(),
             image: Arc::clone(&self.image),
@@ -40,6 +41,7 @@ impl Observer {
             stalls: TimeSeriesRing::new(STRIP_EVERY_MS, 1),
             bytes_in: TimeSeriesRing::new(STRIP_EVERY_MS, 1),
             faults: self.faults.clone(),
+            fault_events: Vec::new(),
             links: self.links.clone(),
             ledger: self.ledger.clone(),
             audit: self.audit.clone(),
@@ -57,6 +59,7 @@ impl Observer {
             deleted_topics: Vec::new(),
             groups: self.groups.clone_for_recording(),
             flows: self.flows.clone(),
+            client_errors: self.client_errors.clone(),
             quorum: self.quorum.clone(),
             xray: self.xray.clone(),
             disk_losses: self.disk_losses.clone(),
@@ -127,6 +130,7 @@ impl Observer {
 
     fn swap_event_history(&mut self, past: &mut Observer) {
         self.events.swap_history(&mut past.events);
+        std::mem::swap(&mut self.wall_clock, &mut past.wall_clock);
         std::mem::swap(&mut self.stalls, &mut past.stalls);
         std::mem::swap(&mut self.bytes_in, &mut past.bytes_in);
     }
@@ -149,6 +153,7 @@ impl Observer {
             + self.events.ongoing_unshared_bytes(&other.events)
             + self.groups.unshared_bytes(&other.groups)
             + self.flows.unshared_bytes(&other.flows)
+            + self.client_errors.unshared_bytes(&other.client_errors)
             + self.quorum.unshared_bytes(&other.quorum)
             + self.xray.unshared_bytes(&other.xray)
             + image_unshared_bytes(&self.image, &other.image)

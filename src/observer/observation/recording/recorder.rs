@@ -8,7 +8,7 @@
 //! Not here: the content of a state (`past`), and events, which the present has (`events`).
 
 use super::super::Observer;
-use crate::view::{ClusterView, RecordedTimeRange, ViewRequest};
+use kafkarium_view::{ClusterView, RecordedTimeRange, ViewRequest};
 use std::collections::VecDeque;
 use std::sync::Arc;
 

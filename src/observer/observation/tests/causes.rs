@@ -1,9 +1,8 @@
 //! Tests the explanation of each kind of headline, from the first cause to the expected recovery, also for the past.
 
 use super::*;
-use crate::observation::active_faults::{self, ActiveFaultDescription};
 use crate::observation::recorder::{ClusterStateRecorder, LIMITS};
-use crate::view::FaultGlyphKind;
+use kafkarium_faults::{ActiveFault, FaultSet, LinkFaultTable, fault_edits};
 
 #[test]
 fn an_outage_is_explained_from_the_kill_to_the_new_leaders_and_isrs() {
@@ -29,7 +28,11 @@ fn a_reported_fencing_is_not_expected_any_more() {
     let mut host = FakeHost::new(6);
     host.kill_2();
     host.advance(600);
-    host.event(broker_id(1), None, observe::EventKind::BrokerFenced { broker: broker_id(2) });
+    host.event(
+        broker_id(1),
+        None,
+        observe::EventKind::BrokerFenced { broker: broker_id(2), reason: observe::FencingReason::SessionExpired },
+    );
     host.report_snapshots();
     let death = host.view().health.last_outage.expect("2 died");
     assert_eq!(death.fence_at_ms, None);
@@ -180,14 +183,20 @@ fn a_stalled_high_watermark_names_the_slow_replica_until_it_moves() {
     assert!(view.timeline.stalls.contains(&1));
 }
 
+fn active_faults(lines: &[&str], at_ms: u64) -> Vec<ActiveFault> {
+    let now = kafkarium_engine::time::Instant::from_millis(at_ms);
+    let mut faults = FaultSet::default();
+    for line in lines {
+        faults.apply(&fault_edits(&line.parse().expect("a command")).expect("a fault"), now);
+    }
+    faults.list(&LinkFaultTable::default(), now)
+}
+
 #[test]
 fn a_full_disk_is_named_before_the_crash_and_a_start_is_predicted_to_fail() {
     let mut host = FakeHost::new(6);
     host.advance(100);
-    let full = ActiveFaultDescription::new(FaultGlyphKind::Disk, "disk of 2 full".into(), "disk heal 2")
-        .with_broker_label(broker_id(2), "full");
-    let full_ms = host.now_ms;
-    host.observer.set_faults(active_faults::to_displayed_faults(vec![full], |_| full_ms));
+    host.observer.set_faults(active_faults(&["disk full 2"], host.now_ms));
     host.advance(100);
     host.event(broker_id(2), None, observe::EventKind::StorageFailed { reason: "no space left".into() });
     host.observer.set_broker_state(broker_id(2), BrokerState::Crashed { message: "no space left".into() }, None);
@@ -206,14 +215,7 @@ fn a_full_disk_is_named_before_the_crash_and_a_start_is_predicted_to_fail() {
 #[test]
 fn tolerated_faults_are_each_explained_with_their_effect() {
     let mut host = FakeHost::new(6);
-    let skewed = ActiveFaultDescription::new(
-        FaultGlyphKind::Clock,
-        format!("clock of 2 {}", active_faults::format_signed_ms(5_000)),
-        "clock skew 2 +0s",
-    );
-    let cut = ActiveFaultDescription::new(FaultGlyphKind::Cut, "link 1 ⇄ 3 cut".into(), "link heal 1 3");
-    host.observer
-        .set_faults(active_faults::to_displayed_faults(vec![skewed, cut], |text| u64::from(text.starts_with("link"))));
+    host.observer.set_faults(active_faults(&["clock skew 2 +5s", "link cut 1 3"], 0));
     let about = ExplanationSubject::Headline;
     let steps = host.explain(about);
     assert_eq!(steps[0], "What do the 2 active faults do?");

@@ -1,7 +1,7 @@
-//! Tests internal topics: one row each, until a user opens them or clients wait for one of their partitions.
+//! Tests which topics have one row, and which list their partitions.
 
 use super::*;
-use crate::view::CollapsedPartitions;
+use kafkarium_view::{CollapsedPartitions, PartitionRowOrder};
 use std::collections::BTreeSet;
 
 fn names(host: &mut FakeHost, opened: &[&str], filter: &str) -> Vec<String> {
@@ -60,4 +60,49 @@ fn an_under_replicated_partition_moves_the_row_up_and_a_leaderless_one_gets_its_
     host.advance(500);
     host.report_snapshots();
     assert_eq!(names(&mut host, &[], ""), ["orders-0", "__consumer_offsets ×3"]);
+}
+
+#[test]
+fn topics_keep_their_order_and_the_unhealthy_one_gets_the_rows() {
+    let mut host = FakeHost::new(2);
+    host.add_topic("payments", 6, 2);
+    host.add_topic("__consumer_offsets", 7, 3);
+    host.add_topic("__transaction_state", 8, 3);
+    host.report_snapshots();
+    let (sort, selected) = (PartitionRowOrder::Topic, Some(PartitionName::new("payments", 1)));
+    let request =
+        ViewRequest { sort, selected, opened: Some(BTreeSet::new()), table_rows: 5, ..ViewRequest::default() };
+    let shown = |host: &mut FakeHost| {
+        let rows = host.observer.view(&request).rows;
+        (rows.rows.iter().map(|row| row.name.to_string()).collect::<Vec<_>>().join(" "), rows.selected_index)
+    };
+    assert_eq!(shown(&mut host), ("orders orders-0 orders-1 payments __consumer_offsets".to_owned(), Some(3)));
+    for topic in [6, 8] {
+        host.change(PartitionId::new(TopicId(Uuid::from_u128(topic)), 1), |state| {
+            state.isr.retain(|id| *id != broker_id(1))
+        });
+    }
+    host.advance(500);
+    host.report_snapshots();
+    assert_eq!(shown(&mut host), ("orders payments payments-0 payments-1 __consumer_offsets".to_owned(), Some(3)));
+    let view = host.observer.view(&request);
+    let internal = view.rows.rows[4].summary.as_ref().expect("the row of a topic");
+    let first_broker = internal.brokers[&broker_id(1)];
+    assert_eq!((internal.in_sync, first_broker.replicas, first_broker.out_of_sync), ((2, 3), 6, 1));
+    assert_eq!(
+        [view.totals, view.user_totals()].map(|totals| (totals.partitions, totals.missing_copy)),
+        [(10, 2), (4, 1)]
+    );
+}
+
+#[test]
+fn a_window_in_a_large_topic_costs_only_its_rows() {
+    let mut host = FakeHost::new(10_000);
+    let request =
+        ViewRequest { sort: PartitionRowOrder::Topic, first_row: 9_000, row_count: 30, ..ViewRequest::default() };
+    host.observer.view(&request);
+    let before = host.observer.partitions.rows_touched;
+    let rows = host.observer.view(&ViewRequest { opened: Some(BTreeSet::from(["orders".into()])), ..request }).rows;
+    assert_eq!((rows.total, rows.rows[0].name.partition), (10_001, 8_999));
+    assert_eq!(host.observer.partitions.rows_touched - before, 30);
 }

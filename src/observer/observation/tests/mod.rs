@@ -1,12 +1,7 @@
 //! The observer with snapshots and events written by hand.
 
 use super::*;
-use crate::ledger::AckedRecordLoss;
 use crate::observation::partition::PartitionTotalsContribution;
-use crate::view::{
-    CommandEffectSeverity, ExplanationSubject, PartitionName, PartitionRowOrder, PartitionSeverity, QuorumRoleView,
-    TopicSort, TopicsViewRequest, ViewTimeMode,
-};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource as _, PartitionMetric, ReplicaListKind};
 use kafkarium_command::{Acks, BrokerSelector, CommandCompletionSource as _, PartitionArg, complete, parse_line};
@@ -24,10 +19,16 @@ use kafkarium_engine::observe::{
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{DirectoryId, LogId, TopicId};
+use kafkarium_view::ledger::AckedRecordLoss;
+use kafkarium_view::{
+    CommandEffectSeverity, ExplanationSubject, PartitionName, PartitionRowOrder, PartitionSeverity, QuorumRoleView,
+    TopicSort, TopicsViewRequest, ViewTimeMode,
+};
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
 mod causes;
+mod churn;
 mod folding;
 mod groups;
 mod recording;
@@ -227,7 +228,11 @@ impl FakeHost {
     fn fail_over(&mut self) {
         self.advance(600);
         self.fence(broker_id(2), true);
-        let fenced = self.event(broker_id(1), None, observe::EventKind::BrokerFenced { broker: broker_id(2) });
+        let fenced = self.event(
+            broker_id(1),
+            None,
+            observe::EventKind::BrokerFenced { broker: broker_id(2), reason: observe::FencingReason::SessionExpired },
+        );
         let all: Vec<(PartitionId, bool)> =
             self.image.partitions().map(|(id, _, state)| (id, state.leader == Some(broker_id(2)))).collect();
         // One step of the controller, partition by partition: each event names the previous one as its cause, as brokers do.
@@ -296,7 +301,7 @@ fn a_healthy_cluster_is_shown_as_such() {
         host.report_snapshots();
     }
     let view = host.view();
-    assert_eq!((view.totals.partitions, view.totals.all_in_sync, view.rows.attention_total), (6, 6, 0));
+    assert_eq!((view.totals.partitions, view.totals.all_in_sync), (6, 6));
     assert_eq!(view.totals.records_in_per_s, 600);
     assert_eq!((view.totals.bytes_in_per_s, view.totals.bytes_out_per_s), (Some(30_000), Some(60_000)));
     assert!(view.brokers.iter().all(|card| card.state == BrokerState::Running && card.leaders == 2));
@@ -347,7 +352,7 @@ fn between_a_death_and_the_fence_its_partitions_have_no_leader_and_then_they_do(
     }
     let row = &view.rows.rows[0];
     let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is still assigned");
-    assert_eq!((dead.role, dead.in_isr), (crate::view::ReplicaSyncStatus::Dead, false));
+    assert_eq!((dead.role, dead.in_isr), (kafkarium_view::ReplicaSyncStatus::Dead, false));
 }
 
 #[test]
@@ -417,7 +422,7 @@ fn a_broker_that_comes_back_catches_up_until_it_is_in_sync() {
         let row = view.rows.rows.iter().find(|row| row.name.partition == 1).expect("it is in view").clone();
         row.replicas.into_iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned")
     };
-    assert_eq!((bar(&view).role, bar(&view).behind), (crate::view::ReplicaSyncStatus::CatchingUp, 50));
+    assert_eq!((bar(&view).role, bar(&view).behind), (kafkarium_view::ReplicaSyncStatus::CatchingUp, 50));
     for number in 0..6 {
         host.ends.insert((broker_id(2), orders(number)), 50);
         host.change(orders(number), |state| state.isr.push(broker_id(2)));
@@ -427,7 +432,7 @@ fn a_broker_that_comes_back_catches_up_until_it_is_in_sync() {
     host.report_snapshots();
     let view = host.view();
     assert!(view.health.catching_up.is_empty());
-    assert_eq!((view.totals.all_in_sync, bar(&view).role), (6, crate::view::ReplicaSyncStatus::InSync));
+    assert_eq!((view.totals.all_in_sync, bar(&view).role), (6, kafkarium_view::ReplicaSyncStatus::InSync));
     let died = view.timeline.events.iter().find(|event| event.text == "kill −9 broker 2").expect("it is kept");
     assert!(!died.ongoing && died.until_ms.is_some());
 }
@@ -459,7 +464,7 @@ fn the_last_complete_copy_is_marked_and_waited_for() {
         (1, PartitionSeverity::NoLeader, "waits for 2")
     );
     let last = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
-    assert_eq!(last.role, crate::view::ReplicaSyncStatus::LastComplete);
+    assert_eq!(last.role, kafkarium_view::ReplicaSyncStatus::LastComplete);
     let worst = &view.health.worst[0];
     assert_eq!((worst.severity, worst.waits_for), (PartitionSeverity::NoLeader, Some(broker_id(2))));
     assert!(host.explain(ExplanationSubject::Headline).last().is_some_and(|text| !text.is_empty()));
@@ -697,7 +702,7 @@ fn a_view_touches_only_the_rows_in_its_window() {
     let before = host.observer.partitions.rows_touched;
     for first_row in [0, 17, 9_980, 20_000] {
         let view = host.observer.view(&ViewRequest { first_row, ..request.clone() });
-        assert_eq!((view.rows.total, view.rows.attention_total), (10_000, 10_000));
+        assert_eq!((view.rows.total, view.totals.all_in_sync), (10_000, 0));
         assert!(view.rows.rows.len() <= 40 && view.timeline.events.len() < 20);
     }
     assert!(host.observer.partitions.rows_touched - before <= 4 * 40);
@@ -725,7 +730,7 @@ fn elections_that_are_never_committed_are_forgotten() {
     host.report_snapshots();
     let view = host.view();
     assert_eq!((view.totals.no_leader, view.totals.all_in_sync), (0, 3));
-    let leaders = |rows: &[crate::view::PartitionRow]| {
+    let leaders = |rows: &[kafkarium_view::PartitionRow]| {
         rows.iter().map(|row| (row.name.clone(), row.leader, row.leader_epoch)).collect::<Vec<_>>()
     };
     assert_eq!(leaders(&view.rows.rows), leaders(&committed));

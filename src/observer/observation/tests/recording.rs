@@ -5,7 +5,8 @@ use crate::observation::file::{ClusterStateRecording, RecordingFileError, VERSIO
 use crate::observation::recorder::{
     ClusterStateRecorder, FRAME_INTERVAL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, RecordingLimits,
 };
-use crate::view::GroupsViewParameters;
+use kafkarium_faults::{FaultCategory, FaultId};
+use kafkarium_view::GroupsViewParameters;
 
 /// A cluster whose observer is recorded after every round.
 struct RecordedHost {
@@ -107,19 +108,15 @@ fn the_past_can_be_filtered_scrolled_and_queried_beyond_what_was_in_view() {
 fn a_past_view_shows_events_as_they_were_then() {
     let mut recorded = RecordedHost::new(6, LIMITS);
     recorded.advance(250, 6);
-    let note = |text: &str| HostEventDescription {
-        kind: crate::view::TimelineEventKind::LinkCut,
-        text: text.to_owned(),
-        broker: None,
-        cause: None,
-        is_ongoing: true,
+    let cut = |observer: &mut Observer, text: &str, id| {
+        observer.record_fault_event(FaultCategory::LinkCut, text.to_owned(), &[], vec![FaultId(id)])
     };
-    let first = recorded.host.observer.record_host_event(note("link 1 ⇄ 3 cut"));
+    cut(&mut recorded.host.observer, "link 1 ⇄ 3 cut", 1);
     recorded.advance(1_000, 6);
     let during_ms = recorded.host.now_ms;
     recorded.advance(1_000, 6);
-    recorded.host.observer.end_host_event(first);
-    recorded.host.observer.record_host_event(note("link 2 ⇄ 3 cut"));
+    recorded.host.observer.set_faults(Vec::new());
+    cut(&mut recorded.host.observer, "link 2 ⇄ 3 cut", 2);
     recorded.advance(1_000, 6);
 
     let events = |view: ClusterView| -> Vec<(String, bool)> {

@@ -1,7 +1,7 @@
 //! Tests the rules of replication for live clusters.
 
 use super::*;
-use crate::view::InvariantVerdict;
+use kafkarium_view::InvariantVerdict;
 
 #[test]
 fn a_violation_is_reported_once_and_a_gap_makes_the_result_unknown() {

@@ -47,38 +47,38 @@ pub(super) enum Shape<'a> {
 }
 
 impl<'a> SchemaView<'a> {
-    pub fn new(graph: &'a SchemaGraph, id: NodeId) -> SchemaView<'a> {
+    pub(crate) fn new(graph: &'a SchemaGraph, id: NodeId) -> SchemaView<'a> {
         SchemaView { graph, node: &graph.nodes[id], part: Part::Whole }
     }
 
     /// Another subschema of its graph.
-    pub fn at(self, id: NodeId) -> SchemaView<'a> {
+    pub(crate) fn at(self, id: NodeId) -> SchemaView<'a> {
         SchemaView::new(self.graph, id)
     }
 
     /// The subschema of the first of these keywords that it has. Without one, any value is valid.
-    pub fn child_or_any(self, keywords: &[&str]) -> SchemaView<'a> {
+    pub(crate) fn child_or_any(self, keywords: &[&str]) -> SchemaView<'a> {
         self.at(keywords.iter().find_map(|keyword| self.node.child(keyword)).unwrap_or(ANY))
     }
 
-    pub fn named_child(self, keyword: &str, name: &str) -> Option<SchemaView<'a>> {
+    pub(crate) fn named_child(self, keyword: &str, name: &str) -> Option<SchemaView<'a>> {
         self.node.named_children(keyword)?.get(name).map(|id| self.at(*id))
     }
 
-    pub fn children(self, keyword: &str) -> impl Iterator<Item = (&'a str, SchemaView<'a>)> + use<'a> {
+    pub(crate) fn children(self, keyword: &str) -> impl Iterator<Item = (&'a str, SchemaView<'a>)> + use<'a> {
         self.node.children(keyword).map(move |(name, id)| (name, self.at(id)))
     }
 
     /// A key that is equal only for views of the same part of the same subschema.
-    pub fn identity(self) -> (*const Subschema, Part) {
+    pub(crate) fn identity(self) -> (*const Subschema, Part) {
         (self.node, self.part)
     }
 
-    pub fn is_any(self) -> bool {
+    pub(crate) fn is_any(self) -> bool {
         matches!(self.shape(), Shape::Any)
     }
 
-    pub fn shape(self) -> Shape<'a> {
+    pub(crate) fn shape(self) -> Shape<'a> {
         let node = self.node;
         let part = |part: Part| SchemaView { part, ..self };
         let list = |keyword: &str| self.children(keyword).map(|(_, child)| child).collect::<Vec<_>>();
@@ -116,7 +116,7 @@ impl<'a> SchemaView<'a> {
 
     /// A hash that two versions of an alternative probably share: of its types, its values, and the names and values of its
     /// fields. It adds its work to `steps`.
-    pub fn signature(self, steps: &mut usize) -> u64 {
+    pub(crate) fn signature(self, steps: &mut usize) -> u64 {
         let target = self.children("$ref").next().map_or(self, |(_, target)| target);
         let mut hasher = DefaultHasher::new();
         self.part.hash(&mut hasher);

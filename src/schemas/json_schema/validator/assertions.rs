@@ -19,7 +19,7 @@ pub(super) enum AssertionKind {
 }
 
 impl AssertionKind {
-    pub fn keyword(self) -> &'static str {
+    pub(crate) fn keyword(self) -> &'static str {
         match self {
             AssertionKind::Value => "x-value",
             AssertionKind::Names => "x-names",

@@ -42,7 +42,7 @@ impl Iterator for DocumentWriter<'_> {
 
 impl DocumentWriter<'_> {
     /// The graph has passed `check_in_place_limits`.
-    pub fn new(graph: &SchemaGraph) -> DocumentWriter<'_> {
+    pub(crate) fn new(graph: &SchemaGraph) -> DocumentWriter<'_> {
         let mut uses = vec![0; graph.nodes.len()];
         for (_, children) in graph.nodes.iter().flat_map(|node| &node.children) {
             children.values().for_each(|child| uses[*child] += 1);

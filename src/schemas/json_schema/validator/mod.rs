@@ -35,7 +35,7 @@ pub(super) struct RecordValidator {
 impl RecordValidator {
     /// # Errors
     /// Why no record can be checked.
-    pub fn new(graph: &Arc<SchemaGraph>) -> Result<RecordValidator, String> {
+    pub(crate) fn new(graph: &Arc<SchemaGraph>) -> Result<RecordValidator, String> {
         graph.check_in_place_limits()?;
         let documents = on_large_stack(|| compile(graph))??;
         Ok(RecordValidator { documents, schema_bytes: graph.nodes.iter().map(|node| node.size_bytes).sum() })
@@ -49,7 +49,7 @@ impl RecordValidator {
     ///
     /// # Errors
     /// What is invalid and why, or why that is not known.
-    pub fn validate(&self, value: &Json, size_bytes: usize) -> Result<(), SchemaMismatchError> {
+    pub(crate) fn validate(&self, value: &Json, size_bytes: usize) -> Result<(), SchemaMismatchError> {
         let is_valid = within_budget(size_bytes, self.schema_bytes, || self.document(ROOT).is_valid(Instance(value)));
         if is_valid.map_err(|reason| unchecked_error(&reason))? {
             return Ok(());

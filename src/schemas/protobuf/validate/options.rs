@@ -124,7 +124,7 @@ pub(super) struct OptionValidator<'a> {
 }
 
 impl<'a> OptionValidator<'a> {
-    pub fn new(builder: &'a ProtoPoolBuilder) -> OptionValidator<'a> {
+    pub(crate) fn new(builder: &'a ProtoPoolBuilder) -> OptionValidator<'a> {
         OptionValidator { builder, work: ParsingWork::default(), target: OptionTarget::File }
     }
 
@@ -132,7 +132,7 @@ impl<'a> OptionValidator<'a> {
     ///
     /// # Errors
     /// The first rule or limit that they break.
-    pub fn check(&mut self, owner: &str, target: OptionTarget, options: &[UninterpretedOption]) -> CheckResult {
+    pub(crate) fn check(&mut self, owner: &str, target: OptionTarget, options: &[UninterpretedOption]) -> CheckResult {
         self.target = target;
         // The parser checks features.
         let is_feature = |part: &NamePart| !part.is_extension && part.name_part == "features";

@@ -23,13 +23,13 @@ use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::pen::{Pen, wrap};
 use crate::text_input::{apply_key, insert_text};
 use crate::theme::ColorRole;
-use kafkarium_command::link_faults::LinkFaults;
 use kafkarium_command::values::{
     ByteRate, Percentage, SkewMillis, format_duration_arg, format_link_end, parse_duration,
 };
 use kafkarium_command::{AclCommand, Command, parse_line};
 use kafkarium_engine::access::acl::Acl;
-use kafkarium_observer::view::{BrokerId, ClusterView};
+use kafkarium_faults::LinkFaults;
+use kafkarium_view::{BrokerId, ClusterView};
 use ratatui::layout::Rect;
 use std::time::Duration;
 
@@ -174,13 +174,13 @@ impl CommandForm {
     }
 
     /// A form for access, filled with the values of an ACL.
-    pub fn for_access_control(subject: CommandFormKind, acl: Option<&Acl>, view: &ClusterView) -> CommandForm {
+    pub(crate) fn for_access_control(subject: CommandFormKind, acl: Option<&Acl>, view: &ClusterView) -> CommandForm {
         CommandForm { fields: access_form::build_fields(subject, acl), ..CommandForm::new(subject, view) }
     }
 
     /// The same with the focus on a field.
     #[must_use]
-    pub fn with_focus(mut self, label: &str) -> CommandForm {
+    pub(crate) fn with_focus(mut self, label: &str) -> CommandForm {
         self.focus = self.fields.iter().position(|field| field.label == label).unwrap_or(0);
         self
     }
@@ -199,7 +199,7 @@ impl CommandForm {
     }
 
     /// Validates a field.
-    pub fn validate_field(&self, label: &str) -> FormFieldValidation {
+    pub(crate) fn validate_field(&self, label: &str) -> FormFieldValidation {
         if self.subject.is_access_control() {
             return access_form::validate_field(self, self.subject, label);
         }
@@ -346,12 +346,12 @@ impl CommandForm {
     }
 
     /// Whether it changes the cluster.
-    pub fn changes_cluster(&self) -> bool {
+    pub(crate) fn changes_cluster(&self) -> bool {
         !matches!(self.subject, CommandFormKind::Save | CommandFormKind::Explain)
     }
 
     /// Requests the effect of the last command, which is the most severe.
-    pub fn request_preview(&self) -> Vec<Cmd> {
+    pub(crate) fn request_preview(&self) -> Vec<Cmd> {
         match self.command_lines().pop() {
             Some(line) if self.first_invalid_field().is_none() && self.subject != CommandFormKind::Save => {
                 vec![Cmd::RequestForecast(line)]
@@ -361,11 +361,11 @@ impl CommandForm {
     }
 
     /// Takes the effect of a line.
-    pub fn set_preview(&mut self, forecast: CommandEffectPreview) {
+    pub(crate) fn set_preview(&mut self, forecast: CommandEffectPreview) {
         self.forecast = Some(forecast);
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
+    pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let count = self.fields.len();
         let back = key.code == KeyCode::BackTab || key.modifiers.contains(KeyModifiers::SHIFT);
         match key.code {
@@ -403,7 +403,7 @@ impl CommandForm {
     }
 
     /// Pasted text goes into the field with the focus.
-    pub fn on_paste(&mut self, pasted: &str) -> DialogResponse {
+    pub(crate) fn on_paste(&mut self, pasted: &str) -> DialogResponse {
         if let FormFieldValue::Text(input) | FormFieldValue::Secret(input) = &mut self.fields[self.focus].content {
             insert_text(input, pasted);
         }

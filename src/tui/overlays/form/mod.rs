@@ -24,7 +24,7 @@ use crate::msg::Cmd;
 use crate::text_input::{apply_key, insert_text};
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{Acks, DisplayRecord, ProduceFormInput, RawRecordFields, quote_word};
-use kafkarium_observer::view::{ClusterView, PlacementPreviewRequest, TailStart, TopicDetail, TopicSummary};
+use kafkarium_view::{ClusterView, PlacementPreviewRequest, TailStart, TopicDetail, TopicSummary};
 use resend::{EditableResendKeyOrValue, ResendFormRecord};
 use std::time::Duration;
 use tui_input::Input;
@@ -74,6 +74,9 @@ pub struct TopicActionForm {
 
 const FROM: &[&str] = &["last 20 of each partition", "the oldest record", "now on"];
 const ACKS: &[&str] = &["all", "1", "0"];
+const NO_YES: &[&str] = &["no", "yes"];
+/// The index of the value among the fields of the produce form.
+const VALUE_FIELD: usize = 2;
 const CLEANUP: &[&str] = &["delete", "compact", "compact,delete"];
 /// Fields for Kafka's settings have their names.
 const MIN_ISR: &str = "min.insync.replicas";
@@ -103,11 +106,7 @@ fn build_fields(
                 "",
                 "Records with the same key go to the same partition, in order. Empty: no key.",
             ),
-            FormField::new_text(
-                "value",
-                "",
-                "The record. Empty: a tombstone, which deletes its key in a compacted topic.",
-            ),
+            FormField::new_text("value", "", "The content of the record. ↑ goes to its key."),
             FormField::new_text("partition", "", "Empty: by the key's hash; without a key, in turn."),
             FormField::new_text("times", "1", "How many times to send it."),
             FormField::new_choice(
@@ -117,6 +116,12 @@ fn build_fields(
                 "all: every in-sync replica has it. 1: the leader has it. 0: no acknowledgement.",
             ),
             FormField::new_text("headers", "", "Names and values: trace=7f3a source=web"),
+            FormField::new_choice(
+                "tombstone",
+                NO_YES,
+                0,
+                "yes: a null value, which deletes its key in a compacted topic.",
+            ),
         ],
         (TopicFormKind::Consume, _) => {
             vec![
@@ -175,7 +180,7 @@ impl TopicActionForm {
     }
 
     /// The form that alters a topic; with a setting (`segment.bytes=…`) the cursor is there.
-    pub fn for_alter(detail: &TopicDetail, setting: Option<&str>, view: &ClusterView) -> TopicActionForm {
+    pub(crate) fn for_alter(detail: &TopicDetail, setting: Option<&str>, view: &ClusterView) -> TopicActionForm {
         let mut form = TopicActionForm::from_current_config(
             TopicFormKind::AlterTopic,
             "",
@@ -191,7 +196,7 @@ impl TopicActionForm {
     }
 
     /// The form that sends a record again. The user may edit it.
-    pub fn for_resend(topic: &str, record: &DisplayRecord, view: &ClusterView) -> TopicActionForm {
+    pub(crate) fn for_resend(topic: &str, record: &DisplayRecord, view: &ClusterView) -> TopicActionForm {
         let mut form = TopicActionForm::from_current_config(TopicFormKind::Produce, topic, None, view);
         let resend = ResendFormRecord::new(record);
         // A negative partition means: by the key.
@@ -206,7 +211,10 @@ impl TopicActionForm {
                 field.content = FormFieldValue::Text(Input::new(value));
             }
         }
-        form.focus = 2;
+        if let Some(field) = form.fields.iter_mut().find(|field| field.label == "tombstone") {
+            field.content = FormFieldValue::Choice(NO_YES, usize::from(resend.value.bytes.is_none()));
+        }
+        form.focus = VALUE_FIELD;
         form.resend = Some(resend);
         form
     }
@@ -220,7 +228,7 @@ impl TopicActionForm {
         TopicActionForm {
             kind,
             fields: build_fields(kind, topic, view.brokers.len(), current.as_ref()),
-            focus: usize::from(kind == TopicFormKind::Produce && !topic.is_empty()),
+            focus: if kind == TopicFormKind::Produce && !topic.is_empty() { VALUE_FIELD } else { 0 },
             topics: Vec::new(),
             current,
             resend: None,
@@ -235,7 +243,7 @@ impl TopicActionForm {
 
     /// The same form, with hints for the keys and values that the host encodes.
     #[must_use]
-    pub fn with_schema_files(self, topics: &SchemaFileTopics) -> TopicActionForm {
+    pub(crate) fn with_schema_files(self, topics: &SchemaFileTopics) -> TopicActionForm {
         TopicActionForm { schema_file_topics: topics.clone(), ..self }
     }
 
@@ -245,7 +253,7 @@ impl TopicActionForm {
     }
 
     /// The existing topics, for validation and completion.
-    pub fn set_topics(&mut self, topics: Vec<TopicSummary>) {
+    pub(crate) fn set_topics(&mut self, topics: Vec<TopicSummary>) {
         // Only the first time: a user who empties the field types another one.
         if self.topics.is_empty()
             && self.value_at(0).is_empty()
@@ -253,12 +261,15 @@ impl TopicActionForm {
             && let Some(first) = topics.iter().find(|topic| !topic.internal)
         {
             self.fields[0].content = FormFieldValue::Text(Input::new(first.name.to_string()));
+            if self.kind == TopicFormKind::Produce && self.focus == 0 {
+                self.focus = VALUE_FIELD;
+            }
         }
         self.topics = topics;
     }
 
     /// The placement for the preview: that of the new partitions.
-    pub fn placement_preview_request(&self) -> Option<PlacementPreviewRequest> {
+    pub(crate) fn placement_preview_request(&self) -> Option<PlacementPreviewRequest> {
         let partitions: u32 = self.field_value("partitions").parse().ok()?;
         let (more, replicas) = match (self.kind, &self.current) {
             (TopicFormKind::NewTopic, _) => {
@@ -278,6 +289,10 @@ impl TopicActionForm {
         self.fields.iter().position(|field| field.label == label).map_or("", |index| self.value_at(index))
     }
 
+    fn is_tombstone(&self) -> bool {
+        self.field_value("tombstone") == "yes"
+    }
+
     fn value_at(&self, index: usize) -> &str {
         self.fields[index].value()
     }
@@ -286,7 +301,7 @@ impl TopicActionForm {
         self.topics.iter().find(|topic| *topic.name == *self.value_at(0))
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
+    pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let count = self.fields.len();
         let shift = key.modifiers.contains(KeyModifiers::SHIFT);
         match key.code {
@@ -323,7 +338,7 @@ impl TopicActionForm {
     }
 
     /// Pasted text goes into the field with the focus; only a value has several lines.
-    pub fn on_paste(&mut self, pasted: &str) -> DialogResponse {
+    pub(crate) fn on_paste(&mut self, pasted: &str) -> DialogResponse {
         let has_lines = self.fields[self.focus].label == "value";
         if let FormFieldValue::Text(input) = &mut self.fields[self.focus].content {
             insert_text(input, &if has_lines { normalize_newlines(pasted) } else { join_lines(pasted) });
@@ -383,9 +398,10 @@ impl TopicActionForm {
             typed => (!typed.is_empty()).then(|| typed.into()),
         };
         let headers = resend.parse_headers(self.field_value("headers")).unwrap_or_default();
+        let value = (!self.is_tombstone()).then(|| part("value", &resend.value).unwrap_or_default());
         ProduceFormInput {
             topic: self.field_value("topic").to_string(),
-            record: RawRecordFields { key: part("key", &resend.key), value: part("value", &resend.value), headers },
+            record: RawRecordFields { key: part("key", &resend.key), value, headers },
             is_key_typed: !resend.key.is_unchanged(self.field_value("key")),
             is_value_typed: !resend.value.is_unchanged(self.field_value("value")),
             partition: self.field_value("partition").parse().ok(),
@@ -474,6 +490,7 @@ impl TopicActionForm {
         let is_encoded = |label: &&str| self.is_encoded_by_schema_file(label, self.field_value(label));
         match (self.kind, &self.current) {
             // Kafka's tool would send the text.
+            (TopicFormKind::Produce, _) if self.is_tombstone() => Vec::new(),
             (TopicFormKind::Produce, _) if ["key", "value"].iter().any(is_encoded) => Vec::new(),
             (TopicFormKind::Produce, _) => vec![format!(
                 "kafka-console-producer.sh --bootstrap-server {server} --topic {topic} --producer-property acks={}",
@@ -655,11 +672,22 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_value_with_a_key_is_a_tombstone() {
+    fn a_tombstone_has_to_be_chosen() {
         let mut form = TopicActionForm::new(TopicFormKind::Produce, "orders", &ClusterView::default());
-        assert!(matches!(form.validate_field(2), FormFieldValidation::Invalid(_)));
+        let sent_value = |form: &mut TopicActionForm| match press(form, KeyCode::Enter).cmds.pop() {
+            Some(Cmd::Produce(input)) => Some(input.record.value),
+            _ => None,
+        };
         form.fields[1] = FormField::new_text("key", "k", "");
-        assert!(matches!(form.validate_field(2), FormFieldValidation::Warning(_)));
-        assert_eq!(form.build_produce_input().record.value, None);
+        assert_eq!(sent_value(&mut form), None, "an empty value is not sent");
+        press(&mut form, KeyCode::Char('v'));
+        assert_eq!(sent_value(&mut form), Some(Some(b"v".to_vec())));
+        form.focus = form.fields.len() - 1;
+        press(&mut form, KeyCode::Right);
+        assert_eq!(sent_value(&mut form), None, "a typed value is not dropped");
+        press(&mut form, KeyCode::Backspace);
+        assert_eq!(sent_value(&mut form), Some(None));
+        form.fields[1] = FormField::new_text("key", "", "");
+        assert_eq!(sent_value(&mut form), None, "it needs a key");
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! Not here: errors that only the cluster can know, such as quotas.
 
-use super::resend::{EditableResendKeyOrValue, ResendFormRecord};
+use super::resend::EditableResendKeyOrValue;
 use super::{FOREVER, MIN_ISR, RETENTION, TopicActionForm, TopicFormKind};
 use crate::msg::TOPICS_MAX;
 use crate::numbers::format_duration_with_days;
@@ -38,7 +38,7 @@ fn validate_number(value: &str, min: u64, max: u64) -> FormFieldValidation {
 
 impl TopicActionForm {
     /// Validates the field at `index`.
-    pub fn validate_field(&self, index: usize) -> FormFieldValidation {
+    pub(crate) fn validate_field(&self, index: usize) -> FormFieldValidation {
         let value = self.value_at(index);
         match (self.kind, self.fields[index].label) {
             (TopicFormKind::NewTopic, "name") => self.validate_new_topic_name(value),
@@ -68,6 +68,12 @@ impl TopicActionForm {
                 }
             }
             (_, "times") => validate_number(value, 1, 100_000),
+            (_, "tombstone") if self.is_tombstone() => FormFieldValidation::Warning("deletes the key".into()),
+            (_, "key") if self.is_tombstone() && self.record_has_no_key() => {
+                FormFieldValidation::Invalid("a tombstone needs a key".into())
+            }
+            (_, "value") if value.is_empty() => self.validate_empty_value(),
+            (_, "value") if self.is_tombstone() => FormFieldValidation::Invalid("a tombstone has no value".into()),
             (_, label @ ("key" | "value")) if self.is_encoded_by_schema_file(label, value) => {
                 FormFieldValidation::Info("encoded when it is sent".into())
             }
@@ -115,15 +121,19 @@ impl TopicActionForm {
         }
     }
 
-    fn validate_value(&self, value: &str) -> FormFieldValidation {
-        let is_unchanged = |resend: &ResendFormRecord| resend.value.bytes.as_deref() == Some(value.as_bytes());
-        if value.is_empty() && self.resend.as_ref().is_some_and(is_unchanged) {
+    fn validate_empty_value(&self) -> FormFieldValidation {
+        let before = self.resend.as_ref().map(|resend| &resend.value);
+        if self.is_tombstone() {
+            FormFieldValidation::Warning("null: a tombstone".into())
+        } else if before.is_some_and(|before| before.bytes.is_some() && before.is_unchanged("")) {
             FormFieldValidation::Info("empty, as it was".into())
-        } else if value.is_empty() && self.record_has_no_key() {
-            FormFieldValidation::Invalid("a value or a key".into())
-        } else if value.is_empty() {
-            FormFieldValidation::Warning("a tombstone: deletes the key".into())
-        } else if !value.starts_with(['{', '[']) {
+        } else {
+            FormFieldValidation::Invalid("needs a value".into())
+        }
+    }
+
+    fn validate_value(&self, value: &str) -> FormFieldValidation {
+        if !value.starts_with(['{', '[']) {
             match value.lines().count() {
                 0 | 1 => FormFieldValidation::Valid,
                 lines => FormFieldValidation::Info(format!("{lines} lines")),

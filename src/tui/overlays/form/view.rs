@@ -9,7 +9,7 @@ use crate::glyphs;
 use crate::overlays::draw_dialog_frame;
 use crate::pen::{Pen, styled, width, wrap};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{ClusterView, PlacementPreview};
+use kafkarium_view::{ClusterView, PlacementPreview};
 use ratatui::layout::Rect;
 
 /// Cells for a field's label at least.

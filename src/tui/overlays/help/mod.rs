@@ -22,7 +22,7 @@ use crate::text_input::apply_key;
 use crate::theme::{ColorRole, Theme};
 use kafkarium_command::CommandDoc;
 use kafkarium_lessons::{GlossaryTerm, lessons};
-use kafkarium_observer::view::ClusterView;
+use kafkarium_view::ClusterView;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 use std::sync::Arc;
@@ -275,7 +275,7 @@ mod tests {
     use super::*;
     use crate::theme::ThemeName;
     use kafkarium_lessons::GLOSSARY;
-    use kafkarium_observer::view::HostCapabilities;
+    use kafkarium_view::HostCapabilities;
 
     #[test]
     fn a_term_is_found_by_a_part_of_it() {

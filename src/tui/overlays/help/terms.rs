@@ -4,8 +4,8 @@
 
 use crate::search::matches_search;
 use kafkarium_lessons::{GLOSSARY, GlossaryTerm};
-use kafkarium_observer::lesson_model::ShownLessonPart;
-use kafkarium_observer::view::LessonView;
+use kafkarium_view::LessonView;
+use kafkarium_view::lesson_model::ShownLessonPart;
 
 /// The terms in the present scene of a lesson, so far.
 pub(super) fn lesson_terms(lesson: &LessonView) -> Vec<&'static GlossaryTerm> {

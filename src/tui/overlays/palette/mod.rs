@@ -26,7 +26,7 @@ use crate::text_input::{apply_key, insert_text};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::{commands, glyphs, numbers};
 use kafkarium_command::{CommandDoc, CommandParseError, LineCompletion, parse_line};
-use kafkarium_observer::view::CommandEffectSeverity;
+use kafkarium_view::CommandEffectSeverity;
 use ratatui::layout::Rect;
 use std::sync::Arc;
 use tui_input::Input;
@@ -99,13 +99,13 @@ impl CommandPalette {
     }
 
     /// Requests the completion and the effect of the new line.
-    pub fn request_completion_and_preview(&self) -> Vec<Cmd> {
+    pub(crate) fn request_completion_and_preview(&self) -> Vec<Cmd> {
         let line = self.line().trim_start().to_string();
         vec![Cmd::Complete(line.clone()), Cmd::RequestForecast(line)]
     }
 
     /// Takes the values for the end of the line.
-    pub fn set_completion(&mut self, line: &str, completion: LineCompletion) {
+    pub(crate) fn set_completion(&mut self, line: &str, completion: LineCompletion) {
         if line == self.line().trim_start() {
             self.completion = commands::complete_arguments(line).unwrap_or(completion);
             self.update_matches();
@@ -113,14 +113,14 @@ impl CommandPalette {
     }
 
     /// Takes the effect of the line.
-    pub fn set_preview(&mut self, forecast: CommandEffectPreview) {
+    pub(crate) fn set_preview(&mut self, forecast: CommandEffectPreview) {
         if forecast.line == self.line().trim_start() {
             self.forecast = Some(forecast);
         }
     }
 
     /// Shows why a line was not run.
-    pub fn show_error(&mut self, reason: String) {
+    pub(crate) fn show_error(&mut self, reason: String) {
         self.error = Some(reason);
     }
 
@@ -158,7 +158,7 @@ impl CommandPalette {
         }
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
+    pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let control = key.modifiers.contains(KeyModifiers::CONTROL);
         match key.code {
             KeyCode::Esc => DialogResponse::close(),
@@ -182,7 +182,7 @@ impl CommandPalette {
         }
     }
 
-    pub fn on_paste(&mut self, text: &str) -> DialogResponse {
+    pub(crate) fn on_paste(&mut self, text: &str) -> DialogResponse {
         insert_text(&mut self.input, text);
         self.on_line_changed()
     }
@@ -427,7 +427,7 @@ impl CommandPalette {
 }
 
 /// The role and symbol of an effect.
-pub fn severity_color_and_glyph(severity: CommandEffectSeverity) -> (ColorRole, &'static str) {
+pub(crate) fn severity_color_and_glyph(severity: CommandEffectSeverity) -> (ColorRole, &'static str) {
     match severity {
         CommandEffectSeverity::Harmless => (ColorRole::Sync, glyphs::ALIVE),
         CommandEffectSeverity::Notice => (ColorRole::Lag, glyphs::ATTENTION),

@@ -6,7 +6,7 @@ mod state;
 mod update;
 mod view;
 
-pub use state::{AccessPane, AccessScreen};
+pub(crate) use state::{AccessPane, AccessScreen};
 pub(crate) use update::{on_command_reply, on_list_response, request_lists_if_due};
 
 use super::ScreenSpec;
@@ -15,7 +15,7 @@ use crate::layout::TimelineHeight;
 use crate::screen::Screen;
 
 /// The name, keys and handlers of the Access screen.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Access",
     tab: key_binding("0", "ACLs, users, quotas", |model| super::show_screen(model, Screen::Access)),
     keys: ScreenKeymap(keys::KEYS),

@@ -25,7 +25,7 @@ impl AccessPane {
     pub const ALL: [AccessPane; 3] = [AccessPane::Acls, AccessPane::Users, AccessPane::Quotas];
 
     /// The line of the command language that lists it.
-    pub fn list_command(self) -> Command {
+    pub(crate) fn list_command(self) -> Command {
         match self {
             AccessPane::Acls => {
                 Command::Acl(AclCommand::List { resource: Default::default(), principal: None, operation: None })
@@ -75,7 +75,7 @@ pub struct AccessScreen {
 
 impl AccessScreenTableState {
     /// The rows that match the filter.
-    pub fn filtered_rows(&self, filter: &str) -> Vec<&AccessTableRow> {
+    pub(crate) fn filtered_rows(&self, filter: &str) -> Vec<&AccessTableRow> {
         let rows = self.response.iter().flatten().flatten();
         let is_match =
             |row: &&AccessTableRow| matches_search(filter, &row.cells.iter().map(String::as_str).collect::<Vec<_>>());
@@ -90,7 +90,7 @@ impl AccessScreen {
     }
 
     /// The selected row of the list that gets the keys.
-    pub fn selected_row(&self) -> Option<&AccessTableRow> {
+    pub(crate) fn selected_row(&self) -> Option<&AccessTableRow> {
         let table = self.table(self.pane);
         let rows = table.filtered_rows(self.filter.active_filter());
         let index = table.list.selected_index_in(rows.iter().map(|row| &row.remove_command));

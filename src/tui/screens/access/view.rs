@@ -19,7 +19,7 @@ use crate::pen::{Pen, styled, truncate_middle, width, wrap};
 use crate::screens::FilterPrompt;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::panel::{border_height, draw_panel, has_borders};
-use kafkarium_observer::view::ClusterView;
+use kafkarium_view::ClusterView;
 use ratatui::layout::Rect;
 
 /// Blank cells between two columns.

@@ -4,7 +4,7 @@ use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
 };
 use crate::numbers::{format_count, pluralize};
-use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, ExplanationSubject};
+use kafkarium_view::{BrokerId, BrokerState, ClusterView, ExplanationSubject};
 
 /// The rate of an attached cluster is known after this time, in milliseconds.
 const MEASURED_MS: u64 = 10_000;
@@ -18,8 +18,8 @@ fn rejoined_broker_without_leadership(view: &ClusterView) -> Option<BrokerId> {
 
 /// Nothing is wrong.
 pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
-    let partitions = pluralize(u64::from(view.totals.partitions), "partition");
-    let rate = format_count(view.totals.records_in_per_s);
+    let partitions = pluralize(u64::from(view.user_totals().partitions), "partition");
+    let rate = format_count(view.user_totals().records_in_per_s);
     if let Some(back) = rejoined_broker_without_leadership(view) {
         return new_headline(
             "HEALTHY",
@@ -40,7 +40,7 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
         )
         .with_explanation_subject(ExplanationSubject::Broker(back));
     }
-    if view.totals.records_in_per_s == 0 {
+    if view.user_totals().records_in_per_s == 0 {
         // The rate of an attached cluster is known after the second query of the offsets.
         let is_measured = view.host.attached.is_none() || view.at_ms >= MEASURED_MS;
         let writes = if is_measured { "No producer writes now." } else { "" };

@@ -1,29 +1,34 @@
-//! The Cluster screen: a column for each broker, a row for each partition, and a first page for an empty cluster.
+//! The Cluster screen: brokers, topics, replica lag, groups and the errors of clients, and a first page for an empty cluster.
 
+mod clients;
 pub(crate) mod headline;
 mod help;
 mod keys;
+mod layout;
+mod partitions;
 mod state;
 mod update;
 mod view;
 mod welcome;
 
-pub use state::{ClusterPane, ClusterScreen, WINDOW_MS};
-pub use view::{layout, shows_first_heading};
+pub use state::ClusterPane;
+pub(crate) use state::{ClusterScreen, WINDOW_MS};
 
-pub(crate) use update::{select_adjacent_event, select_partition, sort_by};
+pub(crate) use update::{select_adjacent_event, select_partition, sort_by, table_capacity};
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 
 /// The name, keys and handlers of the Cluster screen.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Cluster",
     tab: key_binding("1", "the cluster", update::open_or_go_back),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
-    // Every screen requests its rows, because all act on the selected one.
-    request: |_, _| {},
+    // Every screen requests its partitions, because all act on the selected one.
+    request: |model, request| {
+        request.group_summaries = model.displayed_layout().map(|frame| layout::group_capacity(frame).into());
+    },
     on_view: update::on_new_view,
     on_cluster_change: |model| model.cluster = ClusterScreen::default(),
     on_key: |model, key| model.cluster.list.on_filter_key(key).then(Vec::new),

@@ -1,12 +1,12 @@
 //! The state of the Cluster screen.
 
 use crate::list::ListState;
-use kafkarium_observer::view::{BrokerId, PartitionName, PartitionRowOrder};
+use kafkarium_view::{BrokerId, ClientErrorKey, ExplanationSubject, PartitionName, PartitionRowOrder};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The length of the timeline at the start, in milliseconds.
-pub const WINDOW_MS: u64 = 60_000;
+pub(crate) const WINDOW_MS: u64 = 60_000;
 
 /// The pane that gets the keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -15,6 +15,24 @@ pub enum ClusterPane {
     #[default]
     Matrix,
     Timeline,
+    /// Groups, and the errors of clients.
+    Clients,
+}
+
+/// A row below the partitions.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ClientRow {
+    Group(Arc<str>),
+    Error(ClientErrorKey),
+}
+
+impl ClientRow {
+    pub(crate) fn explanation_subject(&self) -> ExplanationSubject {
+        match self {
+            ClientRow::Group(name) => ExplanationSubject::Group(Arc::clone(name)),
+            ClientRow::Error(key) => ExplanationSubject::ClientError(key.clone()),
+        }
+    }
 }
 
 /// The state of the Cluster screen: the selected partition, broker and event, the order of the rows, and the
@@ -24,7 +42,7 @@ pub struct ClusterScreen {
     pub list: ListState<PartitionName>,
     /// The user has selected the partition.
     pub is_chosen: bool,
-    /// Kafka's own topics with a row for each partition.
+    /// The topics that the user has expanded.
     pub expanded_topics: BTreeSet<Arc<str>>,
     /// The broker of the selected column.
     pub broker: Option<BrokerId>,
@@ -35,6 +53,8 @@ pub struct ClusterScreen {
     pub window_ms: u64,
     /// The pane that gets the keys.
     pub pane: ClusterPane,
+    /// The selected group or error.
+    pub client_row: Option<ClientRow>,
     /// The selected event.
     pub event: Option<u64>,
 }
@@ -46,18 +66,24 @@ impl Default for ClusterScreen {
             is_chosen: false,
             expanded_topics: BTreeSet::new(),
             broker: None,
-            sort: PartitionRowOrder::default(),
+            sort: PartitionRowOrder::Topic,
             dense: false,
             window_ms: WINDOW_MS,
             pane: ClusterPane::default(),
+            client_row: None,
             event: None,
         }
     }
 }
 
 impl ClusterScreen {
+    /// The selected group or error, while its pane gets the keys.
+    pub(crate) fn focused_client_row(&self) -> Option<&ClientRow> {
+        self.client_row.as_ref().filter(|_| self.pane == ClusterPane::Clients)
+    }
+
     /// Gives the keys back to the partitions. Until then `w` explains the selected event.
-    pub fn focus_partitions(&mut self) {
+    pub(crate) fn focus_partitions(&mut self) {
         (self.pane, self.event) = (ClusterPane::Matrix, None);
     }
 }

@@ -3,16 +3,18 @@
 //! Invariant: the other screens act on the partition and the broker that are selected here.
 
 use super::ClusterPane;
-use super::view::{ClusterClickTarget, hit_test};
+use super::clients::selectable_rows;
+use super::layout::ClusterLayout;
+use super::state::ClientRow;
 use crate::layout::ScreenLayout;
-use crate::list::SelectionMove;
+use crate::list::{SelectionMove, visible_range};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::screen::Screen;
-use crate::screens::{MouseClick, partition};
+use crate::screens::{MouseClick, groups, partition};
 use crate::update::actions::dismiss_notices;
 use crate::update::{changes, press_key};
-use kafkarium_observer::view::{ClusterView, PartitionName, PartitionRowOrder};
+use kafkarium_view::{ClusterView, PartitionName, PartitionRow, PartitionRowOrder};
 use std::sync::Arc;
 
 /// Opens the screen as it was; if it is open already, goes one step back.
@@ -30,7 +32,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     let cluster = &mut model.cluster;
-    if cluster.pane == ClusterPane::Timeline || cluster.event.is_some() {
+    if cluster.pane != ClusterPane::Matrix || cluster.event.is_some() {
         cluster.focus_partitions();
     } else if !cluster.list.filter.is_empty() {
         cluster.list.filter.clear();
@@ -40,6 +42,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
         model.keep_selection_in_view();
     } else {
         model.cluster.expanded_topics.clear();
+        model.cluster.list.is_index_pending = true;
     }
     Vec::new()
 }
@@ -47,14 +50,66 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 /// Selects a partition in the list, which may be filtered.
 pub(crate) fn select_partition(model: &mut Model, name: PartitionName, filter: &str) {
     model.screen = Screen::Cluster;
+    model.cluster.focus_partitions();
     model.cluster.list.set_filter(filter);
     model.cluster.list.select_item(name);
 }
 
-/// The name of the row at an index, if the view has it.
+fn current_layout(model: &Model) -> Option<ClusterLayout> {
+    Some(ClusterLayout::new(model, &model.view, model.displayed_layout()?))
+}
+
+/// How many rows topics and partitions can have.
+pub(crate) fn table_capacity(model: &Model) -> usize {
+    current_layout(model).map_or(0, |layout| layout.table_capacity.into())
+}
+
+impl Model {
+    /// Moves the window of partitions so that the selection is visible.
+    pub(crate) fn keep_selection_in_view(&mut self) {
+        let (rows, total, list) = (table_capacity(self), self.view.rows.total, &mut self.cluster.list);
+        list.first = visible_range(list.first, list.index.min(total.saturating_sub(1)), rows.max(1), total).first;
+    }
+}
+
+/// The row at an index, if the view has it.
+fn row_at_index(view: &ClusterView, index: usize) -> Option<&PartitionRow> {
+    view.rows.rows.get(index.checked_sub(view.rows.first)?)
+}
+
 fn partition_at_index(view: &ClusterView, index: usize) -> Option<PartitionName> {
-    let position = index.checked_sub(view.rows.first)?;
-    view.rows.rows.get(position).map(|row| row.name.clone())
+    row_at_index(view, index).map(|row| row.name.clone())
+}
+
+fn is_expanded_topic(row: &PartitionRow) -> bool {
+    row.summary.as_ref().is_some_and(|summary| summary.is_expanded)
+}
+
+/// The visible groups and errors.
+fn client_rows(model: &Model) -> Vec<ClientRow> {
+    current_layout(model).iter().flat_map(|layout| selectable_rows(layout, &model.view)).map(|(_, row)| row).collect()
+}
+
+/// Selects a group or an error. Without one, the partitions get the keys.
+fn select_client_row(model: &mut Model, row: Option<ClientRow>) {
+    model.cluster.focus_partitions();
+    if row.is_some() {
+        (model.cluster.pane, model.cluster.client_row) = (ClusterPane::Clients, row);
+    }
+}
+
+/// Moves among the rows below the partitions, into them, or out of them. Returns whether the move is one of these.
+fn move_in_client_rows(model: &mut Model, to: SelectionMove) -> bool {
+    let rows = client_rows(model);
+    let position = rows.iter().position(|row| Some(row) == model.cluster.focused_client_row());
+    let target = match (to, position) {
+        (SelectionMove::Down, Some(position)) => rows.get(position + 1).or(rows.last()),
+        (SelectionMove::Up, Some(position)) => rows[..position].last(),
+        (SelectionMove::Down, None) if model.cluster.list.index + 1 >= model.view.rows.total => rows.first(),
+        _ => return false,
+    };
+    select_client_row(model, target.cloned());
+    true
 }
 
 /// A key of movement: along the partitions and the brokers, or the events of the timeline.
@@ -67,7 +122,7 @@ pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd
         return changes::select_adjacent_broker(model, to == SelectionMove::Right);
     }
     let view = Arc::clone(&model.view);
-    if view.rows.total == 0 {
+    if move_in_client_rows(model, to) || view.rows.total == 0 {
         return Vec::new();
     }
     let page = model.layout().map_or(10, |frame| usize::from(frame.body.height / 2).max(1));
@@ -91,29 +146,53 @@ pub(crate) fn select_adjacent_event(model: &mut Model, is_forward: bool) {
     model.cluster.event = next.map(|position| events[position].id);
 }
 
-/// Opens the selected partition. A topic with a single row is expanded first.
-pub(super) fn open_partition(model: &mut Model) -> Vec<Cmd> {
-    let selected = &mut model.cluster.list.selected;
-    if model.cluster.pane == ClusterPane::Timeline || selected.is_none() {
-        return changes::open_actions(model);
+/// Opens the details of the selected row. A collapsed topic is expanded first.
+pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
+    match model.cluster.focused_client_row().cloned() {
+        Some(ClientRow::Group(name)) => {
+            model.groups.list.filter.clear();
+            model.groups.list.select_item(name);
+            (model.screen, model.groups.pane) = (Screen::Groups, groups::GroupsPane::List);
+            return Vec::new();
+        }
+        Some(ClientRow::Error(_)) => return press_key(model, "w"),
+        None if model.cluster.pane == ClusterPane::Timeline || model.cluster.list.selected.is_none() => {
+            return changes::open_actions(model);
+        }
+        None => {}
     }
-    if let Some(topic_row) = selected.take_if(|name| name.is_all_of_topic()) {
-        // Its partitions replace it, and the first of them is selected.
-        model.cluster.expanded_topics.insert(topic_row.topic);
+    let view = Arc::clone(&model.view);
+    let Some(row) = row_at_index(&view, model.cluster.list.index).filter(|row| row.name.is_all_of_topic()) else {
+        return partition::open(model);
+    };
+    let topic = Arc::clone(&row.name.topic);
+    if !is_expanded_topic(row) {
+        model.cluster.list.select_item(PartitionName::new(&topic, 0));
+        model.cluster.expanded_topics.insert(topic);
+        // Its partitions need the rows below it. The next view scrolls back as far as they fit.
+        model.cluster.list.first = model.cluster.list.index;
         return Vec::new();
     }
-    partition::open(model)
+    model.topics.list.filter.clear();
+    model.topics.list.select_item(topic);
+    model.topics.internal |= row.name.is_internal();
+    model.screen = Screen::Topics;
+    model.records.take().map(|_| Cmd::CloseTail).into_iter().collect()
 }
 
-/// Moves between the partitions and the timeline.
-pub(super) fn toggle_focus(model: &mut Model) -> Vec<Cmd> {
-    if model.cluster.pane == ClusterPane::Timeline {
-        model.cluster.focus_partitions();
-        return Vec::new();
-    }
-    model.cluster.pane = ClusterPane::Timeline;
-    if model.cluster.event.is_none() {
-        select_adjacent_event(model, false);
+/// Gives the keys to the next or the previous pane: partitions, timeline, groups.
+pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
+    match (model.cluster.pane, is_forward, client_rows(model).into_iter().next()) {
+        (ClusterPane::Timeline, true, first) | (ClusterPane::Matrix, false, first @ Some(_)) => {
+            select_client_row(model, first)
+        }
+        (ClusterPane::Clients, true, _) | (ClusterPane::Timeline, false, _) => model.cluster.focus_partitions(),
+        (ClusterPane::Matrix | ClusterPane::Clients, ..) => {
+            model.cluster.pane = ClusterPane::Timeline;
+            if model.cluster.event.is_none() {
+                select_adjacent_event(model, false);
+            }
+        }
     }
     Vec::new()
 }
@@ -129,7 +208,8 @@ pub(super) fn cycle_sort(model: &mut Model) -> Vec<Cmd> {
         PartitionRowOrder::WorstFirst => PartitionRowOrder::Name,
         PartitionRowOrder::Name => PartitionRowOrder::RecordsBehind,
         PartitionRowOrder::RecordsBehind => PartitionRowOrder::Rate,
-        PartitionRowOrder::Rate => PartitionRowOrder::WorstFirst,
+        PartitionRowOrder::Rate => PartitionRowOrder::Topic,
+        PartitionRowOrder::Topic => PartitionRowOrder::WorstFirst,
     };
     sort_by(model, next);
     Vec::new()
@@ -153,36 +233,34 @@ pub(super) fn start_demo_workload(model: &mut Model) -> Vec<Cmd> {
     if model.shows_welcome_page() { vec![Cmd::Run("demo".into())] } else { Vec::new() }
 }
 
-/// A click on a partition, a broker, or the line that counts the others.
+/// A click on a broker, a row, or the line that counts the other rows.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
-    let view = Arc::clone(&model.view);
-    let (x, y) = click.at;
-    Some(match hit_test(model, &view, frame, x, y) {
-        ClusterClickTarget::Row(name, broker) => {
-            model.cluster.focus_partitions();
-            let position = view.rows.rows.iter().position(|row| row.name == name);
-            let index = position.map_or(model.cluster.list.index, |position| view.rows.first + position);
-            model.cluster.list.select_index(index, Some(name));
-            model.cluster.is_chosen = true;
-            if click.is_double {
-                return Some(press_key(model, "↵"));
-            }
-            match broker {
-                Some(broker) if model.cluster.broker != Some(broker) => {
-                    model.cluster.broker = Some(broker);
-                    changes::request_broker_forecast(model)
-                }
-                _ => Vec::new(),
-            }
+    let (view, (x, y)) = (Arc::clone(&model.view), click.at);
+    let layout = ClusterLayout::new(model, &view, frame);
+    if layout.brokers.contains(click.at.into()) {
+        model.cluster.broker = Some(layout.broker_at(x)?);
+        model.cluster.focus_partitions();
+        return Some(if click.is_double { press_key(model, "x") } else { changes::request_broker_forecast(model) });
+    }
+    if layout.table.contains(click.at.into()) {
+        let (range, position) =
+            (layout.visible_rows(model.cluster.list.first, view.rows.total), usize::from(y - layout.table.y));
+        if position >= range.count {
+            return (range.below > 0).then(|| toggle_dense_layout(model));
         }
-        ClusterClickTarget::Card(broker) => {
-            model.cluster.focus_partitions();
+        let index = range.first + position;
+        model.cluster.list.select_index(index, partition_at_index(&view, index));
+        model.cluster.focus_partitions();
+        model.cluster.is_chosen = true;
+        if let Some(broker) = layout.broker_at(x).filter(|broker| model.cluster.broker != Some(*broker)) {
             model.cluster.broker = Some(broker);
-            if click.is_double { press_key(model, "x") } else { changes::request_broker_forecast(model) }
+            return Some(changes::request_broker_forecast(model));
         }
-        ClusterClickTarget::More => toggle_dense_layout(model),
-        ClusterClickTarget::Nothing => return None,
-    })
+    } else {
+        let (_, row) = selectable_rows(&layout, &view).into_iter().find(|(row_y, _)| *row_y == y)?;
+        select_client_row(model, Some(row));
+    }
+    Some(if click.is_double { press_key(model, "↵") } else { Vec::new() })
 }
 
 /// A new view: the selection stays with its name, and the window moves only on request.
@@ -194,6 +272,11 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
         model.cluster.broker = view.brokers.first().map(|card| card.id);
     }
     let list = &mut model.cluster.list;
+    if list.selected.is_none() && list.index == 0 {
+        // Other screens need a partition.
+        let partitions = (rows.first..).zip(&rows.rows).filter(|(_, row)| !row.name.is_all_of_topic());
+        list.index = partitions.min_by_key(|(_, row)| row.severity).map_or(0, |(index, _)| index);
+    }
     let is_gone = !list.is_item_pending && list.selected.is_some() && rows.selected_index.is_none();
     if is_gone && model.screen == Screen::Partition {
         // The Partition screen reports itself that the partition does not exist, and must not show another one.
@@ -207,8 +290,12 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     {
         model.keep_selection_in_view();
     }
-    if model.cluster.list.first >= rows.total {
-        model.keep_selection_in_view();
+    if let Some(layout) = current_layout(model).filter(|_| view.group_summaries.is_some()) {
+        // Topics were collapsed or deleted.
+        model.cluster.list.first = model.cluster.list.first.min(rows.total.saturating_sub(layout.table.height.into()));
+        if model.cluster.focused_client_row().is_some_and(|row| !client_rows(model).contains(row)) {
+            select_client_row(model, client_rows(model).pop());
+        }
     }
     Vec::new()
 }

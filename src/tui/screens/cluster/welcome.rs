@@ -5,7 +5,7 @@ use crate::keymap::NEW_TOPIC;
 use crate::pen::{Pen, styled, width};
 use crate::theme::ColorRole;
 use crate::widgets::mark;
-use kafkarium_observer::view::ClusterView;
+use kafkarium_view::ClusterView;
 use ratatui::layout::Rect;
 
 /// Draws the page into the frame's body.

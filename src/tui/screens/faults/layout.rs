@@ -1,7 +1,7 @@
 //! The positions of the panels of the Faults screen. Drawing and clicks share them.
 
 use crate::layout::{ScreenLayout, WidthBreakpoint};
-use kafkarium_observer::view::ClusterView;
+use kafkarium_view::ClusterView;
 use ratatui::layout::Rect;
 
 /// The rows that the panel of a link needs, with its border.

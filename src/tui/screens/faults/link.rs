@@ -9,9 +9,9 @@ use crate::model::Model;
 use crate::numbers::{format_bytes, format_count, format_duration, format_round_duration, pluralize};
 use crate::pen::{Pen, StyledText, styled, width};
 use crate::theme::ColorRole;
-use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
 use kafkarium_command::values::{ByteRate, ByteSize, format_duration_arg};
-use kafkarium_observer::view::{BrokerId, ClusterView, LinkReplicationStats, NetworkLinkView};
+use kafkarium_faults::{CLIENTS, FaultKind, LinkFaults};
+use kafkarium_view::{BrokerId, ClusterView, LinkReplicationStats, NetworkLinkView};
 use ratatui::layout::Rect;
 
 /// Cells for a setting's label and for its value.
@@ -142,7 +142,7 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
     let mut pieces = traffic_state_badges(pen, link.faults, link.held);
     if link.faults.is_blocked() {
         let back = view.faults.iter().any(|fault| {
-            let kinds = [kafkarium_observer::view::FaultGlyphKind::Cut, kafkarium_observer::view::FaultGlyphKind::Loss];
+            let kinds = [FaultKind::LinkCut, FaultKind::LinkHold];
             fault.links.contains(&(link.ends.1, link.ends.0)) && kinds.contains(&fault.kind)
         });
         let note = if back { "   both directions" } else { "   this way only; the way back works" };
@@ -186,7 +186,7 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
 fn draw_traffic_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView, area: Rect) {
     let (from, to) = link.ends;
     let back = view.faults.iter().find(|fault| fault.links.contains(&(to, from)));
-    let is_back_cut = back.is_some_and(|fault| fault.kind == kafkarium_observer::view::FaultGlyphKind::Cut);
+    let is_back_cut = back.is_some_and(|fault| fault.kind == FaultKind::LinkCut);
     let forward = match () {
         () if from == CLIENTS => "requests",
         () if to == CLIENTS => "answers",

@@ -7,8 +7,8 @@ use crate::model::Model;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, truncate_middle, width};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
-use kafkarium_command::link_faults::CLIENTS;
-use kafkarium_observer::view::{ActiveFault, BrokerId, BrokerState, ClusterView, FaultGlyphKind};
+use kafkarium_faults::CLIENTS;
+use kafkarium_view::{ActiveFault, BrokerId, BrokerState, ClusterView, FaultGlyphKind};
 use ratatui::layout::Rect;
 
 /// The narrowest and the widest column of the matrix.
@@ -143,10 +143,8 @@ fn draw_link_cell(pen: &mut Pen<'_>, view: &ClusterView, link: (BrokerId, Broker
 
 /// `✕ cut`, `≈ +120ms`: a link's fault without the link's name.
 fn fault_label(fault: &ActiveFault) -> (String, ColorRole) {
-    let (glyph, role) = fault_glyph(fault.kind);
-    // `link 1 ⇄ 3 cut`: four words name the link.
-    let effect = fault.text.splitn(5, ' ').nth(4).unwrap_or(&fault.text);
-    (format!("{glyph} {}", effect.trim_start_matches("loses ")), role)
+    let (glyph, role) = fault_glyph(fault.kind.glyph());
+    (format!("{glyph} {}", fault.label), role)
 }
 
 /// The ends of links: the brokers in order, then the clients.

@@ -10,16 +10,16 @@ mod state;
 mod update;
 mod view;
 
-pub use state::{FaultsPane, FaultsScreen};
+pub(crate) use state::{FaultsPane, FaultsScreen};
 
 pub(crate) use update::open_save_lesson_form;
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
-use kafkarium_observer::view::FaultsScreenDataRequest;
+use kafkarium_view::FaultsScreenDataRequest;
 
 /// The name, keys and handlers of the Faults screen.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Faults",
     tab: key_binding("7", "links and faults", update::open),
     keys: ScreenKeymap(keys::KEYS),

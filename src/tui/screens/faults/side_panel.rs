@@ -14,14 +14,21 @@ use crate::overlays::palette;
 use crate::pen::{Pen, styled, truncate_middle, width, wrap};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::update::changes;
-use kafkarium_observer::view::{
-    ActiveFault, BrokerState, ClusterView, CommandEffectSeverity, CommandForecastItem, PredictedFaultEffectKind,
+use kafkarium_command::{Command, DiskFaultCommand, parse_line};
+use kafkarium_view::{
+    ActiveFault, BrokerId, BrokerState, ClusterView, CommandEffectSeverity, CommandForecastItem, FaultKind,
+    PredictedFaultEffectKind,
 };
 use ratatui::layout::Rect;
 
 /// Cells for a key and for its word.
 const KEY_CELLS: u16 = 3;
 const LABEL_CELLS: u16 = 13;
+
+/// A broker's active fault of a kind.
+pub(super) fn broker_fault(view: &ClusterView, broker: BrokerId, kind: FaultKind) -> Option<&ActiveFault> {
+    view.faults.iter().find(|fault| fault.kind == kind && fault.acts_on(broker))
+}
 
 /// The keys for a broker, each with its specific effect.
 pub(super) fn draw_broker_actions(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
@@ -30,7 +37,6 @@ pub(super) fn draw_broker_actions(pen: &mut Pen<'_>, model: &Model, view: &Clust
         pen.draw_text(area.x, area.y, area.width, "Tab, then h and l choose one.", theme.fg(ColorRole::Dim));
         return;
     };
-    let chip = |text: &str| card.faults.iter().find(|chip| chip.text.starts_with(text));
     let is_frozen = card.state == BrokerState::Suspended;
     let short = |long: &str, short: &str| if area.width >= 44 { long.to_owned() } else { short.to_owned() };
     let (suspend, note) = if is_frozen {
@@ -43,8 +49,8 @@ pub(super) fn draw_broker_actions(pen: &mut Pen<'_>, model: &Model, view: &Clust
     } else {
         ("restart", short("clean stop, then start", "stop, then start"))
     };
-    let slow = chip("+").filter(|_| view.faults.iter().any(|fault| fault.undo == format!("disk heal {}", card.id)));
-    let full = chip("full").map_or("appends fail", |_| "full now: F heals it");
+    let slow = broker_fault(view, card.id, FaultKind::DiskSlow);
+    let full = broker_fault(view, card.id, FaultKind::DiskFull).map_or("appends fail", |_| "full now: F heals it");
     let rows: [(&str, &str, String, bool); 8] = [
         ("K", "kill −9", short("process ends, cache stays", "the cache stays"), true),
         ("O", "power loss", short("unsynced records go too", "unsynced is lost"), true),
@@ -53,7 +59,7 @@ pub(super) fn draw_broker_actions(pen: &mut Pen<'_>, model: &Model, view: &Clust
         (
             "W",
             "slow disk",
-            slow.map_or("each write +200 ms".into(), |chip| format!("each write {} now", chip.text)),
+            slow.map_or("each write +200 ms".into(), |fault| format!("each write {} now", fault.label)),
             false,
         ),
         ("F", "disk full", full.into(), false),
@@ -83,11 +89,13 @@ pub(super) fn draw_broker_actions(pen: &mut Pen<'_>, model: &Model, view: &Clust
 
 /// `If you kill 3 now`.
 fn forecast_title(line: &str) -> String {
-    let (verb, rest) = line.split_once(' ').unwrap_or((line, ""));
-    match verb {
-        "kill" | "suspend" | "restart" | "start" | "resume" | "stop" | "wipe" => format!("If you {verb} {rest} now"),
-        "powerloss" => format!("If {rest} loses power now"),
-        "disk" if rest.starts_with("full ") => format!("If the disk of {} fills now", &rest[5..]),
+    use Command::{Disk, Kill, Powerloss, Restart, Resume, Start, Stop, Suspend, Wipe};
+    match parse_line(line) {
+        Ok(
+            Kill { .. } | Suspend { .. } | Restart { .. } | Start { .. } | Resume { .. } | Stop { .. } | Wipe { .. },
+        ) => format!("If you {line} now"),
+        Ok(Powerloss { who }) => format!("If {who} loses power now"),
+        Ok(Disk(DiskFaultCommand::Full { who })) => format!("If the disk of {who} fills now"),
         _ => format!("If you do it now: {line}"),
     }
 }
@@ -211,7 +219,7 @@ fn draw_impact_item(pen: &mut Pen<'_>, point: &CommandForecastItem, area: Rect) 
 
 /// The selected fault of the list.
 pub(super) fn selected_fault<'a>(model: &Model, view: &'a ClusterView) -> Option<&'a ActiveFault> {
-    view.faults.get(model.faults.active.selected_index_in(view.faults.iter().map(|fault| &fault.text)))
+    view.faults.get(model.faults.active.selected_index_in(view.faults.iter().map(|fault| &fault.ids)))
 }
 
 /// The first visible fault, and the number of visible ones: the selected one is among them.
@@ -221,7 +229,7 @@ pub(super) fn visible_fault_range(model: &Model, view: &ClusterView, rows: u16) 
         return (0, all);
     }
     let shown = rows.saturating_sub(1).max(1);
-    let index = model.faults.active.selected_index_in(view.faults.iter().map(|fault| &fault.text));
+    let index = model.faults.active.selected_index_in(view.faults.iter().map(|fault| &fault.ids));
     (scroll_offset_for(0, index, shown), shown)
 }
 
@@ -234,10 +242,10 @@ pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &Cluste
     }
     let (skip, shown) = visible_fault_range(model, view, area.height);
     let chosen =
-        selected_fault(model, view).filter(|_| model.faults.pane == FaultsPane::Active).map(|fault| &fault.text);
+        selected_fault(model, view).filter(|_| model.faults.pane == FaultsPane::Active).map(|fault| &fault.ids);
     let mut y = area.y;
     for fault in view.faults.iter().skip(skip).take(shown) {
-        if chosen == Some(&fault.text) {
+        if chosen == Some(&fault.ids) {
             let left = area.x.saturating_sub(1);
             pen.set_background(
                 Rect { x: left, y, width: area.right() - left, height: 1 },
@@ -245,7 +253,7 @@ pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &Cluste
             );
             pen.draw_text(left, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
-        let (glyph, role) = fault_glyph(fault.kind);
+        let (glyph, role) = fault_glyph(fault.kind.glyph());
         pen.draw_text(area.x, y, 2, glyph, theme.bold(role));
         let ago = format!("{} ago", format_duration(view.at_ms.saturating_sub(fault.since_ms)));
         let until = pen.draw_text_right(area.x + 2, area.right(), y, &ago, theme.fg(ColorRole::Dim));

@@ -1,7 +1,7 @@
-//! The state of the Faults screen. [`CLIENTS`](kafkarium_command::link_faults::CLIENTS) stands for the clients.
+//! The state of the Faults screen. [`CLIENTS`](kafkarium_faults::CLIENTS) stands for the clients.
 
 use crate::list::ListState;
-use kafkarium_observer::view::BrokerId;
+use kafkarium_view::{BrokerId, FaultId};
 
 /// The pane that has the keyboard focus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -24,6 +24,6 @@ pub struct FaultsScreen {
     pub to: Option<BrokerId>,
     /// The pane that has the keyboard focus.
     pub pane: FaultsPane,
-    /// The active faults, by their text; without a selection the newest.
-    pub active: ListState<String>,
+    /// The active faults, by their ids; without a selection the newest.
+    pub active: ListState<Vec<FaultId>>,
 }

@@ -5,6 +5,7 @@
 
 use super::FaultsPane;
 use super::matrix::{link_endpoints, selected_endpoints};
+use super::side_panel::broker_fault;
 use super::view::{FaultsClickTarget, active_faults, hit_test};
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
@@ -16,9 +17,9 @@ use crate::screen::Screen;
 use crate::screens::{MouseClick, MouseWheel};
 use crate::update::actions::dismiss_notices;
 use crate::update::changes;
-use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::values::format_link_end;
-use kafkarium_observer::view::{BrokerCard, BrokerId};
+use kafkarium_faults::CLIENTS;
+use kafkarium_view::{BrokerCard, BrokerId, FaultKind};
 use std::sync::Arc;
 
 /// The next pane, or the one before.
@@ -129,8 +130,8 @@ fn open_broker_fault_form(model: &mut Model, subject: fn(BrokerId) -> CommandFor
 /// Fills a disk after the effect was shown, or heals a full one.
 pub(super) fn toggle_disk_full(model: &mut Model) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
-    if card.faults.iter().any(|chip| chip.text == "full") {
-        return vec![Cmd::Run(format!("disk heal {}", card.id))];
+    if let Some(full) = broker_fault(&model.view, card.id, FaultKind::DiskFull) {
+        return vec![Cmd::Run(full.undo.clone())];
     }
     let line = format!("disk full {}", card.id);
     if model.pending_confirm.as_ref().is_some_and(|pending| pending.forecast.line == line) {
@@ -218,7 +219,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         }
         FaultsPane::Active => {
             let view = Arc::clone(&model.view);
-            model.faults.active.move_selection_in(to, view.faults.iter().map(|fault| fault.text.clone()).collect(), 1);
+            model.faults.active.move_selection_in(to, view.faults.iter().map(|fault| fault.ids.clone()).collect(), 1);
         }
     }
     Vec::new()

@@ -19,7 +19,7 @@ use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::pen::{Pen, StyledText, styled};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{BrokerId, ClusterView};
+use kafkarium_view::{BrokerId, ClusterView, FaultId};
 use ratatui::layout::Rect;
 
 pub(super) use side_panel::selected_fault as active_faults;
@@ -29,8 +29,8 @@ pub(super) use side_panel::selected_fault as active_faults;
 pub(super) enum FaultsClickTarget {
     /// A link of the matrix.
     Link(BrokerId, BrokerId),
-    /// A fault of the list, by its text.
-    Fault(String),
+    /// A fault of the list, by its ids.
+    Fault(Vec<FaultId>),
     /// Another place in a pane.
     Pane(FaultsPane),
     /// Nothing on this screen.
@@ -63,7 +63,7 @@ pub(super) fn hit_test(
             let row = y.checked_sub(first).map(usize::from);
             let fault = row.and_then(|row| view.faults.iter().skip(skip).take(shown).nth(row));
             fault.map_or(FaultsClickTarget::Pane(FaultsPane::Active), |fault| {
-                FaultsClickTarget::Fault(fault.text.clone())
+                FaultsClickTarget::Fault(fault.ids.clone())
             })
         }
         () => FaultsClickTarget::Nothing,

@@ -9,7 +9,7 @@ use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, new_headline, plain_span, strong_span, waiting_span,
 };
 use crate::numbers::{format_duration, pluralize};
-use kafkarium_observer::view::{ClusterView, ExplanationSubject, GroupDetail, GroupState, StuckGroup};
+use kafkarium_view::{ClusterView, ExplanationSubject, GroupDetail, GroupState, StuckGroup};
 
 /// A transaction that is open longer is worth a headline, in milliseconds.
 const LONG_TRANSACTION_MS: u64 = 10_000;

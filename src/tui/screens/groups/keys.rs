@@ -17,7 +17,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("⇧Tab", "", |model| update::cycle_pane(model, false)),
     key_binding("↵", "open the member, partition", update::open_selected).with_hint(3, "↵", |model| {
         match model.groups.pane {
-            List if !selected_group_has_members(model) => "",
+            List if update::selected_member(model).is_none() => "",
             List => "member",
             Members if model.groups.is_member_open => "close",
             Members => "detail",
@@ -66,15 +66,10 @@ fn hint_unless_focused(model: &Model, pane: GroupsPane, word: &'static str) -> &
     if model.groups.pane == pane { "" } else { word }
 }
 
-fn selected_group_has_members(model: &Model) -> bool {
-    model.view.groups.iter().flat_map(|groups| &groups.detail).any(|group| !group.members.is_empty())
-}
-
 fn pause_hint(model: &Model) -> &'static str {
-    match (model.groups.pane, model.groups.paused.is_empty()) {
-        (List, false) => "resume",
-        (Members, false) => "pause, resume",
-        (Members, true) => "pause",
-        (List, true) | (Partitions, _) => "",
+    match update::pause_target(model) {
+        Some((_, true)) => "resume",
+        Some((_, false)) => "pause",
+        None => "",
     }
 }

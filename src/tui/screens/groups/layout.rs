@@ -7,7 +7,7 @@ use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::list::{VisibleListRange, visible_range};
 use crate::pen::width;
 use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
-use kafkarium_observer::view::{GroupDetail, GroupPartitionView, GroupsScreenData, PartitionName, SharePartitionView};
+use kafkarium_view::{GroupDetail, GroupPartitionView, GroupsScreenData, PartitionName, SharePartitionView};
 use ratatui::layout::{Position, Rect};
 use std::sync::Arc;
 
@@ -56,7 +56,7 @@ impl GroupsLayout {
         let list = Rect { width: LIST_CELLS.min(frame.body.width / 3), ..frame.body };
         let x = list.right() + 1;
         let area = Rect { x, width: frame.body.right().saturating_sub(x), ..frame.body };
-        let members = u16::try_from(group.members.len()).unwrap_or(u16::MAX);
+        let members = u16::try_from(screen.member_rows(group).count()).unwrap_or(u16::MAX);
         let partitions = u16::try_from(group.partitions.len()).unwrap_or(u16::MAX);
         let state_rows = 5.min(area.height);
         let left = area.height.saturating_sub(state_rows);
@@ -109,8 +109,8 @@ impl GroupsLayout {
         if screen.is_member_open {
             return GroupsLayout { list, state, members: nothing, lags: nothing, rebalances: nothing, member: below };
         }
-        let head = AssignmentGridLayout::new(group, below).header_height();
-        let all_members = u16::try_from(group.members.len()).unwrap_or(u16::MAX).saturating_add(head);
+        let head = AssignmentGridLayout::new(screen, group, below).header_height();
+        let all_members = u16::try_from(screen.member_rows(group).count()).unwrap_or(u16::MAX).saturating_add(head);
         // Two halves of a lesson's few rows show nothing. The lags name every member that has a partition.
         let members = match frame.is_lesson_view && all_members.saturating_add(all_lags) > below.height {
             true if shows_members_first(group) => all_members.min(below.height),
@@ -119,14 +119,13 @@ impl GroupsLayout {
             false => all_members.min(below.height / 2),
         };
         let members_area = Rect { height: members, ..below };
-        GroupsLayout {
-            list,
-            state,
-            members: members_area,
-            lags: rest(members_area.bottom()),
-            rebalances: nothing,
-            member: nothing,
+        let mut lags = rest(members_area.bottom());
+        // The rebalances get the rows that the partitions leave, if a title and one of them fit.
+        let needed = all_lags.max(2).saturating_add(share_records_height(group));
+        if !frame.is_lesson_view && lags.height.saturating_sub(needed) >= 2 {
+            lags.height = needed;
         }
+        GroupsLayout { list, state, members: members_area, lags, rebalances: rest(lags.bottom()), member: nothing }
     }
 
     /// What is inside of a pane's border, if it has one.
@@ -167,8 +166,8 @@ pub(super) struct AssignmentGridLayout {
 
 impl AssignmentGridLayout {
     /// The columns in an area.
-    pub(super) fn new(group: &GroupDetail, area: Rect) -> AssignmentGridLayout {
-        let longest_name = group.members.iter().map(|member| width(&member.label())).max().unwrap_or(8);
+    pub(super) fn new(screen: &GroupsScreen, group: &GroupDetail, area: Rect) -> AssignmentGridLayout {
+        let longest_name = screen.member_rows(group).map(|member| width(&member.label())).max().unwrap_or(8);
         let name_cells = longest_name.clamp(8, (area.width / 3).max(8));
         let after = area.x + name_cells + 2;
         let activity_x = (area.width >= 90).then_some(after);
@@ -201,8 +200,8 @@ impl AssignmentGridLayout {
     }
 
     /// The first visible member of this many rows, so that the selected one is among them.
-    pub(super) fn first_visible_member(rows: usize, selected: usize) -> usize {
-        (selected + 1).saturating_sub(rows.saturating_sub(1).max(1))
+    pub(super) fn first_visible_member(rows: usize, selected: usize, total: usize) -> usize {
+        (selected + 1).saturating_sub(rows.saturating_sub(1).max(1)).min(total.saturating_sub(rows))
     }
 }
 
@@ -261,11 +260,15 @@ pub(super) fn hit_test(
     }
     if areas.members.contains(at) {
         let inside = GroupsLayout::inner_area(frame, areas.members);
-        let head = AssignmentGridLayout::new(group, inside).header_height();
+        let head = AssignmentGridLayout::new(screen, group, inside).header_height();
         let rows = usize::from(inside.height.saturating_sub(head));
-        let first = AssignmentGridLayout::first_visible_member(rows, screen.selected_member_index(group));
+        let first = AssignmentGridLayout::first_visible_member(
+            rows,
+            screen.selected_member_index(group),
+            screen.member_rows(group).count(),
+        );
         let row = y.checked_sub(inside.y + head).map(usize::from);
-        let member = row.and_then(|row| group.members.get(first + row));
+        let member = row.and_then(|row| screen.member_rows(group).nth(first + row));
         return member.map_or(GroupsClickTarget::Pane(GroupsPane::Members), |member| {
             GroupsClickTarget::Member(Arc::clone(&member.id))
         });
@@ -274,7 +277,7 @@ pub(super) fn hit_test(
         let inside = GroupsLayout::inner_area(frame, areas.lags);
         let all = partitions_by_lag(group);
         let rows = usize::from(inside.height.saturating_sub(1));
-        let first = AssignmentGridLayout::first_visible_member(rows, selected_partition_index(screen, &all));
+        let first = AssignmentGridLayout::first_visible_member(rows, selected_partition_index(screen, &all), all.len());
         let row = y.checked_sub(inside.y + 1).map(usize::from);
         let partition = row.and_then(|row| all.get(first + row));
         return partition.map_or(GroupsClickTarget::Pane(GroupsPane::Partitions), |one| {

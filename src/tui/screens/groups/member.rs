@@ -5,14 +5,13 @@
 use super::GroupsPane;
 use super::layout::{ACTIVITY_CELLS, AssignmentGridLayout};
 use super::partitions::format_time_lag;
+use super::paused::{is_evicted, is_paused};
 use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, pluralize};
 use crate::pen::{Pen, truncate_middle, truncate_partition_name, width};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
-use kafkarium_observer::view::{
-    ClusterView, GroupDetail, GroupMember, GroupPartitionView, GroupState, labeled_client_metrics,
-};
+use kafkarium_view::{ClusterView, GroupDetail, GroupMember, GroupPartitionView, GroupState, labeled_client_metrics};
 use ratatui::layout::Rect;
 
 /// How wide the names of fields are.
@@ -53,6 +52,13 @@ fn member_properties(
 ) -> Vec<(&'static str, String, ColorRole)> {
     let unknown = || UNKNOWN.to_owned();
     let (_, role, word) = member_activity(view, group, member);
+    if is_evicted(group, member) {
+        return vec![
+            ("doing", word, role),
+            ("session", "expired".to_owned(), ColorRole::Text),
+            ("client", member.client.to_string(), ColorRole::Client),
+        ];
+    }
     let assignor = group.assignor.as_deref().unwrap_or(UNKNOWN);
     let protocol = match (group.is_share_group(), group.is_streams, group.is_consumer_protocol) {
         (true, ..) => "share (KIP-932)",
@@ -167,10 +173,11 @@ pub(super) fn draw_member_rows(
 ) {
     let (theme, rows) = (pen.theme, usize::from(area.height));
     let selected = model.groups.selected_member_index(group);
-    let first = AssignmentGridLayout::first_visible_member(rows, selected);
-    for (y, (at, member)) in (area.y..).zip(group.members.iter().enumerate().skip(first).take(rows)) {
-        if at + 1 - first == rows && at + 1 < group.members.len() {
-            let more = format!("and {}", pluralize((group.members.len() - at) as u64, "more member"));
+    let count = model.groups.member_rows(group).count();
+    let first = AssignmentGridLayout::first_visible_member(rows, selected, count);
+    for (y, (at, member)) in (area.y..).zip(model.groups.member_rows(group).enumerate().skip(first).take(rows)) {
+        if at + 1 - first == rows && at + 1 < count {
+            let more = format!("and {}", pluralize((count - at) as u64, "more member"));
             pen.draw_text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
             break;
         }
@@ -191,7 +198,18 @@ pub(super) fn draw_member_rows(
             let role = if role == ColorRole::Sync { ColorRole::Dim } else { role };
             pen.draw_text(at, y, ACTIVITY_CELLS - 3, &word, theme.fg(role));
         }
-        draw_marks(pen, member, y);
+        let note = match (at >= group.members.len(), grid.activity_x) {
+            (true, Some(_)) => "evicted from the group".to_owned(),
+            (true, None) => format!("{} paused, evicted from the group", glyphs::HALTED),
+            (false, None) if is_paused(view, group, member) => {
+                format!("{} paused, still has {}", glyphs::HALTED, pluralize(member.owns.len() as u64, "partition"))
+            }
+            (false, _) => {
+                draw_marks(pen, member, y);
+                continue;
+            }
+        };
+        pen.draw_text(grid.x, y, area.right().saturating_sub(grid.x), &note, theme.fg(ColorRole::Lag));
     }
 }
 
@@ -201,6 +219,9 @@ pub(super) fn member_activity(
     group: &GroupDetail,
     member: &GroupMember,
 ) -> (&'static str, ColorRole, String) {
+    if is_paused(view, group, member) {
+        return (glyphs::HALTED, ColorRole::Lag, "paused".to_owned());
+    }
     let Some(seen_ms) = member.last_request_ms else {
         return (glyphs::ALIVE, ColorRole::Sync, "joined, waits".to_owned());
     };

@@ -6,6 +6,7 @@ mod keys;
 mod layout;
 mod member;
 mod partitions;
+mod paused;
 mod share_group;
 mod state;
 mod tasks;
@@ -14,14 +15,15 @@ mod update;
 mod view;
 
 pub use state::{GroupsPane, GroupsScreen};
+pub(crate) use view::state_glyph;
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::screen::Screen;
-use kafkarium_observer::view::GroupsViewParameters;
+use kafkarium_view::GroupsViewParameters;
 
 /// The name, keys and handlers of the Groups screen.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Groups",
     tab: key_binding("4", "consumer groups", |model| super::show_screen(model, Screen::Groups)),
     keys: ScreenKeymap(keys::KEYS),

@@ -16,7 +16,7 @@ use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, plur
 use crate::pen::{Pen, truncate_middle, truncate_partition_name, width};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::sparkline;
-use kafkarium_observer::view::{BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView};
+use kafkarium_view::{BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView};
 use ratatui::layout::Rect;
 
 /// The width of the lag's last minute.
@@ -40,7 +40,7 @@ pub(super) struct GroupPartitionTable<'a> {
 
 impl<'a> GroupPartitionTable<'a> {
     /// Draws the head. `columns`: their titles and how wide they are, beside the names.
-    pub fn draw_header(
+    pub(crate) fn draw_header(
         pen: &mut Pen<'_>,
         group: &'a GroupDetail,
         area: Rect,
@@ -58,12 +58,12 @@ impl<'a> GroupPartitionTable<'a> {
     }
 
     /// Where the columns end.
-    pub fn right_edge(&self) -> u16 {
+    pub(crate) fn right_edge(&self) -> u16 {
         self.area.x + self.name_width + self.columns.iter().map(|(_, cells)| cells).sum::<u16>()
     }
 
     /// Draws the partitions, the largest lag first. `row` draws the values beside a name, `rest` the number of hidden partitions.
-    pub fn draw_rows(
+    pub(crate) fn draw_rows(
         &self,
         pen: &mut Pen<'_>,
         model: &Model,
@@ -74,7 +74,7 @@ impl<'a> GroupPartitionTable<'a> {
         let rows = layout::partitions_by_lag(self.group);
         let available = usize::from(area.height - 1);
         let selected = layout::selected_partition_index(&model.groups, &rows);
-        let first = AssignmentGridLayout::first_visible_member(available, selected);
+        let first = AssignmentGridLayout::first_visible_member(available, selected, rows.len());
         for (at, one) in rows.iter().enumerate().skip(first).take(available) {
             let y = area.y + 1 + (at - first) as u16;
             if at == selected && model.groups.pane == GroupsPane::Partitions {
@@ -92,7 +92,7 @@ impl<'a> GroupPartitionTable<'a> {
     }
 
     /// Where each column begins and ends.
-    pub fn column_spans(&self) -> impl Iterator<Item = (u16, u16)> {
+    pub(crate) fn column_spans(&self) -> impl Iterator<Item = (u16, u16)> {
         let begin = self.area.x + self.name_width;
         self.columns.iter().scan(begin, |end, (_, cells)| {
             *end += cells;

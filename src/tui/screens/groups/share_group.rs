@@ -20,7 +20,7 @@ use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, plur
 use crate::pen::{Pen, StyledText, styled, truncate_middle};
 use crate::theme::ColorRole;
 use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
-use kafkarium_observer::view::{ClusterView, GroupDetail, SharePartitionView};
+use kafkarium_view::{ClusterView, GroupDetail, SharePartitionView};
 use ratatui::layout::Rect;
 
 /// The states, in the order of the columns.
@@ -227,7 +227,7 @@ fn state_strip_cells(share: &SharePartitionView, width: u16) -> Vec<(ShareRecord
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::view::PartitionName;
+    use kafkarium_view::PartitionName;
 
     #[test]
     fn a_cell_shows_the_most_common_state_of_its_records() {

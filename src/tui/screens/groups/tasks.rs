@@ -15,7 +15,7 @@ use crate::model::Model;
 use crate::numbers::pluralize;
 use crate::pen::{Pen, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{ClusterView, GroupDetail, GroupMember};
+use kafkarium_view::{ClusterView, GroupDetail, GroupMember};
 use ratatui::layout::Rect;
 
 /// A task that processes records.

@@ -6,7 +6,7 @@ use crate::glyphs;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, styled, truncate_middle};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{GroupsScreenData, OpenTransaction, TransactionRow};
+use kafkarium_view::{GroupsScreenData, OpenTransaction, TransactionRow};
 use ratatui::layout::Rect;
 
 /// The most rows: the heading, and one for each id.

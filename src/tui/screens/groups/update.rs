@@ -4,7 +4,7 @@
 
 use super::layout::{GroupsClickTarget, hit_test, partitions_by_lag, selected_partition};
 use super::view::list_capacity;
-use super::{GroupsPane, GroupsScreen};
+use super::{GroupsPane, GroupsScreen, paused};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::layout::ScreenLayout;
 use crate::list::{SelectionMove, scroll_offset_for};
@@ -17,7 +17,7 @@ use crate::update::actions::{dismiss_notices, open_palette, show_refusal, show_t
 use crate::update::changes;
 use kafkarium_command::values::{RateTimeUnit, RecordRate};
 use kafkarium_command::{Command, ConsumeCommand, GroupCommand};
-use kafkarium_observer::view::{GroupDetail, GroupMember, GroupsScreenData};
+use kafkarium_view::{GroupDetail, GroupMember, GroupsScreenData};
 use std::sync::Arc;
 
 /// A key of movement, in the list of the pane.
@@ -39,8 +39,10 @@ fn move_selection(model: &mut Model, pane: GroupsPane, to: SelectionMove) {
             select_group(model, groups, index);
         }
         GroupsPane::Members => {
-            let ids = detail.iter().flat_map(|group| &group.members).map(|member| Arc::clone(&member.id));
-            model.groups.members.move_selection_in(to, ids.collect(), 10);
+            select_shown_member(model);
+            let rows = detail.into_iter().flat_map(|group| model.groups.member_rows(group));
+            let ids = rows.map(|member| Arc::clone(&member.id)).collect();
+            model.groups.members.move_selection_in(to, ids, 10);
         }
         GroupsPane::Partitions => {
             let names = detail.into_iter().flat_map(partitions_by_lag).map(|one| one.name.clone());
@@ -135,14 +137,13 @@ fn selected_group_detail(model: &Model) -> Option<&GroupDetail> {
     model.view.groups.as_ref()?.detail.as_deref()
 }
 
-fn selected_member(model: &Model) -> Option<&GroupMember> {
-    let detail = selected_group_detail(model)?;
-    detail.members.get(model.groups.selected_member_index(detail))
+pub(super) fn selected_member(model: &Model) -> Option<&GroupMember> {
+    model.groups.selected_member(selected_group_detail(model)?)
 }
 
 /// Selects the next pane that is not empty. The details of a member replace the partitions.
 pub(super) fn cycle_pane(model: &mut Model, forward: bool) -> Vec<Cmd> {
-    let has_members = selected_group_detail(model).is_some_and(|group| !group.members.is_empty());
+    let has_members = selected_member(model).is_some();
     let has_partitions =
         !model.groups.is_member_open && selected_group_detail(model).is_some_and(|group| !group.partitions.is_empty());
     let mut panes = vec![GroupsPane::List];
@@ -194,33 +195,46 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Pauses or resumes one of the program's own consumers: the selected member, or in the list the one that was paused last.
+/// The consumer that `p` acts on, and whether it is paused: the selected member, or in other panes the consumer that
+/// was paused last, preferably in the selected group.
+pub(super) fn pause_target(model: &Model) -> Option<(&str, bool)> {
+    let group = selected_group_detail(model)?;
+    if model.groups.pane == GroupsPane::Members {
+        return selected_member(model).map(|member| (&*member.client, paused::is_paused(&model.view, group, member)));
+    }
+    let newest = |group| paused::paused_consumers(&model.view, group).next();
+    newest(Some(&*group.name)).or_else(|| newest(None)).map(|name| (name, true))
+}
+
+/// Pauses or resumes one of the program's own consumers.
 pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
-    let name = match model.groups.pane {
-        GroupsPane::Members => selected_member(model).map(|member| Arc::clone(&member.client)),
-        // A paused consumer soon leaves its group, and then has no row.
-        _ => model.groups.paused.last().cloned(),
-    };
-    let Some(name) = name else { return Vec::new() };
-    let paused = &mut model.groups.paused;
-    let command = if let Some(index) = paused.iter().position(|known| *known == name) {
-        paused.remove(index);
-        ConsumeCommand::Resume { name: name.to_string() }
-    } else {
-        paused.push(Arc::clone(&name));
-        ConsumeCommand::Pause { name: name.to_string() }
-    };
+    let Some((name, is_paused)) = pause_target(model) else { return Vec::new() };
+    let name = name.to_owned();
+    if model.view.lesson.as_ref().and_then(|lesson| lesson.incident).is_some_and(|phase| phase.conceals_cause()) {
+        // The view of an incident has no faults, so the user has to choose.
+        return open_member_menu(model);
+    }
+    if model.groups.pane == GroupsPane::Members {
+        select_shown_member(model);
+    }
+    let command = if is_paused { ConsumeCommand::Resume { name } } else { ConsumeCommand::Pause { name } };
     vec![Cmd::Submit(Command::Consume(command).to_string())]
+}
+
+/// Stores the id of the member that the screen shows as selected, which may be the first one by default.
+fn select_shown_member(model: &mut Model) {
+    model.groups.members.selected = selected_member(model).map(|member| Arc::clone(&member.id));
 }
 
 /// Opens the actions on one of the program's own consumers.
 fn open_member_menu(model: &mut Model) -> Vec<Cmd> {
+    select_shown_member(model);
     let Some(name) = selected_member(model).map(|member| Arc::clone(&member.client)) else { return Vec::new() };
     let item = |key, text, note, command: fn(String) -> ConsumeCommand| {
         changes::new_menu_item(key, text, note, Command::Consume(command(name.to_string())).to_string())
     };
     let items = vec![
-        item('p', "pause", "it stops polling, and stays a member", |name| ConsumeCommand::Pause { name }),
+        item('p', "pause", "it stops until it is resumed", |name| ConsumeCommand::Pause { name }),
         item('r', "resume", "it polls again", |name| ConsumeCommand::Resume { name }),
         item('s', "slow", "5 records a second", |name| ConsumeCommand::Slow {
             name,
@@ -276,6 +290,10 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(groups) = &view.groups else { return Vec::new() };
     let capacity = visible_group_count(model);
+    if let Some(group) = &groups.detail {
+        paused::update_rows(&mut model.groups, &view, group);
+    }
+    let has_members = selected_member(model).is_some();
     let GroupsScreen { list, pane, is_member_open, .. } = &mut model.groups;
     if list.is_item_pending {
         list.select_index(list.index, group_name_at(groups, list.index));
@@ -286,7 +304,6 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
             list.selected = groups.detail.as_ref().map(|group| Arc::clone(&group.name));
         }
     }
-    let has_members = groups.detail.as_ref().is_some_and(|group| !group.members.is_empty());
     *is_member_open &= has_members;
     if *pane == GroupsPane::Members && !has_members {
         *pane = GroupsPane::List;

@@ -26,7 +26,7 @@ use crate::screens::FilterPrompt;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
 use crate::widgets::sparkline;
-use kafkarium_observer::view::{
+use kafkarium_view::{
     ClusterView, GroupDetail, GroupMember, GroupRebalance, GroupRow, GroupState, GroupsScreenData, PartitionName,
     RebalanceOutcome, shorten_member_ids,
 };
@@ -43,7 +43,7 @@ const PENDING: &str = "▢";
 const STUCK: (&str, ColorRole, &str) = (glyphs::HALTED, ColorRole::Lag, "stuck");
 
 /// The symbol, role and word of a state.
-pub(super) fn state_glyph(state: GroupState) -> (&'static str, ColorRole, &'static str) {
+pub(crate) fn state_glyph(state: GroupState) -> (&'static str, ColorRole, &'static str) {
     match state {
         GroupState::Empty => (glyphs::OUT_OF_SYNC, ColorRole::Dim, "empty"),
         GroupState::Preparing => (glyphs::STARTING, ColorRole::Lag, "joining"),
@@ -272,9 +272,7 @@ fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &Gro
         );
         draw_rebalances(pen, view, group, inside);
     }
-    if let Some(member) =
-        group.members.get(model.groups.selected_member_index(group)).filter(|_| areas.member.height > 2)
-    {
+    if let Some(member) = model.groups.selected_member(group).filter(|_| areas.member.height > 2) {
         let inside = pen.draw_pane_border(
             areas.member,
             &member.label(),
@@ -288,7 +286,7 @@ fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &Gro
 /// The detail without borders, for a narrow terminal.
 fn draw_narrow_detail(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: GroupsLayout) {
     let details = group_summary(pen, group, false);
-    let opened = group.members.get(model.groups.selected_member_index(group)).filter(|_| areas.member.height > 0);
+    let opened = model.groups.selected_member(group).filter(|_| areas.member.height > 0);
     let name = opened.map_or_else(|| group.name.to_string(), |member| format!("{}: {}", group.name, member.label()));
     let title = [styled(name, pen.theme.bold(ColorRole::Text))];
     pen.draw_titled_rule(areas.list.x, areas.list.right(), areas.list.bottom(), &title, &details);
@@ -298,6 +296,18 @@ fn draw_narrow_detail(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, grou
         share_group::draw_share_partitions(pen, model, view, group, areas.lags);
     } else {
         partitions::draw_group_lag_table(pen, model, group, areas.lags);
+    }
+    if areas.rebalances.height > 0 {
+        let area = areas.rebalances;
+        let title = [styled("Rebalances", pen.theme.bold(ColorRole::Text))];
+        pen.draw_titled_rule(
+            area.x,
+            area.right(),
+            area.y,
+            &title,
+            &[styled("newest first", pen.theme.fg(ColorRole::Dim))],
+        );
+        draw_rebalances(pen, view, group, Rect { y: area.y + 1, height: area.height - 1, ..area });
     }
     if let Some(member) = opened {
         member::draw_member_details(pen, view, group, member, areas.member);
@@ -409,12 +419,12 @@ fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
     if area.height == 0 {
         return;
     }
-    if group.members.is_empty() {
+    if group.members.is_empty() && model.groups.evicted.is_empty() {
         let text = if group.knows_more_than_state() { "no members" } else { "its members are not known" };
         pen.draw_text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
         return;
     }
-    let grid = AssignmentGridLayout::new(group, area);
+    let grid = AssignmentGridLayout::new(&model.groups, group, area);
     if tasks::has_tasks(group) {
         return tasks::draw_task_assignment(pen, model, view, group, (grid, grid.header_height()), area);
     }
@@ -485,17 +495,21 @@ fn draw_rebalances(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, a
         return;
     }
     let head = theme.fg(ColorRole::Faint);
-    pen.draw_text(area.x + 2, area.y, 12, "WHEN", head);
-    pen.draw_text(area.x + 16, area.y, 6, "GEN", head);
-    pen.draw_text(area.x + 24, area.y, 6, "WHY", head);
+    // A single row shows the newest rebalance.
+    let heading_rows = u16::from(area.height > 1);
+    if heading_rows > 0 {
+        pen.draw_text(area.x + 2, area.y, 12, "WHEN", head);
+        pen.draw_text(area.x + 16, area.y, 6, "GEN", head);
+        pen.draw_text(area.x + 24, area.y, 6, "WHY", head);
+    }
     let has_effect = area.width >= 100;
     let effect_at = area.right().saturating_sub(EFFECT_CELLS);
-    if has_effect {
+    if has_effect && heading_rows > 0 {
         pen.draw_text(effect_at, area.y, 10, "MEMBERS", head);
         pen.draw_text(effect_at + 16, area.y, 10, "EFFECT", head);
     }
-    for (at, rebalance) in group.rebalances.iter().take(usize::from(area.height.saturating_sub(1))).enumerate() {
-        let y = area.y + 1 + at as u16;
+    for (at, rebalance) in group.rebalances.iter().take(usize::from(area.height - heading_rows)).enumerate() {
+        let y = area.y + heading_rows + at as u16;
         let is_now = at == 0 && !matches!(group.state, GroupState::Stable | GroupState::Empty);
         let (glyph, role) = if is_now { (glyphs::STARTING, ColorRole::Lag) } else { (glyphs::ALIVE, ColorRole::Sync) };
         pen.draw_text(area.x, y, 1, glyph, theme.fg(role));

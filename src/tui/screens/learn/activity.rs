@@ -9,7 +9,7 @@ use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::mark;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
-use kafkarium_observer::view::{
+use kafkarium_view::{
     BrokerCard, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState, short_client_id,
 };
 use ratatui::layout::Rect;

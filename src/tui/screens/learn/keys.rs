@@ -8,7 +8,7 @@ use crate::keymap::{CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRO
 use crate::model::Model;
 use crate::update::actions::{open_consume_form, open_new_topic_form, open_produce_form};
 use crate::update::changes;
-use kafkarium_observer::view::{LessonState, LessonView};
+use kafkarium_view::{LessonState, LessonView};
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[

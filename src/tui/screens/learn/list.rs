@@ -10,7 +10,7 @@ use crate::pen::{Pen, truncate_middle, wrap};
 use crate::screens::FilterPrompt;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_lessons::lessons_and_incidents;
-use kafkarium_observer::lesson_model::Lesson;
+use kafkarium_view::lesson_model::Lesson;
 use ratatui::layout::Rect;
 
 /// The list, and the description of the selected lesson.

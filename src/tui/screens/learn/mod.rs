@@ -20,10 +20,10 @@ pub(crate) use view::draw_headline;
 use super::{ScreenSpec, wire};
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::screen::Screen;
-use kafkarium_observer::view::ExplanationSubject;
+use kafkarium_view::ExplanationSubject;
 
 /// The name, keys and handlers of the Learn screen.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Learn",
     tab: key_binding("9", "lessons", |model| super::show_screen(model, Screen::Learn)).with_commands(&["learn"]),
     keys: ScreenKeymap(keys::KEYS),

@@ -13,8 +13,8 @@ use crate::pen::{Pen, styled, styled_width, wrap};
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
 use crate::widgets::styled_text::StyledLine;
-use kafkarium_observer::lesson_model::{LessonTextSpan, QuizQuestion, ShownLessonPart};
-use kafkarium_observer::view::{ClusterView, LessonPage, LessonState, LessonView};
+use kafkarium_view::lesson_model::{LessonTextSpan, QuizQuestion, ShownLessonPart};
+use kafkarium_view::{ClusterView, LessonPage, LessonState, LessonView};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
@@ -24,14 +24,14 @@ const CLUSTER_ROWS_MIN: u16 = 8;
 const LINES_MAX: usize = 2;
 
 /// The last sentence of a question.
-pub fn last_sentence(question: &str) -> &str {
+pub(crate) fn last_sentence(question: &str) -> &str {
     let end = question.trim_end_matches(['?', ' ']);
     let from = end.rfind(['.', ':', '?']).map_or(0, |at| at + 1);
     question[from..].trim()
 }
 
 /// The first clauses of a sentence that fit, without the full stop. The complete sentence if not even one fits.
-pub fn leading_clauses(sentence: &str, letters: usize) -> &str {
+pub(crate) fn leading_clauses(sentence: &str, letters: usize) -> &str {
     let full = sentence.trim().trim_end_matches('.');
     let fits = |text: &&str| text.chars().count() <= letters;
     let ends = full.match_indices([',', ';', ':', '.']).map(|(at, _)| full[..at].trim_end());

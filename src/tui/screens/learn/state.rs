@@ -4,8 +4,8 @@ use super::votes::QuizVotes;
 use crate::list::ListState;
 use crate::search::{lesson_matches, lesson_mentions};
 use kafkarium_lessons::lessons_and_incidents;
-use kafkarium_observer::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
-use kafkarium_observer::view::{IncidentPhase, LessonView};
+use kafkarium_view::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
+use kafkarium_view::{IncidentPhase, LessonView};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ pub struct LearnScreen {
 
 impl LearnScreen {
     /// The lessons that match the filter.
-    pub fn matching_lessons(&self) -> Vec<&'static Lesson> {
+    pub(crate) fn matching_lessons(&self) -> Vec<&'static Lesson> {
         let filter = self.list.active_filter();
         lessons_and_incidents()
             .map(|lesson| &**lesson)
@@ -46,13 +46,13 @@ impl LearnScreen {
     }
 
     /// The selected lesson; `None` if none matches the filter.
-    pub fn selected_lesson(&self) -> Option<&'static Lesson> {
+    pub(crate) fn selected_lesson(&self) -> Option<&'static Lesson> {
         let listed = self.matching_lessons();
         listed.get(self.list.index.min(listed.len().saturating_sub(1))).copied()
     }
 
     /// Selects a lesson, and removes the filter.
-    pub fn select_lesson(&mut self, name: &str) {
+    pub(crate) fn select_lesson(&mut self, name: &str) {
         let index = lessons_and_incidents().position(|lesson| lesson.name == name);
         if let Some(index) = index {
             self.list.filter.clear();
@@ -61,7 +61,7 @@ impl LearnScreen {
     }
 
     /// The number of choices of the last question.
-    pub fn choice_count(&self, lesson: &LessonView) -> usize {
+    pub(crate) fn choice_count(&self, lesson: &LessonView) -> usize {
         match lesson.pages.last().map(|page| &page.part) {
             Some(ShownLessonPart::Question(question)) => question.choices.len(),
             _ => 0,
@@ -69,7 +69,7 @@ impl LearnScreen {
     }
 
     /// Another lesson starts, or this one again: its text is new.
-    pub fn reset_lesson_state(&mut self) {
+    pub(crate) fn reset_lesson_state(&mut self) {
         (self.focus, self.incident, self.votes) = (None, None, QuizVotes::default());
         (self.scroll, self.last_text_state, self.first_unread_page) = (0, (0, 0, false), 0);
     }

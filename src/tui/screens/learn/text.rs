@@ -9,10 +9,10 @@ use crate::theme::{ColorRole, Theme};
 use crate::widgets::styled_text::{self, StyledLine};
 use kafkarium_command::Command;
 use kafkarium_lessons::next_lesson;
-use kafkarium_observer::lesson_model::{
+use kafkarium_view::lesson_model::{
     LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, QuizQuestion, ShownLessonPart,
 };
-use kafkarium_observer::view::{LessonPage, LessonState, LessonView};
+use kafkarium_view::{LessonPage, LessonState, LessonView};
 
 /// The most rows of a command's output; the text has the important parts.
 const OUTPUT_ROWS: usize = 12;

@@ -17,8 +17,8 @@ use crate::screen::Screen;
 use crate::screens::{MouseClick, partition};
 use crate::update::actions::{dismiss_notices, open_help};
 use kafkarium_lessons::next_lesson;
-use kafkarium_observer::lesson_model::{Lesson, LessonFocus};
-use kafkarium_observer::view::{IncidentPhase, LessonReaderAction, LessonState, LessonView};
+use kafkarium_view::lesson_model::{Lesson, LessonFocus};
+use kafkarium_view::{IncidentPhase, LessonReaderAction, LessonState, LessonView};
 use std::sync::Arc;
 
 /// A key of this screen alone: the letter of an answer, or the size of the presenter's letters.

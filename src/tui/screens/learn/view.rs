@@ -27,8 +27,8 @@ use crate::screen::Screen;
 use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
-use kafkarium_observer::lesson_model::{LessonFocus, ShownLessonPart};
-use kafkarium_observer::view::{ClusterView, ExplanationSubject, LessonState, LessonView};
+use kafkarium_view::lesson_model::{LessonFocus, ShownLessonPart};
+use kafkarium_view::{ClusterView, ExplanationSubject, LessonState, LessonView};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 

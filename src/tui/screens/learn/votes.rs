@@ -7,7 +7,7 @@ use crate::input::KeyCode;
 use crate::msg::Cmd;
 use crate::pen::{Pen, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{LessonReaderAction, LessonView};
+use kafkarium_view::{LessonReaderAction, LessonView};
 use ratatui::layout::Rect;
 use std::collections::BTreeMap;
 
@@ -111,7 +111,7 @@ impl QuizVotes {
     }
 
     /// A row with the hands for a choice: a bar as long as its share of the class, and the number.
-    pub fn draw_bar(&self, pen: &mut Pen<'_>, lesson: &LessonView, choice: usize, row: Rect, role: ColorRole) {
+    pub(crate) fn draw_bar(&self, pen: &mut Pen<'_>, lesson: &LessonView, choice: usize, row: Rect, role: ColorRole) {
         let Some(votes) = self.counts(lesson) else { return };
         let (count, all) = (votes[choice], votes.iter().sum::<u32>());
         let is_counted = self.choice_being_counted(lesson) == Some(choice);

@@ -2,7 +2,7 @@
 
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
-use kafkarium_observer::view::PartitionDetailView;
+use kafkarium_view::PartitionDetailView;
 use ratatui::layout::Rect;
 
 /// The rows of the screen on the smallest terminal.

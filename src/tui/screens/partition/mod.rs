@@ -10,7 +10,7 @@ mod truncation;
 mod update;
 mod view;
 
-pub use state::PartitionScreen;
+pub(crate) use state::PartitionScreen;
 
 pub(crate) use update::{on_view, open, open_at_offset, update_axis};
 
@@ -19,7 +19,7 @@ use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
 
 /// The name, keys and handlers of the Partition screen.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Partition",
     tab: key_binding("2", "replicas of a partition", open).with_commands(&["xray"]),
     keys: ScreenKeymap(keys::KEYS),

@@ -7,11 +7,11 @@ use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::numbers::{UNKNOWN, format_offset, pluralize};
 use crate::pen::{Pen, styled, truncate_middle, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{BrokerId, PartitionDetailView, ProducerDetailView, ReplicaSyncStatus};
+use kafkarium_view::{BrokerId, PartitionDetailView, ProducerDetailView, ReplicaSyncStatus};
 use ratatui::layout::Rect;
 
 /// The number of tables, for steps through them if not all fit.
-pub const PANES: u8 = 3;
+pub(crate) const PANES: u8 = 3;
 
 /// Draws as many of the three as fit, starting with `pane`.
 pub(super) fn draw_partition_tables(

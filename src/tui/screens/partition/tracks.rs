@@ -14,7 +14,7 @@ use crate::theme::ColorRole;
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
 use crate::widgets::mark;
 use crate::widgets::offset_axis::OffsetAxis;
-use kafkarium_observer::view::{
+use kafkarium_view::{
     BrokerState, ClusterView, PartitionDetailView, ReplicaLogView, ReplicaSyncStatus, TruncationStage,
 };
 use ratatui::layout::Rect;

@@ -8,7 +8,7 @@ use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::numbers::{format_offset, pluralize};
 use crate::pen::{Pen, styled};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{PartitionDetailView, TruncationStage, TruncationView};
+use kafkarium_view::{PartitionDetailView, TruncationStage, TruncationView};
 use ratatui::layout::Rect;
 
 /// The number of a step.

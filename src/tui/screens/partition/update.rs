@@ -15,8 +15,8 @@ use crate::screens::{MouseClick, MouseWheel};
 use crate::update::actions::{dismiss_notices, open_palette};
 use crate::update::changes;
 use crate::widgets::offset_axis;
-use kafkarium_observer::view::PartitionDetailRequest;
-use kafkarium_observer::view::PartitionName;
+use kafkarium_view::PartitionDetailRequest;
+use kafkarium_view::PartitionName;
 use std::sync::Arc;
 
 /// The cells of a single record: its border and the last digits of its offset.

@@ -23,7 +23,7 @@ use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::ColorRole;
 use crate::widgets::hints::KeyHintRow;
 use crate::widgets::offset_axis::OffsetAxis;
-use kafkarium_observer::view::{BrokerId, ClusterView, PartitionDetailView, ViewTimeMode};
+use kafkarium_view::{BrokerId, ClusterView, PartitionDetailView, ViewTimeMode};
 use ratatui::layout::Rect;
 
 /// The target of a click.

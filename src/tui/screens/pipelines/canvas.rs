@@ -10,7 +10,7 @@ use super::layout::{GraphEdgeSegment, PipelineGraphLayout, PipelineGraphPosition
 use crate::numbers::{format_count, format_lag};
 use crate::pen::{Pen, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{PipelineEdge, PipelineGraph};
+use kafkarium_view::{PipelineEdge, PipelineGraph};
 use ratatui::layout::{Position, Rect};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,7 +5,7 @@ use crate::glyphs;
 use crate::numbers::{UNKNOWN, format_bytes, format_count, format_duration, format_lag, pluralize};
 use crate::pen::{Pen, truncate_middle, wrap};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{
+use kafkarium_view::{
     ClusterView, PartitionSeverity, PipelineApplication, PipelineEdge, PipelineGraph, PipelineTopic,
     labeled_client_metrics,
 };

@@ -6,7 +6,7 @@ use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, new_headline, plain_span, strong_span, waiting_span,
 };
 use crate::numbers::{format_count, format_duration, pluralize};
-use kafkarium_observer::view::{ClusterView, ExplanationSubject, PipelineBottleneck, PipelineGraph};
+use kafkarium_view::{ClusterView, ExplanationSubject, PipelineBottleneck, PipelineGraph};
 use std::sync::Arc;
 
 /// The headline of the screen if the cluster has no problem.

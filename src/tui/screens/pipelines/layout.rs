@@ -5,12 +5,12 @@
 //! by the average of the neighbours.
 //!
 //! Invariants: a pure function. Each item has its own place. A line connects neighbouring columns. Connections back (an
-//! application that writes to its own input) have no line and are in `returns`.
+//! application that writes to its own input) have no line and are in `back_edges`.
 //!
 //! Not here: terminal cells (`canvas`).
 
 use super::SelectablePipelineNode;
-use kafkarium_observer::view::PipelineGraph;
+use kafkarium_view::PipelineGraph;
 use std::collections::BTreeMap;
 
 /// How often the rows are aligned, in each direction.
@@ -288,7 +288,7 @@ impl PipelineGraphLayout {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineTopic};
+    use kafkarium_view::{PipelineApplication, PipelineEdge, PipelineTopic};
     use std::sync::Arc;
 
     fn pipelines(applications: &[(&str, &[&str], &[&str])]) -> PipelineGraph {

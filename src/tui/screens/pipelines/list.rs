@@ -17,7 +17,7 @@ use crate::model::Model;
 use crate::numbers::{LOADING, format_count, format_lag};
 use crate::pen::{Pen, truncate_middle};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
-use kafkarium_observer::view::{ClusterView, PipelineEdge, PipelineGraph};
+use kafkarium_view::{ClusterView, PipelineEdge, PipelineGraph};
 use ratatui::layout::Rect;
 use std::collections::BTreeSet;
 

@@ -12,7 +12,7 @@ mod state;
 mod update;
 mod view;
 
-pub use state::{PipelineSamplePaneState, PipelineSampleRequest, PipelinesScreen, SelectablePipelineNode};
+pub(crate) use state::{PipelineSamplePaneState, PipelineSampleRequest, PipelinesScreen, SelectablePipelineNode};
 
 pub(crate) use update::{on_sample_reply, request_sample};
 
@@ -25,7 +25,7 @@ use crate::screen::Screen;
 const SAMPLES: usize = 16;
 
 /// The name, keys and handlers of the Pipelines screen.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Pipelines",
     tab: key_binding("8", "pipelines", |model| super::show_screen(model, Screen::Pipelines)),
     keys: ScreenKeymap(keys::KEYS),

@@ -11,8 +11,8 @@ use crate::pen::{Pen, to_single_line, truncate_at_word_boundary, truncate_middle
 use crate::screens::records::format_timestamp;
 use crate::theme::ColorRole;
 use crate::widgets::json;
-use kafkarium_observer::pipelines::record_pairs::{PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord};
-use kafkarium_observer::view::ClusterView;
+use kafkarium_view::ClusterView;
+use kafkarium_view::record_pairs::{PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord};
 use ratatui::layout::Rect;
 use serde_json::Value;
 

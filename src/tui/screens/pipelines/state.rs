@@ -2,8 +2,8 @@
 
 use crate::list::ListState;
 use kafkarium_command::Reply;
-use kafkarium_observer::pipelines::record_pairs::PipelineRecordSample;
-use kafkarium_observer::view::{PipelineApplication, PipelineGraph};
+use kafkarium_view::record_pairs::PipelineRecordSample;
+use kafkarium_view::{PipelineApplication, PipelineGraph};
 use std::sync::Arc;
 
 /// A selectable item.
@@ -59,7 +59,7 @@ pub struct PipelineSampleRequest {
 
 impl PipelineSamplePaneState {
     /// The last response for an application.
-    pub fn result_for(&self, name: &str) -> Option<&Result<PipelineRecordSample, String>> {
+    pub(crate) fn result_for(&self, name: &str) -> Option<&Result<PipelineRecordSample, String>> {
         self.response.as_ref().filter(|(of, _)| **of == *name).map(|(_, result)| result)
     }
 

@@ -18,8 +18,8 @@ use crate::model::Model;
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::{mark, sparkline};
-use kafkarium_observer::view::AttachedClusterDataKind;
-use kafkarium_observer::view::{ClusterView, PipelineGraph};
+use kafkarium_view::AttachedClusterDataKind;
+use kafkarium_view::{ClusterView, PipelineGraph};
 use ratatui::layout::Rect;
 
 /// Whether there is only room for a list.

@@ -66,7 +66,7 @@ pub struct JsonFieldCompletions {
 
 impl JsonFieldCompletions {
     /// Finds the fields of a record.
-    pub fn add_record_fields(&mut self, record: &DisplayRecord) {
+    pub(crate) fn add_record_fields(&mut self, record: &DisplayRecord) {
         for (column, text) in [("key", &record.key), ("value", &record.value)] {
             let json = text.as_deref().filter(|text| text.starts_with(['{', '[']));
             if let Some(json) = json.and_then(|text| serde_json::from_str(text).ok()) {
@@ -108,14 +108,14 @@ impl JsonFieldCompletions {
 
 /// Suggestions, and the position from which they replace the text before the cursor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SqlSuggestions {
+pub(crate) struct SqlSuggestions {
     /// A place in the text, in characters.
     pub from: usize,
     pub items: Vec<String>,
 }
 
 /// The suggestions for the end of a text, which is the part before the cursor.
-pub fn suggest(before: &str, topics: &[Arc<str>], fields: &JsonFieldCompletions) -> SqlSuggestions {
+pub(crate) fn suggest(before: &str, topics: &[Arc<str>], fields: &JsonFieldCompletions) -> SqlSuggestions {
     let from = |rest: &str| before.chars().count() - rest.chars().count();
     let matching = |typed: &str, items: &mut dyn Iterator<Item = String>| -> Vec<String> {
         let typed = typed.to_lowercase();
@@ -156,7 +156,7 @@ pub fn suggest(before: &str, topics: &[Arc<str>], fields: &JsonFieldCompletions)
 }
 
 /// A topic's name in SQL.
-pub fn quote_table_name(name: &str) -> String {
+pub(crate) fn quote_table_name(name: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || character == '_';
     let is_word = KEYWORDS.contains(&&*name.to_lowercase())
         || ["table", "order", "group", "index", "values"].contains(&&*name.to_lowercase());

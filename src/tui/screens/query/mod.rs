@@ -7,7 +7,7 @@ mod state;
 mod update;
 mod view;
 
-pub use state::SqlScreen;
+pub(crate) use state::SqlScreen;
 
 pub(crate) use update::{open_and_run, open_saved_queries_menu, open_topic_query, run_saved_query};
 
@@ -15,7 +15,7 @@ use super::ScreenSpec;
 use crate::key_binding::ScreenKeymap;
 
 /// The parts of a screen; it has no tab of its own.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "SQL",
     tab: super::Screen::Topics.spec().tab,
     keys: ScreenKeymap(keys::KEYS),

@@ -2,7 +2,7 @@
 
 use super::completion::{JsonFieldCompletions, SqlSuggestions, suggest};
 use crate::list::ListState;
-use kafkarium_observer::view::{SqlQueryState, SqlResult, TailUpdate};
+use kafkarium_view::{SqlQueryState, SqlResult, TailUpdate};
 use std::sync::Arc;
 use tui_input::Input;
 
@@ -43,23 +43,23 @@ impl SqlScreen {
     }
 
     /// How many records are still needed to find fields.
-    pub fn remaining_sample_count(&self) -> usize {
+    pub(crate) fn remaining_sample_count(&self) -> usize {
         FIELD_SAMPLE_SIZE.saturating_sub(self.sampled)
     }
 
     /// Takes records of the topic.
-    pub fn add_sample_batch(&mut self, batch: &TailUpdate) {
+    pub(crate) fn add_sample_batch(&mut self, batch: &TailUpdate) {
         self.sampled += batch.records.len();
         batch.records.iter().for_each(|record| self.fields.add_record_fields(record));
     }
 
-    pub fn text_before_cursor(&self) -> &str {
+    pub(crate) fn text_before_cursor(&self) -> &str {
         let (text, cursor) = (self.input.value(), self.input.cursor());
         text.char_indices().nth(cursor).map_or(text, |(at, _)| &text[..at])
     }
 
     /// The suggestions at the cursor.
-    pub fn suggestions(&self) -> SqlSuggestions {
+    pub(crate) fn suggestions(&self) -> SqlSuggestions {
         suggest(self.text_before_cursor(), &self.topics, &self.fields)
     }
 

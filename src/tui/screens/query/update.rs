@@ -16,7 +16,7 @@ use crate::screens::MouseClick;
 use crate::text_input::{apply_key, insert_text};
 use crate::update::actions::{dismiss_notices, show_refusal};
 use crate::update::{changes, time};
-use kafkarium_observer::view::{TailStart, TopicTailRequest};
+use kafkarium_view::{TailStart, TopicTailRequest};
 use tui_input::Input;
 
 /// The records of each partition that show the fields.
@@ -114,9 +114,8 @@ pub(super) fn request_saved_queries(_: &mut Model) -> Vec<Cmd> {
 pub(super) fn copy_result(model: &mut Model) -> Vec<Cmd> {
     let Some(result) = model.query.as_ref().and_then(SqlScreen::result) else { return Vec::new() };
     let mut lines = vec![result.columns.join("\t")];
-    let row = |row: &Vec<kafkarium_observer::view::SqlCell>| {
-        row.iter().map(|cell| cell.text.as_str()).collect::<Vec<_>>().join("\t")
-    };
+    let row =
+        |row: &Vec<kafkarium_view::SqlCell>| row.iter().map(|cell| cell.text.as_str()).collect::<Vec<_>>().join("\t");
     lines.extend(result.rows.iter().map(row));
     vec![Cmd::Copy(lines.join("\n"))]
 }

@@ -23,7 +23,7 @@ use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::chart::{ChartPoint, parse_x_value, render_chart};
 use crate::widgets::hints::KeyHintRow;
 use crate::{glyphs, overlays};
-use kafkarium_observer::view::{ClusterView, SqlResult};
+use kafkarium_view::{ClusterView, SqlResult};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 use unicode_width::UnicodeWidthChar;
@@ -239,7 +239,7 @@ fn draw_table(pen: &mut Pen<'_>, query: &SqlScreen, result: &SqlResult, area: Re
 /// The last column as bars, or as a line if the first one grows.
 fn draw_chart(pen: &mut Pen<'_>, result: &SqlResult, area: Rect) {
     let theme = pen.theme;
-    let point = |row: &Vec<kafkarium_observer::view::SqlCell>| {
+    let point = |row: &Vec<kafkarium_view::SqlCell>| {
         let (last, names) = row.split_last()?;
         let label: Vec<&str> = names.iter().map(|cell| cell.text.as_str()).collect();
         let at = names.first().and_then(|cell| cell.number.or_else(|| parse_x_value(&cell.text)));

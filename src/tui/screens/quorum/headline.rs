@@ -5,7 +5,7 @@ use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,
 };
 use crate::numbers::{format_duration, pluralize};
-use kafkarium_observer::view::{
+use kafkarium_view::{
     BrokerId, ClusterView, ExplanationSubject, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState,
 };
 
@@ -37,8 +37,8 @@ fn quorum_lost_headline(view: &ClusterView, election: &QuorumOutage, ago: &str) 
         (reachable, "connected", "can talk to each other")
     };
     let word = if *have == 1 && word == "is up" { "are up" } else { word };
-    let leaderless = pluralize(u64::from(view.totals.no_leader), "partition");
-    let (gone, consequence) = match view.totals.no_leader {
+    let leaderless = pluralize(u64::from(view.user_totals().no_leader), "partition");
+    let (gone, consequence) = match view.user_totals().no_leader {
         0 => (
             "Nothing can be elected or changed.".to_owned(),
             "Leaders serve; nothing can be elected or changed.".to_owned(),

@@ -8,7 +8,7 @@ use crate::model::Model;
 use crate::numbers::{format_duration, format_offset, format_round_duration, pluralize};
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{
+use kafkarium_view::{
     ClusterView, InFlightQuorumRequestView, MetadataRecordRow, QuorumLeaderTerm, QuorumView, VoteHistoryEntry,
 };
 use ratatui::layout::Rect;

@@ -8,7 +8,7 @@ use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::numbers::{format_offset, pluralize};
 use crate::pen::{Pen, styled, width};
 use crate::theme::{ColorRole, Theme};
-use kafkarium_observer::view::{QuorumMemberView, QuorumReachability, QuorumState, QuorumView};
+use kafkarium_view::{QuorumMemberView, QuorumReachability, QuorumState, QuorumView};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 

@@ -9,13 +9,13 @@ mod state;
 mod update;
 mod view;
 
-pub use state::QuorumScreen;
+pub(crate) use state::QuorumScreen;
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 
 /// The name, keys and handlers of the Quorum screen.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Quorum",
     tab: key_binding("6", "the metadata quorum", update::open),
     keys: ScreenKeymap(keys::KEYS),

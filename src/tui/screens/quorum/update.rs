@@ -10,7 +10,7 @@ use crate::msg::Cmd;
 use crate::screen::Screen;
 use crate::screens::MouseClick;
 use crate::update::changes;
-use kafkarium_observer::view::{BrokerId, BrokerState, QuorumRoleView};
+use kafkarium_view::{BrokerId, BrokerState, QuorumRoleView};
 
 /// Opens the screen. Keys must not act on a broker without a card, so a voter is selected instead.
 pub(super) fn open(model: &mut Model) -> Vec<Cmd> {

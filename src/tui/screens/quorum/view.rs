@@ -24,7 +24,7 @@ use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
-use kafkarium_observer::view::{
+use kafkarium_view::{
     BrokerId, CandidateVotes, ClusterView, QuorumMemberView, QuorumReachability, QuorumState, QuorumView, ViewTimeMode,
     VoterAnswer,
 };

@@ -17,7 +17,7 @@ use super::ScreenSpec;
 use crate::key_binding::ScreenKeymap;
 
 /// The parts of a screen; it has no tab of its own.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Records",
     tab: super::Screen::Topics.spec().tab,
     keys: ScreenKeymap(keys::KEYS),

@@ -12,7 +12,7 @@ use crate::widgets::json::StyledJsonLine;
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::parse_duration;
 use kafkarium_command::{DisplayRecord, record_filter as query};
-use kafkarium_observer::view::{ClusterView, PartitionName, TailStart, TailUpdate, TopicTailRequest};
+use kafkarium_view::{ClusterView, PartitionName, TailStart, TailUpdate, TopicTailRequest};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tui_input::Input;
@@ -29,7 +29,7 @@ const ALL_RECORDS_LABEL: &str = "all records";
 const MAX_BATCH: usize = 500;
 
 /// Identifies a record, in the order of the list: time, partition, offset.
-pub type RecordSortKey = (i64, i32, i64);
+pub(crate) type RecordSortKey = (i64, i32, i64);
 
 /// The field in the query bar that the user edits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -134,12 +134,12 @@ impl RecordsScreen {
     }
 
     /// Whether new records are read, and are listed first.
-    pub fn is_following(&self) -> bool {
+    pub(crate) fn is_following(&self) -> bool {
         !self.request.from.reads_every_record()
     }
 
     /// How many records can be taken now.
-    pub fn remaining_capacity(&self) -> usize {
+    pub(crate) fn remaining_capacity(&self) -> usize {
         if self.is_stopped {
             return 0;
         }
@@ -147,7 +147,7 @@ impl RecordsScreen {
     }
 
     /// Whether a search through the existing records is in progress.
-    pub fn is_searching(&self) -> bool {
+    pub(crate) fn is_searching(&self) -> bool {
         self.is_filtered()
             && !self.is_following()
             && !self.is_stopped
@@ -156,12 +156,12 @@ impl RecordsScreen {
     }
 
     /// How much of the existing records was read, in percent.
-    pub fn percent_read(&self) -> u64 {
+    pub(crate) fn percent_read(&self) -> u64 {
         self.read.saturating_mul(100) / (self.read + self.remaining).max(1)
     }
 
     /// Drops all records before they are read again.
-    pub fn clear_records(&mut self) {
+    pub(crate) fn clear_records(&mut self) {
         self.records.clear();
         self.formatted = ValueLinesCache::default();
         (self.list.selected, self.detail_line) = (None, 0);
@@ -207,7 +207,7 @@ impl RecordsScreen {
         }
     }
 
-    pub fn listed_count(&self) -> usize {
+    pub(crate) fn listed_count(&self) -> usize {
         self.listed_records().count()
     }
 
@@ -241,7 +241,7 @@ impl RecordsScreen {
     }
 
     /// The shown record, and its position.
-    pub fn selected_entry(&self) -> Option<(&RecordSortKey, &DisplayRecord)> {
+    pub(crate) fn selected_entry(&self) -> Option<(&RecordSortKey, &DisplayRecord)> {
         match self.selected_sort_key() {
             Some(position) => self.records.get_key_value(&position),
             None => self.iter_in_list_order().next(),
@@ -254,7 +254,7 @@ impl RecordsScreen {
     }
 
     /// The partition of the record in detail.
-    pub fn selected_partition(&self) -> Option<PartitionName> {
+    pub(crate) fn selected_partition(&self) -> Option<PartitionName> {
         self.selected_record()
             .map(|record| PartitionName { topic: Arc::clone(&self.topic), partition: record.partition })
     }
@@ -263,7 +263,7 @@ impl RecordsScreen {
     ///
     /// # Errors
     /// A few words.
-    pub fn parse_prompt_input(
+    pub(crate) fn parse_prompt_input(
         &self,
         prompt: &RecordsQueryFieldEdit,
         view: &ClusterView,
@@ -297,7 +297,7 @@ impl RecordsScreen {
     }
 
     /// Follows the newest records of every partition.
-    pub fn follow_newest(&mut self) {
+    pub(crate) fn follow_newest(&mut self) {
         self.request.from = TailStart::Last(INITIAL_RECORDS);
         self.request.partitions.clear();
         self.start_label = default_start_offset_label();
@@ -305,7 +305,7 @@ impl RecordsScreen {
     }
 
     /// Extends the request to older records, if the oldest one is selected and there may be more. Returns whether it has.
-    pub fn try_extend_to_older(&mut self) -> bool {
+    pub(crate) fn try_extend_to_older(&mut self) -> bool {
         let oldest = self.records.first_key_value().map(|(position, _)| *position);
         if !self.is_following()
             || self.until_ms.is_some()

@@ -24,7 +24,7 @@ use crate::widgets::hints::KeyHintRow;
 use crate::widgets::panel::{draw_panel, has_borders};
 use crate::{glyphs, overlays};
 use kafkarium_command::DisplayRecord;
-use kafkarium_observer::view::{ClusterView, PartitionCommittedOffsetsView, ReplicaSyncStatus};
+use kafkarium_view::{ClusterView, PartitionCommittedOffsetsView, ReplicaSyncStatus};
 use ratatui::layout::Rect;
 
 /// A record whose value is null.

@@ -6,15 +6,15 @@ mod state;
 mod update;
 mod view;
 
-pub use state::TopicsScreen;
+pub(crate) use state::TopicsScreen;
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::screen::Screen;
-use kafkarium_observer::view::TopicsViewRequest;
+use kafkarium_view::TopicsViewRequest;
 
 /// The name, keys and handlers of the Topics screen.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Topics",
     tab: key_binding("5", "topics and their settings", |model| super::show_screen(model, Screen::Topics)),
     keys: ScreenKeymap(keys::KEYS),

@@ -14,7 +14,7 @@ use crate::screens::pipelines::SelectablePipelineNode;
 use crate::screens::{MouseClick, cluster, query, records};
 use crate::update::actions::{dismiss_notices, open_new_topic_form, reject_if_read_only};
 use crate::update::changes;
-use kafkarium_observer::view::{PartitionName, TopicConfigSourceView, TopicDetail, TopicListView, TopicSort};
+use kafkarium_view::{PartitionName, TopicConfigSourceView, TopicDetail, TopicListView, TopicSort};
 use std::sync::Arc;
 
 /// A key of movement, in the topics or the settings of one.
@@ -214,11 +214,15 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let cmds = records::on_view(model);
     let view = Arc::clone(&model.view);
     let Some(topics) = &view.topics else { return cmds };
+    let capacity = visible_row_count(model, topics);
     let list = &mut model.topics.list;
     if list.is_item_pending {
         list.select_index(list.index, topic_name_at(topics, list.index));
     } else if let Some(detail) = &topics.detail {
         list.select_index(topics.selected_index, Some(Arc::clone(&detail.row.name)));
+        if std::mem::take(&mut list.is_index_pending) {
+            list.scroll_to_selection(topics.total, capacity, |_| true);
+        }
     }
     if std::mem::take(&mut model.topics.is_edit_pending)
         && model.overlays.is_empty()

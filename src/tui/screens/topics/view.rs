@@ -24,7 +24,7 @@ use crate::screens::FilterPrompt;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::panel::{draw_panel, has_borders};
 use crate::widgets::sparkline;
-use kafkarium_observer::view::{
+use kafkarium_view::{
     ClusterView, PartitionSeverity, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView, TopicRow,
     TopicSort,
 };
@@ -130,7 +130,7 @@ fn summary_text(pen: &Pen<'_>, model: &Model, topics: &TopicListView, is_long: b
     let theme = pen.theme;
     let (own, internal) = (topics.own, topics.internal);
     let is_shown = model.topics.internal;
-    let of = |number: fn(&kafkarium_observer::view::AllTopicsTotals) -> u64| {
+    let of = |number: fn(&kafkarium_view::AllTopicsTotals) -> u64| {
         number(&own) + if is_shown { number(&internal) } else { 0 }
     };
     let mut text = pluralize(of(|sums| u64::from(sums.topics)), "topic");

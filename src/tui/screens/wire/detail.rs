@@ -9,7 +9,7 @@ use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, truncate_middle, width, wrap};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
-use kafkarium_observer::view::{
+use kafkarium_view::{
     NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState, NetworkMessagesView,
 };
 use ratatui::layout::Rect;
@@ -19,7 +19,7 @@ use std::ops::Range;
 const BYTES_PER_ROW: usize = 8;
 
 /// The title of the panel, and its details.
-pub fn panel_titles(wire: &NetworkMessagesView) -> (String, String) {
+pub(crate) fn panel_titles(wire: &NetworkMessagesView) -> (String, String) {
     let Some(message) = decoded_message(wire) else { return ("Message".to_owned(), String::new()) };
     let version = message.version.map_or_else(String::new, |version| format!(" v{version}"));
     (format!("{}{version}", message.api), format!("{} bytes", format_count(message.size)))
@@ -72,7 +72,7 @@ fn selected_byte_range(model: &Model, detail: &NetworkMessageDetail) -> Option<R
 }
 
 /// The field at a cell: that of the row, or the innermost one with the byte.
-pub fn field_at(model: &Model, wire: &NetworkMessagesView, area: Rect, x: u16, y: u16) -> Option<usize> {
+pub(crate) fn field_at(model: &Model, wire: &NetworkMessagesView, area: Rect, x: u16, y: u16) -> Option<usize> {
     let detail = wire.detail.as_ref()?;
     let layout = WireDetailPanelLayout::new(detail, area);
     if layout.list.contains((x, y).into()) {
@@ -87,7 +87,7 @@ pub fn field_at(model: &Model, wire: &NetworkMessagesView, area: Rect, x: u16, y
     detail.fields.iter().rposition(has)
 }
 
-pub fn draw_message_detail(pen: &mut Pen<'_>, model: &Model, wire: &NetworkMessagesView, area: Rect) {
+pub(crate) fn draw_message_detail(pen: &mut Pen<'_>, model: &Model, wire: &NetworkMessagesView, area: Rect) {
     let theme = pen.theme;
     let (Some(detail), Some(message)) = (&wire.detail, selected_message(model, wire)) else { return };
     let kind = if message.is_response { "answer" } else { "request" };

@@ -7,7 +7,7 @@ use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
 };
 use crate::numbers::{format_duration, pluralize};
-use kafkarium_observer::view::{ClusterView, NetworkMessageState, NetworkMessagesView, ViewTimeMode};
+use kafkarium_view::{ClusterView, NetworkMessageState, NetworkMessagesView, ViewTimeMode};
 
 /// Time is paused, and the user steps through messages.
 pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {

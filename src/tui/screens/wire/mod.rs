@@ -9,15 +9,15 @@ mod state;
 mod update;
 mod view;
 
-pub use state::WireScreen;
+pub(crate) use state::WireScreen;
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::screen::Screen;
-use kafkarium_observer::view::NetworkMessagesRequest;
+use kafkarium_view::NetworkMessagesRequest;
 
 /// The name, keys and handlers of the Wire screen.
-pub const SPEC: ScreenSpec = ScreenSpec {
+pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     name: "Wire",
     tab: key_binding("3", "messages between brokers", |model| super::show_screen(model, Screen::Wire)),
     keys: ScreenKeymap(keys::KEYS),

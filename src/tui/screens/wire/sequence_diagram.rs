@@ -13,12 +13,13 @@ use crate::numbers::format_duration;
 use crate::pen::{Pen, truncate_middle, width};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::mark;
-use kafkarium_observer::messages::CAPACITY;
-use kafkarium_observer::view::{
+use kafkarium_view::CAPTURED_MESSAGES_MAX;
+use kafkarium_view::{
     BrokerId, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView,
-    QuorumRoleView, TimelineEvent, short_client_id,
+    QuorumRoleView, TimelineEvent, WallClockHistory, short_client_id,
 };
 use ratatui::layout::Rect;
+use std::sync::Arc;
 
 /// Cells for the time of a row.
 const TIME_CELLS: u16 = 8;
@@ -44,8 +45,8 @@ struct SequenceLifelines {
     ends: Vec<CapturedMessageEndpoint>,
     first_x: u16,
     step: u16,
-    /// The difference between the host's time and wall time, in microseconds; 0 in a simulated cluster.
-    shift_us: i64,
+    /// What converts the host's time to wall time, with the present of both. A simulated cluster shows its own time.
+    wall_clock: Option<(Arc<WallClockHistory>, (u64, i64))>,
 }
 
 impl SequenceLifelines {
@@ -54,7 +55,7 @@ impl SequenceLifelines {
         let most = usize::from(available / LANE_CELLS).clamp(2, LANES_MAX);
         // Clients that were silent for long have no lifeline.
         let newest = messages.last().map_or(0, |message| message.id);
-        let talk = messages.partition_point(|message| message.id + CAPACITY as u64 <= newest);
+        let talk = messages.partition_point(|message| message.id + CAPTURED_MESSAGES_MAX as u64 <= newest);
         let messages = &messages[talk..];
         let uses = |end: &CapturedMessageEndpoint| {
             messages.iter().filter(|message| message.from == *end || message.to == *end).count()
@@ -79,17 +80,16 @@ impl SequenceLifelines {
         brokers.sort();
         let ends: Vec<CapturedMessageEndpoint> = clients.into_iter().chain(brokers).collect();
         let step = available / u16::try_from(ends.len().max(1)).unwrap_or(1);
-        let shift_us = match view.host.world {
-            Some(_) => 0,
-            None => (view.wall_ms - i64::try_from(view.at_ms).unwrap_or(0)) * 1_000,
-        };
-        SequenceLifelines { ends, first_x: area.x + TIME_CELLS + step / 2, step, shift_us }
+        let wall_clock = view.host.world.is_none().then(|| (Arc::clone(&view.wall_clock), (view.at_ms, view.wall_ms)));
+        SequenceLifelines { ends, first_x: area.x + TIME_CELLS + step / 2, step, wall_clock }
     }
 
     /// `29.084`: seconds of the minute, since rows are close together.
     fn format_time(&self, us: u64) -> String {
-        let us = us.saturating_add_signed(self.shift_us);
-        format!("{:02}.{:03}", us / 1_000_000 % 60, us / 1_000 % 1_000)
+        let at_ms = us / 1_000;
+        let wall_ms = self.wall_clock.as_ref().map(|(history, now)| history.to_wall_ms(*now, at_ms));
+        let shown_ms = wall_ms.map_or(at_ms, |wall_ms| u64::try_from(wall_ms).unwrap_or(0));
+        format!("{:02}.{:03}", shown_ms / 1_000 % 60, shown_ms % 1_000)
     }
 
     /// The column of an end's lifeline, if it has one.

@@ -2,7 +2,7 @@
 
 use crate::list::ListState;
 use crate::model::Model;
-use kafkarium_observer::view::{NetworkMessageRow, NetworkMessagesView};
+use kafkarium_view::{NetworkMessageRow, NetworkMessagesView};
 
 /// The state of the Wire screen: the selected message and field, and the filter.
 #[derive(Debug, Clone, Default)]

@@ -14,7 +14,7 @@ use crate::screens::MouseClick;
 use crate::update::actions::dismiss_notices;
 use crate::update::{changes, time};
 use kafkarium_command::Command;
-use kafkarium_observer::view::{CapturedMessageEndpoint, NetworkMessageRow, NetworkMessagesView};
+use kafkarium_view::{CapturedMessageEndpoint, NetworkMessageRow, NetworkMessagesView};
 use std::sync::Arc;
 
 /// How much later a delayed message arrives.

@@ -18,9 +18,7 @@ use crate::numbers::{format_count, format_duration};
 use crate::pen::{Pen, styled, truncate_middle};
 use crate::screens::FilterPrompt;
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{
-    ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView, ViewTimeMode,
-};
+use kafkarium_view::{ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView, ViewTimeMode};
 use ratatui::layout::{Margin, Rect};
 
 /// The rows of the panel for messages in flight, with its border.

@@ -8,9 +8,9 @@
 
 mod once;
 
-pub use once::SimOneShotProducer;
+pub(crate) use once::SimOneShotProducer;
 
-use crate::sim::clients::ClientContext;
+use crate::clients::ClientContext;
 use kafkarium_admin::reassignment::ReassignmentRunner;
 use kafkarium_client::Client;
 use kafkarium_engine::time::Instant;
@@ -49,7 +49,7 @@ impl SimWorkloadClient {
     }
 
     /// Its state machine; `None` once it is done.
-    pub(in crate::sim::clients) fn client_mut(&mut self, now: Instant) -> Option<&mut dyn Client> {
+    pub(in crate::clients) fn client_mut(&mut self, now: Instant) -> Option<&mut dyn Client> {
         if self.is_done(now) {
             return None;
         }
@@ -64,7 +64,7 @@ impl SimWorkloadClient {
     }
 
     /// Gives its client new work before it is polled.
-    pub(in crate::sim::clients) fn feed_client(&mut self, cx: &ClientContext) {
+    pub(in crate::clients) fn feed_client(&mut self, cx: &ClientContext) {
         match self {
             SimWorkloadClient::Load(load) => {
                 let partitions = cx.ledger.positioned_partition_count(&load.topics());
@@ -79,11 +79,7 @@ impl SimWorkloadClient {
     }
 
     /// Collects the results after its client was polled; `trace` takes lines for the trace.
-    pub(in crate::sim::clients) fn collect_results(
-        &mut self,
-        cx: &mut ClientContext,
-        trace: &mut dyn FnMut(Arguments),
-    ) {
+    pub(in crate::clients) fn collect_results(&mut self, cx: &mut ClientContext, trace: &mut dyn FnMut(Arguments)) {
         match self {
             SimWorkloadClient::Load(load) => load.report_deliveries(cx.now, cx.ledger, trace),
             SimWorkloadClient::LedgerReader(following) => {
@@ -97,7 +93,7 @@ impl SimWorkloadClient {
     }
 
     /// When it has to be polled next.
-    pub(in crate::sim::clients) fn next_wake(&self) -> Option<Instant> {
+    pub(in crate::clients) fn next_wake(&self) -> Option<Instant> {
         match self {
             SimWorkloadClient::Load(load) => Some(load.next_poll_at()),
             SimWorkloadClient::LedgerReader(_) => None,

@@ -2,7 +2,7 @@
 //!
 //! Invariant: it ends with a result: all records, or the reason why not.
 
-use crate::sim::clients::ClientContext;
+use crate::clients::ClientContext;
 use kafkarium_engine::time::Instant;
 use kafkarium_workload::OneShotProducer;
 
@@ -20,12 +20,12 @@ pub struct SimOneShotProducer {
 
 impl SimOneShotProducer {
     /// A writer that has written nothing yet.
-    pub(crate) fn new(client: OneShotProducer) -> SimOneShotProducer {
+    pub fn new(client: OneShotProducer) -> SimOneShotProducer {
         SimOneShotProducer { client, begins_at: None, outcome: None }
     }
 
     /// What was written.
-    pub(crate) fn client(&self) -> &OneShotProducer {
+    pub fn client(&self) -> &OneShotProducer {
         &self.client
     }
 

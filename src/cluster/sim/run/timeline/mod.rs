@@ -4,46 +4,35 @@
 //! Invariants: the same commands at the same steps give the same state, so a run that was rewound and continued returns
 //! to its earlier state. A command in the past discards everything after it and starts a new branch.
 //!
-//! There are at most `CHECKPOINTS_MAX` checkpoints. Older ones are thinned out, so a long run has a bounded memory,
-//! and going back far costs a few more virtual seconds.
-//!
 //! If an assertion of the engine fails, this history ends just before that step, with an intact state.
 //!
-//! Not here: the speed. The caller decides how much virtual time passes.
+//! Not here: which checkpoints are kept (`checkpoints`), and the speed. The caller decides how much virtual time passes.
 
-pub mod execute;
+mod checkpoints;
+pub(crate) mod execute;
 
-use crate::sim::check::InvariantViolation;
-use crate::sim::run::observer_feed::SimObserver;
-use crate::sim::run::{self, SimPhase, SimRun};
-use crate::sim::world::{SimStepOutcome, World};
+pub use checkpoints::SimSavepoint;
+
+use crate::check::InvariantViolation;
+use crate::run::observer_feed::SimObserver;
+use crate::run::{self, SimPhase, SimRun};
+use crate::world::{SimStepOutcome, World};
+use checkpoints::SimCheckpoint;
+use kafkarium_cluster::execute::ExecutedCommand;
 use kafkarium_command::{BrokerCommand, Command, Reply, resolve_selector};
 use kafkarium_engine::panics::catch_expected;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::cluster_api::{ClusterReport, ClusterReportScope};
-use kafkarium_observer::command_history::{ClusterCommandHistory, CommandHistoryEntry};
+use kafkarium_faults::UndoStack;
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::{ClusterDiagnosisReport, Observer};
-use kafkarium_observer::view::{BrokerState, NetworkMessageRow, NetworkMessagesRequest, ViewRequest, ViewTimeMode};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope};
+use kafkarium_view::command_history::{ClusterCommandHistory, CommandHistoryEntry};
+use kafkarium_view::{BrokerState, NetworkMessageRow, NetworkMessagesRequest, ViewRequest, ViewTimeMode};
 use std::any::Any;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
-
-/// How far apart checkpoints are, in virtual milliseconds.
-const CHECKPOINT_EVERY_MS: u64 = 1_000;
-/// The most checkpoints that are kept. Each takes megabytes, and a browser tab has less memory.
-const CHECKPOINTS_MAX: usize = if cfg!(target_family = "wasm") { 16 } else { 64 };
-
-/// A state to return to.
-#[derive(Debug, Clone)]
-struct SimCheckpoint {
-    steps: u64,
-    next_command: usize,
-    run: SimRun,
-    observer: Option<Box<SimObserver>>,
-    undo: Vec<Command>,
-}
 
 /// A rule that was broken, and when.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,6 +70,8 @@ pub struct ExecutedSimCommand {
     pub outcome: Option<(Instant, bool)>,
     /// The step at which it ended.
     pub end_step: u64,
+    /// The command that an `undo` has run.
+    opposite: Option<Command>,
 }
 
 /// A simulation with its checkpoints and commands, which can be stepped, rewound and branched.
@@ -90,7 +81,10 @@ pub struct SimTimeline {
     steps: u64,
     commands: Vec<ExecutedSimCommand>,
     next_command: usize,
-    checkpoints: Vec<SimCheckpoint>,
+    /// Oldest first. Copies of the timeline share them.
+    checkpoints: Vec<Arc<SimCheckpoint>>,
+    /// How many brokers the run began with.
+    initial_broker_count: usize,
     is_in_command: bool,
     branch: u32,
     latest_time: Instant,
@@ -101,8 +95,7 @@ pub struct SimTimeline {
     failed_assertion: Option<(u64, InvariantViolation)>,
     /// The observer's view; `None` without an observer.
     observer: Option<Box<SimObserver>>,
-    /// Commands that undo the last interventions, the newest last.
-    undo: Vec<Command>,
+    undo: UndoStack,
 }
 
 impl SimTimeline {
@@ -111,6 +104,7 @@ impl SimTimeline {
         SimTimeline {
             latest_time: run.world.now,
             latest_step: 0,
+            initial_broker_count: run.world.nodes.len(),
             run,
             steps: 0,
             commands: Vec::new(),
@@ -121,7 +115,7 @@ impl SimTimeline {
             violation: None,
             failed_assertion: None,
             observer: None,
-            undo: Vec::new(),
+            undo: UndoStack::default(),
         }
     }
 
@@ -138,7 +132,7 @@ impl SimTimeline {
 
     /// The next messages if nothing intervenes, found in a copy of the run: as many as requested, or those of the
     /// next `max_steps` steps.
-    pub fn predict_messages(
+    pub(crate) fn predict_messages(
         &self,
         request: &NetworkMessagesRequest,
         messages: usize,
@@ -202,7 +196,7 @@ impl SimTimeline {
     }
 
     /// How a broker has ended, if there is an observer.
-    pub(in crate::sim) fn exit_state(&self, id: BrokerId) -> Option<BrokerState> {
+    pub(crate) fn exit_state(&self, id: BrokerId) -> Option<BrokerState> {
         self.observer.as_ref()?.observer.broker_cards(1).into_iter().find(|card| card.id == id).map(|card| card.state)
     }
 
@@ -222,7 +216,7 @@ impl SimTimeline {
     }
 
     /// Whether it is the run of a seed, with clients and faults of its own.
-    pub fn has_seeded_plan(&self) -> bool {
+    pub(crate) fn has_seeded_plan(&self) -> bool {
         self.run.phase() != SimPhase::Interactive
     }
 
@@ -241,7 +235,7 @@ impl SimTimeline {
     }
 
     /// The latest moment of this branch.
-    pub fn latest_time(&self) -> Instant {
+    pub(crate) fn latest_time(&self) -> Instant {
         self.latest_time
     }
 
@@ -251,7 +245,7 @@ impl SimTimeline {
     }
 
     /// Returns to the latest moment: repeats the steps up to then, and no others of the same moment.
-    pub fn go_to_latest(&mut self) {
+    pub(crate) fn go_to_latest(&mut self) {
         let (end, step) = (self.latest_time, self.latest_step);
         self.advance_to_step(step);
         while self.replay_commands(Some(end)).is_some() {}
@@ -281,7 +275,7 @@ impl SimTimeline {
     }
 
     /// The commands up to now, also those that have failed, each with the moment at which it was given.
-    pub fn executed_commands(&self) -> impl Iterator<Item = (SimMoment, &Command)> {
+    pub(crate) fn executed_commands(&self) -> impl Iterator<Item = (SimMoment, &Command)> {
         let executed = self.commands.iter().take(self.next_command);
         executed.map(|entry| (SimMoment { at: entry.at, step: Some(entry.step) }, &entry.command))
     }
@@ -294,13 +288,11 @@ impl SimTimeline {
             Some(CommandHistoryEntry {
                 started_at: so_far(entry.at),
                 ended_at: so_far(until),
-                command: entry.command.clone(),
+                command: entry.opposite.as_ref().unwrap_or(&entry.command).clone(),
             })
         });
-        // Nothing happens before the first checkpoint.
-        let first = self.checkpoints.first().map_or(self.world(), |checkpoint| &checkpoint.run.world);
         ClusterCommandHistory {
-            brokers: u8::try_from(first.nodes.len()).unwrap_or(u8::MAX),
+            brokers: u8::try_from(self.initial_broker_count).unwrap_or(u8::MAX),
             seed: Some(seed),
             entries: entries.collect(),
             topics: self.observer().topic_create_commands(),
@@ -375,33 +367,32 @@ impl SimTimeline {
     }
 
     /// When the next event happens.
-    pub fn next_event_at(&self) -> Option<Instant> {
+    pub(crate) fn next_event_at(&self) -> Option<Instant> {
         (self.phase() != SimPhase::Done).then(|| self.run.world.next_event_at())?
     }
 
     /// Goes to a moment in the past, or forward again. A command that took virtual time is never split: a moment within
-    /// it leads to its start.
+    /// it leads to its start. A moment before [`SimTimeline::rewind_limit`] leads to that limit.
     pub fn go_to_time(&mut self, at: Instant) {
         if at >= self.now() {
             return self.run_to_time(at);
         }
-        let reached = self.checkpoints.partition_point(|checkpoint| checkpoint.run.world.now <= at);
-        // The first checkpoint is the beginning: nothing is before it.
-        let Some(checkpoint) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
-        self.restore_checkpoint(checkpoint);
+        if !self.restore_newest_checkpoint(|checkpoint| checkpoint.now() <= at) {
+            return;
+        }
         let later = self.split_off_commands(|entry| entry.at <= at && entry.outcome.is_some_and(|(end, _)| at < end));
         self.run_to_time(later.first().map_or(at, |entry| entry.at));
         self.commands.extend(later);
     }
 
     /// Goes to the state after so many steps, or to the start of the command that this step belongs to.
-    pub fn go_to_step(&mut self, step: u64) {
+    pub(crate) fn go_to_step(&mut self, step: u64) {
         if step >= self.steps {
             return self.advance_to_step(step);
         }
-        let reached = self.checkpoints.partition_point(|checkpoint| checkpoint.steps <= step);
-        let Some(checkpoint) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
-        self.restore_checkpoint(checkpoint);
+        if !self.restore_newest_checkpoint(|checkpoint| checkpoint.steps <= step) {
+            return;
+        }
         let later = self.split_off_commands(|entry| entry.step <= step && step < entry.end_step);
         self.advance_to_step(later.first().map_or(step, |entry| entry.step));
         self.commands.extend(later);
@@ -420,7 +411,7 @@ impl SimTimeline {
 
     /// Runs a query on a copy of the run, so that neither time nor history changes. The copy has the observer, which
     /// knows how a broker has ended.
-    pub fn execute_query(&self, query: Command) -> Reply {
+    pub(crate) fn execute_query(&self, query: Command) -> Reply {
         SimTimeline { observer: self.observer.clone(), ..SimTimeline::new(self.run.clone().into_interactive()) }
             .execute(query)
     }
@@ -431,7 +422,7 @@ impl SimTimeline {
         let is_read_only =
             matches!(command, Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. });
         if is_read_only || matches!(command, Command::Broker(BrokerCommand::List | BrokerCommand::Metrics)) {
-            return execute::execute(self, &command);
+            return execute::execute(self, &command).reply;
         }
         let command =
             match resolve_selector(command.clone(), |selector| execute::resolve_brokers(self.world(), selector)) {
@@ -446,21 +437,19 @@ impl SimTimeline {
             at: self.now(),
             command,
             outcome: None,
+            opposite: None,
             end_step: self.steps,
         });
         self.replay_commands(None).expect("a command was just given")
     }
 
     /// Discards what came after this moment, and starts a new branch. Returns false if nothing did.
-    pub fn start_branch(&mut self) -> bool {
+    pub(crate) fn start_branch(&mut self) -> bool {
         let has_failed_assertion = self.failed_assertion.take().is_some();
         let discards = self.is_in_the_past() || self.next_command < self.commands.len() || has_failed_assertion;
         self.commands.truncate(self.next_command);
-        // Time also passes between two steps, and commands are given there.
-        let (steps, next_command, now) = (self.steps, self.next_command, self.now());
-        self.checkpoints.retain(|checkpoint| {
-            checkpoint.steps <= steps && checkpoint.next_command <= next_command && checkpoint.run.world.now <= now
-        });
+        self.discard_later_checkpoints();
+        let (steps, now) = (self.steps, self.now());
         if discards {
             self.branch += 1;
             (self.latest_time, self.latest_step) = (now, steps);
@@ -470,7 +459,7 @@ impl SimTimeline {
     }
 
     /// Processes the next event, also for commands that wait.
-    pub(in crate::sim) fn advance(&mut self) -> Option<SimStepOutcome> {
+    pub fn advance(&mut self) -> Option<SimStepOutcome> {
         if let Some((_, violation)) = self.failed_assertion.clone().filter(|_| self.is_at_failed_assertion()) {
             self.record_violation(self.steps + 1, violation);
             return None;
@@ -504,14 +493,6 @@ impl SimTimeline {
         }
     }
 
-    /// Restores the last checkpoint: a panic leaves an invalid state.
-    fn restore_last_checkpoint(&mut self) {
-        let reached = self.checkpoints.partition_point(|checkpoint| checkpoint.steps <= self.steps);
-        let checkpoint =
-            self.checkpoints[..reached].last().expect("a checkpoint is kept before anything happens").clone();
-        self.restore_checkpoint(checkpoint);
-    }
-
     /// Removes a command that has failed an assertion of the engine, and restores the state before it.
     fn roll_back_command(&mut self, entry: usize, panic: &(dyn Any + Send)) -> Reply {
         let ExecutedSimCommand { step, at, .. } = self.commands[entry];
@@ -527,23 +508,8 @@ impl SimTimeline {
         Reply::failed(reason)
     }
 
-    fn restore_checkpoint(&mut self, checkpoint: SimCheckpoint) {
-        SimCheckpoint {
-            steps: self.steps,
-            next_command: self.next_command,
-            run: self.run,
-            observer: self.observer,
-            undo: self.undo,
-        } = checkpoint;
-    }
-
-    /// The commands that undo earlier ones, the newest last.
-    pub(in crate::sim) fn undo_stack(&mut self) -> &mut Vec<Command> {
-        &mut self.undo
-    }
-
     /// The run, for a command to change it.
-    pub(crate) fn run_mut(&mut self) -> &mut SimRun {
+    pub fn run_mut(&mut self) -> &mut SimRun {
         &mut self.run
     }
 
@@ -563,24 +529,20 @@ impl SimTimeline {
             self.run.checkers.is_interactive = true;
             let entry = self.next_command - 1;
             let pinned = execute::resolve_command_brokers(self, &command);
-            let (command, done) = match pinned {
+            let (command, ExecutedCommand { reply: done, opposite }) = match pinned {
                 Ok(pinned) => match catch_expected(|| execute::execute(self, &pinned)) {
                     Ok(done) => (pinned, done),
                     Err(panic) => return Some(self.roll_back_command(entry, &*panic)),
                 },
-                Err(reason) => (command, Reply::failed(reason)),
+                Err(reason) => (command, ExecutedCommand { reply: Reply::failed(reason), opposite: None }),
             };
             let outcome = Some((self.now(), done.is_success()));
             if let Some(entry) = self.commands.get_mut(entry) {
-                (entry.outcome, entry.command, entry.end_step) = (outcome, command.clone(), self.steps);
+                (entry.outcome, entry.command, entry.end_step) = (outcome, command, self.steps);
+                entry.opposite = opposite;
             }
             reply = Some(done);
             self.is_in_command = false;
-            let undo = command.undo_command().filter(|_| !matches!(command, Command::Undo | Command::Resume { .. }));
-            if reply.as_ref().is_some_and(Reply::is_success) {
-                self.undo.retain(|undo| !command.supersedes_undo(undo));
-                self.undo.extend(undo);
-            }
             self.update_observer();
         }
         reply
@@ -593,44 +555,12 @@ impl SimTimeline {
         let broken = TimedViolation { step, at: self.now(), violation };
         self.violation.get_or_insert(broken);
     }
-
-    /// Adds a checkpoint if it is due, never within a command.
-    fn checkpoint_if_due(&mut self) {
-        let is_due = |last: &SimCheckpoint| {
-            self.steps > last.steps && self.now() >= last.run.world.now.plus_millis(CHECKPOINT_EVERY_MS)
-        };
-        if !self.is_in_command && self.checkpoints.last().is_none_or(is_due) {
-            self.checkpoints.push(SimCheckpoint {
-                steps: self.steps,
-                next_command: self.next_command,
-                run: self.run.clone(),
-                observer: self.observer.clone(),
-                undo: self.undo.clone(),
-            });
-            self.thin_checkpoints();
-        }
-    }
-
-    /// Removes the checkpoint whose neighbours are closest together, relative to its age.
-    fn thin_checkpoints(&mut self) {
-        if self.checkpoints.len() <= CHECKPOINTS_MAX {
-            return;
-        }
-        let now_ms = self.now().as_millis();
-        let at_ms = |index: usize| self.checkpoints[index].run.world.now.as_millis();
-        // The first one is the beginning, and always stays. The last one is used most.
-        let inner = 1..self.checkpoints.len() - 1;
-        let worth = |index: &usize| (at_ms(index + 1) - at_ms(index - 1)) * 1_000 / (now_ms - at_ms(*index) + 1);
-        if let Some(index) = inner.min_by_key(worth) {
-            self.checkpoints.remove(index);
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::run::SimOptions;
+    use crate::run::SimOptions;
     use kafkarium_command::parse_line;
 
     fn at(ms: u64) -> Instant {
@@ -667,7 +597,7 @@ mod tests {
         let before = (timeline.step_count(), timeline.now(), timeline.world().trace.hash());
         let command = parse_line("start 3").expect("a command");
         let (step, at) = (timeline.steps, timeline.now());
-        timeline.commands.push(ExecutedSimCommand { step, at, command, outcome: None, end_step: step });
+        timeline.commands.push(ExecutedSimCommand { step, at, command, outcome: None, end_step: step, opposite: None });
         timeline.next_command += 1;
         // What a panic may leave behind.
         timeline.run.world.nodes.clear();

@@ -8,8 +8,9 @@
 //! Not here: the reaction of a broker to a failing disk (`world`), and the time when a disk fails (`faults/disks`).
 
 mod damage;
+mod deleted_bytes;
 
-use crate::sim::world::chunked_list::ChunkedList;
+use crate::world::chunked_list::ChunkedList;
 use bytes::Bytes;
 use kafkarium_engine::io::{DIR_META_PREFIX, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_engine::mutant::Mutant;
@@ -22,7 +23,7 @@ use std::fmt;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-pub use damage::DiskDamageKind;
+pub(crate) use damage::DiskDamageKind;
 
 /// One log of an image.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,7 +41,7 @@ pub struct SimDiskPartitionLog {
 
 impl SimDiskPartitionLog {
     /// The index of the batch that holds an offset, or of the first after it.
-    pub fn batch_index(&self, offset: i64) -> usize {
+    pub(crate) fn batch_index(&self, offset: i64) -> usize {
         self.batches.partition_point(|batch| batch.header.last_offset() < offset)
     }
 
@@ -52,7 +53,7 @@ impl SimDiskPartitionLog {
 
 /// Logs and named values at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SimDiskImage {
+pub(crate) struct SimDiskImage {
     logs: BTreeMap<LogId, Arc<SimDiskPartitionLog>>,
     /// The log of each partition.
     partitions: BTreeMap<PartitionId, LogId>,
@@ -186,7 +187,7 @@ impl fmt::Display for DiskFailureMode {
 
 /// What a crash left behind.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct DiskCrashOutcome {
+pub(crate) struct DiskCrashOutcome {
     /// How many writes are lost.
     pub lost: usize,
 }
@@ -225,6 +226,8 @@ pub struct SimDisk {
     last_synced: Option<LastSyncedBatch>,
     /// The votes of the quorum before the last that were written.
     older_votes: Option<Bytes>,
+    /// The memory of all batches that were deleted.
+    deleted_bytes: u64,
     /// A planted bug.
     pub mutant: Option<Mutant>,
 }
@@ -236,23 +239,23 @@ impl SimDisk {
     }
 
     /// Divides the empty disk into log directories.
-    pub fn set_dir_count(&mut self, dirs: u8) {
+    pub(crate) fn set_dir_count(&mut self, dirs: u8) {
         self.dirs = dirs;
     }
 
     /// The step `seq` has ended: later writes belong to the next one.
-    pub fn end_step(&mut self, seq: u64) {
+    pub(crate) fn end_step(&mut self, seq: u64) {
         assert_eq!(seq, self.current_step, "steps are persisted one after another");
         self.current_step = seq + 1;
     }
 
     /// Everything up to a step is in the operating system's cache: it survives a kill.
-    pub fn persist_up_to(&mut self, seq: u64) {
+    pub(crate) fn persist_up_to(&mut self, seq: u64) {
         self.persisted = self.persisted.max(seq);
     }
 
     /// Everything up to a step is synced: it survives a power loss.
-    pub fn sync_up_to(&mut self, seq: u64) {
+    pub(crate) fn sync_up_to(&mut self, seq: u64) {
         self.persist_up_to(seq);
         while self.unsynced.front().is_some_and(|(step, _)| *step <= seq) {
             let (_, op) = self.unsynced.pop_front().expect("just seen");
@@ -287,7 +290,7 @@ impl SimDisk {
     ///
     /// # Errors
     /// Why it refuses the writes of the step.
-    pub fn complete_step_writes(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailureMode> {
+    pub(crate) fn complete_step_writes(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailureMode> {
         match self.fault {
             Some(_) if self.has_mutant(Mutant::WriteErrorIgnored) => self.drop_step_batches(seq),
             Some(fault) => return Err(fault),
@@ -316,14 +319,14 @@ impl SimDisk {
     }
 
     /// Syncs what is persisted: what a store does each second.
-    pub fn sync_persisted(&mut self) {
+    pub(crate) fn sync_persisted(&mut self) {
         if self.fault.is_none() {
             self.sync_up_to(self.persisted);
         }
     }
 
     /// Whether a power loss can remove data records, or restore removed ones.
-    pub fn has_unsynced_data(&self) -> bool {
+    pub(crate) fn has_unsynced_data(&self) -> bool {
         let is_of_data = |op: &StorageOp| {
             op.log_id().is_some_and(|log| log != LogId::METADATA) && !matches!(op, StorageOp::CreateLog { .. })
         };
@@ -331,13 +334,13 @@ impl SimDisk {
     }
 
     /// The process ends: persisted writes stay, and a random prefix of the others.
-    pub fn on_process_killed(&mut self, rng: &mut Prng) -> DiskCrashOutcome {
+    pub(crate) fn on_process_killed(&mut self, rng: &mut Prng) -> DiskCrashOutcome {
         let persisted = self.unsynced.iter().take_while(|(step, _)| *step <= self.persisted).count();
         self.crash(persisted, rng)
     }
 
     /// The machine loses power: synced writes stay, and a random prefix of the others.
-    pub fn on_power_loss(&mut self, rng: &mut Prng) -> DiskCrashOutcome {
+    pub(crate) fn on_power_loss(&mut self, rng: &mut Prng) -> DiskCrashOutcome {
         self.crash(0, rng)
     }
 
@@ -408,7 +411,7 @@ impl SimDisk {
     }
 
     /// Recovers as a start does: truncates the log before an incomplete write. Returns whether there was one.
-    pub fn recover_torn_write(&mut self) -> bool {
+    pub(crate) fn recover_torn_write(&mut self) -> bool {
         let Some(torn) = self.torn.take() else { return false };
         if let StorageOp::Append { log, batch } = torn
             && self.has_mutant(Mutant::TornTailKept)
@@ -423,7 +426,7 @@ impl SimDisk {
 
     /// Damages the last write that survived a crash: a start truncates the log before it. Returns whether it was
     /// synced; `None` if it is no data batch: only those are on other replicas too.
-    pub fn damage_tail(&mut self) -> Option<bool> {
+    pub(crate) fn damage_tail(&mut self) -> Option<bool> {
         let was_synced = self.unsynced.is_empty();
         let last = match self.unsynced.back() {
             Some((_, StorageOp::Append { log, batch })) if *log != LogId::METADATA => {
@@ -442,7 +445,7 @@ impl SimDisk {
     }
 
     /// Partitions that were compacted.
-    pub fn compacted_partitions(&self) -> impl Iterator<Item = PartitionId> {
+    pub(crate) fn compacted_partitions(&self) -> impl Iterator<Item = PartitionId> {
         self.compacted.iter().copied()
     }
 
@@ -452,7 +455,7 @@ impl SimDisk {
     }
 
     /// Lets the disk refuse from now on, or heals it.
-    pub fn set_fault(&mut self, fault: Option<DiskFailureMode>) {
+    pub(crate) fn set_fault(&mut self, fault: Option<DiskFailureMode>) {
         self.fault = fault;
     }
 
@@ -466,12 +469,12 @@ impl SimDisk {
     }
 
     /// Up to which step everything survives a kill.
-    pub fn last_persisted_step(&self) -> u64 {
+    pub(crate) fn last_persisted_step(&self) -> u64 {
         self.persisted
     }
 
     /// The last step that has ended.
-    pub fn last_ended_step(&self) -> u64 {
+    pub(crate) fn last_ended_step(&self) -> u64 {
         self.current_step - 1
     }
 
@@ -483,12 +486,13 @@ impl SimDisk {
 
     /// Replaces the disk with an empty one.
     pub fn wipe(&mut self) {
-        *self =
-            SimDisk { mutant: self.mutant, has_torn_writes: self.has_torn_writes, dirs: self.dirs, ..SimDisk::new() };
+        let SimDisk { mutant, has_torn_writes, dirs, .. } = *self;
+        let deleted_bytes = self.deleted_bytes + self.stored_bytes();
+        *self = SimDisk { mutant, has_torn_writes, dirs, deleted_bytes, ..SimDisk::new() };
     }
 
     /// Flips a byte of the batch of a partition that holds an offset, or of its last one. False if there is none.
-    pub fn corrupt_batch(&mut self, partition: PartitionId, offset: Option<i64>) -> bool {
+    pub(crate) fn corrupt_batch(&mut self, partition: PartitionId, offset: Option<i64>) -> bool {
         let Some(id) = self.live.partitions.get(&partition) else { return false };
         let log = &self.live.logs[id];
         let index = offset.map_or(log.batches.len().saturating_sub(1), |offset| log.batch_index(offset));
@@ -514,12 +518,12 @@ impl SimDisk {
     }
 
     /// The broker has read the clean mark: from now on a crash is unclean.
-    pub fn mark_opened(&mut self) {
+    pub(crate) fn mark_opened(&mut self) {
         self.was_clean = false;
     }
 
     /// The log of a partition, if this disk has one.
-    pub fn partition_log(&self, partition: PartitionId) -> Option<&SimDiskPartitionLog> {
+    pub(crate) fn partition_log(&self, partition: PartitionId) -> Option<&SimDiskPartitionLog> {
         self.log(*self.live.partitions.get(&partition)?)
     }
 
@@ -611,6 +615,7 @@ impl LogStore for SimDisk {
             self.corrupt.retain(|(of, offset)| of != log || (!is_reset && offset < cut));
         }
         self.remember_previous_votes(&op);
+        self.deleted_bytes += self.bytes_deleted_by(&op);
         self.live.apply(&op);
         self.unsynced.push_back((self.current_step, op));
     }

@@ -4,9 +4,9 @@
 
 use super::{OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES, TopicAndPartition};
 use crate::meter::TimeSeriesRing;
-use crate::view::{BEHIND_MAX_MS, GroupState, PartitionName, STUCK_AFTER_MS, StaleLag};
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
+use kafkarium_view::{BEHIND_MAX_MS, GroupState, PartitionName, STUCK_AFTER_MS, StaleLag};
 use std::sync::Arc;
 
 /// The interval between the lag samples of a partition, and their number: a minute in total.
@@ -30,8 +30,9 @@ pub(crate) struct PartitionLagTrend {
     pub(crate) lag: u64,
     /// The age of the record at the position; `None` if the history is too short.
     pub(crate) behind_ms: Option<u64>,
-    pub(crate) written_per_s: u64,
-    pub(crate) committed_per_s: u64,
+    /// Rates are per minute, because many partitions get less than a record a second.
+    pub(crate) written_per_min: u64,
+    pub(crate) committed_per_min: u64,
     /// Whether the position has moved within [`STUCK_AFTER_MS`].
     pub(crate) is_advancing: bool,
 }
@@ -48,10 +49,10 @@ fn sample_committed_offset((lag, end): &(u64, i64)) -> i64 {
     end - i64::try_from(*lag).unwrap_or(0)
 }
 
-/// The rate by which an offset has risen over samples, in records a second.
-fn offset_rate_per_second(samples: &[(u64, i64)], offset: fn(&(u64, i64)) -> i64) -> u64 {
+/// The rate by which an offset has risen over samples, in records a minute.
+fn offset_rate_per_minute(samples: &[(u64, i64)], offset: fn(&(u64, i64)) -> i64) -> u64 {
     let [first, .., last] = samples else { return 0 };
-    u64::try_from(offset(last) - offset(first)).unwrap_or(0) * 1_000
+    u64::try_from(offset(last) - offset(first)).unwrap_or(0).saturating_mul(60_000)
         / ((samples.len() as u64 - 1) * PARTITION_SAMPLE_MS)
 }
 
@@ -82,11 +83,24 @@ impl ObservedGroups {
         self.known.get(name).and_then(|known| known.stale_lag(known.lag, now_ms))
     }
 
-    /// At most `limit` groups whose lag grows, or with `any_lag` that have one: those with members first, then the largest lag.
-    pub(crate) fn lagging_group_names(&self, limit: usize, any_lag: bool) -> Vec<Arc<str>> {
-        let is_lagging = |known: &ObservedGroup| known.is_lag_growing || any_lag && known.lag > Some(0);
+    /// The records that were deleted before a group read them.
+    pub(crate) fn deleted_unread(&self, name: &str) -> u64 {
+        self.known.get(name).map_or(0, |known| known.deleted_unread)
+    }
+
+    /// Whether no consumer has used a group for long.
+    pub(crate) fn is_idle(&self, name: &str, now_ms: u64) -> bool {
+        self.known.get(name).is_some_and(|known| known.is_idle(now_ms))
+    }
+
+    /// At most `limit` groups that fall behind, or with `any_lag` that have a lag: those with members first, idle ones last, then by lag.
+    pub(crate) fn lagging_group_names(&self, limit: usize, any_lag: bool, now_ms: u64) -> Vec<Arc<str>> {
+        let is_lagging =
+            |known: &ObservedGroup| known.is_lag_growing || known.deleted_unread > 0 || any_lag && known.lag > Some(0);
         let mut found: Vec<_> = self.known.iter().filter(|(_, known)| is_lagging(known)).collect();
-        found.sort_by_key(|(_, known)| (known.state == GroupState::Empty, std::cmp::Reverse(known.lag)));
+        found.sort_by_key(|(_, known)| {
+            (known.state == GroupState::Empty, known.is_idle(now_ms), std::cmp::Reverse(known.lag))
+        });
         found.into_iter().take(limit).map(|(name, _)| Arc::clone(name)).collect()
     }
 
@@ -143,6 +157,7 @@ impl ObservedGroup {
             let empty = || TimeSeriesRing::new(PARTITION_SAMPLE_MS, PARTITION_SAMPLES);
             self.histories.entry(key).or_insert_with(empty).push(at_ms, sample);
         }
+        self.deleted_unread = self.count_deleted_unread(context);
         self.lag_history.push(at_ms, self.lag.unwrap_or(0));
         // A trend takes seconds to see, so the histories are not checked each time.
         let sample = at_ms / PARTITION_SAMPLE_MS;
@@ -152,9 +167,21 @@ impl ObservedGroup {
             let known = self.histories.values().map(|history| history.len()).max().unwrap_or(0).saturating_sub(1);
             let samples = (known * SAMPLES / PARTITION_SAMPLES).next_multiple_of(2);
             let mut trends = self.histories.keys().filter_map(|key| self.lag_trend(key));
-            self.is_lag_growing =
-                is_growing(&self.lag_history.newest_samples(samples)) && trends.any(|trend| trend.is_behind());
+            self.behind_ms = trends.try_fold(0, |oldest_ms, trend| Some(trend.behind_ms?.max(oldest_ms)));
+            self.is_lag_growing = is_growing(&self.lag_history.newest_samples(samples))
+                && self.behind_ms.is_none_or(|ms| ms >= COMMIT_DELAY_MS);
         }
+    }
+
+    pub(super) fn count_deleted_unread(&self, context: &dyn ObservedGroupLookups) -> u64 {
+        if self.lag == Some(0) {
+            return 0;
+        }
+        let offsets = self.snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
+        let valid = offsets.filter(|(_, (_, committed))| committed.offset >= 0);
+        valid
+            .filter_map(|(topic, (number, committed))| Some(lag(committed.offset, context.log_start(topic, *number)?)))
+            .sum()
     }
 
     fn lag_trend(&self, key: &TopicAndPartition) -> Option<PartitionLagTrend> {
@@ -165,8 +192,8 @@ impl ObservedGroup {
         let mut lately = recent.iter().rev().take(usize::try_from(STUCK_AFTER_MS / PARTITION_SAMPLE_MS).ok()? + 1);
         Some(PartitionLagTrend {
             behind_ms: self.time_lag_ms(&name, position, end),
-            written_per_s: offset_rate_per_second(&recent, |(_, end)| *end),
-            committed_per_s: offset_rate_per_second(&recent, sample_committed_offset),
+            written_per_min: offset_rate_per_minute(&recent, |(_, end)| *end),
+            committed_per_min: offset_rate_per_minute(&recent, sample_committed_offset),
             is_advancing: lately.any(|sample| sample_committed_offset(sample) != position),
             name,
             position,
@@ -214,8 +241,9 @@ impl ObservedGroup {
             // The offset is older than the history: records are taken to have arrived at the same rate before it.
             None if history.len() >= COMMITS_SAMPLES / 2 => {
                 let known_ms = (history.len() as u64 - 1) * PARTITION_SAMPLE_MS;
-                let earlier_ms = (lag(committed, history[0].1) * 1_000)
-                    .checked_div(offset_rate_per_second(&history, |(_, end)| *end));
+                let earlier_ms = lag(committed, history[0].1)
+                    .saturating_mul(60_000)
+                    .checked_div(offset_rate_per_minute(&history, |(_, end)| *end));
                 let is_full = history.len() == PARTITION_SAMPLES;
                 earlier_ms
                     .map(|ms| known_ms + ms.next_multiple_of(PARTITION_SAMPLE_MS))

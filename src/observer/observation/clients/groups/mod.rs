@@ -6,27 +6,29 @@
 //! Not here: log end offsets, which belong to the partitions and are passed in.
 
 mod lag;
+mod summary;
 
 pub(crate) use lag::{COMMIT_DELAY_MS, PartitionLagTrend};
 
 use super::shares::SharePartitionLag;
 use crate::meter::TimeSeriesRing;
 use crate::pipelines::PipelineConsumerGroup;
-use crate::view::{
-    GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsScreenData,
-    GroupsViewParameters, NON_CONSUMER_GROUP_TYPES, PartitionName, RebalanceOutcome, StuckGroup,
-};
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{GroupPredicateValues, PredicateGroupState};
 use kafkarium_engine::group::classic::ClassicGroupState as Classic;
 use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::record::CommittedOffset;
+use kafkarium_engine::group::snapshot::NON_CONSUMER_GROUP_TYPES;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot, STREAMS_GROUP_TYPE};
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::telemetry::ClientMetrics;
+use kafkarium_view::{
+    GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsScreenData,
+    GroupsViewParameters, PartitionName, RebalanceOutcome, StuckGroup,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -77,7 +79,16 @@ struct ObservedGroup {
     /// Whether its lag grew, at that check.
     #[serde(default)]
     is_lag_growing: bool,
-    /// The time of that check, in samples of its partitions.
+    /// The age of the oldest record that it had not committed, at that check.
+    #[serde(default)]
+    behind_ms: Option<u64>,
+    /// The records between its committed offsets and the starts of the logs.
+    #[serde(default)]
+    deleted_unread: u64,
+    /// When it last changed its state or its offsets; `None`: not since it is observed.
+    #[serde(default)]
+    active_ms: Option<u64>,
+    /// The time of the last check, in samples of its partitions.
     #[serde(rename = "looked_at")]
     checked_at: u64,
     /// When the offsets behind its lag were reported, in milliseconds.
@@ -97,10 +108,14 @@ pub(crate) struct ObservedGroupStatus {
 /// The data that groups need from partitions and coordinators.
 pub(crate) trait ObservedGroupLookups {
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64>;
+    /// The first offset in the leader's log.
+    fn log_start(&self, _topic: &str, _partition: i32) -> Option<i64> {
+        None
+    }
     /// The coordinator of the groups in a partition of `__consumer_offsets`; `None` if there is none now.
     fn coordinator(&self, partition: i32) -> Option<BrokerId>;
-    /// When a group's offsets were reported, in milliseconds; `None` if its coordinator always reports them. Attached clusters are only asked for
-    /// the groups in view.
+    /// When a group's offsets were reported, in milliseconds; `None` if its coordinator always reports them. Attached clusters are asked for
+    /// the groups in view, and for others in turn.
     fn offsets_reported_ms(&self, _group: &str) -> Option<u64> {
         None
     }
@@ -332,7 +347,11 @@ impl ObservedGroups {
                     continue;
                 }
                 let trends: Vec<PartitionLagTrend> = known.topic_lag_trends(topic).collect();
-                let commits_per_s = trends.iter().map(|trend| trend.committed_per_s).reduce(|sum, rate| sum + rate);
+                let commits_per_s = trends
+                    .iter()
+                    .map(|trend| trend.committed_per_min)
+                    .reduce(|sum, rate| sum + rate)
+                    .map(|sum| sum / 60);
                 waiting.commits_per_s = commits_per_s.filter(|_| known.knows_commit_rate());
                 waiting.behind_ms = trends.iter().filter_map(|trend| trend.behind_ms).max();
             }
@@ -354,6 +373,10 @@ impl ObservedGroups {
     /// How many groups are known.
     pub(crate) fn len(&self) -> usize {
         self.known.len()
+    }
+
+    pub(crate) fn contains(&self, group: &str) -> bool {
+        self.known.contains_key(group)
     }
 
     /// The names of at most `limit` groups.
@@ -413,6 +436,9 @@ impl ObservedGroup {
             histories: BTreeMap::new(),
             is_stuck: false,
             is_lag_growing: false,
+            behind_ms: None,
+            deleted_unread: 0,
+            active_ms: None,
             checked_at: 0,
             measured_ms: None,
         }
@@ -442,6 +468,7 @@ impl ObservedGroup {
             && is_checked
             && self.lag_history.is_redundant_sample(at_ms, self.lag.unwrap_or(0))
             && lags().all(is_read)
+            && self.deleted_unread == self.count_deleted_unread(context)
     }
 
     /// Its approximate size in memory.
@@ -480,6 +507,10 @@ impl ObservedGroup {
             self.record_rebalance(GroupRebalance { at_ms, generation: None, cause, effect });
         }
         let state = group_state(snapshot);
+        // An attached cluster reports the offsets of a group later than its state.
+        if state != self.state || !self.snapshot.offsets.is_empty() && self.snapshot.offsets != snapshot.offsets {
+            self.active_ms = Some(at_ms);
+        }
         if state != self.state {
             self.stable_until_ms = match (self.state, state) {
                 (_, GroupState::Stable) => None,

@@ -2,9 +2,9 @@
 
 use super::lag::PARTITION_SAMPLE_MS;
 use super::*;
-use crate::view::STUCK_AFTER_MS;
 use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::group::record::CommittedOffset;
+use kafkarium_view::STUCK_AFTER_MS;
 use std::cell::Cell;
 
 /// Every partition ends at 100, and one broker coordinates all groups.
@@ -276,4 +276,30 @@ fn a_group_outlives_its_coordinator_until_another_reports_it() {
     assert_eq!(detail.rebalances[0].effect.and_then(|effect| effect.took_ms), Some(1_000));
     groups.apply_snapshots(BrokerId(2), 3_000, &[], None, &context);
     assert_eq!(groups.view(&request(), &context).total, 0, "its current coordinator no longer reports it");
+}
+
+#[test]
+fn a_group_without_members_is_idle_after_ten_minutes() {
+    use kafkarium_view::GroupLagTrend::{Grows, Idle};
+    let trend_after = |seconds: i64, first_end: i64| {
+        let mut groups = ObservedGroups::default();
+        for second in 0..=seconds {
+            let (at_ms, context) = (second.unsigned_abs() * 1_000, GrowingOffsetSource(first_end + second * 50));
+            groups.apply_snapshots(BrokerId(1), at_ms, &[group("a", Classic::Empty, &[])], None, &context);
+        }
+        groups.summaries(1, seconds.unsigned_abs() * 1_000, &GrowingOffsetSource(0)).rows[0].trend
+    };
+    assert_eq!([trend_after(20, 100), trend_after(500, 100), trend_after(610, 100)], [Grows, Grows, Idle]);
+    assert_eq!(trend_after(20, 1_000_000), Idle, "its lag was hours old when it was first observed");
+}
+
+#[test]
+fn a_rate_below_one_record_a_second_is_not_zero() {
+    let mut groups = ObservedGroups::default();
+    for sample in 0..20_i64 {
+        let (at_ms, context) = (sample.unsigned_abs() * PARTITION_SAMPLE_MS, GrowingOffsetSource(100 + sample));
+        groups.apply_snapshots(BrokerId(1), at_ms, &[group("a", Classic::Empty, &[])], None, &context);
+    }
+    let trend = &groups.lag_trends("a")[0];
+    assert_eq!((trend.written_per_min, trend.lag, trend.behind_ms), (30, 29, Some(58_000)));
 }

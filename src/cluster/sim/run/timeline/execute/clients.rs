@@ -5,28 +5,25 @@
 
 use super::advance_until;
 use super::query::newest_image;
-use crate::sim::clients::{
-    SimClient, SimClientId, SimClientRole, SimOneShotProducer, SimTopicCreator, SimWorkloadClient,
-};
-use crate::sim::run::timeline::SimTimeline;
-use crate::sim::world::{World, wall_time};
+use crate::clients::{SimClient, SimClientId, SimClientRole, SimOneShotProducer, SimTopicCreator, SimWorkloadClient};
+use crate::run::timeline::SimTimeline;
+use crate::world::{World, wall_time};
 use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine};
 use kafkarium_client::consumer::{ConsumerOptions, StartOffset};
-use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, ProduceRecordsCommandArgs, Reply,
 };
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::ledger::WorkloadId;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::ledger::WorkloadId;
 use kafkarium_workload::any_consumer::AnyConsumer;
 use kafkarium_workload::commands::{ConsumerControlAction, WorkloadLauncher};
 use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
 use kafkarium_workload::load::LoadProducer;
 use kafkarium_workload::{
     COMMAND_TIMEOUT, DEMO, DEMO_GROUP, DEMO_READERS, DEMO_SESSION_TIMEOUT_MS, LoadRecordSource, OneShotConsumer,
-    OneShotProduceSpec, OneShotProducer, create_demo_topics, demo_reader, demo_reader_name, demo_topics, records_reply,
-    to_display_record, to_start_offset,
+    OneShotProduceSpec, OneShotProducer, create_sim_demo_topics, demo_reader, demo_reader_name, demo_topics,
+    records_reply, to_display_record, to_start_offset,
 };
 use std::time::Duration;
 
@@ -46,7 +43,8 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         let now = self.0.now();
         let are_there = count_partitions_to_read(self.0.world(), &demo_topics(), 0) > 0;
         let world = &mut self.0.run_mut().world;
-        add_client(world, SimClientRole::TopicCreator(Box::new(SimTopicCreator::from_request(create_demo_topics()))));
+        let creator = SimTopicCreator::from_request(create_sim_demo_topics());
+        add_client(world, SimClientRole::TopicCreator(Box::new(creator)));
         for number in 1..=DEMO_READERS {
             let inner = demo_reader(DEMO_SESSION_TIMEOUT_MS, !are_there);
             let consumer = RateLimitedConsumer::new(&demo_reader_name(number), DEMO_GROUP, inner, now);
@@ -141,19 +139,25 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         names
     }
 
+    fn consumer_group(&self, name: &str) -> Option<String> {
+        group_members(self.0.world())
+            .find(|(_, consumer)| consumer.name == name)
+            .map(|(_, consumer)| consumer.group.clone())
+    }
+
     fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool {
         let found = group_members(self.0.world()).find(|(_, consumer)| consumer.name == *name).map(|(id, _)| id);
         let Some(id) = found else { return false };
-        let now = self.0.now();
         let world = &mut self.0.run_mut().world;
         match action {
-            ConsumerControlAction::Kill => drop(world.remove_client(id)),
-            ConsumerControlAction::Pause => world.pause_client(id),
-            ConsumerControlAction::Slow(rate) => set_consumer_rate(world, id, Some(rate), now),
-            ConsumerControlAction::Resume => {
-                set_consumer_rate(world, id, None, now);
-                world.resume_client(id);
+            ConsumerControlAction::RemoveRateLimit => {
+                if let Some(SimWorkloadClient::GroupMember(consumer)) =
+                    world.clients.get_mut(&id).and_then(|client| client.as_workload_mut())
+                {
+                    consumer.initial_rate = None;
+                }
             }
+            ConsumerControlAction::Kill => drop(world.remove_client(id)),
             ConsumerControlAction::Acknowledge(with) => return set_acknowledgement(world, id, with),
         }
         true
@@ -249,7 +253,9 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
     };
     let id = WorkloadId(u64::from(world.next_client_id().0));
     world.command_ledger.start_workload(id, source.acks());
-    let load = LoadProducer::new(name, source, count, id, LOAD_INTERVAL, now);
+    // A wake-up costs little here, and lessons show single records.
+    let tick = LOAD_INTERVAL.min(source.interval());
+    let load = LoadProducer::new(name, source, count, id, tick, now);
     add_client(world, SimClientRole::Command(SimWorkloadClient::Load(Box::new(load))));
 }
 
@@ -301,15 +307,6 @@ fn set_acknowledgement(world: &mut World, id: SimClientId, acknowledgement: Ackn
         Some(SimWorkloadClient::GroupMember(consumer)) => consumer.set_acknowledgement(acknowledgement),
         _ => false,
     }
-}
-
-fn set_consumer_rate(world: &mut World, id: SimClientId, rate: Option<RecordRate>, now: Instant) {
-    if let Some(SimWorkloadClient::GroupMember(consumer)) =
-        world.clients.get_mut(&id).and_then(|client| client.as_workload_mut())
-    {
-        consumer.set_rate(rate, now);
-    }
-    world.poll_client_soon(id);
 }
 
 /// The background consumers that have not left their groups.

@@ -4,32 +4,27 @@ use super::clients::SimWorkloadControl;
 use super::query::{self, build_pipeline_graph, newest_image, serving_leader};
 use super::tail::SimTailReader;
 use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_election_timers, resolve_brokers};
-use crate::execute::{
-    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, DiskFault, NOT_SECURED_ERROR,
-};
-use crate::sim::run::SimPhase;
-use crate::sim::run::timeline::SimTimeline;
-use crate::sim::world::disk::DiskFailureMode;
-use crate::sim::world::{SimBroker, SimProcessState, World};
+use crate::run::SimPhase;
+use crate::run::timeline::SimTimeline;
+use crate::world::{SimBroker, SimProcessState, World};
 use kafkarium_admin::Transport;
-use kafkarium_command::client_faults::{ClientRequestCounts, FailRequestsArgs};
-use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults, MessageDropRule};
-use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
-use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, DroppedMessageDirection,
-    ElectCommand, LinkFaultCommand, Reply,
+use kafkarium_cluster::execute::{
+    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
 };
+use kafkarium_command::client_faults::ClientRequestCounts;
+use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
+use kafkarium_command::{BrokerSelector, ClusterPredicate, Command, DisplayRecord, ElectCommand, Reply};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::cluster_api::ClusterReportScope;
+use kafkarium_faults::{FaultSet, FaultTarget, UndoStack};
 use kafkarium_observer::observation::ClusterDiagnosisReport;
-use kafkarium_observer::view::{BrokerState, PipelineGraph, TailUpdate, TopicTailRequest};
+use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
-use kafkarium_protocol::peer::PeerMessage;
+use kafkarium_view::cluster_api::ClusterReportScope;
+use kafkarium_view::{BrokerState, PipelineGraph, TailUpdate, TopicTailRequest};
 use kafkarium_workload::commands::WorkloadLauncher;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,12 +32,25 @@ fn node_mut(timeline: &mut SimTimeline, id: BrokerId) -> &mut SimBroker {
     timeline.run_mut().world.nodes.get_mut(&id).expect("a broker that was resolved")
 }
 
-/// Sends what a link has held, if possible.
-fn send_held_messages(world: &mut World, link: Link, released: Vec<PeerMessage>) {
-    for message in released {
-        world.schedule_delivery(link.0, link.1, world.now, message);
+/// Applies the injected errors of an API to the fetches that wait at a broker.
+fn fail_waiting_fetches(timeline: &mut SimTimeline, id: BrokerId, api: ApiKey) {
+    let run = timeline.run_mut();
+    for error in run.world.faults.errors_for_waiting_fetches(id, api, run.world.now) {
+        let outcome = run.world.start_injection(id, api, error);
+        run.check_invariants(&outcome);
     }
-    world.send_stalled_messages(link);
+}
+
+/// Damages a batch of a partition, or of the largest one. Returns false if there is none.
+fn corrupt_disk(node: &mut SimBroker, partition: Option<PartitionId>, offset: Option<i64>) -> bool {
+    // Damages the end of a stopped broker's journal; the next start truncates it.
+    if partition.is_none() && node.power == SimProcessState::Off && node.damage_tail().is_some() {
+        return true;
+    }
+    let disk = &mut node.disk;
+    let data = disk.log_summaries().into_iter().filter(|log| log.partition != PartitionId::METADATA);
+    let largest = data.max_by_key(|log| log.end_offset - log.start_offset).map(|log| log.partition);
+    partition.or(largest).is_some_and(|partition| disk.corrupt_batch(partition, offset))
 }
 
 /// What a broker does, or how it has ended.
@@ -121,6 +129,10 @@ impl ClusterCommandHost for SimTimeline {
         Some((config.directory, config.initial_voters.contains_key(&id)))
     }
 
+    fn broker_ids(&mut self) -> Vec<BrokerId> {
+        self.world().nodes.keys().copied().collect()
+    }
+
     fn list_brokers(&mut self) -> Vec<BrokerListCommandRow> {
         let world = self.world();
         let image = newest_image(world);
@@ -158,7 +170,14 @@ impl ClusterCommandHost for SimTimeline {
 
     fn set_suspended(&mut self, id: BrokerId, is_suspended: bool) {
         let world = &mut self.run_mut().world;
-        if is_suspended { world.suspend_broker(id) } else { world.resume_broker(id) }
+        if is_suspended {
+            return world.suspend_broker(id);
+        }
+        world.resume_broker(id);
+        // It has missed the errors that began meanwhile.
+        for api in [ApiKey::Fetch, ApiKey::ShareFetch] {
+            fail_waiting_fetches(self, id, api);
+        }
     }
 
     fn replace_disk(&mut self, id: BrokerId) -> Result<(), String> {
@@ -176,16 +195,12 @@ impl ClusterCommandHost for SimTimeline {
         Ok(())
     }
 
-    fn wait_serving(&mut self, id: BrokerId) -> Result<(), Reply> {
+    fn wait_serving(&mut self, id: BrokerId) -> Result<(), CommandError> {
         let serves = |world: &World| world.nodes[&id].broker.as_ref().is_some_and(|broker| !broker.is_fenced());
         if advance_until(self, COMMAND_TIMEOUT_MS, serves) {
             return Ok(());
         }
-        let reason = format!(
-            "broker {id} runs and is still fenced after {} s: is there a controller?",
-            COMMAND_TIMEOUT_MS / 1_000
-        );
-        Err(Reply::timed_out(reason))
+        Err(CommandError::StillFenced { broker: id, after: Duration::from_millis(COMMAND_TIMEOUT_MS) })
     }
 
     fn add_broker(&mut self) -> Result<BrokerId, String> {
@@ -206,30 +221,6 @@ impl ClusterCommandHost for SimTimeline {
         Ok(())
     }
 
-    fn apply_link_command(&mut self, command: &LinkFaultCommand) {
-        let world = &mut self.run_mut().world;
-        for (from, to) in command.link_selector().directed_links() {
-            let released = world.links.update_faults((from, to), |faults| command.apply_to(faults));
-            if matches!(command, LinkFaultCommand::Heal { .. }) && from != CLIENTS && to != CLIENTS {
-                world.network.link_mut(from, to).is_cut = false;
-            }
-            send_held_messages(world, (from, to), released);
-        }
-    }
-
-    fn drop_next_messages(&mut self, command: &DropMessageCommand) {
-        let DropMessageCommand::Next { traffic, broker, count } = command;
-        let drops_responses = traffic.direction == DroppedMessageDirection::Response;
-        let drops =
-            MessageDropRule { drops_responses, api: traffic.api.to_string(), sender: *broker, remaining: *count };
-        self.run_mut().world.links.add_drop_rule(drops);
-    }
-
-    fn fail_requests(&mut self, args: &FailRequestsArgs) {
-        let world = &mut self.run_mut().world;
-        world.links.error_rules.apply(args, world.now);
-    }
-
     fn close_client_connections(&mut self, client: &str, broker: Option<BrokerId>) -> usize {
         self.run_mut().world.disconnect_clients(client, broker)
     }
@@ -238,9 +229,14 @@ impl ClusterCommandHost for SimTimeline {
         self.world().nodes.get(&coordinator)?.broker.as_ref()?.group_member_ids(group)
     }
 
-    fn force_rebalance(&mut self, coordinator: BrokerId, group: &str, evicted: Vec<Arc<str>>) -> Result<(), String> {
+    fn force_rebalance(
+        &mut self,
+        coordinator: BrokerId,
+        group: &str,
+        evicted: Vec<Arc<str>>,
+    ) -> Result<(), CommandError> {
         if self.process_state(coordinator) != Some(BrokerProcessRunState::Running) {
-            return Err(format!("broker {coordinator} does not respond"));
+            return Err(CommandError::NoResponse(coordinator));
         }
         let run = self.run_mut();
         let outcome = run.world.force_rebalance(coordinator, group, evicted);
@@ -252,66 +248,19 @@ impl ClusterCommandHost for SimTimeline {
         self.world().request_counts().clone()
     }
 
-    fn set_disk_fault(&mut self, id: BrokerId, fault: DiskFault) {
-        let node = node_mut(self, id);
-        match fault {
-            DiskFault::Slow(by) => node.write_delay = by,
-            DiskFault::Full => node.disk.set_fault(Some(DiskFailureMode::Full)),
-            DiskFault::Failing => node.disk.set_fault(Some(DiskFailureMode::Failing)),
-            DiskFault::None => node.heal_disk(),
-        }
-    }
-
     fn corrupt_data(
         &mut self,
         id: BrokerId,
         partition: Option<PartitionId>,
         offset: Option<i64>,
     ) -> Result<String, String> {
-        let node = node_mut(self, id);
-        // Damages the end of a stopped broker's journal; the next start truncates it.
-        if partition.is_none() && node.power == SimProcessState::Off && node.damage_tail().is_some() {
-            return Ok(String::new());
+        if !corrupt_disk(node_mut(self, id), partition, offset) {
+            return Err(format!("broker {id} has no such batch"));
         }
-        let disk = &mut node.disk;
-        let data = disk.log_summaries().into_iter().filter(|log| log.partition != PartitionId::METADATA);
-        let largest = data.max_by_key(|log| log.end_offset - log.start_offset).map(|log| log.partition);
-        let is_damaged = partition.or(largest).is_some_and(|partition| disk.corrupt_batch(partition, offset));
-        if is_damaged { Ok(String::new()) } else { Err(format!("broker {id} has no such batch")) }
-    }
-
-    fn skew_clock(&mut self, id: BrokerId, ms: i64) {
-        node_mut(self, id).skew_ms = ms;
-    }
-
-    /// Simulated clients have no users of their own: only certificates can change.
-    fn reissue_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
-        let expired = self.run_mut().world.expired_certs.as_mut().ok_or(NOT_SECURED_ERROR)?;
-        match ids {
-            Some(ids) if is_expired => expired.extend(ids.iter().copied()),
-            Some(ids) => expired.retain(|id| !ids.contains(id)),
-            None => expired.clear(),
+        if let Some(feed) = &mut self.observer {
+            feed.on_data_corrupted(&self.run.world, id);
         }
-        Ok(())
-    }
-
-    fn heal(&mut self) {
-        let world = &mut self.run_mut().world;
-        world.expired_certs.iter_mut().for_each(BTreeSet::clear);
-        world.network.heal();
-        world.links.clear_message_rules();
-        let faulty: Vec<_> = world.links.faulty_links().map(|(link, _)| link).collect();
-        for (from, to) in faulty {
-            let released = world.links.update_faults((from, to), |faults| *faults = LinkFaults::default());
-            send_held_messages(world, (from, to), released);
-        }
-        let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
-        for id in ids {
-            self.run_mut().world.resume_broker(id);
-            let node = node_mut(self, id);
-            node.heal_disk();
-            node.skew_ms = 0;
-        }
+        Ok(String::new())
     }
 
     /// Nothing else heals faults while a command takes time.
@@ -328,12 +277,30 @@ impl ClusterCommandHost for SimTimeline {
         true
     }
 
-    fn take_undo_command(&mut self) -> Result<Option<Command>, String> {
-        Ok(self.undo_stack().pop())
+    fn with_faults<T>(&mut self, access: impl FnOnce(&mut FaultSet) -> T) -> T {
+        access(&mut self.run_mut().world.faults)
     }
 
-    fn clear_undo_stack(&mut self) {
-        self.undo_stack().clear();
+    fn apply_faults(&mut self, target: &FaultTarget) -> Result<(), CommandError> {
+        let world = &mut self.run_mut().world;
+        match target {
+            // Simulated clients have no users of their own.
+            FaultTarget::User(_) => return Err(CommandError::NotSecured),
+            FaultTarget::Certificate(_) if !world.uses_tls => return Err(CommandError::NotSecured),
+            FaultTarget::Link(link) => world.end_removed_network_fault(*link),
+            _ => {}
+        }
+        world.apply_faults(target);
+        if let FaultTarget::Requests(api) = target {
+            for id in self.broker_ids() {
+                fail_waiting_fetches(self, id, *api);
+            }
+        }
+        Ok(())
+    }
+
+    fn with_undo_stack<T>(&mut self, access: impl FnOnce(&mut UndoStack) -> T) -> T {
+        access(&mut self.undo)
     }
 
     fn workload_clients(&mut self) -> Box<dyn WorkloadLauncher + '_> {

@@ -2,22 +2,23 @@
 //!
 //! Invariants: a command advances virtual time until its effect is complete. The same command at the same point in time has the same effect.
 //!
-//! Not here: the meaning and the reply of a command (`cluster/execute`), and the speed of time, which the host controls that shows the cluster
+//! Not here: the meaning and the reply of a command (`cluster/common/execute`), and the speed of time, which the host controls that shows the cluster
 //! (`interactive`).
 
 mod clients;
 mod host;
 mod query;
-pub mod tail;
+pub(crate) mod tail;
 #[cfg(test)]
 mod tests;
 
 use kafkarium_client::ClientRequestError;
-pub use query::newest_image;
+use kafkarium_cluster::execute::{ExecutedCommand, execute_undoable};
+pub(crate) use query::newest_image;
 use query::{group_coordinator, has_offsets_topic};
 
-use crate::sim::run::timeline::SimTimeline;
-use crate::sim::world::{SimProcessState, World, wall_time};
+use crate::run::timeline::SimTimeline;
+use crate::world::{SimProcessState, World, wall_time};
 use kafkarium_admin::Transport;
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::predicate::ClusterPredicateValueSource;
@@ -48,7 +49,7 @@ const ALIGNED_AFTER_MS: u64 = 100;
 const STARTUP_TIMEOUT_MS: u64 = 10_000;
 
 /// Executes a command.
-pub(in crate::sim) fn execute(timeline: &mut SimTimeline, command: &Command) -> Reply {
+pub(crate) fn execute(timeline: &mut SimTimeline, command: &Command) -> ExecutedCommand {
     let makes_topics = matches!(
         command,
         Command::Demo
@@ -60,7 +61,7 @@ pub(in crate::sim) fn execute(timeline: &mut SimTimeline, command: &Command) -> 
         advance_until(timeline, left_ms, has_started_up);
     }
     timeline.run_mut().world.may_lose_records |= may_lose_records(command);
-    crate::execute::execute(timeline, command)
+    execute_undoable(timeline, command)
 }
 
 /// Whether a command may destroy more than Kafka's contract survives, or allow an election that does.
@@ -91,7 +92,7 @@ fn has_started_up(world: &World) -> bool {
 }
 
 /// The brokers that `selector` means now.
-pub fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+pub(crate) fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
     let ids = match selector {
         BrokerSelector::Ids(ids) => match ids.iter().find(|id| !world.nodes.contains_key(id)) {
             Some(unknown) => return Err(format!("there is no broker {unknown}")),
@@ -125,10 +126,7 @@ pub fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Result<Vec<B
 ///
 /// # Errors
 /// If there is no such broker, or no election in time.
-pub(in crate::sim) fn resolve_command_brokers(
-    timeline: &mut SimTimeline,
-    command: &Command,
-) -> Result<Command, String> {
+pub(crate) fn resolve_command_brokers(timeline: &mut SimTimeline, command: &Command) -> Result<Command, String> {
     let now = |timeline: &SimTimeline| {
         resolve_selector(command.clone(), |selector| resolve_brokers(timeline.world(), selector))
     };
@@ -143,7 +141,7 @@ pub(in crate::sim) fn resolve_command_brokers(
 }
 
 /// Whether a command means a leader, controller or coordinator that is yet to be elected.
-pub(in crate::sim) fn awaits_election(world: &World, command: &Command) -> bool {
+pub(crate) fn awaits_election(world: &World, command: &Command) -> bool {
     let mut awaits = false;
     let _ = resolve_selector(command.clone(), |selector| {
         awaits |= match selector {

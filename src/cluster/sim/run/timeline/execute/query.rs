@@ -4,8 +4,7 @@
 //! functions are those of a live cluster (`engine/controller/partition_health.rs`, `engine/group/offsets.rs`,
 //! `observer/pipelines`). The state of records comes from their consumers.
 
-use crate::sim::run::observer_feed;
-use crate::sim::world::{SimBroker, SimProcessState, World, wall_time};
+use crate::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{
     ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric, PipelinePredicateDirection,
@@ -20,13 +19,13 @@ use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
 use kafkarium_observer::observation::groups::{group_predicate_stats, group_state};
 use kafkarium_observer::observation::{ClusterTime, shares};
 use kafkarium_observer::pipelines::{PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
-use kafkarium_observer::view::{BrokerState, PartitionName, PipelineGraph, SharePartitionView, ViewTimeMode};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::{BrokerState, PartitionName, PipelineGraph, SharePartitionView, ViewTimeMode};
 use std::sync::Arc;
 
 /// The metadata of the broker that has applied most of it; while none runs, what was known before.
-pub fn newest_image(world: &World) -> Option<&Arc<MetadataImage>> {
+pub(crate) fn newest_image(world: &World) -> Option<&Arc<MetadataImage>> {
     world.newest_image()
 }
 
@@ -181,7 +180,7 @@ impl ClusterPredicateValueSource for World {
             }
             ClusterMetric::UnderReplicated => states().filter(|(_, _, state)| state.is_under_replicated()).count(),
             ClusterMetric::Leaderless => states().filter(|(_, _, state)| serving_leader(self, state).is_none()).count(),
-            ClusterMetric::Faults => observer_feed::find_active_faults(self).len(),
+            ClusterMetric::Faults => self.faults.list(&self.links, self.now).len(),
             ClusterMetric::Acked => return Some(self.ledger_report()?.counts.acked),
             ClusterMetric::Readable => return Some(self.ledger_report()?.counts.readable),
             ClusterMetric::Lost => return Some(self.ledger_report()?.counts.lost),

@@ -3,16 +3,16 @@
 //!
 //! Invariants: the same state gives the same records. After going back in time it continues at the end of the logs.
 
-use crate::sim::run::timeline::execute::newest_image;
-use crate::sim::world::World;
+use crate::run::timeline::execute::newest_image;
+use crate::world::World;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric};
-use kafkarium_observer::view::{TailStart, TailUpdate, TopicTailRequest};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::records;
+use kafkarium_view::{TailStart, TailUpdate, TopicTailRequest};
 use kafkarium_workload::to_display_record;
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ const SCANNED_MAX: u64 = 5_000;
 
 /// Reads the committed records of a simulated topic for the console, without affecting the run.
 #[derive(Debug, Clone)]
-pub struct SimTailReader {
+pub(crate) struct SimTailReader {
     request: TopicTailRequest,
     /// The next offset of each partition that was read.
     next_offsets: BTreeMap<i32, i64>,
@@ -29,12 +29,12 @@ pub struct SimTailReader {
 
 impl SimTailReader {
     /// A tail that has read nothing. The first poll determines where it starts.
-    pub fn new(request: &TopicTailRequest) -> SimTailReader {
+    pub(crate) fn new(request: &TopicTailRequest) -> SimTailReader {
         SimTailReader { request: request.clone(), next_offsets: BTreeMap::new() }
     }
 
     /// Returns records that were not read yet, at most `limit`.
-    pub fn poll(&mut self, world: &World, limit: usize) -> TailUpdate {
+    pub(crate) fn poll(&mut self, world: &World, limit: usize) -> TailUpdate {
         let mut batch = TailUpdate::default();
         let found = newest_image(world).and_then(|image| {
             let topic = image.topic_by_name(&self.request.topic)?;

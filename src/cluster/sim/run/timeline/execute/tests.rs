@@ -1,7 +1,7 @@
 //! Runs every command of the language in a simulated cluster, and checks reply and effect.
 
-use crate::sim::run::SimRun;
-use crate::sim::run::timeline::SimTimeline;
+use crate::run::SimRun;
+use crate::run::timeline::SimTimeline;
 use kafkarium_command::parse_line;
 use kafkarium_engine::observe::{EventKind, QuorumRole};
 use std::time::Duration;

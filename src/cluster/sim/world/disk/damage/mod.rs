@@ -31,7 +31,7 @@ pub enum DiskDamageKind {
 
 impl SimDisk {
     /// Damages the disk of a broker that is down; a batch also while it runs. False if there is nothing to damage.
-    pub fn inject_damage(&mut self, damage: DiskDamageKind, position: u32, is_down: bool) -> bool {
+    pub(crate) fn inject_damage(&mut self, damage: DiskDamageKind, position: u32, is_down: bool) -> bool {
         let position = usize::try_from(position).expect("32 bits fit");
         let with_batches = |log: &StoreLogSummary| self.log(log.log).is_some_and(|log| !log.batches.is_empty());
         let all: Vec<LogId> = self.log_summaries().iter().filter(|log| with_batches(log)).map(|log| log.log).collect();

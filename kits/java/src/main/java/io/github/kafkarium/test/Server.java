@@ -32,6 +32,9 @@ import java.util.stream.Stream;
 final class Server {
     /** So many faults, and so many other events, are kept for the report of a failed test. */
     private static final int FACTS_KEPT = 40;
+    /** One of Kafka's own topics, or a partition of it, as a JSON string. */
+    private static final String INTERNAL_TOPIC =
+            "\"__(consumer_offsets|transaction_state|share_group_state|cluster_metadata)(-[0-9]+)?\"";
     /** Long after an orderly end, which takes less than a second. */
     private static final long END_PATIENCE_S = 10;
     /** What would make two clusters meet, or this one ask for a token. */
@@ -175,7 +178,7 @@ final class Server {
                 }
                 return;
             }
-            if (Stream.of("partition", "topic").anyMatch(field -> String.valueOf(event.get(field)).startsWith("\"__"))) {
+            if (Stream.of("partition", "topic").anyMatch(field -> String.valueOf(event.get(field)).matches(INTERNAL_TOPIC))) {
                 return;
             }
             Deque<String> kept = event.get("event").getAsString().equals("host") ? faults : facts;

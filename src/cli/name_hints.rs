@@ -1,0 +1,90 @@
+//! Explains the failure of a command by the names in it: a topic or group is misspelt, or the group is a share group.
+//!
+//! Invariant: the exit code and the start of the message stay.
+
+use super::exit::{CliError, ExitStatus};
+use kafkarium_command::{
+    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ElectCommand, GroupCommand, GroupProtocolArg,
+    ReassignCommand, TopicCommand, nearest_name, quote_word,
+};
+use serde_json::Value;
+
+/// A name in a command.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum UsedName<'a> {
+    Topic(&'a str),
+    Group(&'a str),
+    /// A group that cannot be a share group.
+    ConsumerGroup(&'a str),
+}
+
+/// The topics and groups that have to exist for a command.
+pub(super) fn names_in(command: &Command) -> Vec<UsedName<'_>> {
+    match command {
+        Command::Topic(
+            TopicCommand::Describe { name }
+            | TopicCommand::Alter { name, .. }
+            | TopicCommand::Replicate { name, .. }
+            | TopicCommand::Delete { name },
+        )
+        | Command::Config(
+            ConfigCommand::Describe { entity: ConfigResourceArg::Topic(name), .. }
+            | ConfigCommand::Alter { entity: ConfigResourceArg::Topic(name), .. },
+        ) => vec![UsedName::Topic(name)],
+        Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => vec![UsedName::Topic(&partition.topic)],
+        Command::Spread { topics, .. } | Command::Reassign(ReassignCommand::Topic { topics, .. }) => {
+            topics.iter().map(|name| UsedName::Topic(name)).collect()
+        }
+        Command::Consume(ConsumeCommand::Records(options)) => {
+            let membership = &options.membership;
+            let group = membership.group.as_deref().filter(|_| membership.protocol != GroupProtocolArg::Share);
+            [UsedName::Topic(&options.topic)].into_iter().chain(group.map(UsedName::ConsumerGroup)).collect()
+        }
+        Command::Elect(ElectCommand::Preferred { partitions } | ElectCommand::Unclean { partitions })
+        | Command::Reassign(ReassignCommand::Start { partitions, .. }) => {
+            partitions.iter().map(|partition| UsedName::Topic(&partition.topic)).collect()
+        }
+        Command::Group(GroupCommand::Describe { name } | GroupCommand::Delete { name }) => vec![UsedName::Group(name)],
+        Command::Group(GroupCommand::Reset { name, topic, .. }) => vec![UsedName::Topic(topic), UsedName::Group(name)],
+        _ => Vec::new(),
+    }
+}
+
+/// Adds the first hint that applies. `query` returns the data of a command's reply.
+pub(super) fn explain(failure: CliError, names: &[UsedName], query: impl Fn(&Command) -> Option<Value>) -> CliError {
+    if failure.status != ExitStatus::Failed {
+        return failure;
+    }
+    let hint = |used: &UsedName| {
+        let (name, list, field) = match *used {
+            UsedName::Topic(name) => (name, Command::Topic(TopicCommand::List { internal: true }), "name"),
+            UsedName::Group(name) | UsedName::ConsumerGroup(name) => {
+                (name, Command::Group(GroupCommand::List), "group")
+            }
+        };
+        // A message without the name has another cause.
+        let Value::Array(rows) = failure.reason.contains(name).then(|| query(&list))?? else { return None };
+        let Some(row) = rows.iter().find(|row| row[field] == name) else {
+            return suggest(name, rows.iter().filter_map(|row| row[field].as_str()));
+        };
+        let is_share = row["type"].as_str()?.eq_ignore_ascii_case("share");
+        (is_share && matches!(used, UsedName::ConsumerGroup(_))).then(|| {
+            format!(
+                "\n{name} is a share group, not a consumer group: `kafkarium group describe {}` shows it, and consume joins it with --protocol share",
+                quote_word(name)
+            )
+        })
+    };
+    let hint = names.iter().find_map(hint).unwrap_or_default();
+    CliError { reason: failure.reason + &hint, ..failure }
+}
+
+fn suggest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {
+    nearest_name(name, known).map(|nearest| format!(": did you mean {nearest}?"))
+}
+
+/// The error for a topic or group that is not among the known ones.
+pub(super) fn unknown_name<'a>(kind: &str, name: &str, known: impl IntoIterator<Item = &'a String>) -> CliError {
+    let hint = suggest(name, known.into_iter().map(String::as_str)).unwrap_or_default();
+    CliError::failed(format!("there is no {kind} {name}{hint}"))
+}

@@ -1,0 +1,59 @@
+//! Adds a command that works to the error of a command line.
+//!
+//! Not here: the forms of other tools that work (`habits`).
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use kafkarium_command::CommandParseError;
+
+/// A command, the starts of words that other tools take there, and the command line for their purpose.
+const TIPS: &[(&str, &[&str], &str)] = &[
+    ("consume", &["--property", "--formatter", "%", "-K"], "consume TOPIC --with key,offset"),
+    ("consume", &["--isolation-level"], "consume TOPIC --read-committed"),
+    ("consume", &["--tail", "--last"], "consume TOPIC --from -10"),
+    // It ends by itself after the last record.
+    ("consume", &["--timeout", "--within"], "consume TOPIC"),
+    ("produce", &["--property", "--reader-property"], "produce TOPIC --key-separator :"),
+    ("produce", &["-f", "-l"], "produce TOPIC --file FILE"),
+    ("produce", &["--throughput", "--record-size"], "produce TOPIC --count 10 --size 100 --rate 100/s"),
+    ("topics", &["--under-", "--unavailable-"], "status --why"),
+    ("topics", &["--zookeeper"], "topics list -b HOST:PORT"),
+    ("topics", &["<TOPIC>", "--if-"], "topics list"),
+    ("group", &["--all-groups", "<GROUP>"], "group list"),
+    ("group", &["--members", "--state", "--offsets"], "group describe GROUP"),
+    ("group", &["--shift-by", "--by-duration", "--to-datetime"], "group reset GROUP TOPIC --to 5m"),
+    ("produce", &["--max", "--limit"], "produce TOPIC -n 10"),
+    ("logs", &["logs"], "consume TOPIC"),
+    ("tail", &["tail"], "consume TOPIC --from -10"),
+    ("lag", &["lag"], "group describe GROUP"),
+    ("cluster-info", &["cluster-info"], "status"),
+    ("version", &["version"], "--version"),
+];
+
+/// Replaces clap's tip for `words`, which follow the program's name.
+pub(super) fn with_tip(mut error: clap::Error, words: &[String]) -> clap::Error {
+    let wrong = error.get(ContextKind::InvalidArg).or(error.get(ContextKind::InvalidSubcommand));
+    let (Some(wrong), Some(verb)) = (wrong.map(ToString::to_string), words.first()) else { return error };
+    let listed =
+        TIPS.iter().find(|(name, starts, _)| name == verb && starts.iter().any(|start| wrong.starts_with(start)));
+    let line = match (listed, kafkarium_command::parse_words(words)) {
+        (Some((.., line)), _) => {
+            error.remove(ContextKind::SuggestedArg);
+            error.remove(ContextKind::SuggestedSubcommand);
+            (*line).to_owned()
+        }
+        (None, Err(CommandParseError::UnknownCommand { nearest, .. }))
+            if error.kind() == ErrorKind::InvalidSubcommand && !nearest.is_empty() =>
+        {
+            nearest
+        }
+        _ => {
+            // clap advises `--` before an unknown option. That helps only a value, such as SQL that starts with a comment.
+            if error.kind() == ErrorKind::UnknownArgument && !wrong.contains(char::is_whitespace) {
+                error.remove(ContextKind::Suggested);
+            }
+            return error;
+        }
+    };
+    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![format!("try `kafkarium {line}`").into()]));
+    error
+}

@@ -1,0 +1,36 @@
+//! The attached host: an existing cluster in the console, observed through requests that every client may send.
+//!
+//! [`AttachedCluster`] is the handle. `poller` sends the requests, `remote_state` stores the responses, and `feed` passes them to the observer from which
+//! every screen is drawn.
+//!
+//! Invariants: no request changes the cluster unless the user allows it (`may_change`). Data that the cluster refuses to return is missing, with a
+//! message, and the rest is shown. The request rate stays within the budget, for clusters of any size.
+//!
+//! Not here: drawing, connections (`net`), the effects of commands (`admin`).
+#![forbid(unsafe_code)]
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+mod api;
+mod backend;
+mod budget;
+mod consumer_faults;
+#[cfg(test)]
+mod diagnosis_tests;
+mod execute;
+mod feed;
+mod forecast;
+mod handle;
+mod pipelines;
+mod poller;
+mod preview;
+mod remote_state;
+mod requests;
+mod status;
+#[cfg(test)]
+mod tests;
+
+pub use backend::AttachedBackend;
+pub use execute::unsupported_reason;
+pub use handle::{AttachOptions, AttachedCluster};
+pub use status::ClusterHealth;

@@ -1,0 +1,209 @@
+//! `chaos`: random faults for a while, determined by a seed.
+//!
+//! Invariants: the seed and the brokers determine the faults, their order and their durations. How many fit into the
+//! time depends on how fast the cluster recovers. There is one fault at a time, and the next one waits until every
+//! partition has a leader and all replicas in sync, so records that all replicas had are never lost. At the end every
+//! fault is removed; `heal` ends it early. The first fault is shortened if it does not fit, so there is at least one.
+//!
+//! As in the simulator, each seed leaves out some kinds of faults, so that rare combinations of the others occur. Only
+//! the simulator can inject a fault within microseconds of a vote or a write (`sim/faults`).
+
+use super::{ClusterCommandHost, CommandError, CommandResult, execute};
+use kafkarium_command::predicate::ClusterMetric;
+use kafkarium_command::values::format_duration_arg;
+use kafkarium_command::{Reply, parse_line};
+use kafkarium_engine::prng::Prng;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::cluster_api::ClusterReportScope;
+use serde_json::json;
+use std::time::Duration;
+
+/// The faults, and the command that ends each: ONE broker, ANOTHER, and all OTHERS.
+const FAULT_KINDS: [(&str, &str); 11] = [
+    ("kill ONE", "start ONE"),
+    ("stop ONE", "start ONE"),
+    ("suspend ONE", "resume ONE"),
+    ("link cut ONE OTHERS", "link heal ONE OTHERS"),
+    ("link cut ONE ANOTHER", "link heal ONE ANOTHER"),
+    ("link lose ONE ANOTHER 20%", "link heal ONE ANOTHER"),
+    ("link delay ONE ANOTHER 100ms --jitter 200ms", "link heal ONE ANOTHER"),
+    ("link cut ONE clients", "link heal ONE clients"),
+    ("link delay ONE clients 100ms --jitter 200ms", "link heal ONE clients"),
+    ("drop next response of Produce", ""),
+    ("disk slow ONE 100ms", "disk heal ONE"),
+];
+/// The pause before each fault, and its duration, in milliseconds.
+const PAUSE_MS: (u64, u64) = (100, 1_500);
+const DURATION_MS: (u64, u64) = (200, 4_000);
+/// How many faults of a seed are tried until the host accepts one.
+const FIRST_FAULT_ATTEMPTS: usize = 100;
+/// A cluster that has not recovered after this long never does: that is reported.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Random seeds have six digits at most: people read them out and type them again.
+const RANDOM_SEED_MAX: u64 = 1_000_000;
+
+/// A fault and its end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct ChaosFault {
+    pause: Duration,
+    inject_command: String,
+    duration: Duration,
+    /// Empty: it ends by itself.
+    heal_command: String,
+}
+
+/// The faults of a seed for these brokers, without end.
+fn fault_schedule(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = ChaosFault> + use<> {
+    let mut rng = Prng::new(seed);
+    let possible = FAULT_KINDS.into_iter().filter(|(begin, _)| brokers.len() > 1 || !begin.contains("OTHER"));
+    let possible: Vec<_> = possible.collect();
+    let mut kinds = possible.clone();
+    kinds.retain(|_| rng.chance(2, 3));
+    let (kinds, brokers) = (if kinds.is_empty() { possible } else { kinds }, brokers.to_vec());
+    std::iter::from_fn(move || {
+        let (begin, end) = *rng.choose(&kinds)?;
+        let one = *rng.choose(&brokers)?;
+        let others: Vec<BrokerId> = brokers.iter().copied().filter(|other| *other != one).collect();
+        let another = rng.choose(&others).map(ToString::to_string).unwrap_or_default();
+        let others = others.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+        let named =
+            |line: &str| line.replace("ANOTHER", &another).replace("OTHERS", &others).replace("ONE", &one.to_string());
+        let mut ms = |(low, high)| Duration::from_millis(rng.next_between(low, high));
+        Some(ChaosFault {
+            pause: ms(PAUSE_MS),
+            inject_command: named(begin),
+            duration: ms(DURATION_MS),
+            heal_command: named(end),
+        })
+    })
+}
+
+/// Injects faults for this long.
+pub(super) fn run_chaos(host: &mut impl ClusterCommandHost, seed: Option<u64>, total: Duration) -> CommandResult {
+    let started_at = host.cluster_time();
+    // It is random on a live cluster. In a simulated cluster it is the same in every run.
+    let seed = seed.unwrap_or(started_at.0 / 1_000 % RANDOM_SEED_MAX);
+    let brokers = host.broker_ids();
+    let (heals, mut done, mut planned) = (host.heal_count(), Vec::new(), Duration::ZERO);
+    wait_for_recovery(host, heals, seed, "the beginning")?;
+    let mut refusal = None;
+    for (index, fault) in fault_schedule(seed, &brokers).enumerate() {
+        let ChaosFault { mut pause, inject_command, mut duration, heal_command } = fault;
+        let used = host.cluster_time().duration_since(started_at).max(planned);
+        let left = total.saturating_sub(used);
+        // It also ends where time is paused.
+        if pause + duration > left {
+            if !done.is_empty() || index >= FIRST_FAULT_ATTEMPTS {
+                break;
+            }
+            pause = pause.min(left / 4);
+            duration = duration.min(left - pause);
+        }
+        if !host.sleep_unless_healed(pause, heals) {
+            return Ok(build_report(seed, total, &done));
+        }
+        planned += pause + duration;
+        let at = host.cluster_time().duration_since(started_at);
+        if let Err(reason) = execute_line(host, &inject_command) {
+            // The host has no disks, or another command has ended that broker.
+            refusal = Some(reason);
+            planned -= if done.is_empty() { duration } else { Duration::ZERO };
+            continue;
+        }
+        let continues = host.sleep_unless_healed(duration, heals);
+        let healed = if heal_command.is_empty() { Ok(()) } else { execute_line(host, &heal_command) };
+        done.push((at, inject_command));
+        if !continues {
+            break;
+        }
+        let last = &done[done.len() - 1].1;
+        healed.map_err(|reason| {
+            CommandError::Failed(format!("seed {seed}: after `{last}` `{heal_command}` failed: {reason}"))
+        })?;
+        wait_for_recovery(host, heals, seed, &format!("`{last}`"))?;
+    }
+    match refusal.filter(|_| done.is_empty()) {
+        Some(reason) => Err(CommandError::Failed(format!("seed {seed}: no fault could be injected: {reason}"))),
+        None => Ok(build_report(seed, total, &done)),
+    }
+}
+
+fn execute_line(host: &mut impl ClusterCommandHost, line: &str) -> Result<(), String> {
+    let command = parse_line(line).map_err(|error| error.to_string())?;
+    match execute(host, &command) {
+        Reply::Done { .. } => Ok(()),
+        Reply::Failed { reason, .. } => Err(reason),
+    }
+}
+
+/// Waits until every partition has a leader and all replicas in sync, or a command heals the cluster.
+fn wait_for_recovery(
+    host: &mut impl ClusterCommandHost,
+    heals: u64,
+    seed: u64,
+    after: &str,
+) -> Result<(), CommandError> {
+    let polls = RECOVERY_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
+    for _ in 0..polls {
+        let counts = [ClusterMetric::Leaderless, ClusterMetric::UnderReplicated];
+        let is_recovered = host.query_state(&ClusterReportScope::BROKERS, |cluster| {
+            counts.iter().all(|count| cluster.cluster_metric(*count) == Some(0))
+        });
+        if is_recovered || !host.sleep_unless_healed(POLL_INTERVAL, heals) {
+            return Ok(());
+        }
+    }
+    let timeout = format_duration_arg(RECOVERY_TIMEOUT);
+    Err(CommandError::TimedOut(format!(
+        "seed {seed}: {timeout} after {after} partitions still lack leaders or in-sync replicas"
+    )))
+}
+
+fn build_report(seed: u64, total: Duration, done: &[(Duration, String)]) -> Reply {
+    let again = format!("chaos --seed {seed} --for {}", format_duration_arg(total));
+    let count = done.len();
+    let faults = if count == 1 { "1 fault".to_owned() } else { format!("{count} faults") };
+    let mut text = format!("{faults}, all removed. `{again}` repeats them.");
+    for (at, line) in done {
+        text.push_str(&format!("\n{:8.3} s  {line}", at.as_secs_f64()));
+    }
+    let ms = |at: &Duration| u64::try_from(at.as_millis()).unwrap_or(u64::MAX);
+    let faults: Vec<_> = done.iter().map(|(at, line)| json!({ "at_ms": ms(at), "line": line })).collect();
+    Reply::success_with_data(text, json!({ "seed": seed, "faults": faults }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    fn three_brokers() -> Vec<BrokerId> {
+        (1..=3).map(BrokerId).collect()
+    }
+
+    #[test]
+    fn the_seed_determines_the_faults() {
+        let plan = |seed| fault_schedule(seed, &three_brokers()).take(20).collect::<Vec<_>>();
+        assert_eq!(plan(7), plan(7));
+        assert_ne!(plan(7), plan(8));
+    }
+
+    #[test]
+    fn every_line_is_a_command_and_seeds_together_have_every_kind() {
+        let mut seen = BTreeSet::new();
+        for seed in 0..60 {
+            for fault in fault_schedule(seed, &three_brokers()).take(20) {
+                for line in [&fault.inject_command, &fault.heal_command].into_iter().filter(|line| !line.is_empty()) {
+                    parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
+                }
+                seen.insert(
+                    fault.inject_command.split(|letter: char| letter.is_ascii_digit()).next().map(str::to_owned),
+                );
+            }
+        }
+        // `link cut 1 …` is one of them in three forms, `link delay 1 …` in two.
+        assert_eq!(seen.len(), FAULT_KINDS.len() - 3, "{seen:?}");
+        assert!(fault_schedule(3, &[BrokerId(1)]).take(50).all(|fault| !fault.inject_command.contains("OTHER")));
+    }
+}

@@ -1,0 +1,68 @@
+//! Commands that are aimed at clients: `disconnect`, `rebalance`, `evict` and `requests`.
+
+use super::{ClusterCommandHost, CommandError, CommandResult, check_brokers_exist};
+use kafkarium_admin::format_table;
+use kafkarium_command::client_faults::matches_id;
+use kafkarium_command::values::format_counted_noun;
+use kafkarium_command::{BrokerSelector, Reply};
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::json;
+use std::sync::Arc;
+
+pub(super) fn disconnect(host: &mut impl ClusterCommandHost, client: &str, broker: Option<BrokerId>) -> CommandResult {
+    check_brokers_exist(host, broker)?;
+    match host.close_client_connections(client, broker) {
+        0 => Err(CommandError::NotConnected(client.to_owned())),
+        count => Ok(Reply::success_with_data(
+            format!("Closed {} of {client}.", format_counted_noun(count, "connection")),
+            json!({ "connections": count }),
+        )),
+    }
+}
+
+pub(super) fn rebalance(host: &mut impl ClusterCommandHost, group: &str) -> CommandResult {
+    let (coordinator, _) = find_members(host, group)?;
+    host.force_rebalance(coordinator, group, Vec::new())?;
+    Ok(Reply::success(format!("{group} rebalances.")))
+}
+
+/// Removes the members whose ids match the pattern `member`.
+pub(super) fn evict(host: &mut impl ClusterCommandHost, group: &str, member: &str) -> CommandResult {
+    let (coordinator, mut members) = find_members(host, group)?;
+    members.retain(|id| matches_id(member, id));
+    if members.is_empty() {
+        return Err(CommandError::Failed(format!("{group} has no member {member}")));
+    }
+    let text = format!("Removed {} from {group}.", format_counted_noun(members.len(), "member"));
+    let data = json!({ "members": members });
+    host.force_rebalance(coordinator, group, members)?;
+    Ok(Reply::success_with_data(text, data))
+}
+
+/// The coordinator and the members of a group that has some.
+fn find_members(host: &mut impl ClusterCommandHost, group: &str) -> Result<(BrokerId, Vec<Arc<str>>), CommandError> {
+    let no_members = || CommandError::Failed(format!("{group} has no members"));
+    let image = host.metadata_image();
+    image.and_then(|image| kafkarium_engine::group::partition_of(&image, group)).ok_or_else(no_members)?;
+    let coordinator =
+        host.resolve_brokers(&BrokerSelector::CoordinatorOf(group.to_owned())).map_err(CommandError::TimedOut)?[0];
+    let members = host.group_member_ids(coordinator, group);
+    let members =
+        members.ok_or_else(|| CommandError::TimedOut(format!("the coordinator of {group} has not loaded it yet")))?;
+    if members.is_empty() { Err(no_members()) } else { Ok((coordinator, members)) }
+}
+
+pub(super) fn list_requests(host: &mut impl ClusterCommandHost, pattern: &str) -> Reply {
+    let counts = host.request_counts();
+    let (rows, requests): (Vec<_>, Vec<_>) = (counts.matching(pattern))
+        .map(|(client, api, count)| {
+            let row = vec![client.to_owned(), api.name().to_owned(), count.to_string()];
+            (row, json!({ "client": client, "api": api.name(), "count": count }))
+        })
+        .unzip();
+    let text = match rows.is_empty() {
+        true => "No such client has sent a request.".to_owned(),
+        false => format_table(&["CLIENT", "API", "REQUESTS"], &rows),
+    };
+    Reply::success_with_data(text, json!({ "requests": requests }))
+}

@@ -1,0 +1,226 @@
+//! Commands that inject and remove faults. Each edits the host's [`FaultSet`](kafkarium_faults::FaultSet), lets the host
+//! apply the result, and reports an event.
+
+use super::{
+    ClusterCommandHost, CommandError, CommandResult, brokers_json, check_brokers_exist, format_done_on, lifecycle,
+    resolve_partition,
+};
+use kafkarium_command::client_faults::ClientFaultCommand;
+use kafkarium_command::{BrokerSelector, CertCommand, Command, ConsumeCommand, PartitionArg, Reply};
+use kafkarium_faults::{Fault, FaultCategory, FaultChange, FaultEdit, FaultId, FaultTarget};
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_workload::commands::{ConsumerControlAction, consumer_fault_reply, format_unknown_consumer};
+use serde_json::json;
+use std::collections::BTreeSet;
+
+/// The most active `drop next` and `fail` commands. Each message is compared with all of them.
+const MESSAGE_RULES_MAX: usize = 1_000;
+
+/// The event of a command that has changed faults.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FaultEvent {
+    /// The event lasts until all faults of `ids` have ended. `text` is the command.
+    Began {
+        category: FaultCategory,
+        text: String,
+        brokers: Vec<BrokerId>,
+        ids: Vec<FaultId>,
+    },
+    Ended {
+        text: String,
+        broker: Option<BrokerId>,
+    },
+}
+
+/// Executes a command that consists of these edits.
+pub(super) fn execute_edits(
+    host: &mut impl ClusterCommandHost,
+    command: &Command,
+    edits: &[FaultEdit],
+) -> Result<FaultChange, CommandError> {
+    if let Command::ClientFault(ClientFaultCommand::Fail(args)) = command {
+        args.validate()?;
+        check_brokers_exist(host, args.broker)?;
+    }
+    if let Command::Consume(consume) = command
+        && let Some(name) = consume.consumer_name()
+        && host.workload_clients().consumer_group(name).is_none()
+    {
+        return Err(format_unknown_consumer(name).into());
+    }
+    // Unlike `undo` and `heal`, this also ends a limit that is no fault.
+    if let Command::Consume(ConsumeCommand::Resume { name }) = command {
+        host.workload_clients().control_consumer(name, ConsumerControlAction::RemoveRateLimit);
+    }
+    let now = host.cluster_time();
+    for edit in edits {
+        check_brokers_exist(host, edit.target().brokers())?;
+        if matches!(edit, FaultEdit::Set(Fault::DropMessages { .. } | Fault::FailRequests(_)))
+            && host.with_faults(|faults| faults.message_rule_count(now)) >= MESSAGE_RULES_MAX
+        {
+            return Err(CommandError::TooManyRules(MESSAGE_RULES_MAX));
+        }
+    }
+    let change = apply_edits(host, edits)?;
+    for event in fault_events(command, edits, &change) {
+        host.report_fault_event(event);
+    }
+    Ok(change)
+}
+
+/// Applies edits without an event.
+fn apply_edits(host: &mut impl ClusterCommandHost, edits: &[FaultEdit]) -> Result<FaultChange, CommandError> {
+    let now = host.cluster_time();
+    let change = host.with_faults(|faults| faults.apply(edits, now));
+    // Also targets without a change: `cert renew` replaces a valid certificate too.
+    apply_change(host, &change, &edits.iter().map(FaultEdit::target).collect())?;
+    Ok(change)
+}
+
+/// Lets the host apply a change of its faults. If the host refuses, this reverts the change.
+pub(super) fn apply_change(
+    host: &mut impl ClusterCommandHost,
+    change: &FaultChange,
+    targets: &BTreeSet<FaultTarget>,
+) -> Result<(), CommandError> {
+    for target in targets {
+        let FaultTarget::Consumer(name) = target else { continue };
+        let Some(group) = host.workload_clients().consumer_group(name) else { continue };
+        host.with_faults(|faults| faults.set_consumer_group(name, &group));
+    }
+    targets.iter().try_for_each(|target| host.apply_faults(target)).inspect_err(|_| {
+        let now = host.cluster_time();
+        host.with_faults(|faults| faults.revert(change, now));
+    })
+}
+
+/// One event for a command about links, and otherwise one for each edit.
+fn fault_events(command: &Command, edits: &[FaultEdit], change: &FaultChange) -> Vec<FaultEvent> {
+    let category = |edit: &FaultEdit| match edit {
+        FaultEdit::Set(fault) if !fault.is_zero() => fault.kind().category(),
+        _ => None,
+    };
+    if let Command::Link(_) | Command::Undo { .. } = command {
+        let text = command.to_string();
+        return vec![match (command, edits.first().and_then(category)) {
+            (Command::Link(link), Some(category)) => {
+                let brokers = [&link.link_selector().from[..], &link.link_selector().to[..]].concat();
+                FaultEvent::Began { category, text, brokers, ids: change.began.iter().map(|entry| entry.id).collect() }
+            }
+            _ => FaultEvent::Ended { text, broker: None },
+        }];
+    }
+    let event = |edit: &FaultEdit| {
+        let broker = edit.target().brokers().first().copied();
+        let FaultEdit::Set(fault) = edit else {
+            return FaultEvent::Ended { text: edit.target().heal_command().to_string(), broker };
+        };
+        let text = fault.command().to_string();
+        let ids = change.began.iter().filter(|entry| entry.fault == *fault).map(|entry| entry.id).collect();
+        match category(edit) {
+            Some(category) => FaultEvent::Began { category, text, brokers: fault.brokers(), ids },
+            None => FaultEvent::Ended { text, broker },
+        }
+    };
+    edits.iter().map(event).collect()
+}
+
+/// The reply to a command that has made these edits.
+pub(super) fn edit_reply(command: &Command, edits: &[FaultEdit]) -> Reply {
+    match command {
+        Command::Disk(_) | Command::Clock(_) | Command::Cert(_) => {
+            let ids: Vec<BrokerId> = edits.iter().flat_map(|edit| edit.target().brokers()).collect();
+            Reply::success_with_data(format_done_on(&ids), brokers_json(&ids))
+        }
+        Command::ClientFault(ClientFaultCommand::Fail(args)) if args.error.is_none() => {
+            Reply::success(format!("{} gets no injected error.", args.api.name()))
+        }
+        Command::Consume(command) => consumer_fault_reply(command),
+        Command::ClientFault(_) | Command::Drop(_) => Reply::success(format!("`{command}` is set.")),
+        _ => Reply::success(format!("`{command}` is done.")),
+    }
+}
+
+/// Executes `disk corrupt`.
+pub(super) fn execute_corrupt(
+    host: &mut impl ClusterCommandHost,
+    selector: &BrokerSelector,
+    partition: Option<&PartitionArg>,
+    offset: Option<i64>,
+) -> CommandResult {
+    let partition = partition.map(|named| resolve_partition(host, named)).transpose()?;
+    let ids = host.resolve_brokers(selector)?;
+    let damaged: Vec<String> =
+        ids.iter().map(|id| host.corrupt_data(*id, partition, offset)).collect::<Result<_, _>>()?;
+    let mut data = brokers_json(&ids);
+    data["damaged"] = json!(damaged);
+    let text = if damaged.iter().all(String::is_empty) { format_done_on(&ids) } else { damaged.join("\n") };
+    Ok(Reply::success_with_data(text, data))
+}
+
+/// Executes `cert rotate`.
+pub(super) fn execute_cert_rotation(host: &mut impl ClusterCommandHost) -> CommandResult {
+    let renew = |id| FaultEdit::Heal(FaultTarget::Certificate(id));
+    let edits: Vec<FaultEdit> = host.broker_ids().into_iter().map(renew).collect();
+    execute_edits(host, &Command::Cert(CertCommand::Rotate), &edits)?;
+    host.with_undo_stack(|stack| stack.forget_healed(&edits));
+    Ok(Reply::success("Every broker has a new certificate."))
+}
+
+/// Ends the faults that `is_ended` accepts without an event, because their disk, broker or consumer is gone.
+pub(super) fn remove_faults(
+    host: &mut impl ClusterCommandHost,
+    is_ended: impl Fn(&Fault) -> bool,
+) -> Result<(), CommandError> {
+    let edits: Vec<FaultEdit> = host.with_faults(|faults| {
+        faults.injected().filter(|fault| is_ended(fault)).cloned().map(FaultEdit::Remove).collect()
+    });
+    host.with_undo_stack(|stack| stack.forget_healed(&edits));
+    apply_edits(host, &edits).map(drop)
+}
+
+/// Ends the faults of the background consumers that a command has stopped or killed.
+pub(super) fn remove_faults_of_ended_consumers(host: &mut impl ClusterCommandHost) -> Result<(), CommandError> {
+    for name in host.with_faults(|faults| faults.faulty_consumers()) {
+        if host.workload_clients().consumer_group(&name).is_none() {
+            remove_faults(host, |fault| matches!(fault, Fault::Consumer(other, _) if *other == name))?;
+            host.report_fault_event(FaultEvent::Ended { text: format!("consumer {name} ended"), broker: None });
+        }
+    }
+    Ok(())
+}
+
+/// Executes `heal`: ends every fault, and starts the brokers that are down.
+pub(super) fn execute_heal(host: &mut impl ClusterCommandHost) -> CommandResult {
+    host.interrupt_chaos();
+    host.with_undo_stack(|stack| stack.clear());
+    let now = host.cluster_time();
+    let targets: BTreeSet<FaultTarget> =
+        host.with_faults(|faults| faults.active(now).map(|entry| entry.fault.target()).collect());
+    let mut logins = Vec::new();
+    for target in targets {
+        match target {
+            FaultTarget::Process(_) => {}
+            // A change of credentials is a request, which needs running brokers.
+            FaultTarget::User(_) => logins.push(FaultEdit::Heal(target)),
+            // The event of `heal` reports these.
+            FaultTarget::Link(_) | FaultTarget::Messages | FaultTarget::Requests(_) => {
+                apply_edits(host, &[FaultEdit::Heal(target)])?;
+            }
+            FaultTarget::Disk(_) | FaultTarget::Clock(_) | FaultTarget::Certificate(_) | FaultTarget::Consumer(_) => {
+                execute_edits(host, &Command::Heal, &[FaultEdit::Heal(target)])?;
+            }
+        }
+    }
+    for id in host.broker_ids() {
+        host.set_suspended(id, false);
+    }
+    host.report_fault_event(FaultEvent::Ended { text: "everything healed".to_owned(), broker: None });
+    if let Ok(down) = host.resolve_brokers(&BrokerSelector::Killed) {
+        lifecycle::start_brokers(host, &down)?;
+    }
+    for login in logins {
+        execute_edits(host, &Command::Heal, &[login])?;
+    }
+    Ok(Reply::success("Every fault has ended."))
+}

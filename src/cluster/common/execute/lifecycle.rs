@@ -1,0 +1,183 @@
+//! Commands that start, stop, kill, add and remove brokers.
+
+use super::faults::remove_faults;
+use super::{
+    BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError, CommandResult,
+    brokers_json, format_brokers_are,
+};
+use kafka_protocol::messages::UnregisterBrokerRequest;
+use kafkarium_client::DestinationBroker;
+use kafkarium_command::{BrokerCommand, BrokerSelector, Command, Reply};
+use kafkarium_faults::{DiskFault, Fault};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::BrokerState;
+use serde_json::json;
+
+/// Executes `start`, `stop`, `kill` and other commands for a broker.
+pub(super) fn execute_lifecycle(
+    host: &mut impl ClusterCommandHost,
+    command: &Command,
+    selector: &BrokerSelector,
+) -> CommandResult {
+    let ids = host.resolve_brokers(selector)?;
+    for id in &ids {
+        check_process_state(host, command, *id)?;
+    }
+    if matches!(command, Command::Wipe { .. }) {
+        check_quorum_survives(host, &ids)?;
+    }
+    let state = match command {
+        Command::Start { .. } => return start_brokers(host, &ids),
+        Command::Stop { .. } => "stopped",
+        Command::Kill { .. } => "dead",
+        Command::Powerloss { .. } => "without power",
+        Command::Suspend { .. } => "suspended",
+        Command::Resume { .. } => "running again",
+        Command::Restart { .. } => "up",
+        _ => "down, with an empty disk",
+    };
+    for id in &ids {
+        match command {
+            Command::Kill { .. } => host.stop_broker(*id, BrokerStopMode::Kill),
+            Command::Powerloss { .. } => host.stop_broker(*id, BrokerStopMode::PowerLoss),
+            Command::Suspend { .. } => host.set_suspended(*id, true),
+            Command::Resume { .. } => host.set_suspended(*id, false),
+            Command::Wipe { .. } => {
+                // The new disk has space and works.
+                host.replace_disk(*id)?;
+                remove_faults(
+                    host,
+                    |fault| matches!(fault, Fault::Disk(broker, DiskFault::Full | DiskFault::Failing) if broker == id),
+                )?;
+            }
+            Command::Restart { .. } => {
+                host.stop_broker(*id, BrokerStopMode::Stop);
+                host.start_broker(*id)?;
+                host.wait_serving(*id)?;
+            }
+            _ => host.stop_broker(*id, BrokerStopMode::Stop),
+        }
+    }
+    Ok(Reply::success_with_data(format!("{} {state}.", format_brokers_are(&ids)), brokers_json(&ids)))
+}
+
+/// Starts brokers and waits until all of them serve.
+pub(super) fn start_brokers(host: &mut impl ClusterCommandHost, ids: &[BrokerId]) -> CommandResult {
+    for id in ids {
+        host.start_broker(*id)?;
+    }
+    for id in ids {
+        host.wait_serving(*id)?;
+    }
+    Ok(Reply::success_with_data(format!("{} up.", format_brokers_are(ids)), brokers_json(ids)))
+}
+
+/// Whether a broker is in a state in which the command makes sense.
+fn check_process_state(
+    host: &mut impl ClusterCommandHost,
+    command: &Command,
+    id: BrokerId,
+) -> Result<(), CommandError> {
+    let process = host.process_state(id).ok_or(CommandError::UnknownBroker(id))?;
+    let (is_allowed, reason) = match command {
+        Command::Start { .. } => (process == BrokerProcessRunState::Ended, "runs already"),
+        Command::Resume { .. } => (process == BrokerProcessRunState::Suspended, "is not suspended"),
+        Command::Suspend { .. } => (process == BrokerProcessRunState::Running, "does not run"),
+        Command::Restart { .. } | Command::Wipe { .. } => (true, ""),
+        Command::Stop { .. } if process == BrokerProcessRunState::Suspended => return Err(CommandError::Suspended(id)),
+        _ => (process != BrokerProcessRunState::Ended, "does not run"),
+    };
+    if is_allowed { Ok(()) } else { Err(CommandError::Failed(format!("broker {id} {reason}"))) }
+}
+
+/// Whether the quorum survives new disks of these brokers: a majority of the voters has to keep theirs.
+fn check_quorum_survives(host: &mut impl ClusterCommandHost, wiped: &[BrokerId]) -> Result<(), String> {
+    let image = host.metadata_image().ok_or("no broker that knows the voters is running")?;
+    let mut has_its_log = |id: &BrokerId| {
+        let directory = host.directory_id(*id).map(|(directory, _)| directory);
+        directory.is_some() && image.voters.get(id) == directory.as_ref()
+    };
+    let (all, needed) = (image.voters.len(), image.voters.len() / 2 + 1);
+    let left = image.voters.keys().filter(|id| has_its_log(id) && !wiped.contains(id)).count();
+    if left >= needed || !wiped.iter().any(has_its_log) {
+        return Ok(());
+    }
+    Err(format!(
+        "the metadata log would be left on {left} of {all} voters, and {needed} must have it: no controller could \
+         be elected"
+    ))
+}
+
+/// Executes `broker …`.
+pub(super) fn execute_broker_command(host: &mut impl ClusterCommandHost, command: &BrokerCommand) -> CommandResult {
+    match command {
+        BrokerCommand::Add => {
+            let id = host.add_broker()?;
+            host.wait_serving(id)?;
+            Ok(Reply::success_with_data(format!("{} up.", format_brokers_are(&[id])), brokers_json(&[id])))
+        }
+        BrokerCommand::Remove { who } => {
+            let ids = host.resolve_brokers(who)?;
+            for id in &ids {
+                remove_broker(host, *id)?;
+            }
+            Ok(Reply::success_with_data(
+                format!("{} no longer part of the cluster.", format_brokers_are(&ids)),
+                brokers_json(&ids),
+            ))
+        }
+        BrokerCommand::Metrics => Ok(super::status::observe(host, false)?.metrics_reply()),
+        BrokerCommand::List => Ok(broker_list_reply(&host.list_brokers())),
+    }
+}
+
+fn broker_list_reply(brokers: &[BrokerListCommandRow]) -> Reply {
+    let line = |broker: &BrokerListCommandRow| {
+        let BrokerListCommandRow { id, port, leaders, .. } = broker;
+        let rack = broker.rack.as_ref().map(|rack| format!("rack {rack:<4}  ")).unwrap_or_default();
+        format!("{id:>2}  port {port:<5}  {rack}leads {leaders:<4}  {}", broker.state.description())
+    };
+    let data = |broker: &BrokerListCommandRow| {
+        let reason = if let BrokerState::Crashed { message } = &broker.state { Some(message) } else { None };
+        json!({
+            "broker": broker.id.0, "port": broker.port, "state": broker.state.name(), "reason": reason,
+            "leaders": broker.leaders, "replicas": broker.replicas, "rack": broker.rack,
+        })
+    };
+    let text = brokers.iter().map(line).collect::<Vec<_>>().join("\n");
+    Reply::success_with_data(text, json!(brokers.iter().map(data).collect::<Vec<_>>()))
+}
+
+/// Removes a broker without replicas that is not a voter.
+fn remove_broker(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(), CommandError> {
+    host.check_removal_allowed()?;
+    let image = host.metadata_image().ok_or_else(|| "no broker that knows its replicas is running".to_owned())?;
+    // A broker whose disk was replaced may not vote now, and will again.
+    if image.voters.contains_key(&id) || host.directory_id(id).is_some_and(|(_, is_first_voter)| is_first_voter) {
+        return Err(CommandError::Failed(format!("broker {id} votes in the metadata quorum: it cannot be removed")));
+    }
+    for topic in image.topics.values() {
+        if let Some((number, _)) = topic.partitions.iter().find(|(_, state)| state.replicas.contains(&id)) {
+            return Err(CommandError::HasReplica { broker: id, partition: format!("{}-{number}", topic.name) });
+        }
+    }
+    host.stop_broker(id, BrokerStopMode::Stop);
+    let request = UnregisterBrokerRequest::default().with_broker_id(kafka_protocol::messages::BrokerId(id.0));
+    let result = host
+        .new_transport()?
+        .send(DestinationBroker::Any, Request::UnregisterBroker(request))
+        .map_err(|error| CommandError::Failed(error.into()))?;
+    match result {
+        Response::UnregisterBroker(response) if response.error_code == 0 => {
+            // The next broker that is added gets the same id.
+            remove_faults(host, |fault| fault.brokers().contains(&id))?;
+            Ok(host.remove_broker(id)?)
+        }
+        Response::UnregisterBroker(response) => {
+            let message = response.error_message.map(|text| text.to_string()).unwrap_or_default();
+            Err(CommandError::Failed(format!("the controller refuses (error {}): {message}", response.error_code)))
+        }
+        _ => Err(CommandError::Failed("the controller's response is invalid".to_owned())),
+    }
+}

@@ -1,0 +1,133 @@
+//! Records what `undo` can revert, and executes `undo`.
+
+use super::faults::{apply_change, edit_reply, execute_edits};
+use super::{BrokerProcessRunState, ClusterCommandHost, CommandError, CommandResult, FaultEvent, execute};
+use kafkarium_command::{BrokerSelector, Command, Reply, parse_words, resolve_selector};
+use kafkarium_faults::{FaultChange, FaultEdit, UndoAction, UndoEntry, fault_edits};
+
+/// The result of a user's command.
+#[derive(Debug)]
+pub struct ExecutedCommand {
+    pub reply: Reply,
+    /// The command that an `undo` has run. The history of commands has it in place of the `undo`.
+    pub opposite: Option<Command>,
+}
+
+/// Executes a user's command, whose brokers are resolved to ids. `undo` can revert it if it succeeds.
+pub fn execute_undoable(host: &mut impl ClusterCommandHost, command: &Command) -> ExecutedCommand {
+    let result = match (command, fault_edits(command)) {
+        (Command::Undo { fault }, _) if fault.is_empty() => match undo_last(host) {
+            Ok(executed) => return executed,
+            Err(error) => Err(error),
+        },
+        (Command::Undo { fault }, _) => undo_fault(host, command, fault),
+        (_, Some(edits)) => execute_edits(host, command, &edits).map(|change| {
+            host.with_undo_stack(|stack| stack.record_edits(command, &edits, change));
+            edit_reply(command, &edits)
+        }),
+        (_, None) => {
+            let reply = execute(host, command);
+            if reply.is_success() {
+                host.with_undo_stack(|stack| stack.record_command(command));
+            }
+            Ok(reply)
+        }
+    };
+    ExecutedCommand { reply: result.unwrap_or_else(Reply::from), opposite: None }
+}
+
+fn undo_last(host: &mut impl ClusterCommandHost) -> Result<ExecutedCommand, CommandError> {
+    let entry = loop {
+        let mut entry = host.with_undo_stack(|stack| stack.pop()).ok_or(CommandError::NothingToUndo)?;
+        if retain_pending_brokers(host, &mut entry) {
+            break entry;
+        }
+    };
+    let (UndoEntry::Faults { command, .. } | UndoEntry::Opposite(command)) = &entry;
+    if command.needs_running_clock() && host.is_paused() {
+        host.with_undo_stack(|stack| stack.push(entry));
+        return Err(CommandError::Paused);
+    }
+    let now = host.cluster_time();
+    Ok(match host.with_faults(|faults| entry.action(faults, now)) {
+        UndoAction::Execute(opposite) => {
+            ExecutedCommand { reply: label_reply(&opposite, execute(host, &opposite)), opposite: Some(*opposite) }
+        }
+        UndoAction::Revert(command, change) => {
+            ExecutedCommand { reply: revert(host, command, change)?, opposite: None }
+        }
+    })
+}
+
+/// Removes the brokers that a later command has started, ended or removed. Returns whether anything is left to do.
+fn retain_pending_brokers(host: &mut impl ClusterCommandHost, entry: &mut UndoEntry) -> bool {
+    let (ids, state) = match entry {
+        UndoEntry::Opposite(Command::Start { who: BrokerSelector::Ids(ids) }) => (ids, BrokerProcessRunState::Ended),
+        UndoEntry::Opposite(Command::Resume { who: BrokerSelector::Ids(ids) }) => {
+            (ids, BrokerProcessRunState::Suspended)
+        }
+        _ => return true,
+    };
+    ids.retain(|id| host.process_state(*id) == Some(state));
+    !ids.is_empty()
+}
+
+/// Reverts the change that a command has made.
+fn revert(host: &mut impl ClusterCommandHost, command: &Command, change: &FaultChange) -> CommandResult {
+    let now = host.cluster_time();
+    let reverted = host.with_faults(|faults| faults.revert(change, now));
+    apply_change(host, &reverted, &reverted.targets())?;
+    host.report_fault_event(FaultEvent::Ended { text: format!("undo {command}"), broker: None });
+    for entry in reverted.began {
+        if let Some(category) = entry.fault.kind().category() {
+            let text = entry.fault.command().to_string();
+            host.report_fault_event(FaultEvent::Began {
+                category,
+                text,
+                brokers: entry.fault.brokers(),
+                ids: vec![entry.id],
+            });
+        }
+    }
+    Ok(undone_reply(command))
+}
+
+/// Executes `undo FAULT`, where `words` are the command of an active fault.
+fn undo_fault(host: &mut impl ClusterCommandHost, undo: &Command, words: &[String]) -> CommandResult {
+    let command = parse_words(words).map_err(|error| CommandError::Usage(error.to_string()))?;
+    let command = resolve_selector(command, |selector| host.resolve_brokers(selector))?;
+    let removal = |edit| match edit {
+        FaultEdit::Set(fault) => Some(FaultEdit::Remove(fault)),
+        FaultEdit::Remove(_) | FaultEdit::Heal(_) => None,
+    };
+    let edits: Vec<FaultEdit> = fault_edits(&command).into_iter().flatten().filter_map(removal).collect();
+    let now = host.cluster_time();
+    if !host.with_faults(|faults| faults.active(now).any(|entry| edits.iter().any(|edit| edit.ends(&entry.fault)))) {
+        return Err(CommandError::NotActive(command.redacted().to_string()));
+    }
+    if command.needs_running_clock() && host.is_paused() {
+        return Err(CommandError::Paused);
+    }
+    execute_edits(host, undo, &edits)?;
+    host.with_undo_stack(|stack| stack.forget_healed(&edits));
+    Ok(undone_reply(&command))
+}
+
+/// The reply has the JSON of the reverted command.
+fn undone_reply(command: &Command) -> Reply {
+    let mut reply = edit_reply(command, &fault_edits(command).unwrap_or_default());
+    if let Reply::Done { text, .. } = &mut reply {
+        *text = format!("`{command}` is undone.");
+    }
+    reply
+}
+
+/// Puts a command before its reply.
+fn label_reply(command: &Command, reply: Reply) -> Reply {
+    match reply {
+        Reply::Done { text, data } => Reply::Done { text: format!("`{command}`: {text}"), data },
+        Reply::Failed { reason, exit_code, .. } => {
+            Reply::failed_with_exit_code(exit_code, format!("`{command}`: {reason}"))
+        }
+    }
+}

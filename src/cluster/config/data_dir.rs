@@ -1,0 +1,575 @@
+//! The data folder of a cluster: finds, creates, marks and locks it.
+//!
+//! Invariants: a [`DataDir`] holds the lock, an advisory lock on the file `lock`, which ends with the process. A folder
+//! with other files is never used or emptied. Only the user can read the files in it. An ephemeral folder is removed
+//! when its [`DataDir`] is dropped; if the process was killed, the next one removes it.
+//!
+//! Not here: the brokers' data (`store`).
+
+use crate::options::DataDirLocation;
+use etcetera::BaseStrategy;
+use kafkarium_storage::durable_file;
+use kafkarium_storage::files::{self, DataFile};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::fs::{self, File, TryLockError};
+use std::io::{self, Read};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// Marks a folder as ours, and names its layout.
+const MARKER_FILE: &str = "kafkarium.json";
+/// Locked by the process that uses the folder, and describes it.
+const LOCK_FILE: &str = "lock";
+/// The brokers of the cluster (`live/roster.rs`): proof that a folder is ours if its mark is damaged.
+const ROSTER_FILE: &str = "cluster.json";
+/// Exists while the folder is emptied: the next process completes a reset that a kill has interrupted.
+const RESET_FILE: &str = "resetting";
+/// The default name of the control socket.
+const SOCKET_FILE: &str = "control.sock";
+/// The layout this program writes; it reads every one up to [`JBOD_FORMAT`] (docs/storage.md lists them).
+const FORMAT: u32 = 2;
+/// The layout of brokers with several log directories: earlier programs would ignore all but the first.
+const JBOD_FORMAT: u32 = 3;
+/// Ephemeral folders that this process has made.
+static EPHEMERAL_COUNT: AtomicU32 = AtomicU32::new(0);
+
+/// Why a folder cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum DataDirError {
+    /// Another kafkarium has it.
+    #[error("{} is in use by another kafkarium{}", folder.display(), holder.format_hint())]
+    InUse { folder: PathBuf, holder: DataDirLockOwner },
+    /// It holds something else.
+    #[error("{} is not empty and holds no data of kafkarium: name another folder", folder.display())]
+    ForeignFiles { folder: PathBuf },
+    /// A newer kafkarium has written it.
+    #[error(
+        "{} was written by a newer kafkarium{} (layout {format}, this one reads up to {JBOD_FORMAT})",
+        folder.display(),
+        written_by.as_ref().map(|version| format!(", {version}")).unwrap_or_default()
+    )]
+    NewerFormat {
+        folder: PathBuf,
+        /// Its layout.
+        format: u32,
+        /// The version that wrote it, if it says so.
+        written_by: Option<String>,
+    },
+    /// There is no home folder to put it in.
+    #[error("no home folder is known: say where with --data DIR")]
+    NoHome,
+    /// The operating system refuses.
+    #[error("{}: {source}", path.display())]
+    Io {
+        /// What was touched.
+        path: PathBuf,
+        /// Why it failed.
+        source: io::Error,
+    },
+}
+
+fn io_error_mapper(path: &Path) -> impl FnOnce(io::Error) -> DataDirError {
+    let path = path.to_owned();
+    move |source| DataDirError::Io { path, source }
+}
+
+/// The process that holds a folder's lock, according to the lock file.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DataDirLockOwner {
+    /// Its process id; 0 if that is not known.
+    pub pid: u32,
+    /// When it took the lock, seconds since 1970 UTC.
+    pub since_s: u64,
+    /// Its control socket.
+    pub socket: Option<PathBuf>,
+    /// The cluster that it hosts there, by its id.
+    pub cluster_id: Option<String>,
+}
+
+impl DataDirLockOwner {
+    fn format_hint(&self) -> String {
+        if self.pid == 0 {
+            return String::new();
+        }
+        format!(
+            " (process {}). `kafkarium ctl` talks to it; `--data DIR` or `--ephemeral` starts one beside it",
+            self.pid
+        )
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct DataDirFormatFile {
+    format: u32,
+    /// The program's version.
+    #[serde(default)]
+    written_by: Option<String>,
+}
+
+/// A folder for data, held by this process until it is dropped.
+#[derive(Debug)]
+pub struct DataDir {
+    folder: PathBuf,
+    lock: DataFile,
+    ephemeral: bool,
+    /// What the lock file says.
+    holder: DataDirLockOwner,
+    /// The link by which it is found among the running ones.
+    link: Option<PathBuf>,
+}
+
+impl DataDir {
+    /// Locks the folder of a location, and creates it if it is missing.
+    pub fn open(location: &DataDirLocation) -> Result<DataDir, DataDirError> {
+        match location {
+            DataDirLocation::Default => DataDir::lock_folder(&default_folder()?, false),
+            DataDirLocation::Folder(folder) => DataDir::lock_folder(folder, false),
+            DataDirLocation::Ephemeral => {
+                let runtime = runtime_folder();
+                remove_stale_folders(&runtime);
+                // A clock before 1970 makes no difference to the name's purpose.
+                let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+                // A process may start several in one microsecond.
+                let number = EPHEMERAL_COUNT.fetch_add(1, Ordering::Relaxed);
+                let name = format!("{}-{:x}-{number}", std::process::id(), now.as_micros());
+                DataDir::lock_folder(&runtime.join(name), true)
+            }
+        }
+    }
+
+    fn lock_folder(folder: &Path, ephemeral: bool) -> Result<DataDir, DataDirError> {
+        files::create_folder(folder).map_err(io_error_mapper(folder))?;
+        let folder = folder.canonicalize().map_err(io_error_mapper(folder))?;
+        check_marker(&folder)?;
+        let path = folder.join(LOCK_FILE);
+        let lock = DataFile::open_or_create(&path).map_err(io_error_mapper(&path))?;
+        match lock.as_file().try_lock() {
+            Ok(()) => {}
+            Err(TryLockError::WouldBlock) => {
+                let mut text = String::new();
+                let holder =
+                    lock.as_file().read_to_string(&mut text).ok().and_then(|_| serde_json::from_str(&text).ok());
+                return Err(DataDirError::InUse { folder, holder: holder.unwrap_or_default() });
+            }
+            Err(TryLockError::Error(error)) => return Err(io_error_mapper(&path)(error)),
+        }
+        ensure_marker(&folder, false)?;
+        let mut held = DataDir { folder, lock, ephemeral, holder: DataDirLockOwner::default(), link: None };
+        held.record_lock_owner(None)?;
+        if held.folder.join(RESET_FILE).exists() {
+            held.reset()?;
+        }
+        Ok(held)
+    }
+
+    /// The folder, absolute.
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    /// The folders of the brokers, in order. One that is being wiped is left out.
+    pub fn broker_directories(&self) -> Vec<PathBuf> {
+        let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
+        let brokers = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("broker-"));
+        let is_used = |path: &PathBuf| path.is_dir() && !path.with_extension("wiped").exists();
+        let mut folders: Vec<PathBuf> = brokers.map(|entry| entry.path()).filter(is_used).collect();
+        folders.sort_unstable();
+        folders
+    }
+
+    /// The default path of the control socket.
+    pub fn default_socket_path(&self) -> PathBuf {
+        self.folder.join(SOCKET_FILE)
+    }
+
+    /// Writes this process and its control socket into the lock file, for programs that find the folder locked.
+    pub fn record_lock_owner(&mut self, socket: Option<PathBuf>) -> Result<(), DataDirError> {
+        let since_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        self.holder =
+            DataDirLockOwner { pid: std::process::id(), since_s, socket, cluster_id: self.holder.cluster_id.take() };
+        self.write_lock_file()
+    }
+
+    /// Writes the cluster's id there, for [`socket_by_cluster_id`].
+    pub fn record_cluster_id(&mut self, cluster_id: &str) -> Result<(), DataDirError> {
+        self.holder.cluster_id = Some(cluster_id.to_owned());
+        self.write_lock_file()
+    }
+
+    fn write_lock_file(&mut self) -> Result<(), DataDirError> {
+        let path = self.folder.join(LOCK_FILE);
+        let text = serde_json::to_string(&self.holder).expect("plain data is always JSON");
+        self.lock.set_len(0).map_err(io_error_mapper(&path))?;
+        self.lock.write_all_at(text.as_bytes(), 0).map_err(io_error_mapper(&path))
+    }
+
+    /// Lets [`running_control_sockets`] find the folder at any path, while it is held.
+    pub fn register_running(&mut self) {
+        let is_default = default_folder().and_then(|folder| folder.canonicalize().map_err(io_error_mapper(&folder)));
+        if self.ephemeral || is_default.is_ok_and(|folder| folder == self.folder) {
+            return;
+        }
+        let runtime = runtime_folder();
+        remove_stale_folders(&runtime);
+        let link = runtime.join(format!("{}-folder", std::process::id()));
+        // A dead process may have had the same number.
+        let _ = files::remove_file(&link);
+        // Where it cannot be, the folder has to be named.
+        let made = files::create_folder(&runtime);
+        if made.and_then(|()| std::os::unix::fs::symlink(&self.folder, &link)).is_ok() {
+            self.link = Some(link);
+        }
+    }
+
+    /// Before brokers get several log directories: earlier programs have to refuse the folder from now on.
+    pub fn upgrade_for_log_dirs(&self, log_dirs: u8) -> Result<(), DataDirError> {
+        if log_dirs > 1 { ensure_marker(&self.folder, true) } else { Ok(()) }
+    }
+
+    /// Deletes everything in the folder except its mark, its lock and files such as `lost+found`: the next start creates a new cluster.
+    pub fn reset(&self) -> Result<(), DataDirError> {
+        let resetting = self.folder.join(RESET_FILE);
+        let sync = || files::sync_folder(&self.folder);
+        DataFile::open_or_create(&resetting).and_then(|_| sync()).map_err(io_error_mapper(&resetting))?;
+        for entry in fs::read_dir(&self.folder).map_err(io_error_mapper(&self.folder))? {
+            let entry = entry.map_err(io_error_mapper(&self.folder))?;
+            let (name, path) = (entry.file_name(), entry.path());
+            if name != RESET_FILE && !stays_in_empty_folder(&name) {
+                files::remove_all(&path).map_err(io_error_mapper(&path))?;
+            }
+        }
+        write_marker(&self.folder, FORMAT)?;
+        // If the file came back after a power loss, the next cluster would be deleted.
+        files::remove_file(&resetting).and_then(|()| sync()).map_err(io_error_mapper(&resetting))
+    }
+}
+
+impl Drop for DataDir {
+    fn drop(&mut self) {
+        if let Some(link) = &self.link {
+            let _ = files::remove_file(link);
+        }
+        if self.ephemeral {
+            // No program needs the error; the next ephemeral start removes the rest.
+            let _ = files::remove_all(&self.folder);
+        } else {
+            // The lock ends with the file; the name of its holder should not outlive it.
+            let _ = self.lock.set_len(0);
+        }
+    }
+}
+
+fn check_marker(folder: &Path) -> Result<(), DataDirError> {
+    let path = folder.join(MARKER_FILE);
+    match durable_file::read_json_or_backup::<DataDirFormatFile>(&path) {
+        Ok(Some(DataDirFormatFile { format, written_by })) if format > JBOD_FORMAT => {
+            Err(DataDirError::NewerFormat { folder: folder.to_owned(), format, written_by })
+        }
+        Ok(Some(_)) => Ok(()),
+        // A start that was interrupted may have left its lock, or a mark without a name.
+        Ok(None) if has_foreign_files(folder)? => Err(DataDirError::ForeignFiles { folder: folder.to_owned() }),
+        Ok(None) => Ok(()),
+        // A power loss may have left a mark of 0adaa24 empty, beside intact data.
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+            let is_ours = folder.join(ROSTER_FILE).exists() || !has_foreign_files(folder)?;
+            if is_ours { Ok(()) } else { Err(DataDirError::ForeignFiles { folder: folder.to_owned() }) }
+        }
+        Err(error) => Err(io_error_mapper(&path)(error)),
+    }
+}
+
+/// Whether a folder holds files that none of our starts creates before its mark.
+fn has_foreign_files(folder: &Path) -> Result<bool, DataDirError> {
+    let foreign = |entry: io::Result<fs::DirEntry>| entry.is_ok_and(|entry| !stays_in_empty_folder(&entry.file_name()));
+    Ok(fs::read_dir(folder).map_err(io_error_mapper(folder))?.any(foreign))
+}
+
+/// Whether a folder with this entry counts as empty: it is our lock or mark, or a file system or a tool has put it there.
+fn stays_in_empty_folder(name: &OsStr) -> bool {
+    let name = name.to_string_lossy();
+    name == LOCK_FILE || name.starts_with(MARKER_FILE) || files::is_system_entry(&name)
+}
+
+/// Marks a folder with its layout, unless it is. With several log directories, or if there are some, the mark never falls.
+fn ensure_marker(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> {
+    let path = folder.join(MARKER_FILE);
+    let known =
+        durable_file::read_json_or_backup::<DataDirFormatFile>(&path).ok().flatten().map(|marker| marker.format);
+    let has_log_dirs = has_log_dirs || known == Some(JBOD_FORMAT) || known.is_none() && has_multiple_log_dirs(folder);
+    let format = if has_log_dirs { JBOD_FORMAT } else { FORMAT };
+    if known == Some(format) && durable_file::matches_backup(&path) {
+        return Ok(());
+    }
+    write_marker(folder, format)
+}
+
+fn write_marker(folder: &Path, format: u32) -> Result<(), DataDirError> {
+    let path = folder.join(MARKER_FILE);
+    let marker = DataDirFormatFile { format, written_by: Some(env!("CARGO_PKG_VERSION").to_owned()) };
+    durable_file::write_json_with_backup(&path, &marker).map_err(io_error_mapper(&path))
+}
+
+/// Whether a broker has more than one log directory.
+fn has_multiple_log_dirs(folder: &Path) -> bool {
+    let brokers = fs::read_dir(folder).into_iter().flatten().flatten();
+    brokers.into_iter().any(|broker| broker.path().join("log-dir-2").exists())
+}
+
+/// The default folder for data: `$XDG_DATA_HOME/kafkarium`.
+pub fn default_folder() -> Result<PathBuf, DataDirError> {
+    let strategy = etcetera::base_strategy::Xdg::new().map_err(|_| DataDirError::NoHome)?;
+    Ok(strategy.data_dir().join("kafkarium"))
+}
+
+/// The folder for files that exist as long as a process: `$XDG_RUNTIME_DIR/kafkarium`, else a folder of the user in the
+/// folder for temporary files.
+pub(crate) fn runtime_folder() -> PathBuf {
+    let runtime = etcetera::base_strategy::Xdg::new().ok().and_then(|strategy| strategy.runtime_dir());
+    match runtime {
+        Some(folder) => folder.join("kafkarium"),
+        None => std::env::temp_dir().join(format!("kafkarium-{}", rustix::process::getuid().as_raw())),
+    }
+}
+
+/// The control sockets of all running kafkariums of this user.
+pub fn running_control_sockets() -> Vec<PathBuf> {
+    candidate_folders().iter().filter_map(|folder| control_socket_of(folder)).collect()
+}
+
+/// The folders that a kafkarium of this user may hold. Where folders are shared (root, `sudo`, `/tmp`), those of other users are skipped.
+fn candidate_folders() -> BTreeSet<PathBuf> {
+    let default = default_folder().ok();
+    let ephemeral = fs::read_dir(runtime_folder()).into_iter().flatten().flatten().map(|entry| entry.path());
+    // A killed process may have left a link to a folder that is held again.
+    let is_own = |folder: &PathBuf| {
+        fs::metadata(folder.join(LOCK_FILE)).is_ok_and(|lock| lock.uid() == rustix::process::geteuid().as_raw())
+    };
+    default.into_iter().chain(ephemeral).filter_map(|folder| folder.canonicalize().ok()).filter(is_own).collect()
+}
+
+/// The control socket of this user's kafkarium that hosts the cluster with an id. Only files are read; no process is asked.
+pub fn socket_by_cluster_id(cluster_id: &str) -> Option<PathBuf> {
+    let held = candidate_folders();
+    let mut holders = held.iter().filter_map(|folder| Some((folder, lock_owner(folder)?)));
+    let (folder, holder) = holders.find(|(_, holder)| holder.cluster_id.as_deref() == Some(cluster_id))?;
+    Some(holder.socket.unwrap_or_else(|| folder.join(SOCKET_FILE)))
+}
+
+/// The control socket of the kafkarium that holds a folder, if one does.
+pub fn control_socket_of(folder: &Path) -> Option<PathBuf> {
+    Some(lock_owner(folder)?.socket.unwrap_or_else(|| folder.join(SOCKET_FILE)))
+}
+
+/// The process that holds a folder, if one does.
+fn lock_owner(folder: &Path) -> Option<DataDirLockOwner> {
+    if !is_locked(folder) {
+        return None;
+    }
+    let text = fs::read_to_string(folder.join(LOCK_FILE)).unwrap_or_default();
+    Some(serde_json::from_str(&text).unwrap_or_default())
+}
+
+/// Whether a process holds the folder's lock. It tries a shared lock, so that two checks do not block each other.
+fn is_locked(folder: &Path) -> bool {
+    let Ok(lock) = File::open(folder.join(LOCK_FILE)) else { return false };
+    matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock))
+}
+
+/// Removes the ephemeral folders of processes that died, and the links of others.
+fn remove_stale_folders(runtime: &Path) {
+    for entry in fs::read_dir(runtime).into_iter().flatten().flatten() {
+        let folder = entry.path();
+        if folder.is_symlink() {
+            if !is_locked(&folder) {
+                let _ = files::remove_file(&folder);
+            }
+        } else if folder.join(MARKER_FILE).is_file() && folder.join(LOCK_FILE).is_file() && !is_locked(&folder) {
+            // Best effort: a folder that cannot be removed is no reason not to start.
+            let _ = files::remove_all(&folder);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn in_folder(folder: &Path) -> Result<DataDir, DataDirError> {
+        DataDir::open(&DataDirLocation::Folder(folder.to_owned()))
+    }
+
+    #[test]
+    fn a_locked_folder_names_its_lock_holder() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        let folder = temporary.path().join("a/b");
+        let mut first = in_folder(&folder).expect("the first gets it");
+        first.record_lock_owner(Some(PathBuf::from("/run/x.sock"))).expect("told");
+        let error = in_folder(&folder).expect_err("the second does not");
+        let DataDirError::InUse { holder, .. } = &error else { panic!("{error}") };
+        assert_eq!((holder.pid, holder.socket.as_deref()), (std::process::id(), Some(Path::new("/run/x.sock"))));
+        assert!(error.to_string().contains(&format!("process {}", std::process::id())), "{error}");
+        assert_eq!(control_socket_of(&folder), Some(PathBuf::from("/run/x.sock")));
+        first.record_cluster_id("mine").expect("told");
+        assert_eq!(super::lock_owner(&folder).map(|holder| holder.cluster_id), Some(Some("mine".to_owned())));
+        assert_eq!(control_socket_of(&folder), Some(PathBuf::from("/run/x.sock")));
+        drop(first);
+        assert_eq!(control_socket_of(&folder), None);
+        drop(in_folder(&folder).expect("free again"));
+    }
+
+    #[test]
+    fn a_registered_folder_is_found_and_removing_a_stale_link_keeps_its_data() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        let mut held = in_folder(&temporary.path().join("mine")).expect("free");
+        held.register_running();
+        let (folder, link) = (held.folder().to_owned(), held.link.clone().expect("announced"));
+        let other = runtime_folder().join(format!("{}-older", std::process::id()));
+        std::os::unix::fs::symlink(&folder, &other).expect("as an earlier life leaves it");
+        assert_eq!(running_control_sockets().iter().filter(|socket| **socket == folder.join(SOCKET_FILE)).count(), 1);
+        held.record_cluster_id("somebody's").expect("told");
+        assert_eq!(
+            (socket_by_cluster_id("somebody's"), socket_by_cluster_id("nobody's")),
+            (Some(folder.join(SOCKET_FILE)), None)
+        );
+        fs::remove_file(other).expect("made just now");
+        remove_stale_folders(&runtime_folder());
+        assert!(link.is_symlink(), "it runs");
+        drop(held);
+        assert!(!link.is_symlink() && !running_control_sockets().contains(&folder.join(SOCKET_FILE)));
+        std::os::unix::fs::symlink(&folder, &link).expect("as a process that was killed leaves it");
+        remove_stale_folders(&runtime_folder());
+        assert!(!link.is_symlink() && folder.join(MARKER_FILE).is_file());
+    }
+
+    #[test]
+    fn a_folder_with_foreign_files_is_left_unchanged() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        fs::write(temporary.path().join("thesis.txt"), "years of work").expect("written");
+        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::ForeignFiles { .. })));
+        assert_eq!(fs::read_dir(temporary.path()).expect("read").count(), 1);
+    }
+
+    #[test]
+    fn a_new_volume_counts_as_empty_and_a_reset_leaves_its_entries() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        let entries =
+            ["lost+found/#12", ".DS_Store", ".gitkeep", "._.DS_Store"].map(|name| temporary.path().join(name));
+        fs::create_dir(temporary.path().join("lost+found")).expect("made");
+        entries.iter().for_each(|path| fs::write(path, "").expect("written"));
+        in_folder(temporary.path()).expect("taken").reset().expect("reset");
+        assert!(entries.iter().all(|path| path.exists()));
+    }
+
+    #[test]
+    fn an_interrupted_first_start_can_be_repeated() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        fs::write(temporary.path().join(LOCK_FILE), "").expect("written");
+        let unfinished = temporary.path().join("kafkarium.json.next");
+        fs::write(&unfinished, "{\"for").expect("written");
+        drop(in_folder(temporary.path()).expect("taken"));
+        drop(in_folder(temporary.path()).expect("and marked"));
+        assert!(!unfinished.exists());
+    }
+
+    #[test]
+    fn a_marker_emptied_by_a_power_loss_loses_no_data() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        fs::write(temporary.path().join(MARKER_FILE), "").expect("written");
+        fs::write(temporary.path().join("thesis.txt"), "years of work").expect("written");
+        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::ForeignFiles { .. })));
+        fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
+        drop(in_folder(temporary.path()).expect("ours"));
+        let marker = durable_file::read_json_or_backup::<DataDirFormatFile>(&temporary.path().join(MARKER_FILE))
+            .expect("readable")
+            .expect("written anew");
+        assert_eq!(marker.format, FORMAT);
+    }
+
+    #[test]
+    fn the_mark_rises_with_the_format_so_that_an_older_program_refuses() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        fs::write(temporary.path().join(MARKER_FILE), r#"{"format":1}"#).expect("written");
+        drop(in_folder(temporary.path()).expect("ours"));
+        let text = fs::read_to_string(temporary.path().join(MARKER_FILE)).expect("there");
+        assert!(text.contains(&format!("\"format\": {FORMAT}")), "{text}");
+    }
+
+    #[test]
+    fn only_several_log_directories_raise_the_mark_and_a_reset_lowers_it() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        let format = || {
+            durable_file::read_json_or_backup::<DataDirFormatFile>(&temporary.path().join(MARKER_FILE))
+                .ok()
+                .flatten()
+                .map(|marker| marker.format)
+        };
+        let held = in_folder(temporary.path()).expect("free");
+        held.upgrade_for_log_dirs(1).expect("written");
+        assert_eq!(format(), Some(FORMAT));
+        held.upgrade_for_log_dirs(2).expect("written");
+        drop(held);
+        let held = in_folder(temporary.path()).expect("free again");
+        assert_eq!(format(), Some(JBOD_FORMAT));
+        fs::create_dir_all(temporary.path().join("broker-1/log-dir-2")).expect("made");
+        fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
+        drop(held);
+        fs::write(temporary.path().join(MARKER_FILE), "").expect("written");
+        fs::write(durable_file::backup_path(&temporary.path().join(MARKER_FILE)), "").expect("written");
+        let held = in_folder(temporary.path()).expect("ours");
+        assert_eq!(format(), Some(JBOD_FORMAT), "the directories are there, whatever the mark says");
+        held.reset().expect("reset");
+        assert_eq!(format(), Some(FORMAT));
+    }
+
+    #[test]
+    fn a_newer_layout_is_refused() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        fs::write(temporary.path().join(MARKER_FILE), r#"{"format":99}"#).expect("written");
+        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::NewerFormat { format: 99, .. })));
+    }
+
+    #[test]
+    fn reset_empties_and_follows_no_link() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        let (folder, elsewhere) = (temporary.path().join("data"), temporary.path().join("elsewhere"));
+        fs::create_dir(&elsewhere).expect("made");
+        fs::write(elsewhere.join("keep"), "").expect("written");
+        let held = in_folder(&folder).expect("taken");
+        fs::create_dir_all(folder.join("broker-1/x")).expect("made");
+        fs::write(folder.join("broker-1/x/log"), "records").expect("written");
+        std::os::unix::fs::symlink(&elsewhere, folder.join("link")).expect("linked");
+        held.reset().expect("reset");
+        let mut left: Vec<_> = fs::read_dir(&folder).expect("read").flatten().map(|entry| entry.file_name()).collect();
+        left.sort_unstable();
+        assert_eq!(left, [MARKER_FILE, "kafkarium.json.copy", LOCK_FILE]);
+        assert!(elsewhere.join("keep").exists());
+        drop(held);
+        drop(in_folder(&folder).expect("usable after a reset"));
+    }
+
+    #[test]
+    fn only_folders_of_dead_processes_are_removed() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        let dead = temporary.path().join("dead");
+        drop(in_folder(&dead).expect("taken"));
+        let alive = in_folder(&temporary.path().join("alive")).expect("taken");
+        fs::create_dir(temporary.path().join("other")).expect("made");
+        remove_stale_folders(temporary.path());
+        assert!(!dead.exists() && alive.folder().exists() && temporary.path().join("other").exists());
+    }
+
+    #[test]
+    fn an_ephemeral_folder_is_removed_on_drop() {
+        let temporary = tempfile::tempdir().expect("a temporary folder");
+        let held = DataDir::lock_folder(&temporary.path().join("x"), true).expect("taken");
+        let folder = held.folder().to_owned();
+        assert!(folder.exists());
+        drop(held);
+        assert!(!folder.exists());
+    }
+}

@@ -1,0 +1,379 @@
+//! The options of a cluster, for the command line, tests and the simulator.
+//!
+//! Invariants: plain data. [`ClusterOptions::validate`] accepts only what the hosts can start.
+//!
+//! Not here: the console's options, and the syntax of options (`cli`).
+
+use crate::security::cert_resolver::{ListenerStores, SslClientAuth};
+use kafkarium_client::secret::Secret;
+use kafkarium_command::racks::Racks;
+use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
+use kafkarium_engine::access::SaslMechanism;
+use kafkarium_engine::config::Timing;
+use kafkarium_net::address::format_host_port;
+use kafkarium_net::client_config::SecurityProtocol;
+use kafkarium_protocol::ids::{BrokerId, LogDirNumber};
+pub use kafkarium_storage::Durability;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::PathBuf;
+
+/// Where a cluster's data lie.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub enum DataDirLocation {
+    /// In the user's data folder.
+    #[default]
+    Default,
+    /// In this folder, made if it is missing.
+    Folder(PathBuf),
+    /// In a folder of the runtime folder that is removed at the end.
+    Ephemeral,
+}
+
+/// A second port of each broker, whose clients know the cluster by another name: a further one of Kafka's `advertised.listeners`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExtraAdvertisedListener {
+    /// The host name or address that clients on these ports receive, without brackets.
+    pub host: String,
+    /// Broker 1's second port; the others follow by their ids.
+    pub first_port: u16,
+}
+
+impl ExtraAdvertisedListener {
+    /// A broker's second port.
+    pub fn port_of(&self, broker: BrokerId) -> u16 {
+        self.first_port.saturating_add(u16::try_from(broker.0 - 1).unwrap_or(0))
+    }
+}
+
+/// A listener that each broker has beside the plain one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExtraListenerOptions {
+    /// Its name in `listeners`.
+    pub name: String,
+    /// What is spoken there.
+    pub protocol: SecurityProtocol,
+    /// The host name or address that its clients receive, without brackets; `None`: that of the plain listener.
+    pub host: Option<String>,
+    /// Broker 1's port, the others follow; 0: each takes a free one.
+    pub first_port: u16,
+    /// The port of broker 1 that its clients receive, the others follow; `None`: its own. A container may map it.
+    pub advertised_port: Option<u16>,
+    /// The address to listen on; `None`: that of the plain listener.
+    pub listen: Option<IpAddr>,
+    /// Its own certificates, in place of those of the cluster's CA.
+    pub stores: ListenerStores,
+    /// Whether clients show a certificate.
+    pub client_auth: SslClientAuth,
+    /// How clients log in, where they do.
+    pub mechanisms: Vec<SaslMechanism>,
+}
+
+impl ExtraListenerOptions {
+    /// The default distance of the secured ports from the plain ones.
+    const SECURE_PORT_OFFSET: u16 = 1_000;
+
+    /// The listener of `--secure`: TLS and a login. `first_port`: `None` for the usual distance from the plain ports, which begin at `plain`.
+    pub fn sasl_ssl(first_port: Option<u16>, plain: u16) -> ExtraListenerOptions {
+        let default_port = if plain == 0 { 0 } else { plain.saturating_add(ExtraListenerOptions::SECURE_PORT_OFFSET) };
+        ExtraListenerOptions {
+            name: "SASL_SSL".to_owned(),
+            protocol: SecurityProtocol::SaslSsl,
+            host: None,
+            first_port: first_port.unwrap_or(default_port),
+            advertised_port: None,
+            listen: None,
+            stores: ListenerStores::default(),
+            client_auth: SslClientAuth::None,
+            mechanisms: vec![SaslMechanism::ScramSha512, SaslMechanism::ScramSha256, SaslMechanism::Plain],
+        }
+    }
+
+    /// Whether it has TLS or a login.
+    pub fn is_secured(&self) -> bool {
+        self.protocol != SecurityProtocol::Plaintext
+    }
+
+    /// Whether its advertised host is this machine for every client.
+    pub fn advertises_loopback(&self) -> bool {
+        let is_loopback = |host: &str| host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+        self.host.as_deref().is_some_and(is_loopback)
+    }
+}
+
+/// What a cluster is started with.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterOptions {
+    /// How many brokers, 1 to 9.
+    pub brokers: u8,
+    /// How many of them vote in the metadata quorum; `None` is three, or one where there are fewer than three brokers.
+    pub controllers: Option<u8>,
+    /// Their racks; `None`: those that the data folder knows.
+    pub racks: Option<Racks>,
+    /// How many log directories each broker has, 1 to 8; `None`: as many as the data folder knows, or one.
+    pub log_dirs: Option<u8>,
+    /// The first broker's port; the others follow. 0: each takes a free one and keeps it.
+    pub first_port: u16,
+    /// The address to listen on.
+    pub listen: IpAddr,
+    /// Whether the plain listener is only for the cluster's own clients, because the settings have none that they can use.
+    pub is_plain_listener_internal: bool,
+    /// Whether `listeners` or `advertised.listeners` decide the ports, so that `--port` does not.
+    pub has_configured_listeners: bool,
+    /// Whether the start prints the listeners, because they follow from Kafka's settings.
+    pub describes_listeners: bool,
+    /// The host name or address that clients receive, without brackets; `None` is the address listened on.
+    pub advertise: Option<String>,
+    /// Second ports, for clients that know the cluster by another name.
+    pub advertised_listener: Option<ExtraAdvertisedListener>,
+    /// Listeners beside the plain one.
+    pub listeners: Vec<ExtraListenerOptions>,
+    /// Whether users with passwords and rights are made, and files for their clients.
+    pub is_secure: bool,
+    /// The passwords of the users that the settings name.
+    pub users: BTreeMap<String, Secret>,
+    /// The id of a new cluster; `None`: a random one.
+    pub cluster_id: Option<String>,
+    /// What the start reports about the options.
+    pub warnings: Vec<String>,
+    /// When a record counts as written.
+    pub durability: Durability,
+    /// The preset of timing.
+    pub timing: Timing,
+    /// Broker settings by Kafka's name, the last of a name counts.
+    pub settings: Vec<KeyValueArg>,
+    /// Where the data lie.
+    pub data_location: DataDirLocation,
+    /// Bytes of records kept in memory in mode `memory`, over all brokers; retention sees to it.
+    pub memory_limit: Option<ByteSize>,
+    /// How fast time runs at the start.
+    pub speed: SpeedFactor,
+    /// Whether the demo workload runs: a stream of orders and a group of two readers.
+    pub demo_load: bool,
+}
+
+impl Default for ClusterOptions {
+    fn default() -> ClusterOptions {
+        ClusterOptions {
+            brokers: 3,
+            controllers: None,
+            racks: None,
+            log_dirs: None,
+            first_port: 9092,
+            listen: IpAddr::V4(Ipv4Addr::LOCALHOST),
+            is_plain_listener_internal: false,
+            has_configured_listeners: false,
+            describes_listeners: false,
+            advertise: None,
+            advertised_listener: None,
+            listeners: Vec::new(),
+            is_secure: false,
+            users: BTreeMap::new(),
+            cluster_id: None,
+            warnings: Vec::new(),
+            durability: Durability::Process,
+            timing: Timing::Lab,
+            settings: Vec::new(),
+            data_location: DataDirLocation::Default,
+            memory_limit: None,
+            speed: SpeedFactor::NORMAL,
+            demo_load: false,
+        }
+    }
+}
+
+impl ClusterOptions {
+    /// The most brokers one process hosts.
+    pub const MAX_BROKERS: u8 = 9;
+
+    /// How many brokers vote in the metadata quorum.
+    pub fn voter_count(&self) -> u8 {
+        self.controllers.unwrap_or(if self.brokers < 3 { 1 } else { 3 })
+    }
+
+    /// The host name that clients receive.
+    pub fn advertised_host(&self) -> String {
+        match &self.advertise {
+            Some(host) => host.clone(),
+            // A client cannot connect to an address that means "all addresses".
+            None if self.listen.is_unspecified() => "localhost".to_owned(),
+            None => self.listen.to_string(),
+        }
+    }
+
+    /// Moves every `PLAINTEXT` listener to loopback. The others keep their addresses and their advertised hosts.
+    ///
+    /// # Errors
+    /// If there are no others.
+    pub fn keep_plaintext_on_loopback(&mut self) -> Result<(), String> {
+        if !self.listeners.iter().any(ExtraListenerOptions::is_secured) {
+            return Err("--plaintext-loopback needs --secure, or another listener with TLS or a login".to_owned());
+        }
+        let (advertised, listen) = (self.advertised_host(), self.listen);
+        let loopback = if listen.is_loopback() { listen } else { Ipv4Addr::LOCALHOST.into() };
+        for listener in &mut self.listeners {
+            if listener.is_secured() {
+                listener.listen.get_or_insert(listen);
+                listener.host.get_or_insert_with(|| advertised.clone());
+            } else if !listener.listen.unwrap_or(listen).is_loopback() {
+                listener.listen = Some(loopback);
+                // The default host is that of the plain listener.
+                listener.host.take_if(|host| *host == advertised);
+            }
+        }
+        if !listen.is_loopback() {
+            (self.listen, self.advertise) = (loopback, None);
+        }
+        Ok(())
+    }
+
+    /// What the start reports: the warnings about settings, and that other machines can use a secured cluster without a login.
+    pub fn start_warnings(&self) -> Vec<String> {
+        self.warnings.iter().cloned().chain(self.exposed_plaintext_warning()).collect()
+    }
+
+    fn exposed_plaintext_warning(&self) -> Option<String> {
+        let plain =
+            self.listeners.iter().filter(|listener| !listener.is_secured()).filter_map(|listener| listener.listen);
+        let open = std::iter::once(self.listen).chain(plain).find(|address| !address.is_loopback())?;
+        self.listeners.iter().any(ExtraListenerOptions::is_secured).then(|| {
+            format!(
+                "the plain listener on {open} is open to the network, and its clients are super users without a login; \
+                 --plaintext-loopback keeps it on loopback"
+            )
+        })
+    }
+
+    /// A line for each listener, with its ports and its advertised addresses, if the start prints them.
+    pub fn listener_lines(&self) -> Vec<String> {
+        if !self.describes_listeners {
+            return Vec::new();
+        }
+        let range = |host: &str, first: u16| match self.brokers {
+            1 => format_host_port(host, first),
+            count => format!("{}-{}", format_host_port(host, first), first.saturating_add(u16::from(count) - 1)),
+        };
+        let plain = if self.is_plain_listener_internal {
+            "an internal PLAINTEXT listener on 127.0.0.1 serves the console, without a login".to_owned()
+        } else {
+            let own = range(&self.listen.to_string(), self.first_port);
+            format!("PLAINTEXT on {own}, advertised as {}", range(&self.advertised_host(), self.first_port))
+        };
+        let describe = |listener: &ExtraListenerOptions| {
+            let own = range(&listener.listen.unwrap_or(self.listen).to_string(), listener.first_port);
+            let host = listener.host.clone().unwrap_or_else(|| self.advertised_host());
+            let public = range(&host, listener.advertised_port.unwrap_or(listener.first_port));
+            format!("{} on {own}, advertised as {public}", listener.name)
+        };
+        self.listeners.iter().map(describe).chain([plain]).collect()
+    }
+
+    /// Whether a cluster can be started with these; the reason if not.
+    pub fn validate(&self) -> Result<(), String> {
+        if !(1..=Self::MAX_BROKERS).contains(&self.brokers) {
+            return Err(format!("{} brokers: there can be 1 to {}", self.brokers, Self::MAX_BROKERS));
+        }
+        if !(1..=self.brokers).contains(&self.voter_count()) {
+            return Err(format!("{} controllers: there can be 1 to {}, the brokers", self.voter_count(), self.brokers));
+        }
+        if self.log_dirs.is_some_and(|count| !(1..=LogDirNumber::MAX).contains(&count)) {
+            return Err(format!("a broker can have 1 to {} log directories", LogDirNumber::MAX));
+        }
+        if self.first_port != 0 && self.first_port.checked_add(u16::from(self.brokers) - 1).is_none() {
+            return Err(format!("{} brokers from port {} on: ports end at 65535", self.brokers, self.first_port));
+        }
+        self.validate_ports()?;
+        let last_offset = u16::from(self.brokers) - 1;
+        let mut advertised = self.listeners.iter().filter_map(|listener| listener.advertised_port);
+        if let Some(port) = advertised.find(|port| port.checked_add(last_offset).is_none()) {
+            return Err(format!("{} advertised ports from {port} on: ports end at 65535", self.brokers));
+        }
+        if !(100..=1_000).contains(&self.speed.permille) {
+            return Err(format!("speed {}: a live cluster runs at 1 to 0.1", self.speed));
+        }
+        if self.memory_limit.is_some() && self.durability != Durability::Memory {
+            return Err("a memory limit is for `--durability memory` (or `--ephemeral`)".to_owned());
+        }
+        if self.memory_limit.is_some_and(|limit| limit.0 < 1 << 20) {
+            return Err("a memory limit has to be 1MiB or more".to_owned());
+        }
+        Ok(())
+    }
+}
+
+impl ClusterOptions {
+    /// Whether no two listeners want the same ports.
+    fn validate_ports(&self) -> Result<(), String> {
+        let count = u16::from(self.brokers);
+        let second = self.advertised_listener.iter().map(|name| ("second".to_owned(), name.first_port));
+        let extra = self.listeners.iter().map(|listener| (listener.name.clone(), listener.first_port));
+        let mut taken = vec![("first".to_owned(), self.first_port)];
+        for (name, first) in second.chain(extra) {
+            let may_be_free = name != "second";
+            if first == 0 && !may_be_free || first.checked_add(count - 1).is_none() {
+                return Err(format!("{count} {name} ports from {first} on: ports are 1 to 65535"));
+            }
+            let is_near = |(_, other): &&(String, u16)| first != 0 && *other != 0 && first.abs_diff(*other) < count;
+            if let Some((others, other)) = taken.iter().find(is_near) {
+                return Err(format!("{name} ports from {first} on are among the {others} ones, from {other} on"));
+            }
+            taken.push((name, first));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_cannot_be_started_is_refused() {
+        let options = ClusterOptions::default();
+        let second = |first_port| Some(ExtraAdvertisedListener { host: "lab".to_owned(), first_port });
+        assert_eq!(options.validate(), Ok(()));
+        for wrong in [
+            ClusterOptions { brokers: 0, ..options.clone() },
+            ClusterOptions { brokers: 10, ..options.clone() },
+            ClusterOptions { controllers: Some(0), ..options.clone() },
+            ClusterOptions { controllers: Some(4), ..options.clone() },
+            ClusterOptions { log_dirs: Some(0), ..options.clone() },
+            ClusterOptions { log_dirs: Some(9), ..options.clone() },
+            ClusterOptions { first_port: 65_534, ..options.clone() },
+            ClusterOptions { advertised_listener: second(0), ..options.clone() },
+            ClusterOptions { advertised_listener: second(9_094), ..options.clone() },
+            ClusterOptions { advertised_listener: second(65_534), ..options.clone() },
+            ClusterOptions { speed: SpeedFactor { permille: 99 }, ..options.clone() },
+            ClusterOptions { memory_limit: Some(ByteSize(1 << 30)), ..options.clone() },
+        ] {
+            assert!(wrong.validate().is_err(), "{wrong:?}");
+        }
+        assert_eq!(ClusterOptions { first_port: 65_533, ..options.clone() }.validate(), Ok(()));
+        assert_eq!(ClusterOptions { advertised_listener: second(9_095), ..options.clone() }.validate(), Ok(()));
+        assert_eq!((options.voter_count(), ClusterOptions { brokers: 2, ..options }.voter_count()), (3, 1));
+    }
+
+    #[test]
+    fn a_secured_cluster_warns_of_an_open_plain_listener_until_that_is_on_loopback() {
+        let (everywhere, advertise) = (IpAddr::V4(Ipv4Addr::UNSPECIFIED), Some("lab".to_owned()));
+        let mut options = ClusterOptions { listen: everywhere, advertise, ..ClusterOptions::default() };
+        assert!(options.exposed_plaintext_warning().is_none() && options.keep_plaintext_on_loopback().is_err());
+        options.listeners.push(ExtraListenerOptions::sasl_ssl(None, 9_092));
+        assert!(options.exposed_plaintext_warning().is_some_and(|warning| warning.contains("--plaintext-loopback")));
+        assert_eq!((options.keep_plaintext_on_loopback(), options.exposed_plaintext_warning()), (Ok(()), None));
+        assert_eq!((options.listen.is_loopback(), options.advertised_host().as_str()), (true, "127.0.0.1"));
+        assert_eq!(
+            (options.listeners[0].listen, options.listeners[0].host.as_deref()),
+            (Some(everywhere), Some("lab"))
+        );
+    }
+
+    #[test]
+    fn the_advertised_host_is_reachable() {
+        let options = ClusterOptions::default();
+        assert_eq!(options.advertised_host(), "127.0.0.1");
+        let everywhere = ClusterOptions { listen: IpAddr::V4(Ipv4Addr::UNSPECIFIED), ..options };
+        assert_eq!(everywhere.advertised_host(), "localhost");
+        assert_eq!(ClusterOptions { advertise: Some("lab".to_owned()), ..everywhere }.advertised_host(), "lab");
+    }
+}

@@ -1,0 +1,152 @@
+//! The users of a secured cluster, with their passwords and ACLs from the first start on.
+//!
+//! Invariants: passwords stay the same at every start, so the clients' settings stay valid. An existing user gets no
+//! new ACLs, so removed ones stay removed.
+
+use super::files;
+use base64::Engine;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use kafka_protocol::messages::CreateAclsRequest;
+use kafkarium_admin::acls;
+use kafkarium_client::secret::Secret;
+use kafkarium_command::access::AclResourceFilter;
+use kafkarium_engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use kafkarium_engine::access::delegation::DelegationSecretKey;
+use kafkarium_net::blocking::BlockingConnection;
+use kafkarium_net::scram_users;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_text::{FileSizeLimit, read_file, read_utf8_file};
+use ring::rand::{SecureRandom, SystemRandom};
+use std::collections::BTreeMap;
+use std::io;
+use std::num::NonZeroU32;
+use std::path::Path;
+
+/// The users, and what they may do.
+pub(crate) const USERS: [(&str, &str); 3] = [
+    ("admin", "may do everything"),
+    ("app", "may do everything with topics, groups and transactions"),
+    ("reader", "may read topics with their settings, and use groups"),
+];
+
+/// The rights of users, for resources of any name. `admin` is a super user (`super.users`).
+const DEFAULT_ACLS: [(&str, ResourceType, Operation); 7] = [
+    ("app", ResourceType::Topic, Operation::All),
+    ("app", ResourceType::Group, Operation::All),
+    ("app", ResourceType::TransactionalId, Operation::All),
+    ("app", ResourceType::Cluster, Operation::IdempotentWrite),
+    ("reader", ResourceType::Topic, Operation::Read),
+    // `kafkarium copy` creates the topic in the target with the same settings.
+    ("reader", ResourceType::Topic, Operation::DescribeConfigs),
+    ("reader", ResourceType::Group, Operation::Read),
+];
+
+/// How often a password is hashed: as seldom as Kafka allows, since they are long and random.
+const ITERATIONS: NonZeroU32 = NonZeroU32::new(4_096).expect("more than none");
+
+/// How many random bytes a password has.
+const PASSWORD_BYTES: usize = 18;
+
+/// An unpredictable password, without characters that are special in a shell or a configuration.
+pub fn generate_password() -> Secret {
+    let mut bytes = [0; PASSWORD_BYTES];
+    SystemRandom::new().fill(&mut bytes).expect("the system has randomness");
+    // Neither `-` at the beginning, which a program may take for an option.
+    Secret::from(format!("k{}", BASE64_URL_SAFE_NO_PAD.encode(bytes)).as_str())
+}
+
+/// Reads the passwords of a file. Missing ones are created and added.
+///
+/// # Errors
+/// The error of the disk, or that the file is invalid.
+pub(crate) fn load_or_create_passwords(path: &Path) -> io::Result<BTreeMap<String, Secret>> {
+    let stored: BTreeMap<String, String> = match read_file(path, FileSizeLimit::SETTINGS) {
+        Ok(text) => serde_json::from_slice(&text).map_err(|error| files::error_with_path(path, &error.into()))?,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
+        Err(error) => return Err(files::error_with_path(path, &error)),
+    };
+    let mut all = stored.clone();
+    for (user, _) in USERS {
+        all.entry(user.to_owned()).or_insert_with(|| generate_password().reveal().to_owned());
+    }
+    if all != stored {
+        files::write_private(path, &serde_json::to_vec_pretty(&all)?)?;
+    }
+    Ok(all.iter().map(|(user, password)| (user.clone(), Secret::from(password.as_str()))).collect())
+}
+
+/// The key that delegation tokens are signed with; made if it is missing.
+///
+/// # Errors
+/// The error of the disk.
+pub(crate) fn load_or_create_token_key(path: &Path) -> io::Result<Option<DelegationSecretKey>> {
+    match read_utf8_file(path, FileSizeLimit::SETTINGS) {
+        Ok(text) => Ok(DelegationSecretKey::new(text.trim())),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            let key = generate_password();
+            files::write_private(path, key.reveal().as_bytes())?;
+            Ok(DelegationSecretKey::new(key.reveal()))
+        }
+        Err(error) => Err(files::error_with_path(path, &error)),
+    }
+}
+
+/// Lets a user log in with a password, by every mechanism whose passwords a cluster keeps.
+///
+/// # Errors
+/// Why the cluster does not.
+pub fn set_credentials(user: &str, password: &Secret, connection: &mut BlockingConnection) -> Result<(), String> {
+    for mechanism in scram_users::MECHANISMS {
+        scram_users::set_password(user, mechanism, ITERATIONS, password, connection)?;
+    }
+    Ok(())
+}
+
+/// Prevents logins as a user. Existing connections remain.
+///
+/// # Errors
+/// Why the cluster does not, or that there is no such user.
+pub fn delete_credentials(user: &str, connection: &mut BlockingConnection) -> Result<(), String> {
+    scram_users::delete_credentials(user, &scram_users::MECHANISMS, connection)
+}
+
+/// Sets the credentials of all users with a password, and creates the ACLs of those that are new to the cluster.
+///
+/// # Errors
+/// Why the cluster does not.
+pub fn provision_users(
+    passwords: &BTreeMap<String, Secret>,
+    connection: &mut BlockingConnection,
+) -> Result<(), String> {
+    let known = scram_users::describe_credentials(connection)?;
+    // A locked user cannot log in, and is known by its rights.
+    let described = connection.send_and_receive(&acls::build_describe_request(&AclResourceFilter::default(), None))?;
+    let acls = || described.resources.iter().flat_map(|resource| &resource.acls);
+    let is_new = |user: &str| {
+        !known.iter().any(|credential| credential.user == user)
+            && !acls().any(|acl| acl.principal.strip_prefix("User:") == Some(user))
+    };
+    let right = |(user, kind, operation): &(&str, ResourceType, Operation)| {
+        acls::to_acl_creation(&Acl {
+            resource: *kind,
+            name: if *kind == ResourceType::Cluster { CLUSTER_NAME } else { WILDCARD }.to_owned(),
+            pattern: PatternType::Literal,
+            principal: format!("User:{user}"),
+            host: WILDCARD.to_owned(),
+            operation: *operation,
+            permission: Permission::Allow,
+        })
+    };
+    let rights: Vec<_> = DEFAULT_ACLS.iter().filter(|(user, ..)| is_new(user)).map(right).collect();
+    if !rights.is_empty() {
+        // First: a user that can log in before that would be refused.
+        let response = connection.send_and_receive(&CreateAclsRequest::default().with_creations(rights))?;
+        for result in response.results {
+            match ErrorCode::from_code(result.error_code) {
+                ErrorCode::None => {}
+                error => return Err(format!("rights are not given: {error}")),
+            }
+        }
+    }
+    passwords.iter().try_for_each(|(user, password)| set_credentials(user, password, connection))
+}

@@ -1,0 +1,87 @@
+//! Checks the certificates of clients against the cluster's CA or a trust store: version 3 with `rustls`, version 1 with
+//! `net/x509.rs`.
+//!
+//! Invariant: an accepted certificate has a subject that can be written as a principal.
+
+use super::subject::distinguished_name;
+use kafkarium_net::x509;
+use rustls::client::danger::HandshakeSignatureValid;
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
+use std::sync::Arc;
+
+/// Accepts the client certificates that one of its CAs has signed.
+#[derive(Debug)]
+pub(crate) struct CaClientCertVerifier {
+    cas: Vec<CertificateDer<'static>>,
+    webpki: Arc<dyn ClientCertVerifier>,
+    algorithms: WebPkiSupportedAlgorithms,
+    /// Whether a client without a certificate is refused.
+    is_required: bool,
+}
+
+impl CaClientCertVerifier {
+    /// At least one of `cas` has to be a valid trust anchor.
+    pub(crate) fn new(
+        cas: Vec<CertificateDer<'static>>,
+        is_required: bool,
+        provider: Arc<CryptoProvider>,
+    ) -> CaClientCertVerifier {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(cas.iter().cloned());
+        let algorithms = provider.signature_verification_algorithms;
+        let webpki = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
+        let webpki = webpki.expect("the CAs were checked when they were read");
+        CaClientCertVerifier { cas, webpki, algorithms, is_required }
+    }
+}
+
+impl ClientCertVerifier for CaClientCertVerifier {
+    fn client_auth_mandatory(&self) -> bool {
+        self.is_required
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        self.webpki.root_hint_subjects()
+    }
+
+    fn verify_client_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        match x509::parse_v1(end_entity) {
+            Some(certificate) => x509::verify_v1(&certificate, &self.cas, now)?,
+            None => self.webpki.verify_client_cert(end_entity, intermediates, now).map(drop)?,
+        }
+        // Without a name the client would be `User:ANONYMOUS`, which may be a super user.
+        distinguished_name(end_entity).ok_or(CertificateError::BadEncoding)?;
+        Ok(ClientCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        x509::verify_tls12_signature(message, cert, dss, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        x509::verify_tls13_signature(message, cert, dss, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}

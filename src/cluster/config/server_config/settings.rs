@@ -1,0 +1,159 @@
+//! A list of broker settings with their origins, and the report of those that are not applied.
+
+use kafkarium_command::values::KeyValueArg;
+use kafkarium_net::client_config::read_properties_file;
+use std::fmt::{self, Display};
+use std::path::{Path, PathBuf};
+
+/// Where a user has written a setting.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum SettingOrigin {
+    /// `--set`, or a method of a test kit.
+    Option,
+    File {
+        path: PathBuf,
+        line: usize,
+    },
+    /// A variable of the environment, by its name.
+    Variable(String),
+}
+
+/// A setting with Kafka's name. It has no `Debug`, because its value may be a password.
+#[derive(Clone)]
+pub(super) struct BrokerSetting {
+    pub key: String,
+    pub value: String,
+    pub origin: SettingOrigin,
+}
+
+impl BrokerSetting {
+    /// Whether it was written for Kafka: in a file or a variable.
+    pub(crate) fn is_imported(&self) -> bool {
+        self.origin != SettingOrigin::Option
+    }
+
+    /// Its name as the user has written it.
+    fn written_name(&self) -> &str {
+        if let SettingOrigin::Variable(name) = &self.origin { name } else { &self.key }
+    }
+
+    fn location(&self) -> String {
+        match &self.origin {
+            SettingOrigin::Option => format!("--set {}", self.key),
+            SettingOrigin::File { path, line } => format!("{}, line {line}: {}", path.display(), self.key),
+            SettingOrigin::Variable(name) => name.clone(),
+        }
+    }
+}
+
+/// The settings that cannot work, each with its place and what to do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SettingsError(Vec<String>);
+
+impl Display for SettingsError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0.as_slice() {
+            [one] => f.write_str(one),
+            all => write!(f, "{} settings cannot work:\n  {}", all.len(), all.join("\n  ")),
+        }
+    }
+}
+
+impl std::error::Error for SettingsError {}
+
+/// The settings of a broker that are not applied yet. A later setting replaces an earlier one of its name.
+#[derive(Default)]
+pub struct BrokerSettings {
+    pending: Vec<BrokerSetting>,
+    /// The names of those without effect, some with a remark.
+    ignored: Vec<String>,
+    refused: Vec<String>,
+    /// The folder of the file, for relative paths in it.
+    pub(super) folder: PathBuf,
+}
+
+impl BrokerSettings {
+    /// Adds the settings of a `server.properties`.
+    ///
+    /// # Errors
+    /// Why the file cannot be read, with the line if it is one that is no setting.
+    pub fn add_file(&mut self, path: &Path) -> Result<(), String> {
+        for entry in read_properties_file(path)? {
+            let origin = SettingOrigin::File { path: path.to_owned(), line: entry.line };
+            self.add(BrokerSetting { key: entry.key, value: entry.value, origin });
+        }
+        self.folder = path.parent().map(Path::to_owned).unwrap_or_default();
+        Ok(())
+    }
+
+    pub(super) fn add_options(&mut self, options: Vec<KeyValueArg>) {
+        for KeyValueArg { key, value } in options {
+            self.add(BrokerSetting { key, value, origin: SettingOrigin::Option });
+        }
+    }
+
+    pub(super) fn add(&mut self, setting: BrokerSetting) {
+        self.take(&setting.key);
+        self.pending.push(setting);
+    }
+
+    pub(super) fn get(&self, key: &str) -> Option<&BrokerSetting> {
+        self.pending.iter().find(|setting| setting.key == key)
+    }
+
+    /// Whether a file or the variables name the listeners.
+    pub(super) fn has_imported_listeners(&self) -> bool {
+        ["listeners", "advertised.listeners"].iter().any(|key| self.get(key).is_some_and(BrokerSetting::is_imported))
+    }
+
+    /// Removes a setting, which the caller applies.
+    pub(super) fn take(&mut self, key: &str) -> Option<BrokerSetting> {
+        self.take_where(|other| other == key).pop()
+    }
+
+    /// Removes the settings whose keys match.
+    pub(super) fn take_where(&mut self, matches: impl Fn(&str) -> bool) -> Vec<BrokerSetting> {
+        self.pending.extract_if(.., |setting| matches(&setting.key)).collect()
+    }
+
+    pub(super) fn take_all(&mut self) -> Vec<BrokerSetting> {
+        std::mem::take(&mut self.pending)
+    }
+
+    /// Lists a setting as one without effect.
+    pub(super) fn ignore(&mut self, setting: &BrokerSetting) {
+        self.ignore_name(setting.written_name().to_owned());
+    }
+
+    pub(super) fn ignore_because(&mut self, setting: &BrokerSetting, remark: &str) {
+        self.ignore_name(format!("{} ({remark})", setting.written_name()));
+    }
+
+    pub(super) fn ignore_name(&mut self, name: String) {
+        if !self.ignored.contains(&name) {
+            self.ignored.push(name);
+        }
+    }
+
+    /// Refuses a setting. `reason` says what to do, without the value unless that cannot be secret.
+    pub(super) fn refuse(&mut self, setting: &BrokerSetting, reason: impl Display) {
+        self.refuse_at(&setting.location(), reason);
+    }
+
+    pub(super) fn refuse_at(&mut self, location: &str, reason: impl Display) {
+        let line = format!("{location}: {reason}");
+        if !self.refused.contains(&line) {
+            self.refused.push(line);
+        }
+    }
+
+    /// Returns the warning about settings without effect, if there are any.
+    pub(super) fn finish(mut self) -> Result<Option<String>, SettingsError> {
+        if !self.refused.is_empty() {
+            return Err(SettingsError(self.refused));
+        }
+        self.ignored.sort();
+        Ok((!self.ignored.is_empty())
+            .then(|| format!("these settings have no effect here: {}", self.ignored.join(", "))))
+    }
+}

@@ -1,0 +1,62 @@
+//! The live host: real brokers on real sockets in one process, with a thread for each broker.
+//!
+//! [`LiveCluster`] is the handle. `supervisor.rs` starts and ends brokers, `broker_thread.rs` runs one, `connection.rs` handles a client's connection,
+//! and `mailbox.rs` queues its requests for the broker.
+//!
+//! Invariants: a broker, client or console affects the others only through Kafka's protocol; no call of the handle waits for a broker longer than
+//! its documentation states.
+//!
+//! Not here: drawing and parsing.
+#![forbid(unsafe_code)]
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+mod acceptor;
+mod ack_audit;
+mod advertised;
+mod api;
+mod backend;
+mod broker_thread;
+mod client_link;
+mod client_processes;
+mod clock;
+mod command_state;
+mod connection;
+mod connection_tasks;
+pub mod events;
+mod execute;
+mod extra_listener;
+mod fault_injection;
+mod fd_limit;
+mod flow_control;
+mod handle;
+mod history;
+mod host;
+mod interceptor;
+mod jwks;
+mod leadership;
+mod login;
+mod mailbox;
+mod observer_feed;
+mod ports;
+pub mod procfs;
+mod quotas;
+mod request_metrics;
+mod roster;
+mod security;
+mod socket_server;
+mod start_error;
+mod status;
+mod supervisor;
+mod tls;
+mod wire_capture;
+
+pub use backend::{LiveBackend, LiveLessonDriver};
+pub use handle::{ClusterNotReadyError, LiveCluster};
+pub use history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent};
+pub use interceptor::{InterceptedRequest, RequestAction, RequestInterceptor};
+pub use ports::bind as bind_port;
+pub use security::HttpsConfig;
+pub use start_error::ClusterStartError;
+pub use status::BrokerThreadLifecycleState;
+pub use supervisor::Supervisor;

@@ -1,0 +1,147 @@
+//! A lesson on a live cluster: it pauses as every lesson does, and the cluster continues meanwhile.
+//!
+//! Invariants: one thread plays it, a step at a time. No view waits for a broker.
+//!
+//! Not here: going back, which is impossible with real sockets, and simulated clusters (`sim_lesson`).
+
+use crate::{LessonHost, LessonSession};
+use kafkarium_command::predicate::PredicateResult;
+use kafkarium_command::{ClusterPredicate, Command, Reply};
+use kafkarium_live::{LiveCluster, LiveLessonDriver};
+use kafkarium_view::lesson_model::Lesson;
+use kafkarium_view::{LessonReaderAction, LessonState, LessonView};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// A live cluster as the host of a lesson.
+pub struct LiveLessonHost {
+    cluster: LiveCluster,
+    started_at: Instant,
+}
+
+impl LiveLessonHost {
+    /// A cluster that runs and is ready.
+    pub fn new(cluster: LiveCluster) -> LiveLessonHost {
+        LiveLessonHost { cluster, started_at: Instant::now() }
+    }
+}
+
+impl LessonHost for LiveLessonHost {
+    fn execute(&mut self, command: Command) -> Reply {
+        self.cluster.execute(command)
+    }
+
+    fn advance_time(&mut self, time: Duration) {
+        std::thread::sleep(time);
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.started_at.elapsed()
+    }
+
+    fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
+        let reply = self.cluster.execute(Command::Expect { predicate: predicate.clone() });
+        match reply {
+            Reply::Done { text, .. } => {
+                PredicateResult { holds: true, observed: text.trim_end_matches('.').to_owned() }
+            }
+            Reply::Failed { reason, .. } => PredicateResult { holds: false, observed: reason },
+        }
+    }
+}
+
+/// The lesson's latest view, and whether it changed since it was last read.
+#[derive(Debug)]
+struct SharedLessonView {
+    view: LessonView,
+    is_new: bool,
+}
+
+/// The handle of a lesson that a thread plays on a live cluster.
+#[derive(Debug)]
+pub struct LiveLesson {
+    actions: Sender<LessonReaderAction>,
+    shared_view: Arc<Mutex<SharedLessonView>>,
+}
+
+impl LiveLesson {
+    /// A lesson on a cluster that runs and is ready.
+    ///
+    /// # Errors
+    /// If the operating system gives no thread.
+    pub fn open(lesson: Arc<Lesson>, cluster: LiveCluster) -> std::io::Result<LiveLesson> {
+        let progress = LessonSession::new(lesson);
+        let shared_view = Arc::new(Mutex::new(SharedLessonView { view: progress.view(), is_new: true }));
+        let (actions, receiver) = channel();
+        let thread_view = Arc::clone(&shared_view);
+        std::thread::Builder::new()
+            .name("lesson".to_owned())
+            .spawn(move || run_lesson(progress, &mut LiveLessonHost::new(cluster), &receiver, &thread_view))?;
+        Ok(LiveLesson { actions, shared_view })
+    }
+}
+
+impl LiveLessonDriver for LiveLesson {
+    fn send_action(&self, action: LessonReaderAction) {
+        // Without the thread the cluster is gone, and the console ends soon.
+        let _ = self.actions.send(action);
+    }
+
+    fn take_view(&self) -> LessonView {
+        let mut shared_view = self.shared_view.lock().unwrap_or_else(PoisonError::into_inner);
+        shared_view.is_new = false;
+        shared_view.view.clone()
+    }
+
+    fn has_changed(&self) -> bool {
+        self.shared_view.lock().unwrap_or_else(PoisonError::into_inner).is_new
+    }
+}
+
+/// Plays a lesson until its handle is dropped.
+fn run_lesson(
+    mut progress: LessonSession,
+    host: &mut LiveLessonHost,
+    actions: &Receiver<LessonReaderAction>,
+    shared_view: &Mutex<SharedLessonView>,
+) {
+    let show = |progress: &LessonSession| {
+        *shared_view.lock().unwrap_or_else(PoisonError::into_inner) =
+            SharedLessonView { view: progress.view(), is_new: true };
+    };
+    if progress.show_text_until_stop(host) {
+        play_until_stop(&mut progress, host, &show);
+    }
+    show(&progress);
+    while let Ok(action) = actions.recv() {
+        match (action, progress.state()) {
+            (LessonReaderAction::Choose(choice), _) => progress.choose_answer(choice),
+            (LessonReaderAction::Next, LessonState::Asking) => progress.reveal_answer(),
+            (LessonReaderAction::Next, LessonState::Waiting) => {
+                progress.mark_all_read();
+                play_until_stop(&mut progress, host, &show);
+                // Keys that were pressed too early were not meant for the next step.
+                while actions.try_recv().is_ok() {}
+            }
+            _ => {}
+        }
+        show(&progress);
+    }
+}
+
+/// Executes the next lines and shows the text after them, up to the next stop.
+fn play_until_stop(progress: &mut LessonSession, host: &mut LiveLessonHost, show: &impl Fn(&LessonSession)) {
+    loop {
+        while progress.begin_line().is_some() {
+            show(progress);
+            progress.play_line(host);
+            if !progress.is_line_running() {
+                return;
+            }
+        }
+        if !progress.show_text_until_stop(host) {
+            return;
+        }
+    }
+}

@@ -1,0 +1,354 @@
+//! Decides what happens to a message between brokers, or between a broker and a client, with the active faults.
+//!
+//! A link has one direction and behaves like a TCP connection: messages keep their order when they are delayed. If a
+//! link reorders, the sender opens a new connection: messages on the old one arrive late, after newer ones, and a
+//! repeated request arrives twice. This module only decides; the host delivers the message, now, later or never.
+//!
+//! Invariants: the same calls with the same random numbers return the same decisions. Without faults a message is
+//! delivered at once.
+//!
+//! Not here: threads, clocks, and the reaction of the receiver.
+
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+/// A directed link: sender and receiver.
+pub type Link = (BrokerId, BrokerId);
+
+/// A packet lost on a client's connection is sent again after this time, then after twice that, and so on: the
+/// connection is TCP (the least that Linux waits, `TCP_RTO_MIN`).
+const RETRANSMIT_TIMEOUT: Duration = Duration::from_millis(200);
+/// The most consecutive losses: after 25 seconds every packet arrives.
+const MAX_LOSSES: u32 = 7;
+/// The longest delay of a message on a throttled link: a connection's buffers hold no more, and the sender of further messages waits
+/// for space.
+const BACKLOG_MAX: Duration = Duration::from_secs(5);
+
+/// The most messages that wait on a held link: those of minutes. The senders of older ones have given up.
+const HELD_MAX: usize = 1_024;
+
+/// How long an overtaken message takes, in milliseconds: from less than any timeout to more than most.
+const OVERTAKEN_MS_MIN: u64 = 300;
+const OVERTAKEN_MS_MAX: u64 = 4_000;
+
+/// The size of a message's header and fields on a throttled link, in bytes.
+const MESSAGE_OVERHEAD_BYTES: u64 = 100;
+
+/// The faults of a link.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LinkFaults {
+    /// Every message is lost.
+    pub is_cut: bool,
+    /// The delay of every message.
+    pub delay: Duration,
+    /// The most random delay in addition.
+    pub jitter: Duration,
+    /// How many of a million messages are lost.
+    pub loss_per_million: u32,
+    /// How many of a million messages are overtaken by later ones.
+    pub reordered_per_million: u32,
+    /// Messages wait until the link is released.
+    pub is_held: bool,
+    /// The throughput, in bytes per second.
+    pub bytes_per_s: Option<u64>,
+}
+
+/// What a link with faults does with a message: deliver it now or later, hold it, or lose it.
+#[derive(Debug, Clone, PartialEq)]
+pub enum LinkDeliveryDecision {
+    /// It arrives now.
+    Now(PeerMessage),
+    /// It arrives at this moment.
+    At(Instant, PeerMessage),
+    /// It arrives at this moment, and later messages arrive before it.
+    Overtaken(Instant, PeerMessage),
+    /// The link holds it until it is released.
+    Held,
+    Lost,
+}
+
+impl LinkFaults {
+    /// Whether no bytes pass on a connection: it keeps them, and continues when the fault has ended.
+    pub fn is_blocked(&self) -> bool {
+        self.is_cut || self.is_held
+    }
+
+    /// The extra delay of the next message if later ones overtake it.
+    fn sample_reorder_delay(&self, rng: &mut Prng) -> Option<Duration> {
+        let share = u64::from(self.reordered_per_million);
+        let is_one = share > 0 && rng.next_below(1_000_000) < share;
+        is_one.then(|| Duration::from_millis(rng.next_between(OVERTAKEN_MS_MIN, OVERTAKEN_MS_MAX)))
+    }
+}
+
+/// The faults of one link, the messages that it holds, and the earliest arrival of the next one.
+#[derive(Debug, Clone, Default)]
+struct NetworkLinkQueue {
+    faults: LinkFaults,
+    held: VecDeque<PeerMessage>,
+    /// No message arrives before this moment, so that the order is kept.
+    not_before: Instant,
+    /// The end of the current transmission on a throttled link.
+    busy_until: Instant,
+    /// Messages lost since the link was last healthy.
+    lost: u64,
+}
+
+/// The faults of all links of a cluster. It decides when each message arrives.
+#[derive(Debug, Clone, Default)]
+pub struct LinkFaultTable {
+    states: BTreeMap<Link, NetworkLinkQueue>,
+}
+
+impl LinkFaultTable {
+    /// Whether every message is delivered at once: then the host need not call this module.
+    pub fn are_all_links_healthy(&self, now: Instant) -> bool {
+        self.states.values().all(|state| state.faults == LinkFaults::default() && state.not_before <= now)
+    }
+
+    pub fn faults(&self, link: Link) -> LinkFaults {
+        self.states.get(&link).map(|state| state.faults).unwrap_or_default()
+    }
+
+    /// Every link with a fault.
+    pub fn faulty_links(&self) -> impl Iterator<Item = (Link, LinkFaults)> {
+        let faulty = self.states.iter().filter(|(_, state)| state.faults != LinkFaults::default());
+        faulty.map(|(link, state)| (*link, state.faults))
+    }
+
+    /// The number of messages that a link holds.
+    pub fn held_message_count(&self, link: Link) -> usize {
+        self.states.get(&link).map_or(0, |state| state.held.len())
+    }
+
+    /// The number of messages lost on a link since it was last healthy.
+    pub fn lost_message_count(&self, link: Link) -> u64 {
+        self.states.get(&link).map_or(0, |state| state.lost)
+    }
+
+    /// Sets the faults of a link. Returns the messages that it no longer holds; a cut link loses them.
+    pub fn set_faults(&mut self, link: Link, faults: LinkFaults) -> Vec<PeerMessage> {
+        let state = self.states.entry(link).or_default();
+        state.faults = faults;
+        if state.faults == LinkFaults::default() {
+            state.lost = 0;
+        }
+        let released = if state.faults.is_held { Vec::new() } else { state.held.drain(..).collect() };
+        if state.faults.is_cut { Vec::new() } else { released }
+    }
+
+    /// Later messages on a link arrive after this moment: behind a message that the host delayed.
+    pub fn delay_later_messages(&mut self, link: Link, at: Instant) {
+        let state = self.states.entry(link).or_default();
+        state.not_before = state.not_before.max(at);
+    }
+
+    /// Resets a broker's connections: messages in transit are lost.
+    pub fn reset_broker_connections(&mut self, broker: BrokerId) {
+        for ((from, to), state) in &mut self.states {
+            if *from == broker || *to == broker {
+                state.held.clear();
+                (state.not_before, state.busy_until) = (Instant::ZERO, Instant::ZERO);
+            }
+        }
+    }
+
+    /// Decides whether and when a message arrives.
+    pub fn decide_delivery(
+        &mut self,
+        link: Link,
+        message: PeerMessage,
+        now: Instant,
+        rng: &mut Prng,
+    ) -> LinkDeliveryDecision {
+        let Some(state) = self.states.get_mut(&link) else { return LinkDeliveryDecision::Now(message) };
+        let faults = state.faults;
+        let is_lost = faults.loss_per_million > 0 && rng.next_below(1_000_000) < u64::from(faults.loss_per_million);
+        if faults.is_cut || is_lost {
+            state.lost += 1;
+            return LinkDeliveryDecision::Lost;
+        }
+        if faults.is_held {
+            if state.held.len() == HELD_MAX {
+                state.held.pop_front();
+                state.lost += 1;
+            }
+            state.held.push_back(message);
+            return LinkDeliveryDecision::Held;
+        }
+        if let Some(late) = faults.sample_reorder_delay(rng) {
+            return LinkDeliveryDecision::Overtaken(now + late, message);
+        }
+        let at = state.reserve_arrival(estimated_size(&message), now, rng).max(state.not_before);
+        state.not_before = at;
+        if at <= now { LinkDeliveryDecision::Now(message) } else { LinkDeliveryDecision::At(at, message) }
+    }
+
+    /// The arrival of a frame with this many bytes on a client's connection. Cuts and holds are ignored here: the
+    /// connection keeps its bytes.
+    pub fn reserve_arrival(&mut self, link: Link, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
+        let Some(state) = self.states.get_mut(&link) else { return now };
+        let mut at = state.reserve_arrival(bytes, now, rng);
+        let share = u64::from(state.faults.loss_per_million);
+        for losses in 0..MAX_LOSSES {
+            if share == 0 || rng.next_below(1_000_000) >= share {
+                break;
+            }
+            at = at + RETRANSMIT_TIMEOUT * (1 << losses);
+        }
+        // The connection keeps its order. Its client closes it, and the next one is faster.
+        at + state.faults.sample_reorder_delay(rng).unwrap_or_default()
+    }
+}
+
+impl NetworkLinkQueue {
+    /// When a message arrives that is not lost, without regard to the order.
+    fn reserve_arrival(&mut self, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
+        let mut at = now + self.faults.delay;
+        let jitter_ns = u64::try_from(self.faults.jitter.as_nanos()).unwrap_or(u64::MAX);
+        if jitter_ns > 0 {
+            at = at + Duration::from_nanos(rng.next_between(0, jitter_ns));
+        }
+        if let Some(rate) = self.faults.bytes_per_s {
+            let nanoseconds = bytes.saturating_mul(1_000_000_000) / rate.max(1);
+            let busy_until = self.busy_until.max(now) + Duration::from_nanos(nanoseconds);
+            self.busy_until = busy_until.min(now + BACKLOG_MAX);
+            at = at.max(self.busy_until);
+        }
+        at
+    }
+}
+
+/// The approximate size of a message on the network, in bytes.
+pub fn estimated_size(message: &PeerMessage) -> u64 {
+    let bytes: usize = match &message.body {
+        PeerMessageBody::Response(PeerResponse::ReplicaFetch(response)) => response
+            .partitions
+            .iter()
+            .flat_map(|partition| &partition.batches)
+            .map(kafkarium_protocol::batch::Batch::size)
+            .sum(),
+        PeerMessageBody::Response(PeerResponse::QuorumFetch(response)) => {
+            response.batches.iter().map(kafkarium_protocol::batch::Batch::size).sum()
+        }
+        PeerMessageBody::Response(PeerResponse::FetchSnapshot(response)) => response.bytes.len(),
+        PeerMessageBody::Request(PeerRequest::ReplicaFetch(request)) => request.partitions.len() * 40,
+        _ => 0,
+    };
+    MESSAGE_OVERHEAD_BYTES + u64::try_from(bytes).unwrap_or(u64::MAX / 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CLIENTS;
+    use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerRequest};
+
+    const LINK: Link = (BrokerId(1), BrokerId(2));
+
+    fn message(n: u64) -> PeerMessage {
+        let body = BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) };
+        PeerMessage::new(n, PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(body)))
+    }
+
+    fn at(ms: u64) -> Instant {
+        Instant::from_millis(ms)
+    }
+
+    #[test]
+    fn order_is_kept_when_a_delay_ends() {
+        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        assert!(links.are_all_links_healthy(at(0)));
+        links.set_faults(LINK, LinkFaults { delay: Duration::from_millis(50), ..LinkFaults::default() });
+        assert_eq!(
+            links.decide_delivery(LINK, message(1), at(0), &mut rng),
+            LinkDeliveryDecision::At(at(50), message(1))
+        );
+        links.set_faults(LINK, LinkFaults::default());
+        assert!(!links.are_all_links_healthy(at(10)));
+        assert_eq!(
+            links.decide_delivery(LINK, message(2), at(10), &mut rng),
+            LinkDeliveryDecision::At(at(50), message(2))
+        );
+        assert_eq!(links.decide_delivery(LINK, message(3), at(60), &mut rng), LinkDeliveryDecision::Now(message(3)));
+        assert!(links.are_all_links_healthy(at(60)));
+    }
+
+    #[test]
+    fn a_link_that_is_held_for_long_loses_its_oldest_messages() {
+        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        links.set_faults(LINK, LinkFaults { is_held: true, ..LinkFaults::default() });
+        for n in 0..HELD_MAX as u64 + 2 {
+            links.decide_delivery(LINK, message(n), at(0), &mut rng);
+        }
+        assert_eq!((links.held_message_count(LINK), links.lost_message_count(LINK)), (HELD_MAX, 2));
+        assert_eq!(links.set_faults(LINK, LinkFaults::default())[0], message(2));
+    }
+
+    #[test]
+    fn what_is_held_comes_out_in_order_and_a_cut_loses_it() {
+        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        links.set_faults(LINK, LinkFaults { is_held: true, ..LinkFaults::default() });
+        for n in 0..2 {
+            assert_eq!(links.decide_delivery(LINK, message(n), at(0), &mut rng), LinkDeliveryDecision::Held);
+        }
+        assert_eq!(links.held_message_count(LINK), 2);
+        assert_eq!(links.set_faults(LINK, LinkFaults::default()), [message(0), message(1)]);
+        links.set_faults(LINK, LinkFaults { is_cut: true, ..LinkFaults::default() });
+        assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDeliveryDecision::Lost);
+        assert_eq!((links.lost_message_count(LINK), links.lost_message_count((LINK.1, LINK.0))), (1, 0));
+        assert_eq!(
+            links.decide_delivery((LINK.1, LINK.0), message(4), at(0), &mut rng),
+            LinkDeliveryDecision::Now(message(4))
+        );
+    }
+
+    #[test]
+    fn clients_frames_come_late_and_none_is_lost() {
+        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        let link = (CLIENTS, BrokerId(1));
+        assert_eq!(links.reserve_arrival(link, 1_000, at(5), &mut rng), at(5));
+        links.set_faults(link, LinkFaults { loss_per_million: 1_000_000, ..LinkFaults::default() });
+        let late = Duration::from_millis(200 * 127);
+        assert_eq!(links.reserve_arrival(link, 1_000, at(5), &mut rng), at(5) + late, "seven times lost, sent again");
+        links.set_faults(link, LinkFaults { bytes_per_s: Some(1_000), ..LinkFaults::default() });
+        assert_eq!(links.reserve_arrival(link, 500, at(5), &mut rng), at(505));
+        assert_eq!(links.reserve_arrival(link, 500, at(5), &mut rng), at(1_005), "behind the messages in flight");
+    }
+
+    #[test]
+    fn a_reordered_message_delays_no_other() {
+        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        links.set_faults(LINK, LinkFaults { reordered_per_million: 1_000_000, ..LinkFaults::default() });
+        let LinkDeliveryDecision::Overtaken(late, first) = links.decide_delivery(LINK, message(1), at(0), &mut rng)
+        else {
+            panic!("in order")
+        };
+        assert!((at(OVERTAKEN_MS_MIN)..=at(OVERTAKEN_MS_MAX)).contains(&late));
+        assert_eq!(first, message(1));
+        links.set_faults(LINK, LinkFaults::default());
+        assert_eq!(links.decide_delivery(LINK, message(2), at(1), &mut rng), LinkDeliveryDecision::Now(message(2)));
+        let link = (CLIENTS, BrokerId(1));
+        links.set_faults(link, LinkFaults { reordered_per_million: 1_000_000, ..LinkFaults::default() });
+        assert!(links.reserve_arrival(link, 10, at(5), &mut rng) >= at(5 + OVERTAKEN_MS_MIN));
+    }
+
+    #[test]
+    fn a_throttle_spaces_messages() {
+        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        links.set_faults(LINK, LinkFaults { bytes_per_s: Some(1_000), ..LinkFaults::default() });
+        assert_eq!(
+            links.decide_delivery(LINK, message(1), at(0), &mut rng),
+            LinkDeliveryDecision::At(at(100), message(1))
+        );
+        assert_eq!(
+            links.decide_delivery(LINK, message(2), at(0), &mut rng),
+            LinkDeliveryDecision::At(at(200), message(2))
+        );
+    }
+}

@@ -1,0 +1,261 @@
+//! Counts the errors that a cluster's clients receive, by client, resource and code, and measures slow links to clients.
+//!
+//! Invariants: a response without an error allocates nothing. The log has at most `SERIES_MAX` series, with short names.
+//!
+//! Not here: which errors are a problem (`observation/diagnosis`).
+
+use crate::client_counters::ConnectionIdentity;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::time::Instant;
+use kafkarium_faults::{CLIENTS, Link};
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_view::{ClientError, ClientErrorKey, ClientErrorKind, ClientErrorResource};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The reason of a handshake that a client ends because of an expired certificate.
+pub const CERTIFICATE_EXPIRED: &str = "it found this broker's certificate expired";
+/// A series ends after this long without an error, in milliseconds. Clients reconnect within 10 s.
+pub(crate) const SERIES_GAP_MS: u64 = 20_000;
+/// Beyond this many series, the one that was silent longest is dropped.
+const SERIES_MAX: usize = 64;
+/// How many topics of one response are counted.
+const TOPICS_MAX: usize = 16;
+/// The longest name of a topic. Clients can send longer names and ids.
+const NAME_CHARS_MAX: usize = 249;
+/// A link to clients is slow if a frame takes this long, in milliseconds.
+const SLOW_MS: u64 = 100;
+/// How long a link counts as slow after such a frame has arrived, in milliseconds.
+const SLOW_RETENTION_MS: u64 = 3_000;
+
+/// The last slow frame between a broker and its clients. All times are milliseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SlowClientLink {
+    pub(crate) transit_ms: u64,
+    pub(crate) since_ms: u64,
+    pub(crate) until_ms: u64,
+}
+
+/// The recent errors of a cluster's clients. Copies share them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientErrorLog {
+    #[serde(with = "crate::once")]
+    pub(crate) series: Arc<Vec<ClientError>>,
+    pub(crate) slow_links: BTreeMap<BrokerId, SlowClientLink>,
+}
+
+/// An error in a response.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ResponseError {
+    key: ClientErrorKey,
+    partition: Option<i32>,
+}
+
+impl ClientErrorLog {
+    /// Counts an error in its series.
+    pub fn record(&mut self, ResponseError { key, partition }: ResponseError, now: Instant) {
+        let (series, now_ms) = (Arc::make_mut(&mut self.series), now.as_millis());
+        series.retain(|error| now_ms < error.last_ms + SERIES_GAP_MS);
+        let known = series.iter().position(|error| error.key == key).map(|index| series.remove(index));
+        let (count, first_ms) = known.map_or((1, now_ms), |error| (error.count + 1, error.first_ms.min(now_ms)));
+        if series.len() == SERIES_MAX {
+            series.remove(0);
+        }
+        series.push(ClientError { key, partition, count, first_ms, last_ms: now_ms, has_recovered: false });
+    }
+
+    /// Counts a failed TLS handshake. `reason` is a clause about the client.
+    pub fn record_failed_handshake(&mut self, client: &str, broker: BrokerId, reason: &str, now: Instant) {
+        let (kind, resource) = (ClientErrorKind::TlsHandshake(to_name(reason)), ClientErrorResource::Broker(broker));
+        self.record(
+            ResponseError { key: ClientErrorKey { client: to_name(client), kind, resource }, partition: None },
+            now,
+        );
+    }
+
+    /// Measures a frame between a broker and a client.
+    pub fn record_transit(&mut self, (from, to): Link, sent_at: Instant, arrives_at: Instant) {
+        let (sent_ms, arrives_ms) = (sent_at.as_millis(), arrives_at.as_millis());
+        if arrives_ms >= sent_ms + SLOW_MS {
+            self.slow_links.retain(|_, link| sent_ms < link.until_ms);
+            let broker = if from == CLIENTS { to } else { from };
+            let since_ms = self.slow_links.get(&broker).map_or(sent_ms, |link| link.since_ms);
+            let (transit_ms, until_ms) = (arrives_ms - sent_ms, arrives_ms + SLOW_RETENTION_MS);
+            self.slow_links.insert(broker, SlowClientLink { transit_ms, since_ms, until_ms });
+        }
+    }
+
+    /// Its approximate size in memory, without what it shares with another.
+    pub(crate) fn unshared_bytes(&self, other: &ClientErrorLog) -> usize {
+        if Arc::ptr_eq(&self.series, &other.series) { 0 } else { self.series.capacity() * size_of::<ClientError>() }
+    }
+}
+
+/// A client's text for sentences: short, and without control characters.
+fn to_name(text: &str) -> Arc<str> {
+    let printable =
+        text.chars().map(|character| if character.is_control() { char::REPLACEMENT_CHARACTER } else { character });
+    printable.take(NAME_CHARS_MAX).collect::<String>().into()
+}
+
+/// Whether a code is an error, and no usual step of the protocol.
+fn is_error(code: i16) -> bool {
+    use ErrorCode::{ConcurrentTransactions, MemberIdRequired, RebalanceInProgress, UnstableOffsetCommit};
+    let is_step =
+        |error| matches!(error, MemberIdRequired | RebalanceInProgress | ConcurrentTransactions | UnstableOffsetCommit);
+    code != 0 && !is_step(ErrorCode::from_code(code))
+}
+
+/// The errors in a broker's response to a producer or consumer: the first one of each topic.
+pub(crate) fn response_errors(
+    client: &ConnectionIdentity,
+    broker: BrokerId,
+    response: &Response,
+    image: &MetadataImage,
+) -> Vec<ResponseError> {
+    let error = |code, resource, partition| {
+        let client = to_name(if client.client_id.is_empty() { "a client" } else { &client.client_id });
+        ResponseError { key: ClientErrorKey { client, kind: ClientErrorKind::Response(code), resource }, partition }
+    };
+    let mut errors = Vec::new();
+    for_each_failed_topic(response, |name, id, partition, code| {
+        if errors.len() < TOPICS_MAX {
+            // A deleted topic has only its id.
+            let resource = match image.topics.get(&id).map_or(name, |topic| &topic.name) {
+                "" => ClientErrorResource::Broker(broker),
+                name => ClientErrorResource::Topic(to_name(name)),
+            };
+            errors.push(error(code, resource, partition));
+        }
+    });
+    let named = |name: &str, resource: fn(Arc<str>) -> ClientErrorResource| match name {
+        "" => ClientErrorResource::Broker(broker),
+        name => resource(to_name(name)),
+    };
+    if let Some(code) = group_error(response) {
+        errors.push(error(code, named(&client.group, ClientErrorResource::Group), None));
+    } else if let Some(code) = transaction_error(response) {
+        errors.push(error(code, named(&client.transactional_id, ClientErrorResource::Transaction), None));
+    } else if let Some(code) = connection_error(response) {
+        errors.push(error(code, ClientErrorResource::Broker(broker), None));
+    }
+    errors
+}
+
+/// Calls `on_error` with the name and id of each topic that has an error, its first such partition, and the code.
+fn for_each_failed_topic(response: &Response, mut on_error: impl FnMut(&str, TopicId, Option<i32>, i16)) {
+    match response {
+        Response::Produce(body) => body.responses.iter().for_each(|topic| {
+            if let Some(failed) = topic.partition_responses.iter().find(|one| is_error(one.error_code)) {
+                on_error(&topic.name, TopicId(topic.topic_id), Some(failed.index), failed.error_code);
+            }
+        }),
+        Response::Fetch(body) => body.topics.iter().for_each(|topic| {
+            if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error.code())) {
+                on_error(&topic.name, topic.id, Some(failed.partition), failed.error.code());
+            }
+        }),
+        Response::ShareFetch(body) => body.responses.iter().for_each(|topic| {
+            if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error_code)) {
+                on_error("", TopicId(topic.topic_id), Some(failed.partition_index), failed.error_code);
+            }
+        }),
+        Response::ListOffsets(body) => body.topics.iter().for_each(|topic| {
+            if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error_code)) {
+                on_error(&topic.name, TopicId::NONE, Some(failed.partition_index), failed.error_code);
+            }
+        }),
+        Response::Metadata(body) => body.topics.iter().filter(|topic| is_error(topic.error_code)).for_each(|topic| {
+            let name = topic.name.as_ref().map_or("", |name| name.as_str());
+            on_error(name, TopicId(topic.topic_id), None, topic.error_code);
+        }),
+        _ => {}
+    }
+}
+
+fn first_error(codes: impl IntoIterator<Item = i16>) -> Option<i16> {
+    codes.into_iter().find(|code| is_error(*code))
+}
+
+fn group_error(response: &Response) -> Option<i16> {
+    match response {
+        Response::JoinGroup(body) => first_error([body.error_code]),
+        Response::SyncGroup(body) => first_error([body.error_code]),
+        Response::Heartbeat(body) => first_error([body.error_code]),
+        Response::ConsumerGroupHeartbeat(body) => first_error([body.error_code]),
+        Response::ShareGroupHeartbeat(body) => first_error([body.error_code]),
+        Response::StreamsGroupHeartbeat(body) => first_error([body.error_code]),
+        Response::OffsetFetch(body) => {
+            first_error(body.groups.iter().map(|one| one.error_code).chain([body.error_code]))
+        }
+        Response::OffsetCommit(body) => {
+            first_error(body.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
+        }
+        Response::TxnOffsetCommit(body) => {
+            first_error(body.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
+        }
+        _ => None,
+    }
+}
+
+fn transaction_error(response: &Response) -> Option<i16> {
+    match response {
+        Response::InitProducerId(body) => first_error([body.error_code]),
+        Response::AddOffsetsToTxn(body) => first_error([body.error_code]),
+        Response::EndTxn(body) => first_error([body.error_code]),
+        Response::AddPartitionsToTxn(body) => {
+            let partitions = body.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
+            first_error(partitions.map(|one| one.partition_error_code))
+        }
+        _ => None,
+    }
+}
+
+fn connection_error(response: &Response) -> Option<i16> {
+    match response {
+        Response::SaslHandshake(body) => first_error([body.error_code]),
+        Response::SaslAuthenticate(body) => first_error([body.error_code]),
+        Response::FindCoordinator(body) => {
+            first_error(body.coordinators.iter().map(|one| one.error_code).chain([body.error_code]))
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafka_protocol::messages::HeartbeatResponse;
+
+    fn heartbeat_errors(client: &str, error: ErrorCode) -> Vec<ResponseError> {
+        let client = ConnectionIdentity { client_id: client.into(), group: "billing".into(), ..Default::default() };
+        let response = Response::Heartbeat(HeartbeatResponse::default().with_error_code(error.code()));
+        response_errors(&client, BrokerId(1), &response, &MetadataImage::default())
+    }
+
+    #[test]
+    fn equal_errors_are_one_series_until_a_gap() {
+        assert_eq!(heartbeat_errors("ann", ErrorCode::RebalanceInProgress), []);
+        let mut log = ClientErrorLog::default();
+        for (at_ms, expected) in [(5, (1, 5)), (900, (2, 5)), (30_000, (1, 30_000))] {
+            log.record(heartbeat_errors("ann", ErrorCode::UnknownMemberId).remove(0), Instant::from_millis(at_ms));
+            assert_eq!(log.series.iter().map(|one| (one.count, one.first_ms)).collect::<Vec<_>>(), [expected]);
+        }
+        assert_eq!(log.series[0].location(), "group billing");
+    }
+
+    #[test]
+    fn many_clients_with_long_ids_take_bounded_memory() {
+        let mut log = ClientErrorLog::default();
+        for number in 0..1_000 {
+            let client = format!("{number}\u{1b}{}", "x".repeat(30_000));
+            log.record(heartbeat_errors(&client, ErrorCode::UnknownMemberId).remove(0), Instant::ZERO);
+        }
+        let newest = &log.series[SERIES_MAX - 1].key.client;
+        assert_eq!((log.series.len(), newest.chars().count()), (SERIES_MAX, NAME_CHARS_MAX));
+        assert!(newest.starts_with("999\u{fffd}x"), "{newest}");
+    }
+}

@@ -1,0 +1,79 @@
+//! The groups on the first screen: the worst ones, each with the trend of its lag.
+//!
+//! Invariant: groups with the same trend are sorted by name, so their rows do not move with each commit.
+
+use super::{COMMIT_DELAY_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups};
+use kafkarium_view::{GroupLagTrend, GroupState, GroupSummaries, GroupSummary};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A group without members and commits is idle after this time, in milliseconds.
+const IDLE_MS: u64 = 600_000;
+/// The samples in the history of a row.
+const HISTORY_SAMPLES: usize = 12;
+
+impl ObservedGroups {
+    /// The `count` worst groups.
+    pub(crate) fn summaries(&self, count: usize, now_ms: u64, context: &dyn ObservedGroupLookups) -> GroupSummaries {
+        let ranked = self.known.values().enumerate().map(|(position, known)| {
+            let trend = known.trend(now_ms);
+            let digits = known.lag.filter(|_| trend < GroupLagTrend::KeepsUp).and_then(u64::checked_ilog10);
+            ((trend, Reverse(digits), position), known)
+        });
+        let mut ranked: Vec<_> = ranked.collect();
+        if count < ranked.len() {
+            ranked.select_nth_unstable_by_key(count, |(rank, _)| *rank);
+            ranked.truncate(count);
+        }
+        ranked.sort_by_key(|(rank, _)| *rank);
+        let rows = ranked.into_iter().map(|((trend, ..), known)| GroupSummary {
+            row: known.row(&known.snapshot.group, HISTORY_SAMPLES, context),
+            topics: known.topics(),
+            behind_ms: known.behind_ms.filter(|_| known.lag > Some(0)),
+            trend,
+            cause: None,
+        });
+        GroupSummaries { rows: rows.collect(), total: self.known.len() }
+    }
+}
+
+impl ObservedGroup {
+    /// Whether no consumer has used the group for long. The age of its lag shows that for the time before it was observed.
+    pub(super) fn is_idle(&self, now_ms: u64) -> bool {
+        self.state == GroupState::Empty
+            && match self.active_ms {
+                Some(active_ms) => now_ms >= active_ms + IDLE_MS,
+                None => now_ms >= self.since_ms + IDLE_MS || self.behind_ms >= Some(IDLE_MS),
+            }
+    }
+
+    fn trend(&self, now_ms: u64) -> GroupLagTrend {
+        // Consumers that assign partitions to themselves commit without being members.
+        let commits = self.active_ms.is_some_and(|ms| ms > self.since_ms && now_ms < ms + 2 * COMMIT_DELAY_MS);
+        match self.lag {
+            _ if self.is_idle(now_ms) => GroupLagTrend::Idle,
+            _ if self.deleted_unread > 0 => GroupLagTrend::RecordsDeleted,
+            _ if self.is_lag_growing => GroupLagTrend::Grows,
+            _ if self.is_stuck && self.state == GroupState::Stable => GroupLagTrend::Stuck,
+            None | Some(0) if self.state == GroupState::Empty && !commits => GroupLagTrend::Idle,
+            _ if self.state == GroupState::Empty && !commits => GroupLagTrend::NoMember,
+            None => GroupLagTrend::Unknown,
+            Some(0) => GroupLagTrend::KeepsUp,
+            Some(_) => match self.behind_ms {
+                None => GroupLagTrend::Unknown,
+                Some(0..=COMMIT_DELAY_MS) => GroupLagTrend::KeepsUp,
+                Some(_) => GroupLagTrend::Behind,
+            },
+        }
+    }
+
+    /// The topics that it has committed offsets for, or that its members read.
+    fn topics(&self) -> Vec<Arc<str>> {
+        let topics: BTreeSet<&Arc<str>> = match self.snapshot.offsets.is_empty() {
+            true => self.owners.keys().chain(self.histories.keys()).map(|(topic, _)| topic).collect(),
+            false => self.snapshot.offsets.keys().collect(),
+        };
+        topics.into_iter().cloned().collect()
+    }
+}

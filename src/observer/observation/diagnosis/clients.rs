@@ -1,0 +1,155 @@
+//! Diagnoses what clients get: errors, slow responses, or no response.
+//!
+//! Invariant: an error that clients retry is no diagnosis of its own while a broker, disk or link explains it.
+
+use super::super::Observer;
+use super::super::partition::ObservedPartition;
+use super::certain_diagnosis;
+use crate::client_errors::{ClientErrorLog, SERIES_GAP_MS};
+use kafkarium_command::values::{format_counted_noun, join_ids};
+use kafkarium_engine::time::format_duration;
+use kafkarium_view::{
+    ClientError, ClientErrorKind, ClientErrorResource, ClientErrorSeverity, ClusterProblemDiagnosis, DiagnosisCause,
+    FaultSuspect, ViewTimeMode,
+};
+use std::sync::Arc;
+
+/// A retriable error is a problem once it has repeated for this long, and until it has paused for as long, in milliseconds.
+/// Clients retry within a second.
+const REPEAT_MS: u64 = 2_000;
+/// The fewest errors of a series that repeats.
+const REPEATS_MIN: u64 = 3;
+/// How long a retriable error is listed, in milliseconds.
+const RETRIABLE_LISTED_MS: u64 = 10_000;
+
+fn has_repeated(error: &ClientError) -> bool {
+    error.count >= REPEATS_MIN && error.last_ms >= error.first_ms + REPEAT_MS
+}
+
+impl Observer {
+    /// Replaces the errors of clients by the host's newest.
+    pub fn set_client_errors(&mut self, errors: ClientErrorLog) {
+        // The ages of listed errors change too.
+        self.progress +=
+            u64::from(errors.series.last().is_some_and(|one| self.time.at_ms < one.last_ms + 2 * SERIES_GAP_MS));
+        self.client_errors = errors;
+    }
+
+    /// The recent errors of clients: first those that are a problem, then by client.
+    pub(in crate::observation) fn recent_client_errors(&self) -> Vec<ClientError> {
+        let is_listed = |error: &&ClientError| match error.key.kind.meaning().severity {
+            ClientErrorSeverity::Final => self.time.at_ms < error.last_ms + SERIES_GAP_MS,
+            ClientErrorSeverity::UsualAtStart if !has_repeated(error) => false,
+            _ => self.time.at_ms < error.last_ms + RETRIABLE_LISTED_MS,
+        };
+        let listed = self.client_errors.series.iter().filter(is_listed);
+        let mut errors: Vec<ClientError> =
+            listed.map(|error| ClientError { has_recovered: self.has_recovered(error), ..error.clone() }).collect();
+        errors.sort_by_cached_key(|error| (!self.is_problem(error), error.key.clone()));
+        errors
+    }
+
+    fn has_recovered(&self, error: &ClientError) -> bool {
+        let ClientErrorResource::Topic(topic) = &error.key.resource else { return false };
+        let transfer_ms = |id| self.flows.last_transfer_ms(&error.key.client, id);
+        self.time.at_ms >= error.last_ms + REPEAT_MS
+            && self.image.topic_ids.get(&**topic).copied().and_then(transfer_ms) > Some(error.last_ms)
+    }
+
+    fn is_problem(&self, error: &ClientError) -> bool {
+        let meaning = error.key.kind.meaning();
+        match meaning.severity {
+            // Other records do not make up for one that was refused or skipped.
+            ClientErrorSeverity::Final => meaning.cause != DiagnosisCause::AccessDenied || !error.has_recovered,
+            _ => has_repeated(error) && self.time.at_ms < error.last_ms + REPEAT_MS,
+        }
+    }
+
+    /// The problems of brokers, disks and links, then those of clients.
+    pub(in crate::observation) fn all_diagnoses(&self) -> Vec<ClusterProblemDiagnosis> {
+        let (mut found, errors) = (self.cluster_diagnoses(), self.recent_client_errors());
+        let failing = errors.iter().filter_map(|error| match &error.key.resource {
+            ClientErrorResource::Topic(topic) => self.partitions.by_name(topic, error.partition?),
+            _ => None,
+        });
+        found.extend(failing.chain(self.unhealthy_partitions()).find_map(|one| self.diagnose_min_isr(one)));
+        found.extend(self.diagnose_slow_client_links());
+        let is_explained = !found.is_empty();
+        for error in errors.iter().filter(|error| self.is_problem(error)) {
+            let diagnosis = self.diagnose_client_error(error);
+            match found.iter_mut().find(|known| known.cause == diagnosis.cause) {
+                Some(known) => known.details.push(diagnosis.symptom),
+                None if is_explained && diagnosis.cause == DiagnosisCause::RequestsFail => {}
+                None => found.push(diagnosis),
+            }
+        }
+        found.extend(self.diagnose_pause());
+        found
+    }
+
+    /// Real brokers that are paused. The clients of a simulated cluster are paused with it.
+    pub(in crate::observation) fn diagnose_pause(&self) -> Option<ClusterProblemDiagnosis> {
+        (self.time.clock == ViewTimeMode::Paused { stale_ms: None } && !self.setup.can.step).then(|| {
+            let (symptom, summary) = ("No client gets a response.".to_owned(), "The brokers are paused.".to_owned());
+            let diagnosis = certain_diagnosis(DiagnosisCause::Paused, Vec::new(), symptom, summary, self.time.at_ms);
+            let advice = "The clients' timeouts continue. Space or `run` resumes the brokers.".to_owned();
+            ClusterProblemDiagnosis { details: vec![advice], ..diagnosis }
+        })
+    }
+
+    /// A partition whose leader has too few in-sync replicas for `acks=all`.
+    pub(in crate::observation) fn diagnose_min_isr(
+        &self,
+        partition: &ObservedPartition,
+    ) -> Option<ClusterProblemDiagnosis> {
+        let ObservedPartition { name, state, min_isr, .. } = partition;
+        partition.counted.leader.filter(|_| state.isr.len() < state.replicas.len().min(*min_isr as usize))?;
+        let symptom = format!("{name} refuses writes with acks=all.");
+        let summary = format!("min.insync.replicas is {min_isr}, and its ISR has {}.", state.isr.len());
+        let suspects = vec![FaultSuspect::Partition { partition: name.clone() }];
+        let since_ms = partition.isr_change.map_or(partition.severity_since_ms, |change| change.at_ms);
+        let missing: Vec<_> = state.replicas.iter().copied().filter(|id| !state.isr.contains(id)).collect();
+        let advice = format!(
+            "Producers get NOT_ENOUGH_REPLICAS until a replica is in sync again (broker {}), or the setting is lower.",
+            join_ids(&missing)
+        );
+        let diagnosis = certain_diagnosis(DiagnosisCause::NotEnoughReplicas, suspects, symptom, summary, since_ms);
+        Some(ClusterProblemDiagnosis { details: vec![advice], ..diagnosis })
+    }
+
+    pub(super) fn diagnose_slow_client_links(&self) -> Option<ClusterProblemDiagnosis> {
+        let links = self.client_errors.slow_links.iter().filter(|(_, link)| self.time.at_ms < link.until_ms);
+        let (_, slowest) = links.clone().max_by_key(|(_, link)| link.transit_ms)?;
+        let brokers: Vec<_> = links.map(|(broker, _)| *broker).collect();
+        let (ids, took) = (join_ids(&brokers), format_duration(slowest.transit_ms));
+        let summary = format!("Link {ids} ⇄ clients takes {took} for a message.");
+        let suspects = brokers.into_iter().map(|broker| FaultSuspect::ClientLink { broker }).collect();
+        let symptom = "Clients get their responses late.".to_owned();
+        Some(certain_diagnosis(DiagnosisCause::SlowClientLink, suspects, symptom, summary, slowest.since_ms))
+    }
+
+    pub(in crate::observation) fn diagnose_client_error(&self, error: &ClientError) -> ClusterProblemDiagnosis {
+        let (client, meaning, location) = (&error.key.client, error.key.kind.meaning(), error.location());
+        let (symptom, summary) = match &error.key.kind {
+            ClientErrorKind::TlsHandshake(reason) => {
+                (format!("A TLS handshake with {location} has failed."), format!("{client} cannot connect: {reason}."))
+            }
+            kind => (format!("{client} got {} on {location}.", kind.name()), meaning.reason.to_owned()),
+        };
+        let mut suspects = vec![FaultSuspect::Client { client: Arc::clone(client) }];
+        match (meaning.cause, &error.key.resource) {
+            (DiagnosisCause::RequestsFail, _) => suspects.clear(),
+            (DiagnosisCause::TlsHandshakeFailed, ClientErrorResource::Broker(broker)) => {
+                suspects.push(FaultSuspect::Broker { broker: *broker });
+            }
+            _ => {}
+        }
+        let times = format_counted_noun(usize::try_from(error.count).unwrap_or(usize::MAX), "time");
+        let seconds = self.time.at_ms.saturating_sub(error.last_ms) / 1_000;
+        ClusterProblemDiagnosis {
+            is_certain: suspects.len() == 1,
+            details: vec![format!("It has happened {times}, last {seconds} s ago."), meaning.advice.to_owned()],
+            ..certain_diagnosis(meaning.cause, suspects, symptom, summary, error.first_ms)
+        }
+    }
+}

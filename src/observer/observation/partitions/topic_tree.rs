@@ -1,0 +1,170 @@
+//! The rows of partitions grouped under their topics, with the sums for the row of each topic.
+//!
+//! Invariants: the sums are updated with each change of a partition. A view costs a pass over the topics, never over partitions.
+
+use super::super::shared_map::CowMap;
+use super::partition::ObservedPartition;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{
+    BrokerReplicaCounts, CollapsedPartitions, PartitionName, PartitionRow, PartitionSeverity, TopicRowSummary,
+    ViewRequest, is_internal, topics_to_expand,
+};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The approximate size of the sums of a topic.
+const SUMS_BYTES: usize = 1_024;
+
+/// What has a row above its partitions.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum TopicKey {
+    User(Arc<str>),
+    Internal,
+}
+
+impl TopicKey {
+    fn of(name: &PartitionName) -> TopicKey {
+        if name.is_internal() { TopicKey::Internal } else { TopicKey::User(Arc::clone(&name.topic)) }
+    }
+}
+
+/// The sums over a topic's partitions. A maximum needs the count of each value, because partitions are removed too.
+#[derive(Debug, Clone, Default)]
+pub(super) struct TopicSums {
+    partitions: CollapsedPartitions,
+    records_per_s: u64,
+    severities: BTreeMap<PartitionSeverity, u32>,
+    /// By the replicas that are out of sync, and all replicas.
+    replication: BTreeMap<(usize, usize), u32>,
+    brokers: BTreeMap<BrokerId, BrokerReplicaCounts>,
+    lags: BTreeMap<(BrokerId, u64), u32>,
+}
+
+fn count_value<K: Ord + Copy>(counts: &mut BTreeMap<K, u32>, value: K, add: bool) {
+    let count = counts.entry(value).or_default();
+    *count = if add { *count + 1 } else { *count - 1 };
+    if *count == 0 {
+        counts.remove(&value);
+    }
+}
+
+impl TopicSums {
+    fn add_or_remove(&mut self, partition: &ObservedPartition, add: bool) {
+        let counted = &partition.counted;
+        let step =
+            |count: &mut u32, by: bool| *count = if add { *count + u32::from(by) } else { *count - u32::from(by) };
+        step(&mut self.partitions.partitions, true);
+        step(&mut self.partitions.under_replicated, counted.is_under_replicated);
+        let rate = counted.watermark_per_s;
+        self.records_per_s = if add { self.records_per_s + rate } else { self.records_per_s - rate };
+        count_value(&mut self.severities, counted.severity, add);
+        let out_of_sync = counted.replicas.iter().filter(|(_, is_out_of_sync, _)| *is_out_of_sync).count();
+        count_value(&mut self.replication, (out_of_sync, counted.replicas.len()), add);
+        for (broker, is_out_of_sync, lag) in counted.replicas.iter().copied() {
+            let counts = self.brokers.entry(broker).or_default();
+            step(&mut counts.replicas, true);
+            step(&mut counts.leaders, counted.leader == Some(broker));
+            step(&mut counts.out_of_sync, is_out_of_sync);
+            if is_out_of_sync || counted.severity == PartitionSeverity::Stalled {
+                count_value(&mut self.lags, (broker, lag), add);
+            }
+        }
+    }
+
+    fn len(&self) -> usize {
+        self.partitions.partitions as usize
+    }
+
+    fn severity(&self) -> PartitionSeverity {
+        self.severities.keys().next().copied().unwrap_or_default()
+    }
+
+    pub(super) fn row(&self, topic: &Arc<str>, is_expanded: bool) -> PartitionRow {
+        let (out_of_sync, replicas) = self.replication.keys().next_back().copied().unwrap_or_default();
+        let brokers = self.brokers.iter().filter(|(_, counts)| counts.replicas > 0).map(|(broker, counts)| {
+            let largest = self.lags.range((*broker, 0)..=(*broker, u64::MAX)).next_back();
+            (*broker, BrokerReplicaCounts { lag_max: largest.map_or(0, |((_, lag), _)| *lag), ..*counts })
+        });
+        let in_sync = (replicas - out_of_sync, replicas);
+        PartitionRow {
+            summary: Some(TopicRowSummary { is_expanded, in_sync, brokers: brokers.collect() }),
+            severity: self.severity(),
+            records_per_s: Some(self.records_per_s),
+            ..super::collapsed_row(&PartitionName::all_of_topic(topic), self.partitions)
+        }
+    }
+}
+
+/// A visible row.
+pub(super) struct TreeRow<'a> {
+    /// The rank of its partition among all listed ones, or that of its topic's first partition.
+    pub(super) rank: usize,
+    /// For the row of a topic: its sums, and whether it is expanded.
+    pub(super) topic: Option<(&'a TopicSums, bool)>,
+}
+
+/// The requested window of rows.
+#[derive(Default)]
+pub(super) struct TreeWindow<'a> {
+    pub(super) rows: Vec<TreeRow<'a>>,
+    pub(super) total: usize,
+    pub(super) selected_index: Option<usize>,
+}
+
+/// The topics of the listed partitions, in the order of these.
+#[derive(Debug, Clone, Default)]
+pub(super) struct TopicTree {
+    topics: CowMap<TopicKey, TopicSums>,
+}
+
+impl TopicTree {
+    pub(super) fn add_or_remove(&mut self, partition: &ObservedPartition, add: bool) {
+        let key = TopicKey::of(&partition.name);
+        if self.topics.get(&key).is_none() {
+            self.topics.insert(key.clone(), TopicSums::default());
+        }
+        let sums = self.topics.get_mut(&key).expect("it was inserted");
+        sums.add_or_remove(partition, add);
+        if sums.len() == 0 {
+            self.topics.remove(&key);
+        }
+    }
+
+    /// The rows of a request. `selected_rank` is the rank of the selected partition, if it is listed. In a collapsed topic its index is
+    /// that of the topic's row.
+    pub(super) fn window(&self, request: &ViewRequest, selected_rank: Option<usize>) -> TreeWindow<'_> {
+        let spare_rows = request.table_rows.saturating_sub(self.topics.len());
+        let candidates = self.topics.iter().take_while(|(key, _)| spare_rows > 0 && **key != TopicKey::Internal);
+        let candidates: Vec<_> = candidates.map(|(_, sums)| (sums.severity(), sums.len())).collect();
+        let fitting = topics_to_expand(&candidates, spare_rows);
+        let is_search = !request.filter.is_empty() && !request.filter.starts_with('!');
+        let selected = request.selected.as_ref().filter(|name| name.is_all_of_topic() || selected_rank.is_some());
+        let selected = selected.map(TopicKey::of);
+        let (mut window, mut rank) = (TreeWindow::default(), 0);
+        for (position, (key, sums)) in self.topics.iter().enumerate() {
+            let is_opened = request.opened.as_ref().is_none_or(|opened| match key {
+                TopicKey::User(topic) => opened.contains(topic),
+                TopicKey::Internal => opened.iter().any(|topic| is_internal(topic)),
+            });
+            let is_expanded = is_search || is_opened || fitting.contains(&position);
+            let start = window.total;
+            window.total += 1 + if is_expanded { sums.len() } else { 0 };
+            if window.selected_index.is_none() && selected.as_ref() == Some(key) {
+                let offset = selected_rank.filter(|_| is_expanded).map_or(0, |selected| selected - rank + 1);
+                window.selected_index = Some(start + offset);
+            }
+            let end = request.first_row.saturating_add(request.row_count).min(window.total);
+            window.rows.extend((start.max(request.first_row)..end).map(|index| match index - start {
+                0 => TreeRow { rank, topic: Some((sums, is_expanded)) },
+                offset => TreeRow { rank: rank + offset - 1, topic: None },
+            }));
+            rank += sums.len();
+        }
+        window
+    }
+
+    /// Its approximate size in memory, without what it shares with another.
+    pub(super) fn unshared_bytes(&self, other: &TopicTree) -> usize {
+        self.topics.unshared_bytes(&other.topics, |_| SUMS_BYTES)
+    }
+}

@@ -1,0 +1,142 @@
+//! The commands that start, control and stop clients on sockets.
+
+use super::consumer::BackgroundConsumerTask;
+use super::reassigner::ReassignerTask;
+use super::{WorkloadTasks, lock_ignoring_poison, one_shot};
+use kafkarium_admin::reassignment::ReassignmentStateMachine;
+use kafkarium_client::consumer::ConsumerOptions;
+use kafkarium_command::values::RecordRate;
+use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceRecordsCommandArgs, Reply};
+use kafkarium_engine::time::Instant;
+use kafkarium_schemas::KeyOrValue;
+use kafkarium_workload::COMMAND_TIMEOUT;
+use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
+use kafkarium_workload::commands::{ConsumerControlAction, WorkloadLauncher};
+use kafkarium_workload::consumers::RateLimitedConsumer;
+use kafkarium_workload::one_shot::{OneShotProduceSpec, records_reply};
+use std::sync::mpsc;
+use std::time::Duration;
+
+/// A writer gives up after [`COMMAND_TIMEOUT`], and reports that within this time.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl WorkloadTasks {
+    /// Pauses or resumes a background consumer, if it runs. Without `rate`, it reads as fast as at its start.
+    pub fn set_consumer_faults(&self, name: &str, is_paused: bool, rate: Option<RecordRate>) {
+        let readers = lock_ignoring_poison(&self.shared.consumers);
+        if let Some(reader) = readers.get(name).filter(|reader| reader.is_running()) {
+            reader.set_faults(is_paused, rate);
+        }
+    }
+}
+
+impl WorkloadLauncher for &WorkloadTasks {
+    fn start_demo(&mut self) -> bool {
+        WorkloadTasks::start_demo(self)
+    }
+
+    fn start_load(&mut self, produce: &ProduceRecordsCommandArgs) -> bool {
+        self.spawn_load(produce)
+    }
+
+    fn stop_loads(&mut self, name: Option<&str>) -> Vec<String> {
+        self.stop_load(name)
+    }
+
+    fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply {
+        let (done, outcome) = mpsc::channel();
+        let written = one_shot::produce_once(
+            self.shared.connection_config(one_shot::CLIENT_ID),
+            OneShotProduceSpec::from_command(produce),
+            self.shared.schemas(),
+            // With escapes the user gives the bytes.
+            if produce.escapes { Vec::new() } else { vec![KeyOrValue::Key, KeyOrValue::Value] },
+        );
+        self.runtime.spawn(async move {
+            // The caller may have given up.
+            let _ = done.send(written.await);
+        });
+        match outcome.recv_timeout(COMMAND_TIMEOUT + REPORT_TIMEOUT) {
+            Ok(Ok(written)) => written.to_reply(&produce.topic),
+            Ok(Err(error)) => error.to_reply(&produce.topic),
+            Err(_) => Reply::timed_out(format!("{}: not acknowledged in time", produce.topic)),
+        }
+    }
+
+    fn start_consumer(&mut self, join: &BackgroundConsumerSpec) -> bool {
+        let mut readers = lock_ignoring_poison(&self.shared.consumers);
+        if readers.get(&join.name).is_some_and(BackgroundConsumerTask::is_running) {
+            return false;
+        }
+        let ConsumeOptions { read_committed, rack, .. } = &join.consume;
+        let options =
+            ConsumerOptions { read_committed: *read_committed, rack: rack.clone(), ..ConsumerOptions::default() };
+        let consumer = AnyConsumer::new(&join.consume, options, new_member_id);
+        let reader = RateLimitedConsumer::from_command(join, consumer, Instant::ZERO);
+        let config = self.shared.connection_config(&join.name);
+        super::drop_ended_if_full(&mut readers, BackgroundConsumerTask::is_running);
+        readers.insert(join.name.clone(), BackgroundConsumerTask::spawn(&self.runtime, config, reader, join.rate));
+        true
+    }
+
+    fn stop_consumers(&mut self, name: Option<&str>) -> Vec<String> {
+        let readers = lock_ignoring_poison(&self.shared.consumers);
+        let selected =
+            readers.iter().filter(|(known, reader)| reader.is_running() && name.is_none_or(|name| name == *known));
+        let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
+        names.iter().for_each(|name| readers[name].leave());
+        names
+    }
+
+    fn consumer_group(&self, name: &str) -> Option<String> {
+        let readers = lock_ignoring_poison(&self.shared.consumers);
+        readers.get(name).filter(|reader| reader.is_running()).map(|reader| reader.group().to_owned())
+    }
+
+    fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool {
+        let mut readers = lock_ignoring_poison(&self.shared.consumers);
+        let Some(reader) = readers.get_mut(name).filter(|reader| reader.is_running()) else { return false };
+        match action {
+            ConsumerControlAction::RemoveRateLimit => reader.remove_rate_limit(),
+            ConsumerControlAction::Kill => drop(readers.remove(name)),
+            ConsumerControlAction::Acknowledge(with) => return reader.set_acknowledgement(with),
+        }
+        true
+    }
+
+    fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply {
+        let (done, outcome) = mpsc::channel();
+        let read = one_shot::consume_until_done(
+            self.shared.connection_config(one_shot::CLIENT_ID),
+            consume.clone(),
+            self.shared.schemas(),
+        );
+        self.runtime.spawn(async move {
+            let _ = done.send(read.await);
+        });
+        // The reader has its own timeout, counted from the last record.
+        match outcome.recv() {
+            Ok(Ok(records)) => records_reply(&consume.topic, &records),
+            Ok(Err(error)) => error.to_reply(&consume.topic),
+            Err(_) => Reply::failed("the reader ended without a result"),
+        }
+    }
+
+    fn start_reassigner(&mut self, reassigner: ReassignmentStateMachine) {
+        let mut movers = lock_ignoring_poison(&self.reassigners);
+        movers.retain(ReassignerTask::is_running);
+        movers.push(ReassignerTask::spawn(
+            &self.runtime,
+            self.shared.connection_config(one_shot::CLIENT_ID),
+            reassigner,
+        ));
+    }
+
+    fn stop_reassigners(&mut self) {
+        lock_ignoring_poison(&self.reassigners).iter().for_each(ReassignerTask::stop);
+    }
+
+    fn on_topic_deleted(&mut self, topic: &str) {
+        WorkloadTasks::on_topic_deleted(self, topic);
+    }
+}

@@ -1,0 +1,36 @@
+//! The task for the consumer of a load.
+//!
+//! It is in no group, because group members can be paused, slowed down and killed, and the ledger has to find every
+//! record.
+
+use super::{WorkloadShared, lock_ignoring_poison};
+use kafkarium_client::consumer::StartOffset;
+use kafkarium_net::TcpClientDriver;
+use kafkarium_workload::consumers::LedgerConsumer;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// Reads partitions without end; `ready` becomes true once it has a position in each.
+pub(super) async fn run_ledger_consumer(
+    shared: Arc<WorkloadShared>,
+    topics: Vec<String>,
+    partitions: Vec<i32>,
+    start: StartOffset,
+    client_id: String,
+    ready: watch::Sender<bool>,
+) {
+    let consumer = LedgerConsumer::new(topics, partitions, start, client_id.clone());
+    let mut driver = TcpClientDriver::from_config(consumer, shared.connection_config(&client_id));
+    loop {
+        driver.step(POLL_TIMEOUT).await;
+        let clock_ms = *lock_ignoring_poison(&shared.clock_ms);
+        driver.client.report_records(clock_ms, &mut lock_ignoring_poison(&shared.ledger), &mut |_| {});
+        if !*ready.borrow() && driver.client.has_all_positions() {
+            ready.send_replace(true);
+        }
+    }
+}

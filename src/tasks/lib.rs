@@ -1,0 +1,363 @@
+//! [`WorkloadTasks`]: the handle of the clients that run on sockets. Each is a state machine, driven by a task of a small runtime that the host provides.
+//!
+//! Invariant: each task ends when it is stopped or the handle is dropped.
+#![forbid(unsafe_code)]
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+mod clients;
+pub mod console;
+mod consumer;
+mod existing_records;
+mod ledger_consumer;
+mod load;
+mod one_shot;
+mod reassigner;
+mod record_access;
+mod tail;
+pub mod transfer;
+
+pub use one_shot::to_decoded_record;
+
+use consumer::BackgroundConsumerTask;
+use kafkarium_command::{DisplayRecord, ProduceFormInput, ProduceRecordsCommandArgs};
+use kafkarium_net::address::BrokerAddress;
+use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
+use kafkarium_net::wall_ms;
+use kafkarium_schemas::cache::SchemaCache;
+use kafkarium_schemas::{KeyOrValue, TopicSchemaFile, TopicSchemas};
+use kafkarium_view::ledger::{Ledger, LedgerReport, WorkloadId};
+use kafkarium_view::{TailId, TailUpdate, TopicTailRequest};
+use kafkarium_workload::one_shot::OneShotProduceSpec;
+use kafkarium_workload::{ClockSpeed, DEMO, demo};
+use load::LoadProducerTask;
+use reassigner::ReassignerTask;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use tail::TailReader;
+use tokio::runtime::Handle;
+use tokio::task::AbortHandle;
+
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // Consistent after every operation, even if a thread panicked.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The access to a cluster without TLS. Before its addresses are known, no broker answers.
+fn plaintext_config(servers: &str) -> ConnectionConfig {
+    let placeholder = || vec![BrokerAddress { host: servers.to_owned(), port: 0 }];
+    ConnectionConfig::from_addresses(
+        BrokerAddress::parse_list(servers).unwrap_or_else(|_| placeholder()),
+        one_shot::CLIENT_ID,
+    )
+}
+
+/// What all tasks share.
+#[derive(Debug)]
+struct WorkloadShared {
+    /// How the cluster is reached.
+    connection_config: Mutex<ConnectionConfig>,
+    /// The schemas of its records.
+    schemas: Mutex<TopicSchemas>,
+    ledger: Mutex<Ledger>,
+    speed: Mutex<ClockSpeed>,
+    /// Cluster time, for the ledger.
+    clock_ms: Mutex<u64>,
+    /// The session timeout of members of groups, in milliseconds.
+    session_timeout_ms: u32,
+    /// Background consumers, by their names: the demo's, and those that commands started.
+    consumers: Mutex<BTreeMap<String, BackgroundConsumerTask>>,
+}
+
+impl WorkloadShared {
+    /// How a client of this name reaches the cluster.
+    fn connection_config(&self, client_id: &str) -> ConnectionConfig {
+        ConnectionConfig { client_id: client_id.to_owned(), ..lock_ignoring_poison(&self.connection_config).clone() }
+    }
+
+    fn schemas(&self) -> Option<Arc<TopicSchemas>> {
+        let schemas = lock_ignoring_poison(&self.schemas);
+        (!schemas.is_empty()).then(|| Arc::new(schemas.clone()))
+    }
+}
+
+/// The handle of the background producers, consumers and tails that the program runs on a cluster.
+#[derive(Debug)]
+pub struct WorkloadTasks {
+    runtime: Handle,
+    shared: Arc<WorkloadShared>,
+    loads: Mutex<BTreeMap<String, LoadProducerTask>>,
+    tails: Mutex<BTreeMap<TailId, TailReader>>,
+    /// Moves of partitions that continue after their command.
+    reassigners: Mutex<Vec<ReassignerTask>>,
+    last_id: Mutex<u64>,
+    /// Distinguishes loads from those of earlier runs, whose records may still exist.
+    run_id: u64,
+}
+
+impl WorkloadTasks {
+    /// Clients that run on a runtime and begin with these servers (`HOST:PORT,…`) of a cluster that uses plain text, such as our own.
+    /// Otherwise as [`WorkloadTasks::with_config`].
+    pub fn new(runtime: Handle, bootstrap_servers: &str, min_session_timeout_ms: u64) -> WorkloadTasks {
+        WorkloadTasks::with_config(runtime, plaintext_config(bootstrap_servers), min_session_timeout_ms)
+    }
+
+    /// How a client of this name reaches the cluster.
+    pub fn connection_config(&self, client_id: &str) -> ConnectionConfig {
+        self.shared.connection_config(client_id)
+    }
+
+    /// The schemas of its records, if they are known.
+    pub fn schemas(&self) -> Option<Arc<TopicSchemas>> {
+        self.shared.schemas()
+    }
+
+    /// Clients on a runtime, for a cluster with this access and this `group.min.session.timeout.ms`: brokers refuse members with shorter sessions. Nothing runs
+    /// yet.
+    pub fn with_config(runtime: Handle, config: ConnectionConfig, min_session_timeout_ms: u64) -> WorkloadTasks {
+        let min_timeout_ms = u32::try_from(min_session_timeout_ms).unwrap_or(u32::MAX);
+        WorkloadTasks {
+            runtime,
+            shared: Arc::new(WorkloadShared {
+                // The settings for schemas were checked when the cluster was opened.
+                schemas: Mutex::new(TopicSchemas {
+                    registry: SchemaCache::for_cluster(&config).ok().flatten(),
+                    files: Vec::new(),
+                }),
+                connection_config: Mutex::new(config),
+                ledger: Mutex::default(),
+                speed: Mutex::default(),
+                clock_ms: Mutex::default(),
+                session_timeout_ms: min_timeout_ms.max(demo::SESSION_TIMEOUT_MS),
+                consumers: Mutex::default(),
+            }),
+            loads: Mutex::default(),
+            tails: Mutex::default(),
+            reassigners: Mutex::default(),
+            last_id: Mutex::default(),
+            run_id: wall_ms().unsigned_abs() << 12,
+        }
+    }
+
+    /// Tasks that start from now on use these servers, unless they [log in](WorkloadTasks::set_connection_config).
+    pub fn set_bootstrap_servers(&self, servers: &str) {
+        let mut config = lock_ignoring_poison(&self.shared.connection_config);
+        if config.tls.is_none() {
+            *config = plaintext_config(servers);
+        }
+    }
+
+    /// Tasks that start from now on use this access.
+    pub fn set_connection_config(&self, config: ConnectionConfig) {
+        *lock_ignoring_poison(&self.shared.connection_config) = config;
+    }
+
+    /// Readers that start from now on decode records with the schemas of a registry.
+    ///
+    /// # Errors
+    /// If it does not answer.
+    pub fn set_schema_registry(&self, registry: SchemaRegistryClientConfig) -> Result<(), String> {
+        lock_ignoring_poison(&self.shared.schemas).registry = Some(SchemaCache::new(Arc::new(registry))?);
+        Ok(())
+    }
+
+    /// Readers and single writes that start from now on decode and encode records with these files.
+    pub fn set_schema_files(&self, files: Vec<TopicSchemaFile>) {
+        lock_ignoring_poison(&self.shared.schemas).files = files;
+    }
+
+    /// Sets the speed of cluster time: thousandths of real time; 0 while it is paused. Loads follow it.
+    pub fn set_clock_speed(&self, permille: u32) {
+        *lock_ignoring_poison(&self.shared.speed) = ClockSpeed { permille };
+    }
+
+    /// Sets cluster time, in milliseconds, for the times in the ledger.
+    pub fn set_cluster_time(&self, at_ms: u64) {
+        *lock_ignoring_poison(&self.shared.clock_ms) = at_ms;
+    }
+
+    fn allocate_id(&self) -> u64 {
+        let mut last = lock_ignoring_poison(&self.last_id);
+        *last += 1;
+        *last
+    }
+
+    /// Starts the demo workload: a stream of orders with keys, their payments and clicks, and two readers, the group `orders-app`. Its
+    /// topics are created where they are missing. False if it runs already.
+    pub fn start_demo(&self) -> bool {
+        let id = WorkloadId(self.run_id + self.allocate_id());
+        let shared = Arc::clone(&self.shared);
+        self.start_load_unless_running(DEMO, || LoadProducerTask::spawn_demo(&self.runtime, shared, id))
+    }
+
+    fn spawn_load(&self, produce: &ProduceRecordsCommandArgs) -> bool {
+        let id = WorkloadId(self.run_id + self.allocate_id());
+        let shared = Arc::clone(&self.shared);
+        let name = produce.workload_name();
+        self.start_load_unless_running(name, || {
+            LoadProducerTask::spawn_from_options(&self.runtime, shared, id, produce.clone())
+        })
+    }
+
+    fn start_load_unless_running(&self, name: &str, start: impl FnOnce() -> LoadProducerTask) -> bool {
+        let mut loads = lock_ignoring_poison(&self.loads);
+        if loads.get(name).is_some_and(LoadProducerTask::is_running) {
+            return false;
+        }
+        drop_ended_if_full(&mut loads, LoadProducerTask::is_running);
+        loads.insert(name.to_owned(), start());
+        true
+    }
+
+    /// Ends the load with a name, or all, the demo included. Returns the names of those that ran. Records in flight are still tracked for a moment.
+    pub(crate) fn stop_load(&self, name: Option<&str>) -> Vec<String> {
+        let loads = lock_ignoring_poison(&self.loads);
+        let selected = loads.iter().filter(|(known, load)| load.is_running() && name.is_none_or(|name| name == *known));
+        let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
+        names.iter().for_each(|name| loads[name].stop());
+        if names.iter().any(|name| name == DEMO) {
+            let readers = lock_ignoring_poison(&self.shared.consumers);
+            (1..=demo::CONSUMER_COUNT)
+                .filter_map(|number| readers.get(&demo::consumer_name(number)))
+                .for_each(BackgroundConsumerTask::leave);
+        }
+        names
+    }
+
+    /// A topic is deleted, or about to be: loads that write to it alone end, and its records are no longer followed.
+    pub fn on_topic_deleted(&self, topic: &str) {
+        lock_ignoring_poison(&self.loads)
+            .values()
+            .filter(|load| load.is_running() && load.writes_only_to(topic))
+            .for_each(LoadProducerTask::abort);
+        lock_ignoring_poison(&self.shared.ledger).on_topic_deleted(topic);
+    }
+
+    /// Whether throttles were removed that an earlier move had left; true only once.
+    pub fn take_throttles_cleared(&self) -> bool {
+        lock_ignoring_poison(&self.reassigners).iter().any(ReassignerTask::take_throttles_cleared)
+    }
+
+    /// Ends everything at once.
+    pub fn shut_down(&self) {
+        lock_ignoring_poison(&self.loads).clear();
+        lock_ignoring_poison(&self.shared.consumers).clear();
+        lock_ignoring_poison(&self.tails).clear();
+        lock_ignoring_poison(&self.reassigners).clear();
+    }
+
+    /// The newest generations of the groups of background consumers.
+    pub fn group_generations(&self) -> BTreeMap<String, i32> {
+        let mut newest = BTreeMap::new();
+        for (group, generation) in lock_ignoring_poison(&self.shared.consumers)
+            .values()
+            .filter_map(BackgroundConsumerTask::group_and_generation)
+        {
+            let known = newest.entry(group.to_owned()).or_insert(generation);
+            *known = generation.max(*known);
+        }
+        newest
+    }
+
+    /// The ledger's report; `None` if there was no load.
+    pub fn ledger_report(&self) -> Option<LedgerReport> {
+        let ledger = lock_ignoring_poison(&self.shared.ledger);
+        (!ledger.is_empty()).then(|| ledger.report())
+    }
+
+    /// Sends records by hand. `done` gets the result as a sentence, or the error. Does not block.
+    pub(crate) fn produce_from_form(
+        &self,
+        draft: &ProduceFormInput,
+        done: impl FnOnce(Result<String, String>) + Send + 'static,
+    ) -> WorkloadTaskAbortHandle {
+        let typed = [(KeyOrValue::Key, draft.is_key_typed), (KeyOrValue::Value, draft.is_value_typed)];
+        let written = one_shot::produce_once(
+            self.shared.connection_config(one_shot::CLIENT_ID),
+            OneShotProduceSpec::from_form(draft),
+            self.shared.schemas(),
+            typed.into_iter().filter_map(|(part, is_typed)| is_typed.then_some(part)).collect(),
+        );
+        let topic = draft.topic.clone();
+        let task = self.runtime.spawn(async move {
+            done(written.await.map(|written| written.to_text(&topic)).map_err(|error| error.reason))
+        });
+        WorkloadTaskAbortHandle(task.abort_handle())
+    }
+
+    /// Reads existing records of a topic, `max` at most, and waits for none.
+    ///
+    /// # Errors
+    /// Why nothing can be read.
+    pub fn read_existing_records(&self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+        let (done, outcome) = mpsc::channel();
+        let read = existing_records::read_existing_records(
+            self.shared.connection_config(one_shot::CLIENT_ID),
+            request.clone(),
+            max,
+            self.shared.schemas(),
+        );
+        self.runtime.spawn(async move {
+            // The caller may be gone.
+            let _ = done.send(read.await);
+        });
+        outcome.recv().unwrap_or_else(|_| Err("the reader ended without a result".to_owned()))
+    }
+
+    /// Starts reading a topic as a consumer without a group would.
+    pub fn open_tail(&self, request: &TopicTailRequest) -> TailId {
+        let id = TailId(self.allocate_id());
+        let tail = TailReader::open(
+            &self.runtime,
+            self.shared.connection_config(one_shot::CLIENT_ID),
+            self.shared.schemas(),
+            request,
+        );
+        lock_ignoring_poison(&self.tails).insert(id, tail);
+        id
+    }
+
+    /// Records that arrived since the last call, at most `limit`.
+    pub fn poll_tail(&self, tail: TailId, limit: usize) -> TailUpdate {
+        lock_ignoring_poison(&self.tails).get(&tail).map(|tail| tail.poll(limit)).unwrap_or_default()
+    }
+
+    /// Ends a tail. Unknown ids are ignored.
+    pub fn close_tail(&self, tail: TailId) {
+        lock_ignoring_poison(&self.tails).remove(&tail);
+    }
+}
+
+/// A task that can be cancelled.
+#[derive(Debug)]
+pub struct WorkloadTaskAbortHandle(AbortHandle);
+
+impl WorkloadTaskAbortHandle {
+    /// Ends it, without its result.
+    pub fn cancel(&self) {
+        self.0.abort();
+    }
+}
+
+/// Drops the tasks that have ended, once there are many. Until then their status can be queried.
+fn drop_ended_if_full<T>(tasks: &mut BTreeMap<String, T>, is_running: impl Fn(&T) -> bool) {
+    const TASKS_MAX: usize = 1_000;
+    if tasks.len() >= TASKS_MAX {
+        tasks.retain(|_, task| is_running(task));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ended_tasks_do_not_accumulate_and_running_ones_stay() {
+        let mut tasks = BTreeMap::from([("demo".to_owned(), true)]);
+        for number in 0..3_000 {
+            drop_ended_if_full(&mut tasks, |is_running| *is_running);
+            tasks.insert(format!("load-{number}"), false);
+            assert!(tasks.len() <= 1_000 && tasks.contains_key("demo"));
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! A background producer on sockets: the task for a [`LoadProducer`], and the consumer of its records.
+//!
+//! Not here: which records are written when (`load`), and the ledger (`ledger`).
+
+use super::consumer::BackgroundConsumerTask;
+use super::ledger_consumer::run_ledger_consumer;
+use super::{WorkloadShared, lock_ignoring_poison};
+use kafkarium_client::DestinationBroker;
+use kafkarium_client::admin::RetryingAdminRequest;
+use kafkarium_client::consumer::StartOffset;
+use kafkarium_client::metadata::ClientMetadataCache;
+use kafkarium_command::ProduceRecordsCommandArgs;
+use kafkarium_engine::time::Instant;
+use kafkarium_net::{TcpClientDriver, wall_ms};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_view::ledger::WorkloadId;
+use kafkarium_workload::consumers::RateLimitedConsumer;
+use kafkarium_workload::load::{BackgroundProducerStatus, LoadProducer};
+use kafkarium_workload::source::LoadRecordSource;
+use kafkarium_workload::{DEMO, demo};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+/// Records of this much time go in one batch.
+const TICK: Duration = Duration::from_millis(100);
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a load's reader continues after the load.
+const READER_LINGER: Duration = Duration::from_secs(1);
+/// The pause before a request is retried.
+const RETRY_BACKOFF: Duration = Duration::from_millis(250);
+
+/// A load that runs, or has run.
+#[derive(Debug)]
+pub(crate) struct LoadProducerTask {
+    task: JoinHandle<()>,
+    stop: watch::Sender<bool>,
+    status: Arc<Mutex<BackgroundProducerStatus>>,
+    topics: Vec<String>,
+}
+
+impl Drop for LoadProducerTask {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl LoadProducerTask {
+    pub(crate) fn spawn_demo(runtime: &Handle, shared: Arc<WorkloadShared>, id: WorkloadId) -> LoadProducerTask {
+        LoadProducerTask::spawn(runtime, shared, id, LoadRecordSource::Demo, DEMO)
+    }
+
+    pub(crate) fn spawn_from_options(
+        runtime: &Handle,
+        shared: Arc<WorkloadShared>,
+        id: WorkloadId,
+        produce: ProduceRecordsCommandArgs,
+    ) -> LoadProducerTask {
+        let name = produce.workload_name().to_owned();
+        LoadProducerTask::spawn(runtime, shared, id, LoadRecordSource::Command(Box::new(produce)), &name)
+    }
+
+    fn spawn(
+        runtime: &Handle,
+        shared: Arc<WorkloadShared>,
+        id: WorkloadId,
+        source: LoadRecordSource,
+        name: &str,
+    ) -> LoadProducerTask {
+        let (stop, stopped) = watch::channel(false);
+        let status =
+            Arc::new(Mutex::new(BackgroundProducerStatus { is_running: true, ..BackgroundProducerStatus::default() }));
+        lock_ignoring_poison(&shared.ledger).start_workload(id, source.acks());
+        let topics = source.topics();
+        let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
+        let run =
+            LoadTaskRunner { shared, source, status: Arc::clone(&status), stopped, client_id: load.client_id.clone() };
+        let task = runtime.spawn(run.run(load));
+        LoadProducerTask { task, stop, status, topics }
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        lock_ignoring_poison(&self.status).is_running && !*self.stop.borrow()
+    }
+
+    pub(crate) fn stop(&self) {
+        self.stop.send_replace(true);
+    }
+
+    /// Whether it writes to a topic and to no other.
+    pub(crate) fn writes_only_to(&self, topic: &str) -> bool {
+        self.topics.iter().all(|own| own == topic)
+    }
+
+    /// Ends it at once: it does not wait for records in flight.
+    pub(crate) fn abort(&self) {
+        self.stop.send_replace(true);
+        self.task.abort();
+    }
+}
+
+/// The state of a load's task.
+struct LoadTaskRunner {
+    shared: Arc<WorkloadShared>,
+    source: LoadRecordSource,
+    status: Arc<Mutex<BackgroundProducerStatus>>,
+    stopped: watch::Receiver<bool>,
+    client_id: String,
+}
+
+/// A task that is aborted when this is dropped.
+struct AbortOnDrop(JoinHandle<()>);
+
+impl Drop for AbortOnDrop {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl LoadTaskRunner {
+    async fn run(mut self, load: LoadProducer) {
+        let mut stopped = self.stopped.clone();
+        let prepared = tokio::select! {
+            start = self.create_topics() => Some(start),
+            _ = stopped.wait_for(|stopped| *stopped) => None,
+        };
+        let Some(start) = prepared else { return };
+        let (follower, ready) = self.start_ledger_consumer(start);
+        self.start_demo_consumers(start);
+        self.produce_until_done(load, &ready).await;
+        lock_ignoring_poison(&self.status).is_running = false;
+        tokio::time::sleep(READER_LINGER).await;
+        drop(follower);
+    }
+
+    /// Creates the topics. Returns where readers have to start to miss no record of this load.
+    async fn create_topics(&mut self) -> StartOffset {
+        let topics = self.source.topics();
+        let are_there = loop {
+            match self.send_request(ClientMetadataCache::build_request(Some(&topics), false)).await {
+                Some(Response::Metadata(response)) => {
+                    break response.topics.iter().all(|topic| topic.error_code == 0 && !topic.partitions.is_empty());
+                }
+                _ => tokio::time::sleep(RETRY_BACKOFF).await,
+            }
+        };
+        if matches!(self.source, LoadRecordSource::Demo) {
+            loop {
+                let result = self.send_request(demo::create_topics_request()).await;
+                let Some(Response::CreateTopics(response)) = result else { continue };
+                let is_there =
+                    |code| matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::TopicAlreadyExists);
+                if response.topics.iter().all(|topic| is_there(topic.error_code)) {
+                    break;
+                }
+                // Brokers may still be registering, or the controller is being elected.
+                tokio::time::sleep(RETRY_BACKOFF).await;
+            }
+        }
+        // Existing records are not ours. In new topics all records are, from the first on.
+        if are_there { StartOffset::Latest } else { StartOffset::Earliest }
+    }
+
+    async fn send_request(&self, request: Request) -> Option<Response> {
+        // If the first broker is down, the next one is tried. This ends with the load.
+        let admin = RetryingAdminRequest::new(DestinationBroker::Any, request, u64::MAX);
+        let mut driver = TcpClientDriver::from_config(admin, self.shared.connection_config(&self.client_id));
+        while driver.client.outcome.is_none() {
+            driver.step(Duration::from_secs(1)).await;
+        }
+        let outcome = driver.client.outcome.take()?;
+        if outcome.is_err() {
+            tokio::time::sleep(RETRY_BACKOFF).await;
+        }
+        outcome.ok()
+    }
+
+    /// Starts the reader for the ledger. The receiver becomes true once it has all positions.
+    fn start_ledger_consumer(&self, start: StartOffset) -> (AbortOnDrop, watch::Receiver<bool>) {
+        let (ready_sender, ready) = watch::channel(false);
+        let client_id = format!("{}-reader", self.client_id);
+        let (topics, partitions) = (self.source.topics(), self.source.target_partitions());
+        let reading = run_ledger_consumer(Arc::clone(&self.shared), topics, partitions, start, client_id, ready_sender);
+        (AbortOnDrop(tokio::spawn(reading)), ready)
+    }
+
+    /// Starts the group that reads the demo. Commands can pause, slow or kill members, as with `consume --name`.
+    fn start_demo_consumers(&self, start: StartOffset) {
+        if !matches!(self.source, LoadRecordSource::Demo) {
+            return;
+        }
+        let mut readers = lock_ignoring_poison(&self.shared.consumers);
+        // A stop reaches the load first, and its readers then: none may start after that.
+        if *self.stopped.borrow() {
+            return;
+        }
+        for name in (1..=demo::CONSUMER_COUNT).map(demo::consumer_name) {
+            let consumer = demo::new_consumer(self.shared.session_timeout_ms, start != StartOffset::Latest);
+            let reader = RateLimitedConsumer::new(&name, demo::GROUP, consumer, Instant::ZERO);
+            let config = self.shared.connection_config(&name);
+            readers.insert(name, BackgroundConsumerTask::spawn(&Handle::current(), config, reader, None));
+        }
+    }
+
+    /// Writes until it is stopped or its count is reached, and waits for the records in flight.
+    async fn produce_until_done(&self, load: LoadProducer, has_reader: &watch::Receiver<bool>) {
+        let mut driver = TcpClientDriver::from_config(load, self.shared.connection_config(&self.client_id));
+        loop {
+            let now = Instant::from_millis(driver.now_ms());
+            if *self.stopped.borrow() {
+                driver.client.stop(now);
+            }
+            let speed = *lock_ignoring_poison(&self.shared.speed);
+            driver.client.send_due_records(now, wall_ms(), speed, usize::from(*has_reader.borrow()));
+            if driver.client.is_done(now) {
+                return;
+            }
+            let wait = driver.client.next_poll_at().duration_since(now).min(POLL_TIMEOUT);
+            driver.step(wait).await;
+            let now = Instant::from_millis(driver.now_ms());
+            driver.client.report_deliveries(now, &mut lock_ignoring_poison(&self.shared.ledger), &mut |_| {});
+            *lock_ignoring_poison(&self.status) = driver.client.status;
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Copies records: reads from one cluster, and writes to the other in transactions.
+//!
+//! Invariant: the amount of data between reading and writing is bounded, however slow the other cluster is.
+
+use super::{CopyOrResendOutcome, DRAIN_TIMEOUT, POLL_TIMEOUT, new_transfer_producer, outcome_after_abort};
+use kafkarium_admin::groups::topic_lock::MemberIdAndGeneration;
+use kafkarium_admin::permissions::is_authorization_error;
+use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
+use kafkarium_client::copying::TopicCopier;
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_client::transaction::{TransactionOutcome, TransactionalProducer, TxnGroupOffsets};
+use kafkarium_command::record_filter::RecordFilter;
+use kafkarium_net::TcpClientDriver;
+use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::topic_lock::GroupBackedTopicLock;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_workload::to_display_record;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+/// Bytes that are read ahead of what is written.
+const READ_AHEAD_BYTES: usize = 32 << 20;
+/// What a transaction takes at first, at least and at most, in bytes.
+const TXN_BYTES_INITIAL: usize = 4 << 20;
+const TXN_BYTES_MIN: usize = 256 << 10;
+const TXN_BYTES_MAX: usize = 16 << 20;
+/// A transaction that took less could have been larger, and one that took more should have been smaller: it has to end in time.
+const FAST_TXN: Duration = Duration::from_secs(1);
+const SLOW_TXN: Duration = Duration::from_secs(5);
+/// How long records wait for more before they are written.
+const LINGER: Duration = Duration::from_millis(100);
+
+/// What to copy, and how.
+#[derive(Debug, Clone)]
+pub struct TopicCopyOptions {
+    /// How the source cluster is reached.
+    pub from: ConnectionConfig,
+    /// How the target cluster is reached.
+    pub to: ConnectionConfig,
+    /// The group there whose committed offsets are its progress.
+    pub group: String,
+    /// The producer's name there.
+    pub transactional_id: String,
+    /// Which records are copied.
+    pub filter: RecordFilter,
+}
+
+/// The progress that is shown.
+#[derive(Debug, Clone, Copy)]
+pub struct TopicCopyTaskStatus<'a> {
+    /// How far it has come.
+    pub copier: &'a TopicCopier,
+    /// Bytes that the original's brokers have sent.
+    pub received: u64,
+    /// Why the last connection to the original, or to the copy, failed.
+    pub last_error: Option<&'a str>,
+}
+
+/// Copies until everything is done, it fails, or `is_ending` becomes true. What it writes is committed only while its
+/// `lock` holds. `on_progress` is called after every poll.
+pub async fn run_copy(
+    options: &TopicCopyOptions,
+    copier: &mut TopicCopier,
+    lock: &GroupBackedTopicLock,
+    is_ending: &AtomicBool,
+    on_progress: &mut dyn FnMut(TopicCopyTaskStatus<'_>),
+) -> CopyOrResendOutcome {
+    let mut source = TcpClientDriver::from_config(new_source_consumer(copier), options.from.clone());
+    let mut target = TcpClientDriver::from_config(new_transfer_producer(&options.transactional_id), options.to.clone());
+    let filter = |read: &ConsumerRecord| options.filter.matches(&to_display_record(read));
+    let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
+        if options.filter.is_match_all() { None } else { Some(&filter) };
+    let (mut bytes, mut started_at, mut leaving) = (TXN_BYTES_INITIAL, Instant::now(), None);
+    let mut oversized = None;
+    loop {
+        let is_busy = target.client.has_transaction();
+        if !is_busy && (copier.is_done() || leaving.is_some()) {
+            return if copier.is_done() { CopyOrResendOutcome::Done } else { CopyOrResendOutcome::Interrupted };
+        }
+        let has_capacity = copier.buffered_bytes() < READ_AHEAD_BYTES;
+        tokio::select! {
+            () = source.step(POLL_TIMEOUT), if has_capacity => {}
+            () = target.step(POLL_TIMEOUT), if is_busy => {}
+            else => tokio::time::sleep(LINGER).await,
+        }
+        pass_batches_to_copier(&mut source.client, copier);
+        if let Some(error) = source.client.take_errors().into_iter().next() {
+            return match error.code() {
+                // A new run finds out which records are gone, or that the topic was created again.
+                Some(ErrorCode::OffsetOutOfRange) => CopyOrResendOutcome::Aborted(error.message),
+                Some(code) if is_authorization_error(code) => CopyOrResendOutcome::Denied(error.message),
+                _ => CopyOrResendOutcome::Failed(error.message),
+            };
+        }
+        if let Err(end) = advance_transaction(&mut target.client, copier, (&options.group, lock), started_at.elapsed())
+        {
+            let is_too_large = target.client.last_abort_reason() == Some(ErrorCode::MessageTooLarge);
+            return oversized.filter(|_| is_too_large).map_or(end, CopyOrResendOutcome::Failed);
+        }
+        if is_busy && !target.client.has_transaction() {
+            let took = started_at.elapsed();
+            if took < FAST_TXN {
+                bytes = (bytes * 2).min(TXN_BYTES_MAX);
+            } else if took > SLOW_TXN {
+                bytes = (bytes / 2).max(TXN_BYTES_MIN);
+            }
+            started_at = Instant::now();
+        }
+        if is_ending.load(Ordering::Acquire) && leaving.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT {
+            return CopyOrResendOutcome::Interrupted;
+        }
+        let has_gathered =
+            copier.buffered_bytes() >= bytes || started_at.elapsed() > LINGER || copier.is_fully_fetched();
+        if leaving.is_none() && has_gathered && !target.client.has_transaction() {
+            match copier.next_transaction(bytes, filter) {
+                Ok(Some(batches)) => {
+                    oversized = describe_oversized_batch(&batches, copier);
+                    target.client.begin_with_batches(batches);
+                    started_at = Instant::now();
+                }
+                Ok(None) => {}
+                Err(reason) => return CopyOrResendOutcome::Failed(reason),
+            }
+        }
+        let last_error = source.last_connection_failure().or(target.last_connection_failure());
+        on_progress(TopicCopyTaskStatus { copier, received: source.received_bytes(), last_error });
+    }
+}
+
+/// The error for a batch that is larger than its topic allows. Such a batch has a single record.
+fn describe_oversized_batch(batches: &BTreeMap<TopicPartition, Vec<Batch>>, copier: &TopicCopier) -> Option<String> {
+    copier.partition_copies().find_map(|(from, copy)| {
+        let size = batches.get(&copy.to)?.iter().map(Batch::size).max().filter(|size| *size > copy.bytes_max)?;
+        let (topic, limit) = (&copy.to.topic, copy.bytes_max);
+        Some(format!(
+            "{}: a record of {from} needs {size} bytes, and the target's {topic} takes {limit} at most: raise its max.message.bytes",
+            ErrorCode::MessageTooLarge
+        ))
+    })
+}
+
+/// A consumer of everything that is not done yet.
+fn new_source_consumer(copier: &TopicCopier) -> Consumer {
+    let reset = OffsetResetStrategy::Fail;
+    let consumer_options =
+        ConsumerOptions { read_committed: true, raw_batches: true, reset, ..ConsumerOptions::default() };
+    let mut consumer = Consumer::new_unassigned(consumer_options);
+    for (from, partition) in copier.partition_copies().filter(|(_, partition)| !partition.is_done()) {
+        consumer.assign(from.clone(), StartOffset::Offset(partition.progress.next_offset), -1);
+    }
+    consumer
+}
+
+/// Takes what was read, and reads no more of what was read to its end.
+fn pass_batches_to_copier(consumer: &mut Consumer, copier: &mut TopicCopier) {
+    let batches = consumer.take_batches();
+    copier.add_fetched_batches(batches, |partition| consumer.position(partition).map(|(next, _)| next));
+    let is_assigned = |partition: &&TopicPartition| consumer.is_assigned(partition);
+    let done: Vec<TopicPartition> = copier.fully_fetched_partitions().filter(is_assigned).cloned().collect();
+    done.iter().for_each(|partition| consumer.revoke(partition));
+}
+
+/// Continues the transaction, which began `elapsed` ago: sends the offsets once everything is written, and handles its end.
+fn advance_transaction(
+    producer: &mut TransactionalProducer,
+    copier: &mut TopicCopier,
+    (group, lock): (&str, &GroupBackedTopicLock),
+    elapsed: Duration,
+) -> Result<(), CopyOrResendOutcome> {
+    if let Some(at) = producer.written_base_offsets() {
+        let (positions, metadata) = copier.on_batches_written(&at);
+        producer.set_commit_metadata(metadata);
+        let (group, MemberIdAndGeneration { member_id, generation }) = (group.to_owned(), lock.member_generation());
+        producer.set_offsets_to_commit(TxnGroupOffsets { group, member_id, instance_id: None, generation, positions });
+    }
+    match producer.take_outcome() {
+        None => Ok(()),
+        Some(TransactionOutcome::Committed(_)) => {
+            copier.on_committed();
+            Ok(())
+        }
+        Some(TransactionOutcome::Aborted) => Err(outcome_after_abort(producer.last_abort_reason(), elapsed)),
+        Some(TransactionOutcome::Unknown(error)) => Err(CopyOrResendOutcome::Aborted(error.to_string())),
+    }
+}

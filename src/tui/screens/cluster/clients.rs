@@ -1,0 +1,197 @@
+//! Draws the rows of the Cluster screen below the partitions: consumer groups, and the errors that clients receive.
+//!
+//! ```text
+//!  GROUP        STATE     MEMBERS  READS     LAG IN RECORDS
+//!  reports      empty           0  clicks    ▁▂▃▄▅▆▇  4,163    24 s  grows: no member
+//!
+//!  CLIENT       ERROR                   ON        LAST
+//!  shop         NOT_LEADER_OR_FOLLOWER  orders-1  2 s ago, 3 times; it has recovered
+//! ```
+
+use super::layout::ClusterLayout;
+use super::state::ClientRow;
+use crate::model::Model;
+use crate::numbers::{UNKNOWN, format_count, format_duration, pluralize};
+use crate::pen::{Pen, longest_fitting, truncate_middle, width};
+use crate::screens::groups::state_glyph;
+use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::widgets::sparkline;
+use kafkarium_view::{
+    AttachedClusterDataKind, ClientError, ClusterView, GroupLagTrend, GroupState, GroupSummary, short_client_id,
+};
+use ratatui::layout::Rect;
+use ratatui::style::Style;
+
+/// The visible groups, each with its row.
+fn visible_groups<'a>(layout: &ClusterLayout, view: &'a ClusterView) -> impl Iterator<Item = (u16, &'a GroupSummary)> {
+    (layout.groups.y + 1..layout.groups.bottom()).zip(view.group_summaries.iter().flat_map(|groups| &groups.rows))
+}
+
+/// The visible errors, each with its row.
+fn visible_errors<'a>(layout: &ClusterLayout, view: &'a ClusterView) -> impl Iterator<Item = (u16, &'a ClientError)> {
+    (layout.errors.y + u16::from(layout.errors.height > 1)..layout.errors.bottom()).zip(&view.health.client_errors)
+}
+
+/// The rows that can be selected, each with its position.
+pub(super) fn selectable_rows(layout: &ClusterLayout, view: &ClusterView) -> Vec<(u16, ClientRow)> {
+    let groups = visible_groups(layout, view).map(|(y, group)| (y, ClientRow::Group(group.row.name.clone())));
+    groups.chain(visible_errors(layout, view).map(|(y, error)| (y, ClientRow::Error(error.key.clone())))).collect()
+}
+
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, layout: &ClusterLayout) {
+    if let Some(selected) = model.cluster.focused_client_row()
+        && let Some((y, _)) = selectable_rows(layout, view).into_iter().find(|(_, row)| row == selected)
+    {
+        pen.draw_selection(layout.table, layout.table.x, y, ThemeBackgroundRole::Selection);
+    }
+    if !layout.groups.is_empty() {
+        draw_groups(pen, view, layout);
+    }
+    if !layout.errors.is_empty() {
+        draw_errors(pen, view, layout);
+    }
+}
+
+/// Writes the cells of a row from left to right, two blanks apart. It skips a cell without width.
+struct RowWriter<'p, 'b> {
+    pen: &'p mut Pen<'b>,
+    x: u16,
+    y: u16,
+    end: u16,
+}
+
+impl<'p, 'b> RowWriter<'p, 'b> {
+    fn new(pen: &'p mut Pen<'b>, area: Rect, y: u16) -> RowWriter<'p, 'b> {
+        RowWriter { pen, x: area.x + 1, y, end: area.right().saturating_sub(1) }
+    }
+
+    fn remaining(&self) -> u16 {
+        self.end.saturating_sub(self.x)
+    }
+
+    fn left(&mut self, cells: u16, text: &str, style: Style) {
+        let cells = cells.min(self.remaining());
+        if cells > 0 {
+            self.pen.draw_text(self.x, self.y, cells, &truncate_middle(text, cells), style);
+            self.x += cells + 2;
+        }
+    }
+
+    fn right(&mut self, cells: u16, text: &str, style: Style) {
+        self.left(cells, &format!("{text:>0$}", usize::from(cells)), style);
+    }
+}
+
+fn draw_groups(pen: &mut Pen<'_>, view: &ClusterView, layout: &ClusterLayout) {
+    let (theme, area) = (pen.theme, layout.groups);
+    let (faint, dim) = (theme.fg(ColorRole::Faint), theme.fg(ColorRole::Dim));
+    let from_width = |least: u16, cells: u16| if area.width >= least { cells } else { 0 };
+    let (name, state, topics) = ((area.width / 5).min(40), from_width(90, 9), from_width(112, area.width / 8));
+    let (history, age) = (6 + from_width(126, 6), from_width(80, 8));
+    let mut row = RowWriter::new(pen, area, area.y);
+    let total = view.group_summaries.as_ref().map_or(0, |groups| groups.total);
+    if total == 0 {
+        let mut missing = view.host.attached.iter().flat_map(|attached| &attached.missing);
+        let is_denied = missing.any(|missing| missing.kind == AttachedClusterDataKind::Groups);
+        return row.left(
+            u16::MAX,
+            if is_denied { "The consumer groups are not visible." } else { "No consumer group yet." },
+            faint,
+        );
+    }
+    for (cells, heading) in [(name, "GROUP"), (state, "STATE"), (7, "MEMBERS"), (topics, "READS")] {
+        row.left(cells, heading, faint);
+    }
+    row.right(history + 8, "LAG IN RECORDS", faint);
+    row.right(age, "AGE", faint);
+    if let hidden @ 1.. = total - visible_groups(layout, view).count() {
+        row.right(row.remaining(), &format!("{} more", format_count(hidden as u64)), dim);
+    }
+    for (y, group) in visible_groups(layout, view) {
+        let (trend, role) = describe_trend(group);
+        let is_problem = matches!(role, ColorRole::Lag | ColorRole::Dead);
+        let strong = if is_problem { theme.bold(role) } else { theme.fg(ColorRole::Text) };
+        let unknown = if group.row.is_lag_awaited { "…" } else { UNKNOWN };
+        let mut row = RowWriter::new(pen, area, y);
+        row.left(name, &group.row.name, strong);
+        row.left(state, state_glyph(group.row.state).2, dim);
+        row.right(7, &group.row.members.map_or_else(|| unknown.to_owned(), |count| count.to_string()), dim);
+        let all = group.topics.join(", ");
+        match &group.topics[..] {
+            [first, others @ ..] if width(&all) > topics && !others.is_empty() => {
+                row.left(topics, &format!("{first} +{}", others.len()), dim)
+            }
+            _ => row.left(topics, &all, dim),
+        }
+        // The lag of a group that keeps up only follows its commits.
+        let samples = if group.trend < GroupLagTrend::KeepsUp { &group.row.lag_history[..] } else { &[] };
+        let style = theme.fg(if is_problem { role } else { ColorRole::Faint });
+        sparkline::draw(row.pen, row.x, y, history.min(row.remaining()), samples, style);
+        row.x += history;
+        row.right(8, &group.row.lag.map_or_else(|| unknown.to_owned(), format_count), strong);
+        row.right(age, &format_age(group), dim);
+        let with_cause = group.cause.map_or_else(|| trend.to_owned(), |cause| format!("{trend}: {}", cause.label()));
+        row.left(u16::MAX, longest_fitting(&[&with_cause, trend], row.remaining()), theme.fg(role));
+    }
+}
+
+fn format_age(group: &GroupSummary) -> String {
+    match group.behind_ms {
+        None | Some(0) => String::new(),
+        // Offsets are sampled every two seconds, so a short age is only a bound.
+        Some(ms) if group.trend == GroupLagTrend::KeepsUp => format!("< {} s", ms / 1_000),
+        Some(ms) => format_duration(ms),
+    }
+}
+
+fn describe_trend(group: &GroupSummary) -> (&'static str, ColorRole) {
+    match (group.trend, group.row.state) {
+        (GroupLagTrend::RecordsDeleted, _) => ("records deleted", ColorRole::Dead),
+        (GroupLagTrend::Grows, _) => ("grows", ColorRole::Lag),
+        (_, GroupState::NoCoordinator) => ("no coordinator", ColorRole::Dead),
+        (GroupLagTrend::Stuck, _) => ("no commits", ColorRole::Lag),
+        (GroupLagTrend::NoMember, _) => ("no member", ColorRole::Lag),
+        (GroupLagTrend::Idle, _) => ("idle", ColorRole::Dim),
+        (_, GroupState::Preparing | GroupState::Completing | GroupState::Assigning | GroupState::Reconciling) => {
+            ("rebalances", ColorRole::Text)
+        }
+        (GroupLagTrend::Behind, _) => match group.row.lag_history[..] {
+            [.., earlier, _, now] if now < earlier => ("catches up", ColorRole::Text),
+            _ => ("lags", ColorRole::Text),
+        },
+        (GroupLagTrend::KeepsUp, _) if group.row.lag.is_some() => ("keeps up", ColorRole::Dim),
+        (GroupLagTrend::KeepsUp | GroupLagTrend::Unknown, _) => ("", ColorRole::Dim),
+    }
+}
+
+fn draw_errors(pen: &mut Pen<'_>, view: &ClusterView, layout: &ClusterLayout) {
+    let (theme, area) = (pen.theme, layout.errors);
+    let widest =
+        |cells: fn(&ClientError) -> u16| visible_errors(layout, view).map(|(_, error)| cells(error)).max().unwrap_or(0);
+    let client = widest(|error| width(short_client_id(&error.key.client))).min(area.width / 5).max(6);
+    let (name, location) = (widest(|error| width(error.key.kind.name())), widest(|error| width(&error.location())));
+    let location = location.min(area.width / 4);
+    let hidden = view.health.client_errors.len() - visible_errors(layout, view).count();
+    let more = if hidden > 0 { format!("  {hidden} more") } else { String::new() };
+    let first_end = pen.draw_text_right(area.x, area.right() - 1, area.y, &more, theme.fg(ColorRole::Dim));
+    if area.height > 1 {
+        let mut row = RowWriter { end: first_end, ..RowWriter::new(pen, area, area.y) };
+        for (cells, heading) in [(client, "CLIENT"), (name, "ERROR"), (location, "ON"), (4, "LAST")] {
+            row.left(cells, heading, theme.fg(ColorRole::Faint));
+        }
+    }
+    for (y, error) in visible_errors(layout, view) {
+        let mut row = RowWriter::new(pen, area, y);
+        if y == area.y {
+            row.end = first_end;
+        }
+        row.left(client, short_client_id(&error.key.client), theme.fg(ColorRole::Client));
+        let style = if error.has_recovered { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Dead) };
+        row.left(name, error.key.kind.name(), style);
+        row.left(location, &error.location(), theme.fg(ColorRole::Text));
+        let age = format!("{} s ago", view.at_ms.saturating_sub(error.last_ms) / 1_000);
+        let counted = format!("{age}, {}", pluralize(error.count, "time"));
+        let long = format!("{counted}{}", if error.has_recovered { "; it has recovered" } else { "" });
+        row.left(u16::MAX, longest_fitting(&[&long, &counted, &age, ""], row.remaining()), theme.fg(ColorRole::Dim));
+    }
+}

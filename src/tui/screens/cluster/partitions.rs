@@ -1,0 +1,271 @@
+//! Draws the table of the Cluster screen: a row for each topic and partition, with a cell for each replica.
+//!
+//! ```text
+//!  ▾ orders      2/3 │                  │                  │                  │
+//! ▍   orders-0   2/3 │ ● in sync        │ ✕ ▆▆          38 │ ◆ leader, new    │
+//!  ▸ clicks      2/3 │ leads 2          │ ✕ ▆▆▆▆▆      105 │ leads 2          │
+//! ```
+//! Invariants: a longer bar is more lag, and all bars have one scale. The cost depends on the visible rows only.
+
+use super::ClusterPane;
+use super::layout::{BrokerColumn, ClusterLayout, NAME_INDENT, OFFSETS_CELLS};
+use crate::glyphs;
+use crate::model::Model;
+use crate::numbers::{UNKNOWN, format_count, format_duration, format_lag, format_offset};
+use crate::pen::{Pen, longest_fitting, truncate_partition_name};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::widgets::mark::{self, StatusIndicator};
+use kafkarium_view::{
+    BrokerCard, BrokerReplicaCounts, ClusterView, PartitionRow, PartitionRowOrder, PartitionSeverity,
+    ReplicaSyncStatus, ReplicaView,
+};
+use ratatui::layout::Rect;
+use ratatui::style::Modifier;
+
+/// How long a new leader's glyph flashes, in turns of 150 ms.
+const FLASH_MS: u64 = 450;
+/// How long a leader counts as new, in milliseconds.
+const NEW_LEADER_MS: u64 = 30_000;
+/// The smallest scale of the bars, in records. It grows by a factor of four, so it changes rarely.
+const SCALE_MIN: u64 = 64;
+
+/// The visible rows with the scale of their bars.
+pub(super) struct PartitionTable<'a> {
+    model: &'a Model,
+    view: &'a ClusterView,
+    layout: &'a ClusterLayout,
+    /// Each with its index.
+    rows: Vec<(usize, &'a PartitionRow)>,
+    /// The lag of a full bar, in records.
+    pub(super) scale: u64,
+}
+
+/// The lag of a replica, without the records that are written between the reports of two brokers.
+fn significant_lag(view: &ClusterView, row: &PartitionRow, replica: &ReplicaView) -> u64 {
+    let skew_ms = if view.host.attached.is_some() { 2_000 } else { 150 };
+    let usual = row.records_per_s.unwrap_or(0).saturating_mul(skew_ms) / 1_000 + 2;
+    let is_following = replica.role == ReplicaSyncStatus::InSync && row.severity != PartitionSeverity::Stalled;
+    if is_following && replica.behind <= usual { 0 } else { replica.behind }
+}
+
+impl<'a> PartitionTable<'a> {
+    pub(super) fn new(model: &'a Model, view: &'a ClusterView, layout: &'a ClusterLayout) -> PartitionTable<'a> {
+        let range = layout.visible_rows(model.cluster.list.first, view.rows.total);
+        let visible = range.first..range.first + range.count.min(layout.table.height.into());
+        let rows = (view.rows.first..).zip(&view.rows.rows).filter(|(index, _)| visible.contains(index)).collect();
+        let mut table = PartitionTable { model, view, layout, rows, scale: SCALE_MIN };
+        let largest = layout.columns.iter().map(|column| table.largest_lag(column)).max().unwrap_or(0);
+        while table.scale < largest {
+            table.scale = table.scale.saturating_mul(4);
+        }
+        table
+    }
+
+    /// The largest lag in a broker's column.
+    pub(super) fn largest_lag(&self, column: &BrokerColumn) -> u64 {
+        let lag = |(_, row): &(usize, &PartitionRow)| match &row.summary {
+            Some(summary) => Some(summary.brokers.get(&column.broker)?.lag_max),
+            None => Some(significant_lag(self.view, row, row.replicas.iter().find(|one| one.broker == column.broker)?)),
+        };
+        self.rows.iter().filter_map(lag).max().unwrap_or(0)
+    }
+
+    pub(super) fn draw(&self, pen: &mut Pen<'_>) {
+        let (theme, area, list) = (pen.theme, self.layout.table, &self.model.cluster.list);
+        self.draw_headings(pen);
+        if self.view.rows.total == 0 {
+            let text = match (list.active_filter(), self.view.brokers.iter().any(|card| card.state.is_responsive())) {
+                ("", true) => "No partitions.".into(),
+                ("", false) => "No broker answers. Partitions appear when one is up.".into(),
+                (filter, _) => format!("No partition matches {filter}.  Esc clears the filter"),
+            };
+            pen.draw_text(area.x + 3, area.y, area.width.saturating_sub(3), &text, theme.fg(ColorRole::Text));
+        }
+        let range = self.layout.visible_rows(list.first, self.view.rows.total);
+        for (index, row) in &self.rows {
+            self.draw_row(pen, row, *index == list.index, area.y + (index - range.first) as u16);
+        }
+        if range.below > 0 {
+            let y = area.bottom() - 1;
+            let text = format!("… {} more", format_count(range.below as u64));
+            let x = pen.draw_text(area.x + 3, y, area.width, &text, theme.fg(ColorRole::Faint));
+            let has_problems = self.view.totals.all_in_sync < self.view.totals.partitions;
+            let hint = match self.model.cluster.sort {
+                PartitionRowOrder::Topic if has_problems => theme.styled_key_hint("   s", " worst first"),
+                _ if self.model.cluster.dense => return,
+                _ => theme.styled_key_hint("   z", " more rows"),
+            };
+            pen.draw_styled(x, y, area.right().saturating_sub(x), &hint);
+        }
+    }
+
+    /// Where the columns `IN SYNC` and `IN /s` end.
+    fn number_ends(&self) -> (u16, u16) {
+        let end = self.layout.table.x + self.layout.widths.before_brokers() - 1;
+        (end - self.layout.widths.rate, end)
+    }
+
+    fn draw_headings(&self, pen: &mut Pen<'_>) {
+        let (layout, style) = (self.layout, pen.theme.fg(ColorRole::Faint));
+        let (x, y, (in_sync_end, rate_end)) = (layout.table.x + 1, layout.headings, self.number_ends());
+        let title = match self.model.cluster.sort {
+            PartitionRowOrder::Topic => "TOPIC",
+            PartitionRowOrder::WorstFirst => "WORST ↓",
+            PartitionRowOrder::Name => "BY NAME ↓",
+            PartitionRowOrder::RecordsBehind => "BY LAG ↓",
+            PartitionRowOrder::Rate => "BY RATE ↓",
+        };
+        pen.draw_text(x, y, layout.widths.name, title, style);
+        pen.draw_text_right(x, in_sync_end, y, "IN SYNC", style);
+        pen.draw_text_right(in_sync_end, rate_end, y, "IN /s", style);
+        pen.draw_text(layout.brokers_end() + 1, y, layout.widths.offsets, " EPOCH  HIGH WATERMARK", style);
+    }
+
+    /// The lines between the brokers' columns in a row.
+    pub(super) fn draw_separators(&self, pen: &mut Pen<'_>, y: u16) {
+        for x in self.layout.columns.iter().map(|column| column.x).chain([self.layout.brokers_end()]) {
+            pen.draw_text(x, y, 1, "│", pen.theme.fg(ColorRole::Line));
+        }
+    }
+
+    fn draw_row(&self, pen: &mut Pen<'_>, row: &PartitionRow, is_selected: bool, y: u16) {
+        let (theme, layout, area) = (pen.theme, self.layout, self.layout.table);
+        if is_selected && !matches!(self.model.cluster.pane, ClusterPane::Clients) {
+            pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Selection);
+        }
+        if row.summary.is_none() && row.name.is_all_of_topic() {
+            let text = format!("{} {}  {}", glyphs::COLLAPSED, row.name, mark::format_collapsed_topic(row.folded));
+            pen.draw_text(area.x + 1, y, area.width.saturating_sub(1), &text, theme.fg(ColorRole::Dim));
+            return;
+        }
+        self.draw_name(pen, row, is_selected, y);
+        self.draw_numbers(pen, row, y);
+        self.draw_separators(pen, y);
+        for column in &layout.columns {
+            let collapsed = row.summary.as_ref().filter(|summary| !summary.is_expanded);
+            if let Some(counts) = collapsed.and_then(|summary| summary.brokers.get(&column.broker)) {
+                self.draw_replica_counts(pen, layout.cell(column, y), &self.view.brokers[column.index], *counts);
+            } else if let Some(replica) = row.replicas.iter().find(|replica| replica.broker == column.broker) {
+                self.draw_replica(pen, layout.cell(column, y), row, replica);
+            }
+        }
+    }
+
+    fn draw_name(&self, pen: &mut Pen<'_>, row: &PartitionRow, is_selected: bool, y: u16) {
+        let (theme, x, cells) = (pen.theme, self.layout.table.x, self.layout.widths.name);
+        let state = mark::partition_health_indicator(row.severity);
+        let is_blocked = row.severity < PartitionSeverity::MissingCopy;
+        let style = match &row.summary {
+            _ if is_blocked => theme.bold(state.role),
+            _ if is_selected => theme.bold(ColorRole::Text),
+            Some(_) if !row.name.is_internal() => theme.bold(ColorRole::Text),
+            _ => theme.fg(ColorRole::Dim),
+        };
+        let Some(summary) = &row.summary else {
+            pen.draw_text(x + 2, y, is_blocked.into(), state.glyph, style);
+            pen.draw_text(x + NAME_INDENT, y, cells, &truncate_partition_name(&row.name.to_string(), cells), style);
+            return;
+        };
+        let glyph = if summary.is_expanded { glyphs::EXPANDED } else { glyphs::COLLAPSED };
+        pen.draw_text(x + 1, y, 1, glyph, theme.fg(ColorRole::Dim));
+        let name = if row.name.is_internal() { "internal" } else { &row.name.topic };
+        let name = if is_blocked && !summary.is_expanded { format!("{name} {}", state.glyph) } else { name.to_owned() };
+        pen.draw_text(x + NAME_INDENT - 1, y, cells + 1, &truncate_partition_name(&name, cells + 1), style);
+    }
+
+    fn draw_numbers(&self, pen: &mut Pen<'_>, row: &PartitionRow, y: u16) {
+        let (dim, (in_sync_end, rate_end)) = (pen.theme.fg(ColorRole::Dim), self.number_ends());
+        let (in_sync, replicas) =
+            row.summary.as_ref().map_or((row.isr.len(), row.replicas.len()), |summary| summary.in_sync);
+        let style = if row.is_under_replicated { pen.theme.bold(ColorRole::Lag) } else { dim };
+        pen.draw_text_right(self.layout.table.x, in_sync_end, y, &format!("{in_sync}/{replicas}"), style);
+        if self.layout.widths.rate > 0 && row.records_per_s != Some(0) {
+            let rate = row.records_per_s.map_or_else(|| UNKNOWN.to_owned(), format_count);
+            pen.draw_text_right(in_sync_end, rate_end, y, &rate, dim);
+        }
+        if self.layout.widths.offsets > 0 && row.summary.is_none() {
+            let x = self.layout.brokers_end();
+            pen.draw_text_right(x, x + 7, y, &row.leader_epoch.to_string(), dim);
+            let offset = row.high_watermark.map_or_else(|| UNKNOWN.to_owned(), format_offset);
+            pen.draw_text_right(x + 8, x + OFFSETS_CELLS, y, &offset, dim);
+        }
+    }
+
+    fn draw_replica(&self, pen: &mut Pen<'_>, cell: Rect, row: &PartitionRow, replica: &ReplicaView) {
+        let state = mark::replica_indicator(replica.role);
+        match (replica.role, significant_lag(self.view, row, replica)) {
+            (ReplicaSyncStatus::Leader, _) => self.draw_leader(pen, cell, row, state),
+            (ReplicaSyncStatus::InSync, 0) => draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label]),
+            (ReplicaSyncStatus::LastComplete, _) => {
+                draw_state(pen, cell, state.glyph, state.role, &[state.label, "eligible", "last"])
+            }
+            (ReplicaSyncStatus::Dead, 0) if row.leader.is_none() => {
+                draw_state(pen, cell, state.glyph, state.role, &["dead, no leader", state.label]);
+            }
+            (_, 0) => draw_state(pen, cell, state.glyph, state.role, &[state.label, ""]),
+            (_, lag) => self.draw_lag(pen, cell, state, lag, false),
+        }
+    }
+
+    fn draw_leader(&self, pen: &mut Pen<'_>, cell: Rect, row: &PartitionRow, state: StatusIndicator) {
+        let now_ms = self.view.at_ms;
+        let elected_ms =
+            row.leader_changed_ms.map(|at_ms| now_ms.saturating_sub(at_ms)).filter(|ms| *ms < NEW_LEADER_MS);
+        match (row.stalled_since_ms, elected_ms) {
+            (Some(since_ms), _) => {
+                let long = format!("leader, stalled {}", format_duration(now_ms.saturating_sub(since_ms)));
+                draw_state(pen, cell, state.glyph, ColorRole::Lag, &[&long, "leader, stalls", "stalls"]);
+            }
+            (None, Some(_)) => draw_state(pen, cell, state.glyph, state.role, &["leader, new", state.label]),
+            (None, None) => draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label]),
+        }
+        if !pen.theme.reduced_motion && elected_ms.is_some_and(|ms| ms < FLASH_MS && (ms / 150).is_multiple_of(2)) {
+            pen.draw_text(cell.x, cell.y, 1, state.glyph, pen.theme.bold(state.role).add_modifier(Modifier::REVERSED));
+        }
+    }
+
+    /// A broker's replicas of a collapsed topic.
+    fn draw_replica_counts(&self, pen: &mut Pen<'_>, cell: Rect, card: &BrokerCard, counts: BrokerReplicaCounts) {
+        let state = match counts.out_of_sync {
+            _ if !card.state.is_responsive() => mark::broker_indicator(card),
+            0 => mark::replica_indicator(ReplicaSyncStatus::InSync),
+            _ => mark::replica_indicator(ReplicaSyncStatus::OutOfSync),
+        };
+        match (counts.lag_max, state.role, counts.leaders) {
+            (1.., ..) => self.draw_lag(pen, cell, state, counts.lag_max, true),
+            (0, ColorRole::Sync, 0) => draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label]),
+            (0, ColorRole::Sync, leaders) => {
+                let count = format_count(leaders.into());
+                draw_state(pen, cell, glyphs::LEADER, ColorRole::LeadLow, &[&format!("leads {count}"), &count]);
+            }
+            (0, role, _) => draw_state(pen, cell, state.glyph, role, &[state.label, ""]),
+        }
+    }
+
+    /// `✕ ▆▆▆   38`. With `is_maximum`, the lag is the largest of several replicas.
+    fn draw_lag(&self, pen: &mut Pen<'_>, cell: Rect, state: StatusIndicator, lag: u64, is_maximum: bool) {
+        let (theme, is_wide) = (pen.theme, cell.width >= 24);
+        let full = cell.width.saturating_sub(if is_wide { 14 } else { 8 }).max(2);
+        let cells = (u128::from(lag) * u128::from(full)).div_ceil(self.scale.into()) as u16;
+        let x = pen.draw_text(cell.x, cell.y, 1, state.glyph, theme.fg(state.role)) + 1;
+        pen.draw_repeated_glyph(x, cell.y, cells, glyphs::LAG, theme.fg(ColorRole::Lag));
+        let number = if cell.width < 11 { format_lag(lag) } else { format_count(lag) };
+        let number_x = pen.draw_text_right(x, cell.right(), cell.y, &number, theme.bold(ColorRole::Lag));
+        if is_maximum && is_wide {
+            pen.draw_text_right(x + full, number_x, cell.y, "up to ", theme.fg(ColorRole::Dim));
+        }
+    }
+}
+
+/// A glyph, and the first label that fits.
+fn draw_state(pen: &mut Pen<'_>, cell: Rect, glyph: &str, role: ColorRole, labels: &[&str]) {
+    let (theme, cells) = (pen.theme, cell.width - 2);
+    pen.draw_text(cell.x, cell.y, 1, glyph, theme.fg(role));
+    // The dimmed colours are too faint for text.
+    let text_role = match role {
+        ColorRole::SyncLow => ColorRole::Dim,
+        ColorRole::LeadLow => ColorRole::Text,
+        role => role,
+    };
+    pen.draw_text(cell.x + 2, cell.y, cells, longest_fitting(labels, cells), theme.fg(text_role));
+}

@@ -1,0 +1,248 @@
+//! [`ConsoleBackend`]: the console's only access to a cluster, and the data that it exchanges.
+//!
+//! Invariants: a call blocks only while it copies the requested data. Commands and their results are data: the results
+//! arrive later through [`ConsoleBackend::take_replies`] and [`ConsoleBackend::poll_tail`]. A command is a line of the command
+//! language, never a method.
+//!
+//! Not here: parsing the language (`kafkarium_command`), the display, and the hosts.
+
+use super::{ClusterView, LessonReaderAction, SqlQueryState, ViewRequest};
+use crate::command_history::ClusterCommandHistory;
+use kafkarium_client::sasl::NewScramCredential;
+use kafkarium_command::record_filter::RecordFilter;
+use kafkarium_command::{CommandDoc, ConsoleCommandOutcome, DisplayRecord, LineCompletion, ProduceFormInput, Reply};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A cluster as the console sees it: live, simulated or attached.
+pub trait ConsoleBackend {
+    /// The cluster as it is now (or at [`ViewRequest::at_ms`]). Called at most 30 times a second.
+    fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView>;
+
+    /// What has changed since the last `view`. Cheap: called every few milliseconds.
+    fn poll_change(&mut self) -> ViewChangeLevel;
+
+    /// Runs a line of the command language. Syntax errors come back as a reply too.
+    fn submit_command(&mut self, line: &str) -> SubmittedCommandId;
+
+    /// All replies since the last call, oldest first.
+    fn take_replies(&mut self) -> Vec<ConsoleCommandReply>;
+
+    /// Waits until there may be a reply, for `limit` at most. For callers that have nothing else to do.
+    fn await_reply(&mut self, limit: Duration) {
+        std::thread::sleep(limit);
+    }
+
+    /// What the line would do if it ran now, by the live state: `Leaves 1 of 3 voters: no controller until
+    /// one returns.` `None` if there is no effect worth a mention. The line may be incomplete.
+    fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect>;
+
+    /// The line that undoes it, if there is one: `start 3` for `kill 3`.
+    fn inverse_command(&self, line: &str) -> Option<String>;
+
+    /// What the line would send to an attached cluster. `None`: it needs no confirmation.
+    fn preview_deletion(&self, _line: &str) -> Option<DeleteCommandPreview> {
+        None
+    }
+
+    /// Requests new data at once, for hosts that request it periodically ([`HostCapabilities::refresh`](super::HostCapabilities::refresh)).
+    fn request_refresh(&mut self) {}
+
+    /// The possible completions of `line`, live values included. The line may be empty.
+    fn complete_line(&self, line: &str) -> LineCompletion;
+
+    /// All commands, in the order of the manual.
+    fn command_docs(&self) -> &[CommandDoc];
+
+    /// The commands that were run so far, to be saved as a lesson.
+    ///
+    /// # Errors
+    /// If the host does not record them.
+    fn command_history(&self) -> Result<ClusterCommandHistory, String> {
+        Err("this cluster does not remember what was done".to_owned())
+    }
+
+    /// The recording of the cluster, as a file that `kafkarium open` shows. The time that it takes grows with its size.
+    ///
+    /// # Errors
+    /// If nothing is recorded.
+    fn export_recording(&self) -> Result<Vec<u8>, String> {
+        Err("nothing is recorded of this cluster".to_owned())
+    }
+
+    /// At most `limit` topics whose name contains `containing`, by name, internal ones last.
+    fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary>;
+
+    /// Sends records by hand. The result arrives through [`ConsoleBackend::take_replies`].
+    fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId;
+
+    /// Starts reading a topic as a consumer without a group would.
+    fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId;
+
+    /// Starts reading all partitions of a topic.
+    fn open_tail(&mut self, topic: &str, from: TailStart) -> TailId {
+        self.open_tail_reader(&TopicTailRequest { topic: topic.to_owned(), from, ..TopicTailRequest::default() })
+    }
+
+    /// Records that arrived since the last call, at most `limit`.
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate;
+
+    /// Ends a tail. Unknown ids are ignored.
+    fn close_tail(&mut self, tail: TailId);
+
+    /// Runs a line of the command language that changes nothing (`pipelines enrich --records`, `acl list`), for a screen. The result arrives through
+    /// [`ConsoleBackend::poll_read_only_reply`]. For hosts with a cluster.
+    fn submit_read_only(&mut self, _line: &str) {}
+
+    /// The result of a [`ConsoleBackend::submit_read_only`], once, after its line. Cheap: called every few milliseconds.
+    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
+        None
+    }
+
+    /// Lets a user log in with a password. It is not in the command language, because lines are shown and kept. The result arrives through
+    /// [`ConsoleBackend::take_replies`]. `None`: this cluster keeps no passwords.
+    fn set_password(&mut self, _new: &NewScramCredential) -> Option<SubmittedCommandId> {
+        None
+    }
+
+    /// Runs an SQL query repeatedly until the next call replaces it; `None` ends it. It changes nothing. For hosts that support it
+    /// ([`HostCapabilities::sql`](super::HostCapabilities::sql)).
+    fn set_sql_query(&mut self, _query: Option<&str>) {}
+
+    /// The state of that query. Cheap: called every few milliseconds.
+    fn sql_state(&self) -> Option<SqlQueryState> {
+        None
+    }
+
+    /// Handles an action of a lesson's reader. It concerns the lesson and not the cluster, so it is no command. Hosts without a lesson
+    /// ([`ClusterView::lesson`]) ignore it.
+    fn apply_lesson_action(&mut self, _action: LessonReaderAction) {}
+}
+
+/// What has changed since the last view, which decides how often to draw.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ViewChangeLevel {
+    Nothing,
+    /// Offsets, rates and clocks only.
+    Progress,
+    /// States, leaders, ISRs, replies.
+    State,
+}
+
+/// Identifies a command until its reply.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SubmittedCommandId(pub u64);
+
+/// The reply to a command.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConsoleCommandReply {
+    pub id: SubmittedCommandId,
+    /// The line as it was run.
+    pub line: String,
+    /// Its result.
+    pub outcome: ConsoleCommandOutcome,
+}
+
+/// What a command would send, shown before it deletes something in an attached cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct DeleteCommandPreview {
+    /// The name of what is deleted, which the user types to confirm.
+    pub name: String,
+    /// Its present users, a line each: `billing reads it: 2 members, 12 behind`.
+    pub users: Vec<String>,
+    /// The request: `DeleteTopics payments`.
+    pub request: String,
+    /// The receiver: `the controller, broker 4`.
+    pub to: String,
+    /// The same command with Kafka's own tools; empty if they have none.
+    pub same_as: String,
+}
+
+/// The effect of a command.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PredictedCommandEffect {
+    /// How severe it is.
+    pub severity: CommandEffectSeverity,
+    /// One or two sentences.
+    pub text: String,
+}
+
+/// How severe an effect is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CommandEffectSeverity {
+    /// Nothing gets worse.
+    Harmless,
+    /// Something waits, or a partition has one replica fewer.
+    Notice,
+    /// Something stops working or is lost.
+    Severe,
+    /// It cannot run now; the text says why.
+    Refused,
+}
+
+/// A topic, in short.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TopicSummary {
+    pub name: Arc<str>,
+    /// Number of partitions.
+    pub partitions: u32,
+    /// Replication factor.
+    pub replicas: u32,
+    /// Kafka's own (`__consumer_offsets`).
+    pub internal: bool,
+}
+
+/// Where a tail begins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub enum TailStart {
+    /// At the end: only new records.
+    #[default]
+    End,
+    /// At the oldest record.
+    Start,
+    /// This many records before the end of each partition.
+    Last(u32),
+    /// At an offset, or the first one kept after it.
+    Offset(i64),
+    /// At the first record of this timestamp or a later one, in milliseconds since 1970 UTC.
+    Time(i64),
+}
+
+impl TailStart {
+    /// Whether it reads all records from here on. Then none is skipped, however slowly it is polled.
+    pub fn reads_every_record(self) -> bool {
+        matches!(self, TailStart::Start | TailStart::Offset(_) | TailStart::Time(_))
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct TopicTailRequest {
+    pub topic: String,
+    /// Where to begin.
+    pub from: TailStart,
+    /// The partitions to read; all if empty.
+    pub partitions: Vec<i32>,
+    /// The records to return.
+    pub query: RecordFilter,
+    /// The user waits for the oldest of the last records, so none is skipped.
+    pub is_paging: bool,
+}
+
+/// Identifies an open tail.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TailId(pub u64);
+
+/// New records of a tail, and its state.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct TailUpdate {
+    /// New records in the order of their arrival.
+    pub records: Vec<DisplayRecord>,
+    /// Why no records arrive: `orders-0 has no leader`. Empty if there is no problem.
+    pub problem: String,
+    /// Records that were skipped because they arrived faster than they were polled.
+    pub skipped: u64,
+    /// Records that were read since the last call, whether they match the query or not.
+    pub read: u64,
+    /// Offsets from there to the ends of the partitions: about as many records remain to be read.
+    pub left: u64,
+}

@@ -1,0 +1,53 @@
+//! The view of an incident that is not solved yet.
+//!
+//! Invariant: it has what an operator can observe, and neither the injected faults nor a diagnosis.
+
+use super::{
+    CausalExplanation, CausalExplanationStep, ClusterView, ExplanationSubject, GroupLagTrend, HostCapabilities,
+    TimelineEventKind,
+};
+use crate::lesson_model::LessonFocus;
+use std::sync::Arc;
+
+impl TimelineEventKind {
+    /// Whether the event is something that was done to the cluster, and not the cluster's reaction.
+    pub fn is_intervention(self) -> bool {
+        use TimelineEventKind as Kind;
+        let is_of_process = matches!(self, Kind::BrokerDied | Kind::BrokerStopped | Kind::Suspended | Kind::Resumed);
+        let is_of_device =
+            matches!(self, Kind::LinkCut | Kind::LinkSlow | Kind::LinkLossy | Kind::DiskSlow | Kind::DiskFault);
+        is_of_process || is_of_device || matches!(self, Kind::Healed | Kind::Clock | Kind::Access | Kind::Mark)
+    }
+}
+
+impl ExplanationSubject {
+    /// What `w` explains in the replay of an incident with this focus.
+    pub fn for_focus(focus: &LessonFocus) -> ExplanationSubject {
+        match focus {
+            LessonFocus::Group(name) => ExplanationSubject::Group(Arc::clone(name)),
+            _ => ExplanationSubject::Headline,
+        }
+    }
+}
+
+impl ClusterView {
+    /// Removes faults and diagnoses. `explain` is the subject of the requested explanation.
+    pub fn conceal_causes(&mut self, explain: Option<&ExplanationSubject>) {
+        (self.faults, self.link_faults) = (Vec::new(), None);
+        self.brokers.iter_mut().for_each(|card| card.faults.clear());
+        (self.health.diagnoses, self.health.lagging) = (Vec::new(), None);
+        for group in self.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows) {
+            (group.cause, group.trend) = (None, group.trend.max(GroupLagTrend::Grows));
+        }
+        self.timeline.events.retain(|event| !event.kind.is_intervention());
+        self.host.can = HostCapabilities { faults: false, rewind: false, step: false, demo: false, ..self.host.can };
+        let text = "That is yours to find out. On screen 9, i gives a hint.".to_owned();
+        let step = CausalExplanationStep { at_ms: self.at_ms, kind: TimelineEventKind::Mark, text, expected: false };
+        self.explanation = explain.map(|about| CausalExplanation {
+            about: about.clone(),
+            question: "What is the cause of the incident?".to_owned(),
+            steps: vec![step],
+            truncated: false,
+        });
+    }
+}

@@ -1,0 +1,438 @@
+//! Consumer groups in the console.
+//!
+//! Invariants: the rows are those in view, and the details those of one group. Lag is measured up to the high
+//! watermark.
+//!
+//! Not here: the display.
+
+use super::{BrokerId, DiagnosisCause, PartitionName};
+use kafkarium_engine::group::offsets::lag;
+use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
+use kafkarium_engine::share::snapshot::ShareRecordRange;
+use kafkarium_protocol::telemetry::ClientMetrics;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The data about groups that the console requests.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct GroupsViewParameters {
+    /// Text that the name contains, or after `!` does not contain; empty: all.
+    pub filter: String,
+    /// Order by lag, the largest first, instead of by name.
+    pub by_lag: bool,
+    /// Index of the first requested row.
+    pub first_row: usize,
+    /// How many rows are in view.
+    pub row_count: usize,
+    /// The group to show in detail; the first one if it does not exist.
+    pub selected: Option<Arc<str>>,
+    /// How many samples a history of lag has.
+    pub spark_samples: usize,
+}
+
+/// The groups at one moment.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct GroupsScreenData {
+    /// The window of rows, in the requested order.
+    pub rows: Vec<GroupRow>,
+    /// Index of the first of them.
+    pub first_row: usize,
+    /// How many groups pass the filter.
+    pub total: usize,
+    pub known: usize,
+    /// Index of the group in detail.
+    pub selected_index: usize,
+    pub detail: Option<Box<GroupDetail>>,
+    /// The transactional ids, at most as many as the requested rows: those with open transactions first, the oldest at the top.
+    pub transactions: Vec<TransactionRow>,
+    pub transactional_ids: usize,
+}
+
+/// A transactional id in a line.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TransactionRow {
+    pub id: Arc<str>,
+    /// Its transaction coordinator.
+    pub coordinator: BrokerId,
+    /// Its transaction; `None` if it has none.
+    pub open: Option<OpenTransaction>,
+}
+
+/// A transaction that has not ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OpenTransaction {
+    /// For how long it has been open, in milliseconds.
+    pub for_ms: u64,
+    /// After how long its coordinator aborts it, in milliseconds.
+    pub timeout_ms: u64,
+    pub partitions: usize,
+    /// Its result is decided, and its markers are being written.
+    pub is_ending: bool,
+}
+
+/// A group in a line.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupRow {
+    pub name: Arc<str>,
+    /// What it is doing.
+    pub state: GroupState,
+    /// How many members it has, if that is known.
+    pub members: Option<usize>,
+    /// Records up to the high watermark that it has not read; `None` while no committed offset is known.
+    pub lag: Option<u64>,
+    /// Its last known lag, if that is too old for `lag`.
+    pub stale_lag: Option<StaleLag>,
+    /// A request for its lag has no response yet.
+    pub is_lag_awaited: bool,
+    /// One of its members commits nothing although records wait.
+    pub is_stuck: bool,
+    /// The lag of the last minute, the newest last.
+    pub lag_history: Vec<u64>,
+}
+
+/// The worst groups of a cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct GroupSummaries {
+    pub rows: Vec<GroupSummary>,
+    /// The number of all groups.
+    pub total: usize,
+}
+
+/// A group with the trend of its lag.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupSummary {
+    pub row: GroupRow,
+    /// The topics that it reads, by name.
+    pub topics: Vec<Arc<str>>,
+    /// The age of the oldest record that it has not committed.
+    pub behind_ms: Option<u64>,
+    pub trend: GroupLagTrend,
+    /// Why its lag grows, if that is certain.
+    pub cause: Option<DiagnosisCause>,
+}
+
+/// How the lag of a group develops, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum GroupLagTrend {
+    /// A log starts after the group's committed offset.
+    RecordsDeleted,
+    Grows,
+    /// A member commits nothing although records wait.
+    Stuck,
+    /// It has a lag and no consumer.
+    NoMember,
+    /// Its lag is larger than its commits explain, and does not grow.
+    Behind,
+    KeepsUp,
+    /// It has no offsets, or they were not observed for long enough.
+    Unknown,
+    /// It has no consumer and nothing to read, or has had no consumer for long.
+    Idle,
+}
+
+/// A lag of a group in an attached cluster that was measured too long ago to describe the present.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StaleLag {
+    pub records: u64,
+    /// The time since the measurement.
+    pub age_ms: u64,
+}
+
+/// A group that makes no progress although all its members are there.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StuckGroup {
+    pub name: Arc<str>,
+    /// The partition whose committed offset has not moved for longest.
+    pub partition: PartitionName,
+    /// How many partitions have no new commits.
+    pub partitions: usize,
+    /// For how long, in milliseconds.
+    pub stalled_ms: u64,
+    /// How many records wait there.
+    pub behind: u64,
+}
+
+/// What a group is doing. Classic groups prepare and complete a rebalance, those of KIP-848 assign and reconcile.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub enum GroupState {
+    /// It has no members.
+    #[default]
+    Empty,
+    /// It waits for its members to join.
+    Preparing,
+    /// It waits for its leader's assignment.
+    Completing,
+    /// The coordinator computes the assignment.
+    Assigning,
+    /// Members are changing to their new assignment.
+    Reconciling,
+    /// Every member reads its partitions.
+    Stable,
+    /// Its coordinator is down, and no other broker has taken over yet.
+    NoCoordinator,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupDetail {
+    pub name: Arc<str>,
+    /// What it is doing.
+    pub state: GroupState,
+    pub since_ms: u64,
+    /// When it was last stable, if it no longer is.
+    pub stable_until_ms: Option<u64>,
+    /// The deadline of its state: members that miss it are removed.
+    pub state_ends_ms: Option<u64>,
+    /// Whether its members read while it rebalances: those of KIP-848 do, and those of cooperative assignors.
+    pub reads_during_rebalance: bool,
+    /// Whether it is a group of KIP-848.
+    pub is_consumer_protocol: bool,
+    /// Whether it is a group of Kafka Streams whose tasks are known (KIP-1071).
+    pub is_streams: bool,
+    /// `share` or `streams`; `None`: a consumer group. In an attached cluster only the state of such groups is known.
+    pub other_kind: Option<Arc<str>>,
+    /// The assignor, as far as it is known.
+    pub assignor: Option<Arc<str>>,
+    /// Generation or group epoch.
+    pub generation: i32,
+    /// The epoch that the targets of a group of KIP-848 are for.
+    pub target_epoch: Option<i32>,
+    /// Its coordinator, or the last one.
+    pub coordinator: BrokerId,
+    /// Its previous coordinator.
+    pub coordinator_before: Option<BrokerId>,
+    /// Its members, by client and id.
+    pub members: Vec<GroupMember>,
+    /// The partitions that it has committed offsets for or reads, by name.
+    pub partitions: Vec<GroupPartitionView>,
+    /// The last rebalances, the newest first.
+    pub rebalances: Vec<GroupRebalance>,
+    /// The delivery state of the records that a share group reads, by name.
+    pub shared: Vec<SharePartitionView>,
+}
+
+/// A partition as a share group reads it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SharePartitionView {
+    pub name: PartitionName,
+    /// The first record that is not yet acknowledged or archived.
+    pub start: i64,
+    /// The high watermark.
+    pub end: i64,
+    /// How many records from there on are available to members.
+    pub available: u64,
+    /// How many are acquired by a member.
+    pub acquired: u64,
+    /// How many members have accepted since the partition's leader was elected.
+    pub acknowledged: u64,
+    /// How many were rejected, or delivered too often, since then.
+    pub archived: u64,
+    /// The maximum number of deliveries of a record.
+    pub delivery_limit: i16,
+    /// The delivery states of the records from `start` to `end`, in order.
+    pub ranges: Vec<ShareRecordRange>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupMember {
+    pub id: Arc<str>,
+    /// Its client id.
+    pub client: Arc<str>,
+    /// Its `group.instance.id`.
+    pub instance: Option<Arc<str>>,
+    /// The time of its last request; `None` while it waits for the coordinator's response.
+    pub last_request_ms: Option<u64>,
+    /// Its session timeout, in milliseconds.
+    pub session_timeout_ms: u64,
+    /// The address of its client.
+    pub host: Arc<str>,
+    /// The topics that it subscribes to, or the expression for their names.
+    pub subscribes: Vec<Arc<str>>,
+    /// How long it may take to join again, or to give partitions back, in milliseconds.
+    pub rebalance_timeout_ms: u64,
+    /// Its epoch, in a group of KIP-848.
+    pub epoch: Option<i32>,
+    /// The partitions that it reads.
+    pub owns: Vec<PartitionName>,
+    pub revoking: Vec<PartitionName>,
+    /// The partitions that it is assigned and does not read yet.
+    pub pending_assignment: Vec<PartitionName>,
+    /// The metrics that its client reports.
+    pub measured: ClientMetrics,
+    /// How long brokers throttle its client after a request, because it has used up a quota, in milliseconds; 0: not at all.
+    pub throttle_ms: u64,
+    /// Its tasks, if the group is one of Kafka Streams.
+    pub tasks: Vec<String>,
+}
+
+impl GroupMember {
+    /// Its name for people: its instance id, or its client id with the start of the unique part of its member id.
+    pub fn label(&self) -> String {
+        if let Some(instance) = &self.instance {
+            return instance.to_string();
+        }
+        let is_of_broker = self.id.strip_prefix(&*self.client).is_some_and(|id| id.starts_with('-'));
+        // A member that chooses its own id takes a UUID, or a name.
+        let is_name = !is_of_broker && self.id.len() < ENCODED_UUID;
+        let own = if is_name { self.id.to_string() } else { short_member_id(&self.id) };
+        if self.client.is_empty() { own } else { format!("{} {own}", self.client) }
+    }
+}
+
+/// The length of a UUID in base 64.
+const ENCODED_UUID: usize = 22;
+
+fn short_member_id(id: &str) -> String {
+    id.rsplit('-').next().unwrap_or(id).chars().take(4).collect()
+}
+
+/// Shortens the ids of members in a sentence as [`GroupMember::label`] does.
+pub fn shorten_member_ids(text: &str) -> String {
+    /// A client's name is followed by `-` and a UUID.
+    const UUID: usize = 36;
+    let shortened = |word: &str| {
+        let (client, id) = word.split_at_checked(word.len().checked_sub(UUID)?)?;
+        let is_id = id.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
+        if client.is_empty() && is_id {
+            // The ids of members in KIP-848 do not contain the client id.
+            return Some(format!("member {}", short_member_id(id)));
+        }
+        Some(format!("{} {}", client.strip_suffix('-').filter(|_| is_id)?, short_member_id(id)))
+    };
+    let words = text.split(' ').map(|word| shortened(word).unwrap_or_else(|| word.to_owned()));
+    words.collect::<Vec<_>>().join(" ")
+}
+
+/// A partition that a group reads or has read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupPartitionView {
+    pub name: PartitionName,
+    /// The committed offset.
+    pub committed: Option<i64>,
+    /// The high watermark.
+    pub end: Option<i64>,
+    /// The member that reads it, by its index in [`GroupDetail::members`].
+    pub owner: Option<usize>,
+    /// The follower that this member reads it from, if it does not read from the leader (KIP-392).
+    pub follower: Option<BrokerId>,
+    /// How long ago the committed offset was the end of the partition, in milliseconds. Beyond [`BEHIND_MAX_MS`] it is estimated.
+    pub behind_ms: Option<u64>,
+    /// How long the committed offset has not moved although records wait, in milliseconds.
+    pub stalled_ms: u64,
+    /// The lag of the last minute, the newest last.
+    pub lag_history: Vec<u64>,
+}
+
+/// The largest time lag that is measured.
+pub const BEHIND_MAX_MS: u64 = 60_000;
+
+/// Members commit every five seconds by default (`auto.commit.interval.ms`). A member that commits nothing for longer than this, in milliseconds,
+/// may be stuck.
+pub const STUCK_AFTER_MS: u64 = 8_000;
+
+impl GroupDetail {
+    /// Whether its members share records.
+    pub fn is_share_group(&self) -> bool {
+        self.other_kind.as_deref() == Some(SHARE_GROUP_TYPE)
+    }
+
+    /// Whether more than its state is known.
+    pub fn knows_more_than_state(&self) -> bool {
+        self.other_kind.is_none() || self.assignor.is_some()
+    }
+
+    /// The partitions whose member makes no progress although records wait, the longest wait first. The time before the group became stable does not
+    /// count.
+    pub fn stalled_partitions(&self, now_ms: u64) -> Vec<&GroupPartitionView> {
+        let is_new = now_ms.saturating_sub(self.since_ms) < STUCK_AFTER_MS;
+        let is_stalled = |one: &&GroupPartitionView| one.owner.is_some() && one.stalled_ms >= STUCK_AFTER_MS && !is_new;
+        let mut stalled: Vec<&GroupPartitionView> = self.partitions.iter().filter(is_stalled).collect();
+        stalled.sort_by_key(|one| std::cmp::Reverse(one.stalled_ms));
+        stalled
+    }
+
+    /// The partitions without progress, if there are any.
+    pub fn stuck_summary(&self, now_ms: u64) -> Option<StuckGroup> {
+        let stalled = self.stalled_partitions(now_ms);
+        let worst = stalled.first().filter(|_| self.state == GroupState::Stable)?;
+        Some(StuckGroup {
+            name: Arc::clone(&self.name),
+            partition: worst.name.clone(),
+            partitions: stalled.len(),
+            stalled_ms: worst.stalled_ms,
+            behind: stalled.iter().filter_map(|one| one.lag()).sum(),
+        })
+    }
+}
+
+impl GroupPartitionView {
+    /// The lag in records.
+    pub fn lag(&self) -> Option<u64> {
+        Some(lag(self.committed?, self.end?))
+    }
+}
+
+/// A rebalance that has begun.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupRebalance {
+    pub at_ms: u64,
+    /// The generation that it ended; `None`: only the coordinator changed, and the generation is still valid.
+    pub generation: Option<i32>,
+    pub cause: String,
+    /// Its result; `None` while it runs, and if another rebalance began before its end.
+    pub effect: Option<RebalanceOutcome>,
+}
+
+/// The result of a rebalance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RebalanceOutcome {
+    /// Until every member read again, in milliseconds; `None`: it was not observed.
+    pub took_ms: Option<u64>,
+    /// How many partitions moved to another member.
+    pub moved: usize,
+    pub members: usize,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_of_members_are_as_short_as_their_labels() {
+        let id = "31834560-f924-4b1a-9c1e-28b07aaabbaf";
+        assert_eq!(shorten_member_ids(&format!("billing-{id} was silent")), "billing 28b0 was silent");
+        assert_eq!(shorten_member_ids(&format!("{id} joined")), "member 28b0 joined");
+        assert_eq!(shorten_member_ids("coordinator moved 2 → 3"), "coordinator moved 2 → 3");
+    }
+
+    #[test]
+    fn members_with_their_own_names_get_distinct_labels() {
+        let label = |client: &str, id: &str| {
+            let member = GroupMember { client: Arc::from(client), id: Arc::from(id), ..blank() };
+            member.label()
+        };
+        assert_eq!(label("billing", "billing-31834560-f924-4b1a-9c1e-28b07aaabbaf"), "billing 28b0");
+        assert_eq!(label("", "-31834560-f924-4b1a-9c1e-28b07aaabbaf"), "28b0");
+        assert_eq!(label("", "sharers-10-1"), "sharers-10-1");
+        assert_eq!(label("reports", "left"), "reports left");
+    }
+
+    fn blank() -> GroupMember {
+        GroupMember {
+            id: Arc::from(""),
+            client: Arc::from(""),
+            instance: None,
+            last_request_ms: None,
+            session_timeout_ms: 0,
+            host: Arc::from(""),
+            subscribes: Vec::new(),
+            rebalance_timeout_ms: 0,
+            epoch: None,
+            owns: Vec::new(),
+            revoking: Vec::new(),
+            pending_assignment: Vec::new(),
+            measured: ClientMetrics::default(),
+            throttle_ms: 0,
+            tasks: Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,770 @@
+//! What the console draws: an immutable snapshot of the cluster, and the interface that returns it ([`ConsoleBackend`]).
+//!
+//! Invariants: everything in a [`ClusterView`] is of the same moment (`at_ms`). Its size depends on the [`ViewRequest`] and the number of brokers,
+//! never on the number of partitions. Counts are exact, and lists are windows. An unknown value is `None`, never 0.
+//!
+//! Not here: colours, symbols and widths, and how a host gets the data.
+//!
+//! Units: times are milliseconds of the cluster's clock, which stops while paused and slows down with `speed`, unless the name contains
+//! `wall`. Rates are means over the last second of that clock.
+#![forbid(unsafe_code)]
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+mod attached;
+mod backend;
+mod brokers;
+mod client_errors;
+mod clock;
+pub mod cluster_api;
+pub mod command_history;
+mod conceal;
+mod diagnosis;
+pub mod event_buffer;
+mod faults;
+mod groups;
+pub mod ledger;
+mod lesson;
+pub mod lesson_model;
+mod messages;
+mod partition_detail;
+mod partition_name;
+mod pipelines;
+mod quorum;
+pub mod record_access;
+pub mod record_pairs;
+mod recorded;
+mod rules;
+mod sql;
+mod topic_tree;
+mod topics;
+mod wall_clock;
+
+pub use attached::{AttachedClusterDataKind, AttachedClusterStatus, UnavailableClusterData};
+pub use backend::*;
+pub use brokers::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, QuorumRoleView};
+pub use client_errors::{
+    ClientError, ClientErrorKey, ClientErrorKind, ClientErrorMeaning, ClientErrorResource, ClientErrorSeverity,
+};
+pub use clock::{ClusterTime, SimulationInfo, ViewTimeMode, format_time_range};
+pub use diagnosis::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
+pub use faults::{
+    CommandForecast, CommandForecastItem, FaultsScreenDataRequest, FaultsScreenDataResponse, LinkReplicationStats,
+    LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
+};
+pub use groups::{
+    BEHIND_MAX_MS, GroupDetail, GroupLagTrend, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState,
+    GroupSummaries, GroupSummary, GroupsScreenData, GroupsViewParameters, OpenTransaction, RebalanceOutcome,
+    STUCK_AFTER_MS, SharePartitionView, StaleLag, StuckGroup, TransactionRow, shorten_member_ids,
+};
+pub use kafkarium_client::sasl::NewScramCredential;
+pub use kafkarium_faults::{ActiveFault, FaultGlyphKind, FaultId, FaultKind};
+pub use kafkarium_protocol::ids::BrokerId;
+pub use lesson::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView};
+pub use messages::{
+    CAPTURED_MESSAGES_MAX, CapturedMessageEndpoint, NetworkMessageDetail, NetworkMessageField, NetworkMessageRow,
+    NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView, short_client_id,
+};
+pub use partition_detail::{
+    FollowerFetchConsumer, PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaLogView,
+    TruncationStage, TruncationView, epoch_at,
+};
+pub use partition_name::{PartitionName, is_internal};
+pub use pipelines::{
+    ApplicationFramework, LocalProcess, PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph,
+    PipelineTopic, labeled_client_metrics,
+};
+pub use quorum::{
+    CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, QuorumLeaderTerm, QuorumMemberView, QuorumOutage,
+    QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
+};
+pub use recorded::RecordedTimeRange;
+pub use recorded::write_recording_file;
+pub use rules::{InvariantVerdict, ObservedInvariantViolation, RULE_NAMES};
+pub use sql::{SqlCell, SqlQueryState, SqlResult};
+pub use topic_tree::{BrokerReplicaCounts, InternalTopicCounts, TopicRowSummary, topics_to_expand};
+pub use topics::{
+    AllTopicsTotals, PartitionCommittedOffsetsView, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,
+    TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort, TopicsViewRequest,
+};
+pub use wall_clock::WallClockHistory;
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+use utoipa::ToSchema;
+
+/// The data that the console requests. A host returns exactly this and no more.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ViewRequest {
+    /// Index of the first requested row, in the requested order.
+    pub first_row: usize,
+    /// How many rows are in view. The host returns no more than these.
+    pub row_count: usize,
+    /// Only partitions whose name contains this, ignoring case; a leading `!` inverts. Empty: all.
+    pub filter: String,
+    /// The order of the rows.
+    pub sort: PartitionRowOrder,
+    /// Topics whose partitions have a row each. Other internal topics have a single row, unless a filter selects some of their partitions.
+    /// `None`: every partition has a row.
+    pub opened: Option<BTreeSet<Arc<str>>>,
+    /// For [`PartitionRowOrder::Topic`]: topics that are not `opened` list their partitions as far as these rows allow.
+    pub table_rows: usize,
+    /// The selected partition: the host returns its index ([`VisiblePartitionRows::selected_index`]), in the window or not.
+    pub selected: Option<PartitionName>,
+    /// Return the causes of this in [`ClusterView::explanation`].
+    pub explain: Option<ExplanationSubject>,
+    /// View this time in the recording instead of the present. Hosts that do not record ([`HostCapabilities::recall`]) ignore it.
+    pub at_ms: Option<u64>,
+    /// Where the timeline ends; `None`: at the viewed time.
+    pub end_ms: Option<u64>,
+    /// The length of the timeline.
+    pub window_ms: u64,
+    /// How many samples each timeline strip has.
+    pub strip_samples: usize,
+    /// How many samples each broker's rate history has.
+    pub spark_samples: usize,
+    /// Include consumer groups.
+    pub groups: Option<GroupsViewParameters>,
+    /// Include this many of the worst groups.
+    pub group_summaries: Option<usize>,
+    /// Include topics.
+    pub topics: Option<TopicsViewRequest>,
+    /// Include the planned replicas of new partitions.
+    pub placement: Option<PlacementPreviewRequest>,
+    /// Include the pipelines between applications and topics, with this many samples in each history.
+    pub pipelines: Option<usize>,
+    /// Include the metadata quorum.
+    pub quorum: bool,
+    /// Include messages.
+    pub wire: Option<NetworkMessagesRequest>,
+    /// Include the replicas of this partition and the groups that read it.
+    pub partition: Option<PartitionName>,
+    /// Include the details of a partition.
+    pub partition_detail: Option<PartitionDetailRequest>,
+    /// Include the details of a link, and the effects of a command.
+    pub faults: Option<FaultsScreenDataRequest>,
+}
+
+impl Default for ViewRequest {
+    fn default() -> ViewRequest {
+        ViewRequest {
+            first_row: 0,
+            row_count: 64,
+            filter: String::new(),
+            sort: PartitionRowOrder::WorstFirst,
+            opened: None,
+            table_rows: 0,
+            group_summaries: None,
+            selected: None,
+            explain: None,
+            at_ms: None,
+            end_ms: None,
+            window_ms: 60_000,
+            strip_samples: 120,
+            spark_samples: 16,
+            groups: None,
+            topics: None,
+            placement: None,
+            pipelines: None,
+            quorum: false,
+            wire: None,
+            partition: None,
+            partition_detail: None,
+            faults: None,
+        }
+    }
+}
+
+/// The order of the partition rows. Except by topic, rows that need attention come before healthy ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub enum PartitionRowOrder {
+    /// By severity, then by name.
+    #[default]
+    WorstFirst,
+    Name,
+    /// Largest lag first.
+    RecordsBehind,
+    /// Fastest high watermark first.
+    Rate,
+    /// By name, below a row for each topic.
+    Topic,
+}
+
+/// The cluster at one moment.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct ClusterView {
+    /// Cluster time of everything in here, from the cluster's start.
+    pub at_ms: u64,
+    /// The same time in milliseconds since 1970 UTC.
+    pub wall_ms: i64,
+    /// Converts earlier times: see [`ClusterView::to_wall_ms`].
+    pub wall_clock: Arc<WallClockHistory>,
+    /// The offset of the user's time zone from UTC, in seconds. 0 if the host does not know it.
+    pub utc_offset_s: i32,
+    /// Which time this is.
+    pub clock: ViewTimeMode,
+    pub host: ClusterHostView,
+    /// Exact counts over all partitions, whatever the filter.
+    pub totals: PartitionHealthCounts,
+    /// The share of internal topics in `totals` and `brokers`.
+    pub internal: InternalTopicCounts,
+    /// All brokers, by id.
+    pub brokers: Vec<BrokerCard>,
+    /// The requested window of partitions.
+    pub rows: VisiblePartitionRows,
+    /// The events in the requested window of time.
+    pub timeline: Timeline,
+    /// The data behind the headline.
+    pub health: HealthSummary,
+    /// The causes requested in [`ViewRequest::explain`].
+    pub explanation: Option<CausalExplanation>,
+    /// The result of the rules for the cluster itself.
+    pub verdict: InvariantVerdict,
+    /// The result for the records of the host's own producers and consumers. `None`: the host has run no load.
+    pub ledger: Option<LedgerView>,
+    /// Every active fault, newest first: `undo` and `heal` end them.
+    pub faults: Vec<ActiveFault>,
+    /// The recorded range, if there is a recording.
+    pub recorded: Option<RecordedTimeRange>,
+    /// The open lesson, if there is one.
+    pub lesson: Option<LessonView>,
+    /// The consumer groups, as far as they were requested.
+    pub groups: Option<GroupsScreenData>,
+    /// The worst groups, if they were requested.
+    pub group_summaries: Option<GroupSummaries>,
+    /// The topics, as far as they were requested.
+    pub topics: Option<TopicListView>,
+    /// The planned replicas of new partitions, if they were requested.
+    pub placement: Option<PlacementPreview>,
+    /// The pipelines between applications and topics, if they were requested.
+    pub pipelines: Option<Box<PipelineGraph>>,
+    /// The metadata quorum, if it was requested.
+    pub quorum: Option<Box<QuorumView>>,
+    /// Messages, if they were requested and the host records them.
+    pub wire: Option<NetworkMessagesView>,
+    /// The partition requested in [`ViewRequest::partition`].
+    pub partition: Option<PartitionCommittedOffsetsView>,
+    /// The details of a partition, if they were requested and it exists.
+    pub partition_detail: Option<Box<PartitionDetailView>>,
+    /// The link and the forecast requested in [`ViewRequest::faults`].
+    pub link_faults: Option<Box<FaultsScreenDataResponse>>,
+}
+
+/// What a host is and what it can do. The console does not offer anything else.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ClusterHostView {
+    /// `local`, or the name of the attached cluster.
+    pub name: String,
+    /// `HOST:PORT,…` for clients.
+    pub bootstrap_servers: String,
+    /// The address of the HTTP interface, if there is one: `http://127.0.0.1:9308`.
+    pub http: Option<String>,
+    /// The folder with the settings for secured clients, if there is one.
+    pub settings: Option<PathBuf>,
+    /// What the host can do.
+    pub can: HostCapabilities,
+    /// Something the user must know about this machine: `machine stalled 1.2 s`.
+    pub notice: Option<String>,
+    /// What is lost when the user quits, as a sentence: `The data of this run is removed.` `None`: nothing.
+    pub quit_loses: Option<String>,
+    /// The simulated cluster that is shown; `None` on a live cluster.
+    pub world: Option<SimulationInfo>,
+    /// The state of the connection to an attached cluster; `None` if this process hosts the cluster.
+    pub attached: Option<AttachedClusterStatus>,
+}
+
+impl ClusterHostView {
+    /// Whether this is only a recording: it can be viewed at any recorded time, and there is no cluster behind it.
+    pub fn is_replay(&self) -> bool {
+        self.can.recall && !self.can.pause
+    }
+
+    /// The options for Kafka's own tools: `HOST:PORT`, and a file with the settings if they need one. Empty: they cannot reach the cluster.
+    pub fn kafka_tool_options(&self) -> String {
+        let server = self.bootstrap_servers.split(',').next().unwrap_or_default();
+        let needs_config = self.attached.as_ref().is_some_and(|attached| attached.needs_config);
+        if needs_config { format!("{server} --command-config FILE") } else { server.to_owned() }
+    }
+
+    /// Whether commands and forms may change the cluster.
+    pub fn may_change_cluster(&self) -> bool {
+        !self.is_replay() && self.attached.as_ref().is_none_or(|attached| attached.may_change)
+    }
+}
+
+/// What a host can do besides showing the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct HostCapabilities {
+    /// Pause and resume the cluster.
+    pub pause: bool,
+    /// Run the cluster slower than real time.
+    pub slow: bool,
+    /// Advance the simulation by one event.
+    pub step: bool,
+    /// Rewind the cluster itself, and let it continue differently from there.
+    pub rewind: bool,
+    /// Show a recorded time ([`ViewRequest::at_ms`]) while the cluster continues to run.
+    pub recall: bool,
+    /// Inject faults: kill, suspend, cut and so on.
+    pub faults: bool,
+    /// Start a demo workload (`demo` on the empty screen).
+    pub demo: bool,
+    /// The host requests the data periodically, and can do so at once.
+    pub refresh: bool,
+    /// Query topics in SQL.
+    #[serde(default)]
+    pub sql: bool,
+    /// Clients can connect with TLS and log in.
+    #[serde(default)]
+    pub secure: bool,
+}
+
+/// Exact counts over all partitions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct PartitionHealthCounts {
+    pub partitions: u32,
+    pub no_leader: u32,
+    /// Partitions whose high watermark does not move although records wait above it.
+    pub stalled: u32,
+    /// Partitions with fewer in-sync replicas than replicas.
+    pub missing_copy: u32,
+    /// All others.
+    pub all_in_sync: u32,
+    /// Bytes a second from producers.
+    pub bytes_in_per_s: Option<u64>,
+    /// Bytes a second to consumers.
+    pub bytes_out_per_s: Option<u64>,
+    /// Records a second appended by leaders.
+    pub records_in_per_s: u64,
+    /// Partitions that are being reassigned to other brokers.
+    pub moving: u32,
+    /// Bytes that their new replicas have copied.
+    pub moving_copied: u64,
+    /// Bytes that their new replicas will have.
+    pub moving_bytes: u64,
+}
+
+/// A window of partition rows in the requested order.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct VisiblePartitionRows {
+    /// Rows that match the filter.
+    pub total: usize,
+    /// Index of `rows[0]`.
+    pub first: usize,
+    /// The rows in view.
+    pub rows: Vec<PartitionRow>,
+    /// The index of the selected partition, if it matches the filter.
+    pub selected_index: Option<usize>,
+}
+
+/// How severe a partition's problem is; the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub enum PartitionSeverity {
+    /// It has no leader.
+    NoLeader,
+    /// Its high watermark does not move although records wait above it.
+    Stalled,
+    /// Fewer in-sync replicas than replicas.
+    MissingCopy,
+    /// All in sync.
+    #[default]
+    Healthy,
+}
+
+/// Partitions of a topic that share one row. With 0 partitions, the row belongs to one partition.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct CollapsedPartitions {
+    pub partitions: u32,
+    /// How many of them are under-replicated. The others are in sync.
+    pub under_replicated: u32,
+}
+
+/// One partition with all its replicas.
+#[derive(Debug, Clone, PartialEq)]
+pub struct PartitionRow {
+    /// The partition, or the topic if its partitions share the row.
+    pub name: PartitionName,
+    /// The partitions that share the row.
+    pub folded: CollapsedPartitions,
+    /// The sums of a topic's row in [`PartitionRowOrder::Topic`].
+    pub summary: Option<TopicRowSummary>,
+    pub severity: PartitionSeverity,
+    pub leader: Option<BrokerId>,
+    pub leader_epoch: i32,
+    /// When this leader took over from another broker; `None` if that was not observed.
+    pub leader_changed_ms: Option<u64>,
+    /// Whether a replica is out of sync; those that a reassignment adds do not count.
+    pub is_under_replicated: bool,
+    /// The in-sync replicas, in Kafka's order.
+    pub isr: Vec<BrokerId>,
+    /// The eligible leader replicas (KIP-966).
+    pub elr: Vec<BrokerId>,
+    /// `min.insync.replicas` of its topic.
+    pub min_isr: u32,
+    /// Every replica, in the order of the assignment.
+    pub replicas: Vec<ReplicaView>,
+    /// The first offset kept.
+    pub log_start: i64,
+    /// The high watermark; `None` if it is not known now.
+    pub high_watermark: Option<i64>,
+    /// Records a second by which the high watermark grows.
+    pub records_per_s: Option<u64>,
+    /// Since when the high watermark does not move although it should.
+    pub stalled_since_ms: Option<u64>,
+    /// Why it stalls or has no leader, in a few words: `waits for 5`.
+    pub reason: String,
+}
+
+impl PartitionRow {
+    /// The leader's log end offset, or the highest of any replica while there is no leader.
+    pub fn log_end(&self) -> Option<i64> {
+        let leader = self.replicas.iter().find(|replica| Some(replica.broker) == self.leader);
+        leader.and_then(|replica| replica.log_end).or_else(|| self.replicas.iter().filter_map(|r| r.log_end).max())
+    }
+}
+
+/// One replica of a partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReplicaView {
+    pub broker: BrokerId,
+    pub role: ReplicaSyncStatus,
+    /// Its first offset.
+    pub log_start: i64,
+    /// Its log end offset; `None` while its store cannot be read.
+    pub log_end: Option<i64>,
+    /// Records of the leader it does not have.
+    pub behind: u64,
+    /// Records at its end that will be truncated, because they diverge from the leader's log.
+    pub to_truncate: u64,
+    /// Whether it is in the ISR.
+    pub in_isr: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ReplicaSyncStatus {
+    Leader,
+    /// It follows and is in the ISR.
+    InSync,
+    /// It follows, out of sync.
+    OutOfSync,
+    /// It is back and fetches what it missed.
+    CatchingUp,
+    /// It truncates its log to match the leader's.
+    Truncating,
+    /// Its broker is down.
+    Dead,
+    /// Its broker is down and has the last complete replica (the only member of the ISR or ELR).
+    LastComplete,
+    /// Its broker is suspended.
+    Suspended,
+}
+
+/// The events, on one axis of time.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct Timeline {
+    /// Where the axis ends: at [`ClusterView::at_ms`], or later if that is in the past.
+    pub end_ms: u64,
+    /// The length of the axis.
+    pub window_ms: u64,
+    /// Events, oldest first. If there are too many, the newest are kept, and `dropped` counts the others.
+    pub events: Vec<TimelineEvent>,
+    /// Events in the window that were left out.
+    pub dropped: u32,
+    /// Stalled or leaderless partitions over time, oldest first, one sample per column.
+    pub stalls: Vec<u32>,
+    /// Bytes a second from producers over time, oldest first; records a second if bytes are not known.
+    pub bytes_in: Vec<u64>,
+}
+
+/// An event on the timeline.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TimelineEvent {
+    /// Rises with time; an event has the same id in every view.
+    pub id: u64,
+    pub at_ms: u64,
+    /// Only in an attached cluster: it happened after this time and at `at_ms` at the latest.
+    pub since_ms: Option<u64>,
+    /// When it ended; `None`: it has no duration, or is still `ongoing`.
+    pub until_ms: Option<u64>,
+    /// It has not ended.
+    pub ongoing: bool,
+    pub kind: TimelineEventKind,
+    /// One line: `clicks-1 ISR 2,5 → 2`.
+    pub text: String,
+    pub broker: Option<BrokerId>,
+    pub partition: Option<PartitionName>,
+}
+
+/// Kinds of event; each has a lane, a glyph and a severity.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum TimelineEventKind {
+    /// A broker was killed, lost power or crashed.
+    BrokerDied,
+    /// A broker was stopped cleanly.
+    BrokerStopped,
+    BrokerStarting,
+    /// A broker is up and unfenced.
+    BrokerUp,
+    /// A broker was suspended.
+    Suspended,
+    /// A broker was resumed.
+    Resumed,
+    /// The controller fenced a broker.
+    Fenced,
+    LinkCut,
+    /// A link is slow or throttled.
+    LinkSlow,
+    /// A link loses or holds messages.
+    LinkLossy,
+    DiskSlow,
+    /// A disk is full or damaged.
+    DiskFault,
+    /// A fault ended.
+    Healed,
+    /// A partition has a new leader.
+    LeaderElected,
+    /// A partition has no leader.
+    LeaderLost,
+    /// There is a new active controller.
+    ControllerElected,
+    /// A voter has become a candidate.
+    CandidateStands,
+    /// There is no active controller.
+    ControllerLost,
+    /// The ISR shrank.
+    IsrShrunk,
+    /// The ISR grew.
+    IsrExpanded,
+    /// A high watermark does not move although it should.
+    HighWatermarkStalled,
+    /// A replica truncated its log.
+    Truncated,
+    RecordsLost,
+    /// A rule that every cluster keeps was broken.
+    RuleBroken,
+    /// A topic was created, altered or deleted.
+    TopicChanged,
+    /// A setting was changed.
+    ConfigChanged,
+    /// Members of a group have to join again, or partitions move between them.
+    GroupRebalances,
+    /// Every member of a group reads again.
+    GroupStable,
+    /// A client has used up a quota, and is throttled.
+    Throttled,
+    /// The machine stalled, or the clock was paused or slowed.
+    Clock,
+    /// A mark of the user.
+    Mark,
+    /// Clients are refused: a certificate has expired, or a user cannot log in.
+    Access,
+}
+
+impl TimelineEventKind {
+    /// Its name in JSON and in SQL, which does not change.
+    pub fn name(self) -> &'static str {
+        match self {
+            TimelineEventKind::BrokerDied => "broker_died",
+            TimelineEventKind::BrokerStopped => "broker_stopped",
+            TimelineEventKind::BrokerStarting => "broker_starting",
+            TimelineEventKind::BrokerUp => "broker_up",
+            TimelineEventKind::Suspended => "suspended",
+            TimelineEventKind::Resumed => "resumed",
+            TimelineEventKind::Fenced => "fenced",
+            TimelineEventKind::LinkCut => "link_cut",
+            TimelineEventKind::LinkSlow => "link_slow",
+            TimelineEventKind::LinkLossy => "link_lossy",
+            TimelineEventKind::DiskSlow => "disk_slow",
+            TimelineEventKind::DiskFault => "disk_fault",
+            TimelineEventKind::Healed => "healed",
+            TimelineEventKind::LeaderElected => "leader_elected",
+            TimelineEventKind::LeaderLost => "leader_lost",
+            TimelineEventKind::ControllerElected => "controller_elected",
+            TimelineEventKind::CandidateStands => "candidate_stands",
+            TimelineEventKind::ControllerLost => "controller_lost",
+            TimelineEventKind::IsrShrunk => "isr_shrunk",
+            TimelineEventKind::IsrExpanded => "isr_expanded",
+            TimelineEventKind::HighWatermarkStalled => "high_watermark_stalled",
+            TimelineEventKind::Truncated => "truncated",
+            TimelineEventKind::RecordsLost => "records_lost",
+            TimelineEventKind::RuleBroken => "rule_broken",
+            TimelineEventKind::TopicChanged => "topic_changed",
+            TimelineEventKind::ConfigChanged => "config_changed",
+            TimelineEventKind::GroupRebalances => "group_rebalances",
+            TimelineEventKind::GroupStable => "group_stable",
+            TimelineEventKind::Throttled => "throttled",
+            TimelineEventKind::Clock => "clock",
+            TimelineEventKind::Mark => "mark",
+            TimelineEventKind::Access => "access",
+        }
+    }
+}
+
+/// The data behind the headline. Fields without a present problem are empty.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct HealthSummary {
+    /// The broker that was lost last, if that still has effects or had some within the last half minute.
+    pub last_outage: Option<OutageSummary>,
+    /// Brokers that are back and catching up.
+    pub catching_up: Vec<BrokerCatchUpView>,
+    /// The worst partitions, at most three of each severity except `Healthy`, worst first.
+    pub worst: Vec<UnhealthyPartition>,
+    /// Since when there is no active controller.
+    pub no_controller_since_ms: Option<u64>,
+    /// Why the quorum cannot decide, and which voters may be elected.
+    pub election: Option<QuorumOutage>,
+    /// The group that has made no progress for longest.
+    pub stuck: Option<StuckGroup>,
+    /// Records that were lost according to the ledger, with the rule that lost them.
+    pub lost: Option<LostRecords>,
+    /// The worst loss of records on a disk.
+    pub disk: Option<DiskRecordLossView>,
+    /// The causes of the cluster's problems, the most severe first, then those of its clients.
+    pub diagnoses: Vec<ClusterProblemDiagnosis>,
+    /// The recent errors of clients, the most severe first.
+    pub client_errors: Vec<ClientError>,
+    /// The selected group if it falls behind, else the one that is furthest behind and not idle.
+    pub lagging: Option<GroupLagDiagnosis>,
+    /// There are no topics yet.
+    pub no_topics: bool,
+}
+
+/// The loss of a broker, and its effects.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OutageSummary {
+    pub broker: BrokerId,
+    pub at_ms: u64,
+    /// How: [`BrokerState::Killed`], `PowerLost`, `Stopped`, `Suspended` or `Crashed`.
+    pub state: BrokerState,
+    /// Partitions of users that have a new leader because of it.
+    pub elected: u32,
+    /// From the death to the last of those elections.
+    pub took_ms: u64,
+    /// When the controller will fence it, if it is not fenced yet.
+    pub fence_at_ms: Option<u64>,
+    /// When it was up again, if it is.
+    pub back_at_ms: Option<u64>,
+    /// Every leader that was elected since then was in sync.
+    pub is_clean: bool,
+}
+
+/// A broker that is back and catching up.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BrokerCatchUpView {
+    pub broker: BrokerId,
+    /// Replicas that are not in sync yet.
+    pub replicas: u32,
+    /// Records that it still has to fetch.
+    pub records: u64,
+    /// Records that it truncated, because no other replica had them.
+    pub truncated: u64,
+}
+
+/// A partition in the headline.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnhealthyPartition {
+    pub name: PartitionName,
+    pub severity: PartitionSeverity,
+    pub since_ms: u64,
+    /// The broker that blocks the partition: the one with the last complete replica, or a member of the ISR that
+    /// has not persisted the next record. `None`: it is not known.
+    pub waits_for: Option<BrokerId>,
+}
+
+/// Records that were lost on a broker's disk, or may be.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DiskRecordLossView {
+    pub broker: BrokerId,
+    pub name: PartitionName,
+    /// First lost offset.
+    pub from: i64,
+    /// The offset after the last; `None` if the end of the log is not known.
+    pub until: Option<i64>,
+    /// The loss is certain.
+    pub is_certain: bool,
+    /// No other replica has the records.
+    pub is_permanent: bool,
+}
+
+/// Records that are known to be lost.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostRecords {
+    pub count: u64,
+    /// The first partition concerned.
+    pub name: PartitionName,
+    /// First lost offset.
+    pub first_offset: i64,
+    /// Last lost offset.
+    pub last_offset: i64,
+    /// The rule that lost them: `acks=1 and the leader died`.
+    pub rule: String,
+}
+
+/// The ledger's counts of the records of the host's own clients.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Ledger)]
+pub struct LedgerView {
+    /// Acknowledged to the producer.
+    pub acked: u64,
+    /// Of those, seen readable below the high watermark.
+    pub readable: u64,
+    /// Acknowledged and lost.
+    pub lost: u64,
+    /// Readable more often than sent.
+    pub duplicated: u64,
+    /// Readable in another order than sent, per key.
+    pub reordered: u64,
+    /// Since when events are missing, so that the counts are not reliable.
+    pub unknown_since_ms: Option<u64>,
+}
+
+/// The subject of an explanation.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ExplanationSubject {
+    /// The worst problem; without one, the course of the latest loss.
+    Headline,
+    /// Time that is paused.
+    Clock,
+    /// An open transaction, by its transactional id.
+    Transaction(Arc<str>),
+    /// The state of a partition.
+    Partition(PartitionName),
+    /// The state of a broker.
+    Broker(BrokerId),
+    /// The state of a consumer group.
+    Group(Arc<str>),
+    /// Why an application reads fewer records than are written, or that it keeps up.
+    Application(Arc<str>),
+    /// The present controller, or why there is none.
+    Quorum,
+    /// The diagnosis with this cause.
+    Diagnosis(DiagnosisCause),
+    /// An error that a client receives.
+    ClientError(ClientErrorKey),
+}
+
+/// A chain of causes, the first cause first.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CausalExplanation {
+    /// The subject, as in the request.
+    pub about: ExplanationSubject,
+    /// As a question: `Why does payments-2's high watermark stand at 40,418?`
+    pub question: String,
+    pub steps: Vec<CausalExplanationStep>,
+    /// The first cause is no longer kept.
+    pub truncated: bool,
+}
+
+/// One step in a chain of causes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CausalExplanationStep {
+    /// When it happened, or will happen if nothing changes (`expected`).
+    pub at_ms: u64,
+    pub kind: TimelineEventKind,
+    /// One or two sentences.
+    pub text: String,
+    /// It has not happened yet.
+    pub expected: bool,
+}

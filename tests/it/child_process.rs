@@ -1,0 +1,114 @@
+//! Child processes of tests and benchmarks. Benchmarks include this file, so it imports nothing of the tests.
+//!
+//! Invariant: no process outlives its value, also when a test fails.
+
+use rustix::process::{Pid, Signal, kill_process};
+use std::io::{Read, Write};
+use std::ops::{Deref, DerefMut};
+use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+/// How long a process may take to end on a busy machine.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(180);
+
+/// A [`Child`] that is killed when it is dropped.
+pub(crate) struct ChildProcess(Child);
+
+impl ChildProcess {
+    #[track_caller]
+    pub(crate) fn spawn(command: &mut Command) -> ChildProcess {
+        ChildProcess(command.spawn().expect("the program starts"))
+    }
+
+    /// `None` while it runs.
+    pub(crate) fn exit_status(&mut self) -> Option<ExitStatus> {
+        self.0.try_wait().expect("the state of a child")
+    }
+
+    #[track_caller]
+    pub(crate) fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.0), signal).expect("the process runs");
+    }
+
+    /// Sends a signal, and waits for the end.
+    #[track_caller]
+    pub(crate) fn stop(&mut self, signal: Signal) -> ExitStatus {
+        self.signal(signal);
+        self.wait_exit()
+    }
+
+    /// Waits for the end.
+    ///
+    /// # Panics
+    /// If it still runs after [`EXIT_TIMEOUT`].
+    #[track_caller]
+    pub(crate) fn wait_exit(&mut self) -> ExitStatus {
+        let started = Instant::now();
+        loop {
+            if let Some(status) = self.exit_status() {
+                return status;
+            }
+            assert!(started.elapsed() < EXIT_TIMEOUT, "the process still runs after {EXIT_TIMEOUT:?}");
+            thread::sleep(Duration::from_millis(5));
+        }
+    }
+
+    /// Waits for the end, and reads the pipes that the caller has not taken.
+    #[track_caller]
+    pub(crate) fn wait_output(mut self) -> Output {
+        let readers = [read_in_background(self.0.stdout.take()), read_in_background(self.0.stderr.take())];
+        let status = self.wait_exit();
+        let [stdout, stderr] = readers.map(|reader| reader.join().expect("no panic"));
+        Output { status, stdout, stderr }
+    }
+}
+
+impl From<Child> for ChildProcess {
+    fn from(child: Child) -> ChildProcess {
+        ChildProcess(child)
+    }
+}
+
+impl Deref for ChildProcess {
+    type Target = Child;
+
+    fn deref(&self) -> &Child {
+        &self.0
+    }
+}
+
+impl DerefMut for ChildProcess {
+    fn deref_mut(&mut self) -> &mut Child {
+        &mut self.0
+    }
+}
+
+impl Drop for ChildProcess {
+    fn drop(&mut self) {
+        // It may have ended already.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Runs a command to its end, with `input` in a pipe as its standard input.
+#[track_caller]
+pub(crate) fn run_with_input(command: &mut Command, input: impl Into<Vec<u8>>) -> Output {
+    let mut child = ChildProcess::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()));
+    let mut stdin = child.stdin.take().expect("a pipe");
+    let input = input.into();
+    // The write may fail: a process that rejects its options does not read.
+    thread::spawn(move || stdin.write_all(&input));
+    child.wait_output()
+}
+
+fn read_in_background(pipe: Option<impl Read + Send + 'static>) -> thread::JoinHandle<Vec<u8>> {
+    thread::spawn(move || {
+        let mut bytes = Vec::new();
+        if let Some(mut pipe) = pipe {
+            pipe.read_to_end(&mut bytes).expect("a readable pipe");
+        }
+        bytes
+    })
+}
