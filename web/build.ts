@@ -1,7 +1,7 @@
 /**
  * Writes `kafkarium.html`: the page with its script, style, font, module and licences.
  *
- * usage: tsx build.ts MODULE.wasm RUST-LICENCES.txt OUT.html, with VERSION and REPOSITORY in the environment
+ * usage: tsx build.ts MODULE.wasm RUST-LICENCES.txt OUT.html, with VERSION in the environment
  */
 
 import { createHash } from "node:crypto";
@@ -42,8 +42,8 @@ function licence(name: string): string {
 }
 
 const [modulePath, rustLicences, out] = process.argv.slice(2);
-const { VERSION, REPOSITORY } = process.env;
-if (!modulePath || !rustLicences || !out || !VERSION || !REPOSITORY) throw new Error("run scripts/release web");
+const { VERSION } = process.env;
+if (!modulePath || !rustLicences || !out || !VERSION) throw new Error("run scripts/release web");
 
 const script = bundle("src/main.ts", { WORKER_SOURCE: JSON.stringify(bundle("src/worker.ts")) });
 const css = read("node_modules/@xterm/xterm/css/xterm.css") + read("src/page.css");
@@ -56,7 +56,6 @@ const parts: Record<string, string> = {
   module: gzipSync(readFileSync(modulePath), { level: 9 }).toString("base64"),
   licences: escapeHtml(licences.join(`\n${"-".repeat(80)}\n`)),
   version: escapeHtml(VERSION),
-  repository: escapeHtml(REPOSITORY),
 };
 const page = read("src/index.html").replace(/\{\{(\w+)\}\}/g, (_, name: string) => {
   const part = parts[name];

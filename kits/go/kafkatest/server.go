@@ -225,7 +225,7 @@ func program() (string, error) {
 	}
 	found, err := exec.LookPath("kafkarium")
 	if err != nil {
-		return "", errors.New("there is no kafkarium here: `cargo install --git https://github.com/kafkarium/kafkarium`, " +
+		return "", errors.New("there is no kafkarium here: run `cargo install --path .` in its checkout, " +
 			"or name it in KAFKARIUM")
 	}
 	return found, nil

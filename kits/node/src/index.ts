@@ -436,7 +436,7 @@ function program(): string {
   const found = folders.map((folder) => join(folder, "kafkarium")).find(isProgram);
   if (found) return found;
   throw new KafkariumError(
-    "there is no kafkarium here: `cargo install --git https://github.com/kafkarium/kafkarium`, or name it in KAFKARIUM",
+    "there is no kafkarium here: run `cargo install --path .` in its checkout, or name it in KAFKARIUM",
   );
 }
 

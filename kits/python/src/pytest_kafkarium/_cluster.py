@@ -350,7 +350,7 @@ def _program() -> str:
         return found
     if told:
         raise KafkariumError(f"KAFKARIUM={told} is no program")
-    install = "`cargo install --git https://github.com/kafkarium/kafkarium`"
+    install = "run `cargo install --path .` in its checkout"
     raise KafkariumError(f"there is no kafkarium here: {install}, or name it in KAFKARIUM")
 
 

@@ -219,6 +219,6 @@ final class Server {
             .map(Path::toString)
             .findFirst()
             .orElseThrow(() -> new KafkariumException(
-                "there is no kafkarium here: `cargo install --git https://github.com/kafkarium/kafkarium`, or name it in KAFKARIUM"));
+                "there is no kafkarium here: run `cargo install --path .` in its checkout, or name it in KAFKARIUM"));
     }
 }
