@@ -25,7 +25,7 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "acks=all",
         "leader-failover",
-        "The leader answers a producer only when every replica in sync has the record.",
+        "The leader acknowledges a record only when every in-sync replica has it.",
     ),
     define_term(
         "advertised.listeners",
@@ -47,21 +47,21 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "broker epoch",
         "wiped-disk",
-        "A number that a broker gets each time it starts, so that it is not taken for what it was before.",
+        "A number that a broker gets each time it starts, so that requests from its previous run are rejected.",
     ),
     define_term("candidate", "split-vote", "A voter that asks the other voters to make it the controller."),
     define_term("cleaner", "compaction", "The part of a broker that removes old records from compacted topics."),
     define_term(
         "committed",
         "follow-one-record",
-        "Every replica in sync has the record, and enough are in sync: consumers can read it.",
+        "Every in-sync replica has the record, and enough replicas are in sync: consumers can read it.",
     ),
     define_term(
         "committed offset",
         "at-most-at-least",
-        "The offset at which a group continues in a partition after a restart or a rebalance.",
+        "The offset from which a group resumes a partition after a restart or a rebalance.",
     ),
-    define_term("compaction", "compaction", "Kafka deletes a record when a newer one has the same key."),
+    define_term("compaction", "compaction", "Kafka eventually deletes a record if a newer one has the same key."),
     define_term("consumer", "what-kafka-is-for", "A program that reads records."),
     define_term(
         "consumer group",
@@ -71,9 +71,13 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "controlled shutdown",
         "crash-and-shutdown",
-        "A broker hands its partitions to other leaders before it stops.",
+        "A broker hands over the leadership of its partitions before it stops.",
     ),
-    define_term("controller", "leader-failover", "The broker that decides which replica leads each partition."),
+    define_term(
+        "controller",
+        "leader-failover",
+        "The server that manages the cluster's metadata and elects the leader of each partition.",
+    ),
     define_term(
         "cooperative",
         "ways-to-share",
@@ -87,7 +91,7 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "eager",
         "ways-to-share",
-        "A way to rebalance in which all members first give back all their partitions.",
+        "A way to rebalance in which all members first give up all their partitions.",
     ),
     define_term(
         "eligible leader replica, ELR",
@@ -102,20 +106,28 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "fenced",
         "zombie-leader",
-        "Shut out: the others refuse requests from a server or client that was replaced.",
+        "Shut out: the others reject requests from a server or client that was replaced.",
     ),
-    define_term("follower", "follow-one-record", "A replica that copies what its leader has."),
-    define_term("generation", "one-to-four-consumers", "A number of a consumer group that rises with each rebalance."),
+    define_term("follower", "follow-one-record", "A replica that fetches records from its leader."),
+    define_term(
+        "generation",
+        "one-to-four-consumers",
+        "A consumer group's counter, which increases with each rebalance.",
+    ),
     define_term("group coordinator", "consumer-dies", "The broker that keeps track of a consumer group."),
     define_term("heartbeat", "consumer-dies", "A message that says “I am alive”."),
-    define_term("high watermark", "follow-one-record", "A mark in the log: consumers can read the records below it."),
+    define_term(
+        "high watermark",
+        "follow-one-record",
+        "The offset below which records are committed, so that consumers can read them.",
+    ),
     define_term(
         "idempotent",
         "exactly-once",
-        "A producer that numbers its batches, so that none is written twice when it tries again.",
+        "A producer with an id and sequence numbers, so that its retries write no duplicates.",
     ),
     define_term("in sync", "follow-one-record", "A replica is in sync while it keeps up with its leader."),
-    define_term("ISR", "leader-failover", "All replicas of a partition that are in sync."),
+    define_term("ISR", "leader-failover", "The set of a partition's in-sync replicas."),
     define_term("key", "keys-and-partitions", "A part of the record that decides which partition the record goes to."),
     define_term(
         "lag",
@@ -128,12 +140,8 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "Consumers with read_committed read up to here: what follows may belong to an open transaction.",
     ),
     define_term("leader", "what-kafka-is-for", "The replica that producers write to and that the others copy."),
-    define_term("leader epoch", "leader-failover", "A number of a partition that rises with each new leader."),
-    define_term(
-        "log",
-        "follow-one-record",
-        "The records of a partition in their order. New ones are added at the end.",
-    ),
+    define_term("leader epoch", "leader-failover", "A partition's counter, which increases with each new leader."),
+    define_term("log", "follow-one-record", "The records of a partition, in order. New ones are appended to the end."),
     define_term("member", "one-to-four-consumers", "A consumer that belongs to a consumer group."),
     define_term(
         "metadata log",
@@ -143,31 +151,31 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "min.insync.replicas",
         "follow-one-record",
-        "The leader refuses a write with acks=all while fewer replicas than this are in sync.",
+        "The leader rejects a write with acks=all while fewer replicas than this are in sync.",
     ),
-    define_term("offset", "follow-one-record", "A record's place in the log of its partition, counted from 0."),
+    define_term("offset", "follow-one-record", "A record's position in the log of its partition, counted from 0."),
     define_term(
         "partition",
         "what-kafka-is-for",
-        "A part of a topic with a log of its own. Kafka keeps order only within a partition.",
+        "A part of a topic with its own log. Kafka keeps order only within a partition.",
     ),
     define_term("pre-vote", "split-vote", "A voter asks whether it would be elected, before it calls an election."),
     define_term(
         "preferred leader",
         "leaders-pile-up",
-        "The first broker in a partition's list of replicas. It leads when it can.",
+        "The first broker in a partition's replica list. A preferred leader election moves leadership back to it.",
     ),
     define_term("producer", "what-kafka-is-for", "A program that writes records."),
     define_term("quorum", "lose-the-quorum", "A majority of the voters, which every decision needs."),
     define_term(
         "quota",
         "noisy-neighbour",
-        "How much a client may write, read or ask for per second before brokers let it wait.",
+        "How much a client may write, read or request per second on each broker before that broker throttles it.",
     ),
     define_term(
         "rack",
         "power-cut",
-        "A zone whose brokers can fail together. Kafka puts the replicas of a partition into different racks.",
+        "A group of brokers that can fail together, such as a zone. New partitions get replicas in different racks.",
     ),
     define_term("reassignment", "add-a-broker", "Moving a partition's replicas to other brokers."),
     define_term(
@@ -176,20 +184,20 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "A consumer group assigns its partitions again, because a member has joined or left.",
     ),
     define_term("record", "what-kafka-is-for", "What a producer writes: a value, and often a key."),
-    define_term("replica", "what-kafka-is-for", "One of the copies of a partition, each on another broker."),
+    define_term("replica", "what-kafka-is-for", "One of the copies of a partition, each on a different broker."),
     define_term("retention", "retention-overtakes", "How long Kafka keeps records before it deletes them."),
     define_term("schema", "renamed-on-friday", "Which fields records have, and what they mean."),
     define_term(
         "schema registry",
         "renamed-on-friday",
-        "A server that keeps schemas, and refuses one that would break readers.",
+        "A server that stores schemas, and rejects a new version that fails its compatibility check.",
     ),
+    define_term("segment", "retention-overtakes", "One of the files of a log. Retention deletes only whole segments."),
     define_term(
-        "segment",
-        "retention-overtakes",
-        "A piece of a log. Kafka deletes old records only by whole segments.",
+        "session",
+        "consumer-dies",
+        "How long a broker or a consumer still counts as alive after its last heartbeat.",
     ),
-    define_term("session", "consumer-dies", "The time for which a broker or a consumer is trusted while it is silent."),
     define_term(
         "session timeout",
         "consumer-dies",
@@ -198,12 +206,12 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     define_term(
         "share group",
         "queue-or-log",
-        "Consumers that share records: each record goes to one of them, and comes again if it is not acknowledged.",
+        "Consumers that share records: each goes to one of them, and is redelivered if it is not acknowledged.",
     ),
     define_term(
         "static member",
         "rolling-deployment",
-        "A member with a name that stays: its partitions wait for it while it restarts.",
+        "A member with a fixed group.instance.id: it keeps its partitions across a short restart.",
     ),
     define_term(
         "tombstone",
@@ -211,13 +219,17 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "A record with a key and no value. It deletes the key from a compacted topic.",
     ),
     define_term("topic", "what-kafka-is-for", "A named collection of records, divided into partitions."),
-    define_term("transaction", "exactly-once", "Records and offsets that count together: all of them or none."),
+    define_term(
+        "transaction",
+        "exactly-once",
+        "Records and offsets that are committed atomically: all of them or none.",
+    ),
     define_term(
         "unclean election",
         "acks-all-is-not-enough",
         "A replica that was not in sync is made the leader. Records may be lost.",
     ),
-    define_term("under-replicated", "rolling-restart", "Some replica of the partition is not in sync."),
+    define_term("under-replicated", "rolling-restart", "At least one replica of the partition is not in sync."),
     define_term("voter", "kill-the-controller", "A server that takes part in electing the controller."),
     define_term("zombie", "zombie-leader", "A leader that has been replaced and does not know it."),
 ];
