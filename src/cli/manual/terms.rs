@@ -21,7 +21,7 @@ No lesson explains these two:
 | term | meaning | page |
 |---|---|---|
 | ACL | A rule that allows or denies a user an operation on a topic, a group or the cluster. | [Access](access.md) |
-| ledger | kafkarium's count of the records that its own producers got acknowledged, and of those that are lost. | [Console](console.md) |
+| ledger | kafkarium's count of acknowledged and lost records, for all producers. The console's ledger row counts only kafkarium's own producers, and adds duplicated and reordered records. | [HTTP](http.md#the-ledger) |
 ";
 
 /// The whole page.
