@@ -116,11 +116,7 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
     ),
     define_term("group coordinator", "consumer-dies", "The broker that keeps track of a consumer group."),
     define_term("heartbeat", "consumer-dies", "A message that says “I am alive”."),
-    define_term(
-        "high watermark",
-        "follow-one-record",
-        "The offset below which records are committed, so that consumers can read them.",
-    ),
+    define_term("high watermark", "follow-one-record", "A mark in the log: consumers can read the records below it."),
     define_term(
         "idempotent",
         "exactly-once",
