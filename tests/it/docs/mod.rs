@@ -1,8 +1,6 @@
-//! The documentation: generated parts are fresh, links lead somewhere, commands parse, and examples print what their page shows (`examples`).
+//! The documentation: generated parts are fresh, links lead somewhere, and commands parse, also those that are marked with `needs=`.
 //!
-//! Not here: whether a lesson's text is true (`play --check`), and the pictures (`console::pictures`).
-
-mod examples;
+//! Not here: whether the commands work (`tests/manual`), whether a lesson's text is true (`play --check`), and the pictures (`console::pictures`).
 
 use clap::error::ErrorKind;
 use kafkarium::cli::{self, manual};
@@ -166,8 +164,9 @@ fn command_error(args: &[String], is_mention: bool) -> Option<String> {
     (!(is_help || is_mention && lacks)).then(|| format!("{}\n  {error}", args.join(" ")))
 }
 
-/// The mistakes in a block of code.
-fn errors_in_block(block: &str, language: &str) -> Vec<String> {
+/// The mistakes in a block of code. Its info string has the language, and then tags.
+fn errors_in_block(block: &str, info: &str) -> Vec<String> {
+    let language = info.split(' ').next().unwrap_or_default();
     match language {
         // A complete lesson, as a user writes it.
         "markdown" if block.starts_with("---") => kafkarium_lessons::parse_lesson("a lesson", block)
@@ -175,7 +174,8 @@ fn errors_in_block(block: &str, language: &str) -> Vec<String> {
             .map(|error| error.to_string())
             .into_iter()
             .collect(),
-        "kafkarium" => {
+        // With a tag it is a part of an incident, which has lines of its own.
+        "kafkarium" if info == language || info.contains(" file=") => {
             let lines = block.lines().take_while(|line| *line != "----").map(|line| line.trim_start_matches("! "));
             let is_command = |line: &&str| {
                 !line.starts_with('#') && !LESSON_DIRECTIVES.iter().any(|word| line.starts_with(&format!("{word} ")))
@@ -201,8 +201,8 @@ fn every_command_that_a_page_shows_parses() {
         for event in Parser::new_ext(&text, Options::ENABLE_TABLES) {
             let errors = match event {
                 Event::Start(Tag::CodeBlock(kind)) => {
-                    let language = if let CodeBlockKind::Fenced(language) = &kind { language.as_ref() } else { "" };
-                    block = Some((language.to_owned(), String::new()));
+                    let info = if let CodeBlockKind::Fenced(info) = &kind { info.as_ref() } else { "" };
+                    block = Some((info.to_owned(), String::new()));
                     continue;
                 }
                 Event::Text(part) => {
@@ -210,8 +210,8 @@ fn every_command_that_a_page_shows_parses() {
                     continue;
                 }
                 Event::End(TagEnd::CodeBlock) => {
-                    let (language, text) = block.take().expect("it has begun");
-                    errors_in_block(&text, &language)
+                    let (info, text) = block.take().expect("it has begun");
+                    errors_in_block(&text, &info)
                 }
                 Event::Code(span) if span.starts_with("kafkarium ") || span.starts_with("cargo run ") => {
                     find_commands(&span).iter().filter_map(|args| command_error(args, true)).collect()
