@@ -10,8 +10,9 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
 
-/// The first command that fails ends the shell, and the shell ends its jobs.
-const SETUP: &str = r#"set -eE -o pipefail
+/// The first command that fails ends the shell, and the shell ends its jobs. The loop ends them all if the test is killed during a command.
+const SETUP: &str = r#"( { while kill -0 $PPID; do sleep 1; done; kill 0; } & )
+set -eE -o pipefail
 trap 'echo "line $LINENO: exit code $? of: $BASH_COMMAND"' ERR
 trap 'set +e; trap - ERR; trap "" TERM; kill 0; kill -CONT 0; wait' EXIT
 "#;
