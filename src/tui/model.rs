@@ -40,6 +40,8 @@ pub struct Model {
     pub mouse: bool,
     /// Whether the legend is shown.
     pub legend: bool,
+    /// Whether the front end shows `pending_confirm` as a button, which must not vanish before a click.
+    pub has_confirm_button: bool,
     /// The open screen.
     pub screen: Screen,
     pub cluster: cluster::ClusterScreen,

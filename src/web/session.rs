@@ -58,8 +58,10 @@ impl Default for BrowserSession {
         let empty = RunLink { commands: Vec::new(), ..RunLink::demo(1) };
         let backend = LessonBackend::with_base(RunLinkReplay::new(empty).finish());
         let theme = Theme::new(ThemeName::Dark).with_color_depth(ColorDepth::TrueColor);
+        let mut driver = ConsoleModelDriver::new(&backend, theme, 80, 24);
+        driver.model.has_confirm_button = true;
         BrowserSession {
-            driver: ConsoleModelDriver::new(&backend, theme, 80, 24),
+            driver,
             backend,
             opening: None,
             viewport: Viewport { columns: 80, rows: 24, ..Viewport::default() },

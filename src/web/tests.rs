@@ -87,6 +87,21 @@ fn the_page_opens_on_a_running_cluster_and_its_address_follows_the_commands() {
 }
 
 #[test]
+fn the_button_that_confirms_a_kill_stays_until_it_is_pressed() {
+    let mut page = TestPage::open("seed=1", false);
+    let has_button = |page: &TestPage| page.state.keys.iter().any(|button| button.label.starts_with("confirm: kill"));
+    page.send(json!({ "type": "text", "text": "K" }));
+    page.run_until(has_button);
+    for _ in 0..3 {
+        page.now_ms += 11_000;
+        page.send(json!({ "type": "tick" }));
+        assert!(has_button(&page), "{:?}", page.state.keys);
+    }
+    page.send(json!({ "type": "text", "text": "K" }));
+    page.run_until(|page| page.screen().contains("died") || page.screen().contains("is down"));
+}
+
+#[test]
 fn an_invalid_link_is_reported_and_the_demo_runs() {
     let mut page = TestPage::open("seed=1&do=1+quit", false);
     assert!(page.last_warning().starts_with("The link cannot be opened: `do=1 quit`"), "{}", page.last_warning());

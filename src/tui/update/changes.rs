@@ -19,15 +19,15 @@ const PREVIEW_TTL_MS: u64 = 10_000;
 /// How often the users of something are requested before it is destroyed.
 const PREVIEW_REFRESH_MS: u64 = 1_000;
 
-/// Removes an old effect from the hint row, because it may no longer be true.
-pub(crate) fn expire_pending_confirm(model: &mut Model) {
-    if model
-        .pending_confirm
-        .as_ref()
-        .is_some_and(|pending| model.now_ms.saturating_sub(pending.since_ms) >= PREVIEW_TTL_MS)
-    {
-        model.pending_confirm = None;
-    }
+/// An old effect may no longer be true. It leaves the hint row, or is requested again if it has a button.
+pub(crate) fn expire_pending_confirm(model: &mut Model) -> Option<Cmd> {
+    let now_ms = model.now_ms;
+    let expired = model.pending_confirm.take_if(|pending| now_ms.saturating_sub(pending.since_ms) >= PREVIEW_TTL_MS)?;
+    model.has_confirm_button.then(|| {
+        let request = Cmd::RequestForecast(expired.forecast.line.clone());
+        model.pending_confirm = Some(PendingKeyConfirm { since_ms: now_ms, ..expired });
+        request
+    })
 }
 
 /// Requests the users again while the confirmation is open, because the lookup takes time.

@@ -122,10 +122,11 @@ fn on_background_reply(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> 
 fn on_tick(model: &mut Model, now_ms: u64) -> Vec<Cmd> {
     model.now_ms = now_ms;
     model.toasts.retain(|toast| !toast.is_expired(now_ms));
-    changes::expire_pending_confirm(model);
+    let renewal = changes::expire_pending_confirm(model);
     time::on_tick(model);
     model.pressed_key = model.pressed_key.filter(|echo| now_ms.saturating_sub(echo.since_ms) < KEY_ECHO_MS);
     let mut cmds = changes::refresh_confirm_dialog(model);
+    cmds.extend(renewal);
     cmds.extend(pipelines::request_sample(model));
     cmds.extend(access::request_lists_if_due(model));
     cmds
