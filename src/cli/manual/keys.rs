@@ -1,4 +1,4 @@
-//! The console's keys in `docs/console.md`, from the table of keys and the help of each screen.
+//! The console's screens and keys in `docs/console.md`, from the table of keys and the help of each screen.
 //!
 //! Invariant: the page has the texts of `?`; a key with the same meaning on several screens is described once.
 
@@ -21,69 +21,87 @@ fn screens_with_key(key_label: &str, help: &str) -> Vec<&'static str> {
     pages::ALL.iter().filter(|sheet| has(sheet.keys)).map(|sheet| sheet.name).collect()
 }
 
-/// How to read each screen, and the keys that only it has.
+/// Whether a screen's row only repeats what its keys do everywhere: move, change the pane, list the actions or filter.
+fn is_global_meaning(key_label: &str, help: &str) -> bool {
+    ["j k ↓ ↑", "h j k l", "Tab"].contains(&key_label) || ["all actions", "filter"].contains(&help)
+}
+
+/// How to read each screen, with the digit that opens it.
 pub(super) fn screens_section() -> String {
     let mut text = String::new();
+    let mut previous = "";
     for sheet in pages::ALL {
-        let reading: Vec<String> = sheet.help.iter().map(|part| textwrap::fill(part, wrapping_options(120))).collect();
-        let _ = write!(text, "### {}\n\n{}\n\n", sheet.name, reading.join("\n\n"));
-        let own = sheet
-            .keys
-            .help_rows()
-            .filter(|(_, key_label, help)| screens_with_key(key_label, help).len() < SHARED_SCREENS_MIN);
-        write_key_table(
-            &mut text,
-            own.map(|(requirement, key_label, help)| key_cells(*requirement, key_label, help)).collect(),
-        );
+        // Records is below the tab of Topics, and has no digit of its own.
+        let digit = if sheet.tab.keys == previous { String::new() } else { format!(" (`{}`)", sheet.tab.keys) };
+        previous = sheet.tab.keys;
+        let reading = format!("**{}**{digit}. {}", sheet.name, sheet.help.join(" "));
+        let _ = write!(text, "{}\n\n", textwrap::fill(&reading, wrapping_options(120)));
     }
     text
 }
 
-/// The keys that several screens have.
-fn shared_keys_section() -> String {
-    let mut text = "### On several screens\n\n| key | what it does | screens |\n|---|---|---|\n".to_owned();
-    let mut listed = Vec::new();
-    for (_, key_label, help) in pages::ALL.iter().flat_map(|sheet| sheet.keys.help_rows()) {
-        let screens = screens_with_key(key_label, help);
-        if screens.len() >= SHARED_SCREENS_MIN && !listed.contains(&(key_label, help)) {
-            listed.push((key_label, help));
-            let _ = writeln!(text, "| {} | {} | {} |", format_keys(key_label), escape_cell(help), screens.join(", "));
+fn is_digit(key_label: &str) -> bool {
+    key_label.parse::<u8>().is_ok()
+}
+
+/// The keys of every screen, those of single screens, and those of time.
+pub(super) fn keys_section() -> String {
+    format!(
+        "{}\n{}\n### Time\n\n{}",
+        global_keys_table(HelpSection::Everywhere),
+        screen_keys_table(),
+        global_keys_table(HelpSection::Time)
+    )
+}
+
+/// A row for each screen, with the keys that only it has, and a row for each set of screens that share keys.
+fn screen_keys_table() -> String {
+    let mut rows: Vec<(Vec<&str>, Vec<String>)> = Vec::new();
+    for sheet in pages::ALL {
+        for (requirement, key_label, help) in sheet.keys.help_rows() {
+            if is_global_meaning(key_label, help) {
+                continue;
+            }
+            let screens = screens_with_key(key_label, help);
+            let screens = if screens.len() < SHARED_SCREENS_MIN { vec![sheet.name] } else { screens };
+            let key = format!("{} {}", format_keys(key_label), format_effect(*requirement, help));
+            match rows.iter_mut().find(|(known, _)| *known == screens) {
+                Some((_, keys)) if keys.contains(&key) => {}
+                Some((_, keys)) => keys.push(key),
+                None => rows.push((screens, vec![key])),
+            }
         }
     }
-    text + "\n"
-}
-
-/// The keys that mean the same on every screen, and those of time.
-pub(super) fn global_keys_section() -> String {
-    let mut text = shared_keys_section();
-    for (title, group) in [("On every screen", HelpSection::Everywhere), ("Time", HelpSection::Time)] {
-        let _ = write!(text, "### {title}\n\n");
-        let rows = KEYMAP.iter().filter(|binding| binding.group == group && !binding.help.is_empty());
-        write_key_table(
-            &mut text,
-            rows.map(|binding| key_cells(binding.requirement, binding.keys, binding.help)).collect(),
-        );
+    rows.sort_by_key(|(screens, _)| screens.len());
+    let mut text = "| screen | its keys |\n|---|---|\n".to_owned();
+    for (screens, keys) in rows {
+        let _ = writeln!(text, "| {} | {} |", screens.join(", "), keys.join(" · "));
     }
     text
 }
 
-/// Keys with their effects, several to a row.
-fn write_key_table(text: &mut String, keys: Vec<String>) {
-    let columns = PER_ROW.min(keys.len());
-    let _ = writeln!(text, "|{}\n|{}", " key | effect |".repeat(columns), "---|---|".repeat(columns));
+/// The keys of a section of the help with their effects, several to a row, without the digits that open screens.
+fn global_keys_table(group: HelpSection) -> String {
+    let keys: Vec<String> = KEYMAP
+        .iter()
+        .filter(|binding| binding.group == group && !binding.help.is_empty() && !is_digit(binding.keys))
+        .map(|binding| format!("{} | {}", format_keys(binding.keys), format_effect(binding.requirement, binding.help)))
+        .collect();
+    let mut text = format!("|{}\n|{}\n", " key | effect |".repeat(PER_ROW), "---|---|".repeat(PER_ROW));
     for row in keys.chunks(PER_ROW) {
         let _ = writeln!(text, "| {} |", row.join(" | "));
     }
-    text.push('\n');
+    text
 }
 
-/// A key with its effect, as two cells.
-fn key_cells(requirement: KeyBindingRequirement, key_label: &str, help: &str) -> String {
+/// The effect of a key, with the clusters on which it works.
+fn format_effect(requirement: KeyBindingRequirement, help: &str) -> String {
     let where_it_works = match requirement {
-        KeyBindingRequirement::Step | KeyBindingRequirement::Rewind => " (simulated clusters)",
+        KeyBindingRequirement::Step | KeyBindingRequirement::Rewind => " (simulated)",
+        KeyBindingRequirement::Refresh => " (attached)",
         _ => "",
     };
-    format!("{} | {}{where_it_works}", format_keys(key_label), escape_cell(help))
+    format!("{}{where_it_works}", escape_cell(help))
 }
 
 /// Keys as code: `j` `k`.

@@ -1,10 +1,11 @@
 //! All commands on one page of Markdown: `docs/commands.md`.
 //!
-//! Invariants: the page has what `--help` says, and nothing else; an option that several commands have is described once.
+//! Invariants: the descriptions are those of `--help`; a command or an option that exists in several places is described once.
 
 use super::{ENV_VARIABLES, FILES};
 use crate::cli::exit::ExitStatus;
 use crate::cli::grouped_help;
+use clap::builder::PossibleValue;
 use clap::{Arg, Command};
 use kafkarium_command::manual::{CONDITIONS, ManualSection, SECTIONS};
 use kafkarium_command::{ArgumentDoc, CommandDoc, command_docs};
@@ -13,109 +14,152 @@ use std::fmt::Write as _;
 /// The top of the page.
 const HEAD: &str = "# Commands
 
-Every command, option, exit code and variable, in the groups of `kafkarium --help`. `kafkarium` alone is `kafkarium up`.
-Bold rows are commands; the rows below them are their options. Options that several commands have are in [Shared
-options](#shared-options).
-
-In every command `--set` is a setting, `--dry-run` a preview, `--within` a timeout, `-t` the topic, `-n` a count, `-f` follow
-and `-o` the output. `topics`, `groups` and `brokers` alone list. The usual forms of Kafka's scripts, kcat and kubectl work too.
+`kafkarium` alone is `kafkarium up`. Bold rows are commands, and the rows below them are their options. `--help` lists the
+options of `sim` and `replay` ([Simulator](simulator.md)), and of `completions` and `man`. The usual forms of Kafka's scripts,
+kcat and kubectl work too.
 ";
 
-/// Commands with a page of their own, which has the texts below their `--help`.
-const PAGES: [(&str, &str); 9] = [
+/// The top of the section with the options that several commands have.
+const SHARED_INTRO: &str = "
+## Shared options
+
+In every command `--set KEY=VALUE` is a setting with Kafka's name, `--dry-run` a preview, `--within` a timeout, `-t` the topic
+and `-n` a count. `-f` follows new records, and `-o json` prints one JSON object per line.
+
+| group | option | meaning |
+|---|---|---|
+";
+
+/// Options that [`SHARED_INTRO`] explains. A command only names them.
+const COMMON_OPTIONS: [&str; 5] =
+    ["--set KEY=VALUE", "--dry-run", "-n, --max N", "-f, --follow", "-o, --output FORMAT"];
+
+/// Commands in which one of [`COMMON_OPTIONS`] does more than [`SHARED_INTRO`] explains, so that it keeps its row.
+const COMMON_OPTION_EXCEPTIONS: [(&str, &str); 5] = [
+    ("attach", "-o, --output FORMAT"),
+    ("clusters", "--set KEY=VALUE"),
+    ("copy", "-n, --max N"),
+    ("sql", "-f, --follow"),
+    ("sql", "-o, --output FORMAT"),
+];
+
+/// Commands with a page of their own, which has their arguments and the texts below their `--help`.
+const PAGES: [(&str, &str); 8] = [
     ("attach", "attach.md"),
     ("clusters", "clusters.md"),
     ("copy", "copy.md"),
+    ("handout", "lessons.md"),
     ("open", "storage.md#recordings"),
     ("play", "lessons.md"),
-    ("replay", "simulator.md"),
     ("resend", "copy.md#resend-dead-letters"),
-    ("sim", "simulator.md"),
     ("sql", "sql.md"),
 ];
 
 /// Commands for the simulator and for packages, whose options only `--help` lists.
 const HELP_ONLY_COMMANDS: [&str; 4] = ["completions", "man", "replay", "sim"];
 
-/// The text above the commands that are also in the command language.
-const OPERATIONS_INTRO: &str = "
-These commands work on any Kafka cluster. The [command language](#the-command-language) describes their arguments.
-";
+/// The program's commands that are also in the command language, which describes them. `produce`, `consume` and others
+/// have the name of one, and options of their own.
+const LANGUAGE_COMMANDS: [&str; 12] = [
+    "topics",
+    "config",
+    "group",
+    "transaction",
+    "spread",
+    "drain",
+    "reassign",
+    "elect",
+    "quorum",
+    "acls",
+    "users",
+    "quotas",
+];
 
-/// The introduction of the options that several commands have.
-const SHARED_INTRO: &str = "\n## Shared options\n";
+/// The tables of the command language: a heading, and the titles of the groups of `ctl --help` below it.
+const LANGUAGE_TABLES: [(&str, &[&str]); 8] = [
+    ("Brokers", &["Brokers"]),
+    ("Links, disks and clocks", &["Network", "Disks and clocks"]),
+    ("Clients", &["Clients"]),
+    ("All faults", &["All faults"]),
+    ("Time", &["Time"]),
+    ("Topics and partitions", &["Topics and settings", "Leaders and replicas"]),
+    ("Groups, transactions and access", &["Groups and transactions", "Access"]),
+    ("Loads and state", &["Records and loads", "State and conditions"]),
+];
 
 /// The introduction of the command language.
 const LANGUAGE_INTRO: &str = "
 ## The command language
 
-These commands control a cluster: its brokers, faults, topics and loads. They work after `kafkarium ctl`, at the
-console's `:` prompt, in [plain mode](console.md#plain-mode), in [lessons](lessons.md), over [HTTP](http.md) and in the
-[test kits](testing.md). In a shell, `ctl` is optional: `kafkarium kill 2`. A line that is also a valid command of the program
-keeps that meaning: `kafkarium produce stop` without a name writes to the topic `stop`.
-
-An argument in brackets is optional: without it, `produce stop`, `spread` and similar commands apply to everything. The
-examples show the arguments, and `kafkarium ctl COMMAND --help` describes them.
-
-### Arguments
-
-| argument | meaning |
-|---|---|
+These commands control a cluster. They work in a shell (`kafkarium kill 2`), at the console's `:` prompt, in [plain
+mode](console.md#plain-mode), in [lessons](lessons.md), over [HTTP](http.md) and in the [test kits](testing.md). A line that is also a
+command of the program needs `ctl` first: `kafkarium produce stop` writes to the topic `stop`. Without an argument in brackets,
+`produce stop`, `spread` and similar commands apply to everything. `kafkarium ctl COMMAND --help` describes every option.
 ";
+
+/// The head of a table of commands.
+const COMMAND_TABLE_HEAD: &str = "| command | what it does |\n|---|---|\n";
 
 /// The whole page.
 pub(crate) fn render_page(grammar: &Command) -> String {
     let mut text = HEAD.to_owned();
     let of_section = |section: &ManualSection| -> Vec<&Command> {
-        section.commands.iter().filter_map(|name| grammar.find_subcommand(name)).collect()
+        let names = section.commands.iter().filter(|name| !HELP_ONLY_COMMANDS.contains(*name));
+        names.filter_map(|name| grammar.find_subcommand(name)).collect()
     };
     let commands: Vec<&Command> = grouped_help::SECTIONS.iter().flat_map(of_section).collect();
     let docs = command_docs();
     let shared = shared_options(&commands, &docs);
     for section in grouped_help::SECTIONS {
-        let commands = of_section(section);
-        let note = if commands.iter().any(|command| is_language_command(command)) { OPERATIONS_INTRO } else { "" };
-        append_fmt(&mut text, format_args!("\n## {}\n{note}\n| command | what it does |\n|---|---|\n", section.title));
-        for command in &commands {
-            let rows = if is_language_command(command) {
-                language_command_rows(command, &docs)
-            } else {
-                program_command_rows(command, &shared)
-            };
-            append_fmt(&mut text, format_args!("{}\n", rows.join("\n")));
+        let mut commands = of_section(section);
+        commands.retain(|command| !is_language_command(command));
+        if commands.is_empty() {
+            continue;
         }
-        for command in commands {
-            let is_on_a_page = PAGES.iter().any(|(name, _)| *name == command.get_name());
-            if let Some(more) = command.get_after_long_help().filter(|_| !is_on_a_page) {
-                let more = format!("**`{}`:** {more}", command.get_name());
-                append_fmt(
-                    &mut text,
-                    format_args!("\n{}\n", textwrap::fill(&more, grouped_help::wrapping_options(120))),
-                );
+        append_fmt(&mut text, format_args!("\n## {}\n\n{COMMAND_TABLE_HEAD}", section.title));
+        for command in &commands {
+            append_fmt(&mut text, format_args!("{}\n", program_command_rows(command, &shared).join("\n")));
+        }
+        for command in commands.iter().filter(|command| page_of(command).is_none()) {
+            if let Some(more) = command.get_after_long_help() {
+                append_paragraph(&mut text, &format!("**`{}`:** {more}", command.get_name()));
             }
         }
     }
-    text.push_str(SHARED_INTRO);
-    text.push_str("\n| option | meaning |\n|---|---|\n");
-    for (title, rows) in &shared {
-        append_fmt(&mut text, format_args!("| **{title}** | |\n"));
-        let most = rows.iter().map(|row| row.commands.len()).max().unwrap_or(0);
-        for row in rows {
-            let is_of_some = row.commands.len() < most;
-            let only = if is_of_some { format!(" (only {})", format_code_list(&row.commands)) } else { String::new() };
-            append_fmt(&mut text, format_args!("| `{}` | {}{only} |\n", row.option.name, row.option.meaning));
-        }
-    }
+    write_shared_options(&mut text, &shared);
     write_language_section(&mut text, &docs, grammar);
     text.push_str("\n## Exit codes\n\n| code | meaning |\n|---|---|\n");
     for (_, code, meaning) in ExitStatus::ALL {
         append_fmt(&mut text, format_args!("| {code} | {meaning} |\n"));
     }
-    for (title, rows) in [("Variables", ENV_VARIABLES), ("Files", FILES)] {
-        append_fmt(&mut text, format_args!("\n## {title}\n\n| name | meaning |\n|---|---|\n"));
-        rows.iter().for_each(|(name, meaning)| append_fmt(&mut text, format_args!("| `{name}` | {meaning} |\n")));
+    text.push_str("\n## Variables and files\n\n| name | meaning |\n|---|---|\n");
+    for (name, meaning) in ENV_VARIABLES.iter().chain(FILES) {
+        // The row of an option names its variable.
+        let is_only_an_option = meaning.rsplit(' ').next().is_some_and(|word| word.starts_with("--"));
+        if !(is_only_an_option && text.contains(&format!("[env: `{name}`]"))) {
+            append_fmt(&mut text, format_args!("| `{name}` | {meaning} |\n"));
+        }
     }
     text
+}
+
+/// The table of the options that several commands have.
+fn write_shared_options(text: &mut String, shared: &[(String, Vec<OptionReferenceRow>)]) {
+    text.push_str(SHARED_INTRO);
+    for (title, rows) in shared {
+        let most = rows.iter().map(|row| row.commands.len()).max().unwrap_or(0);
+        for (at, row) in rows.iter().enumerate() {
+            let group = if at == 0 { format!(" **{title}**") } else { String::new() };
+            let is_of_some = row.commands.len() < most;
+            let only = if is_of_some { format!(" (only {})", format_code_list(&row.commands)) } else { String::new() };
+            append_fmt(text, format_args!("|{group} | `{}` | {}{only} |\n", row.option.name, row.option.meaning));
+        }
+    }
+}
+
+/// The page that describes a command, if it has one.
+fn page_of(command: &Command) -> Option<&'static str> {
+    PAGES.iter().find(|(name, _)| *name == command.get_name()).map(|(_, page)| *page)
 }
 
 /// An option as a row of a table.
@@ -156,7 +200,7 @@ fn all_options(command: &Command, docs: &[CommandDoc]) -> Vec<OptionDocRow> {
 /// The options that several commands have, by the headings of their groups.
 fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Vec<OptionReferenceRow>)> {
     let mut all: Vec<OptionReferenceRow> = Vec::new();
-    for command in commands.iter().filter(|command| !HELP_ONLY_COMMANDS.contains(&command.get_name())) {
+    for command in commands {
         for option in all_options(command, docs) {
             let name = command.get_name().to_owned();
             match all.iter_mut().find(|row| row.option == option) {
@@ -166,6 +210,7 @@ fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Ve
         }
     }
     let mut shared: Vec<(String, Vec<OptionReferenceRow>)> = Vec::new();
+    all.retain(|row| !COMMON_OPTIONS.contains(&row.option.name.as_str()));
     for row in all.into_iter().filter(|row| row.commands.len() > 1 && !row.option.heading.is_empty()) {
         match shared.iter_mut().find(|(heading, _)| *heading == row.option.heading) {
             Some((_, rows)) => rows.push(row),
@@ -178,36 +223,44 @@ fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Ve
 /// One of the program's commands as rows: what it does, with its shared options, then its own options and subcommands.
 fn program_command_rows(command: &Command, shared: &[(String, Vec<OptionReferenceRow>)]) -> Vec<String> {
     let name = command.get_name();
-    let is_shared = |row: &OptionDocRow| shared.iter().any(|(_, rows)| rows.iter().any(|shared| shared.option == *row));
+    let is_common = |row: &OptionDocRow| {
+        let option = row.name.as_str();
+        COMMON_OPTIONS.contains(&option) && !COMMON_OPTION_EXCEPTIONS.contains(&(name, option))
+    };
+    let is_shared = |row: &OptionDocRow| {
+        is_common(row) || shared.iter().any(|(_, rows)| rows.iter().any(|shared| shared.option == *row))
+    };
     let has = |rows: &[OptionReferenceRow]| rows.iter().any(|row| row.commands.iter().any(|command| command == name));
-    let groups: Vec<&str> = shared.iter().filter(|(_, rows)| has(rows)).map(|(title, _)| title.as_str()).collect();
     let summary = escape_cell(&about_text(command));
-    let page = PAGES.iter().find(|(command, _)| *command == name);
-    let mut what = page.map_or_else(|| format!("{summary}."), |(_, page)| format!("[{summary}]({page})."));
-    if name == "ctl" {
-        what.push_str(" The commands are those of the [command language](#the-command-language).");
-    }
-    if HELP_ONLY_COMMANDS.contains(&name) {
-        append_fmt(&mut what, format_args!(" `kafkarium {name} --help` lists its options."));
-        return vec![format!("| **`kafkarium {name}`** | {what} |")];
-    }
-    if !groups.is_empty() {
-        append_fmt(&mut what, format_args!(" [Shared options](#shared-options): {}.", groups.join(", ")));
-    }
+    let page = if name == "ctl" { Some("#the-command-language") } else { page_of(command) };
+    let mut what = page.map_or_else(|| format!("{summary}."), |page| format!("[{summary}]({page})."));
     let subcommand = || command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help" && name != "ctl");
     let options: Vec<Vec<OptionDocRow>> = subcommand().map(|subcommand| own_options(subcommand, None)).collect();
     // Options of several subcommands are listed once, above them.
     let is_repeated = |row: &OptionDocRow| options.iter().filter(|rows| rows.contains(row)).count() > 1;
-    let (arguments, mut listed): (Vec<OptionDocRow>, Vec<OptionDocRow>) =
-        own_options(command, None).into_iter().partition(|row| is_self_explanatory(&row.name, &row.meaning));
+    let mut listed = own_options(command, None);
     for row in options.iter().flatten().filter(|row| is_repeated(row) && row.name.starts_with('-')) {
         if !listed.contains(row) {
             listed.push(row.clone());
         }
     }
-    let arguments: String = arguments.iter().map(|row| format!(" {}", row.name)).collect();
-    let mut rows = vec![format!("| **`kafkarium {name}{arguments}`** | {what} |")];
-    rows.extend(listed.iter().filter(|row| !is_shared(row)).map(format_row));
+    let groups = shared.iter().filter(|(_, rows)| has(rows)).map(|(title, _)| title.clone());
+    let short_name = |row: &OptionDocRow| format!("`{}`", row.name.split([',', ' ']).next().unwrap_or_default());
+    let groups: Vec<String> = groups.chain(listed.iter().filter(|row| is_common(row)).map(short_name)).collect();
+    if !groups.is_empty() {
+        append_fmt(&mut what, format_args!(" [Shared options](#shared-options): {}.", groups.join(", ")));
+    }
+    let mut usage = format!("kafkarium {name}");
+    for argument in command.get_positionals().filter(|argument| !argument.is_hide_set()) {
+        let separator = if argument.is_last_set() { " --" } else { "" };
+        append_fmt(&mut usage, format_args!("{separator} {}", value_name(argument)));
+    }
+    let is_on_page =
+        |row: &OptionDocRow| page.is_some() && !row.name.starts_with('-') && !row.meaning.contains("[default");
+    let has_row =
+        |row: &&OptionDocRow| !(is_shared(row) || is_on_page(row) || is_self_explanatory(&row.name, &row.meaning));
+    let mut rows = vec![format!("| **`{usage}`** | {what} |")];
+    rows.extend(listed.iter().filter(has_row).map(format_row));
     for (subcommand, own) in subcommand().zip(&options) {
         let arguments: String =
             subcommand.get_positionals().map(|argument| format!(" {}", value_name(argument))).collect();
@@ -222,47 +275,26 @@ fn program_command_rows(command: &Command, shared: &[(String, Vec<OptionReferenc
     rows
 }
 
-/// A command of the program that is one of the command language, as rows: where that describes it, and what it has besides.
-fn language_command_rows(command: &Command, docs: &[CommandDoc]) -> Vec<String> {
-    let name = command.get_name();
-    let subcommand = || command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help");
-    let first = docs.iter().find(|doc| doc.name.split(' ').next() == Some(name.trim_end_matches('s')));
-    let (title, anchor) = first.map(section_title_and_anchor).unwrap_or_default();
-    let what = escape_cell(&about_text(command));
-    let mut rows = vec![format!("| **`kafkarium {name}`** | {what}: [{title}](#{anchor}). |")];
-    for subcommand in subcommand() {
-        let doc = find_command_doc(command, Some(subcommand), docs);
-        let full = format!("{name} {}", subcommand.get_name());
-        if doc.is_none() {
+/// The subcommands and options that a command of the language has only in a shell.
+fn write_shell_only_rows(text: &mut String, command: &Command, docs: &[CommandDoc]) {
+    for subcommand in command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help") {
+        let full = format!("kafkarium {} {}", command.get_name(), subcommand.get_name());
+        let Some(doc) = find_command_doc(command, Some(subcommand), docs) else {
             let value = subcommand.get_positionals().next().map(value_name).unwrap_or_default();
-            rows.push(format!("| `{full} {value}` | {} |", escape_cell(&about_text(subcommand))));
+            append_fmt(text, format_args!("| **`{full} {value}`** | {}. |\n", escape_cell(&about_text(subcommand))));
+            continue;
+        };
+        for row in own_options(subcommand, Some(doc)).iter().filter(|row| row.name.starts_with('-')) {
+            append_fmt(text, format_args!("| **`{full} … {}`** | {}. |\n", row.name, row.meaning));
         }
-        let extra = own_options(subcommand, doc).into_iter().filter(|row| doc.is_some() && row.name.starts_with('-'));
-        rows.extend(extra.map(|row| format!("| `{full} … {}` | {} |", row.name, row.meaning)));
     }
-    rows
 }
 
 fn format_row(row: &OptionDocRow) -> String {
     format!("| `{}` | {} |", row.name, row.meaning)
 }
 
-/// Whether a command of the program is one of the command language. `produce`, `consume` and others have the name of one, and options of their own.
 fn is_language_command(command: &Command) -> bool {
-    const LANGUAGE_COMMANDS: [&str; 12] = [
-        "topics",
-        "config",
-        "group",
-        "transaction",
-        "spread",
-        "drain",
-        "reassign",
-        "elect",
-        "quorum",
-        "acls",
-        "users",
-        "quotas",
-    ];
     LANGUAGE_COMMANDS.contains(&command.get_name())
 }
 
@@ -291,29 +323,33 @@ fn own_options(command: &Command, doc: Option<&CommandDoc>) -> Vec<OptionDocRow>
     command.get_arguments().filter(is_visible).filter(|argument| !is_described(argument)).map(to_option_row).collect()
 }
 
-/// The commands of the command language: arguments, then a table for each group.
+/// The commands of the command language: arguments, then the tables of commands and that of conditions.
 fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Command) {
     text.push_str(LANGUAGE_INTRO);
-    let count = |name: &str, help: &str| {
-        let has =
-            |doc: &&CommandDoc| doc.arguments.iter().any(|argument| argument.name == name && argument.help == help);
-        docs.iter().filter(has).count()
+    let operations = format!(
+        "In a shell, {} work on any Kafka cluster, with `-o` and the [shared options](#shared-options) Connection. `topics`, \
+         `groups` and `brokers` alone list. Rows that begin with `kafkarium` work only in a shell.",
+        format_code_list(&LANGUAGE_COMMANDS.map(str::to_owned))
+    );
+    append_paragraph(text, &operations);
+    let is_in = |doc: &CommandDoc, section: &ManualSection| {
+        doc.name.split(' ').next().is_some_and(|first| section.commands.contains(&first))
     };
-    let mut listed: Vec<(&str, &str)> = Vec::new();
-    for doc in docs {
-        for argument in &doc.arguments {
-            let row = (argument.name.as_str(), argument.help.as_str());
-            if count(row.0, row.1) > 1 && !listed.contains(&row) && !is_self_explanatory(row.0, row.1) {
-                listed.push(row);
-                append_fmt(text, format_args!("| `{}` | {} |\n", option_usage(&doc.usage, row.0), escape_cell(row.1)));
+    let of_console = docs.iter().filter(|doc| SECTIONS.last().is_some_and(|section| is_in(doc, section)));
+    let usages: Vec<String> = of_console.map(|doc| doc.usage.clone()).collect();
+    append_paragraph(text, &format!("These work only at `:`, which describes them: {}.", format_code_list(&usages)));
+    let listed = write_shared_arguments(text, docs);
+    for (heading, titles) in LANGUAGE_TABLES {
+        append_fmt(text, format_args!("\n### {heading}\n\n{COMMAND_TABLE_HEAD}"));
+        for section in SECTIONS.iter().filter(|section| titles.contains(&section.title)) {
+            for doc in docs.iter().filter(|doc| is_in(doc, section)) {
+                write_language_command(text, doc, &listed, &matching_program_options(doc, grammar));
             }
-        }
-    }
-    for ManualSection { title, commands } in SECTIONS {
-        append_fmt(text, format_args!("\n### {title}\n\n| command | what it does |\n|---|---|\n"));
-        let of_section = |doc: &&CommandDoc| doc.name.split(' ').next().is_some_and(|first| commands.contains(&first));
-        for doc in docs.iter().filter(of_section) {
-            write_language_command(text, doc, &listed, &matching_program_options(doc, grammar));
+            for command in grammar.get_subcommands().filter(|command| is_language_command(command)) {
+                if section.commands.contains(&command.get_name().trim_end_matches('s')) {
+                    write_shell_only_rows(text, command, docs);
+                }
+            }
         }
     }
     text.push_str("\n### Conditions\n\nFor `wait`, `expect` and `run until`. In a shell, put `<` and `>` in quotes.\n");
@@ -321,6 +357,23 @@ fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Comm
     CONDITIONS
         .iter()
         .for_each(|(example, meaning)| append_fmt(text, format_args!("| `{example}` | {} |\n", escape_cell(meaning))));
+}
+
+/// Writes the table of the arguments that several commands of the language have, and returns their names and texts.
+fn write_shared_arguments<'a>(text: &mut String, docs: &'a [CommandDoc]) -> Vec<(&'a str, &'a str)> {
+    text.push_str("\n| argument | meaning |\n|---|---|\n");
+    let mut listed: Vec<(&str, &str)> = Vec::new();
+    for doc in docs {
+        for argument in &doc.arguments {
+            let row = (argument.name.as_str(), argument.help.as_str());
+            let is_shared = docs.iter().filter(|other| other.arguments.contains(argument)).count() > 1;
+            if is_shared && !listed.contains(&row) && !is_self_explanatory(row.0, row.1) {
+                listed.push(row);
+                append_fmt(text, format_args!("| `{}` | {} |\n", option_usage(&doc.usage, row.0), escape_cell(row.1)));
+            }
+        }
+    }
+    listed
 }
 
 /// The options that the program's command of the same name has too, with the same meaning.
@@ -335,55 +388,59 @@ fn matching_program_options(doc: &CommandDoc, grammar: &Command) -> Vec<String> 
     names.filter(|name| !DIFFERENT.contains(&name.as_str()) && has(name)).collect()
 }
 
-/// A command with its effect and examples, and a row for each option that no other command has. The examples show its arguments.
+/// A command with its effect and examples, and a row for each option that neither a shared row nor an example explains.
 fn write_language_command(text: &mut String, doc: &CommandDoc, shared: &[(&str, &str)], program_options: &[String]) {
-    let is_shared = |name: &str, help: &str| shared.contains(&(name, help));
     let mut usage = doc.usage.split(' ').take_while(|word| !word.starts_with('[')).collect::<Vec<_>>().join(" ");
     if let Some(optional) = doc.usage.find(" [").filter(|at| !doc.usage[at + 2..].starts_with('-')) {
         let end = doc.usage[optional..].find(']').map_or(doc.usage.len(), |end| optional + end + 1);
         usage.push_str(&doc.usage[optional..end]);
     }
-    let options = doc.arguments.iter().filter(|argument| !is_self_explanatory(&argument.name, &argument.help));
-    let is_option = |argument: &&ArgumentDoc| argument.name.starts_with('-');
-    for argument in options.clone().filter(is_option).filter(|option| is_shared(&option.name, &option.help)) {
-        append_fmt(&mut usage, format_args!(" [{}]", argument.name));
-    }
     let mut parts = doc.description.split("\n\n");
-    let effect = parts.next().filter(|effect| *effect != "Changes nothing.").map(|effect| format!(" {effect}"));
-    let examples: Vec<String> = std::iter::once(doc.example.as_str())
-        .chain(parts)
-        .filter(|example| *example != doc.name)
-        .map(|example| format!("`{example}`"))
-        .collect();
-    let examples = if examples.is_empty() { String::new() } else { format!("<br>{}", examples.join("<br>")) };
-    let known = if program_options.is_empty() {
-        String::new()
-    } else {
-        format!(" Options as for [`kafkarium {}`](#records): {}.", doc.name, format_code_list(program_options))
-    };
-    let what = format!("{}.{}{known}{examples}", doc.summary, effect.unwrap_or_default());
-    append_fmt(text, format_args!("| **`{usage}`** | {} |\n", escape_cell(&what)));
-    let is_described =
-        |argument: &&ArgumentDoc| is_shared(&argument.name, &argument.help) || program_options.contains(&argument.name);
-    for argument in options.filter(is_option).filter(|argument| !is_described(argument)) {
-        append_fmt(
-            text,
-            format_args!("| `{}` | {} |\n", option_usage(&doc.usage, &argument.name), escape_cell(&argument.help)),
-        );
+    let effect = parts.next().unwrap_or_default().trim_start_matches("Changes nothing.").trim();
+    let mut examples: Vec<&str> = std::iter::once(doc.example.as_str()).chain(parts).collect();
+    let mut rows = String::new();
+    for ArgumentDoc { name, help } in &doc.arguments {
+        if !name.starts_with('-') || program_options.contains(name) {
+            continue;
+        }
+        let is_shown = examples.iter().any(|example| example.split(' ').any(|word| word == name.as_str()));
+        if shared.contains(&(name.as_str(), help.as_str())) || is_shown && is_plain_phrase(help) {
+            append_fmt(&mut usage, format_args!(" [{name}]"));
+        } else {
+            append_fmt(&mut rows, format_args!("| `{}` | {} |\n", option_usage(&doc.usage, name), escape_cell(help)));
+        }
     }
+    let mut what = format!("{}. {effect}", doc.summary).trim_end().to_owned();
+    if !program_options.is_empty() {
+        let options = format_code_list(program_options);
+        append_fmt(&mut what, format_args!(" Options as for `kafkarium {}`: {options}.", doc.name));
+    }
+    // An example that begins otherwise uses an alias.
+    examples.retain(|example| *example != doc.name && example.starts_with(doc.name.as_str()));
+    if needs_examples(doc, examples.len()) {
+        for example in examples {
+            append_fmt(&mut what, format_args!("<br>`{example}`"));
+        }
+    }
+    append_fmt(text, format_args!("| **`{usage}`** | {} |\n{rows}", escape_cell(&what)));
 }
 
-/// Whether an argument needs no explanation: `TOPIC` is “The topic”, and the page explains defaults for all commands at
-/// once.
+/// Whether examples add something to a command's usage. If it only takes a name, a few examples do not.
+fn needs_examples(doc: &CommandDoc, count: usize) -> bool {
+    const NAMES: [&str; 6] = ["BROKER", "GROUP", "LINK", "READER", "TRANSACTIONAL-ID", "USER"];
+    count > 3 || !matches!(doc.arguments.as_slice(), [only] if NAMES.contains(&only.name.as_str()))
+}
+
+/// Whether the help of an option is a few words without a default, a format or a remark, so that an example can replace it.
+fn is_plain_phrase(help: &str) -> bool {
+    help.split(' ').count() <= 9 && !help.contains([';', ':', '(', '[']) && !help.contains("default")
+}
+
+/// Whether an argument needs no explanation: `TOPIC` is “The topic”, conditions have a table, and the page explains
+/// defaults for all commands at once.
 fn is_self_explanatory(name: &str, help: &str) -> bool {
-    !name.starts_with('-') && (name == "N" || help.split(' ').count() <= 2 || help.ends_with("the default is all"))
-}
-
-/// The title and the anchor of the group that has the command.
-fn section_title_and_anchor(doc: &CommandDoc) -> (&'static str, String) {
-    let first = doc.name.split(' ').next().unwrap_or_default();
-    let section = SECTIONS.iter().find(|section| section.commands.contains(&first));
-    section.map(|section| (section.title, section.title.to_lowercase().replace(' ', "-"))).unwrap_or_default()
+    !name.starts_with('-')
+        && (["N", "CONDITION"].contains(&name) || help.split(' ').count() <= 4 || help.ends_with("the default is all"))
 }
 
 /// An option with its value, as the usage has it: `--jitter DURATION`.
@@ -398,6 +455,10 @@ fn option_usage<'a>(usage: &'a str, name: &'a str) -> &'a str {
 
 fn append_fmt(text: &mut String, part: std::fmt::Arguments<'_>) {
     text.write_fmt(part).expect("a string takes everything");
+}
+
+fn append_paragraph(text: &mut String, paragraph: &str) {
+    append_fmt(text, format_args!("\n{}\n", textwrap::fill(paragraph, grouped_help::wrapping_options(120))));
 }
 
 fn format_code_list(names: &[String]) -> String {
@@ -433,19 +494,20 @@ fn to_option_row(argument: &Arg) -> OptionDocRow {
         append_fmt(&mut meaning, format_args!(" [env: `{}`]", variable.to_string_lossy()));
     }
     let values = argument.get_possible_values();
-    let choices: Vec<String> =
-        values.iter().filter(|_| argument.get_action().takes_values()).map(format_choice).collect();
-    if !choices.is_empty() {
-        append_fmt(&mut meaning, format_args!("<br>{}", choices.join("<br>")));
+    if argument.get_action().takes_values() && !values.is_empty() {
+        append_fmt(&mut meaning, format_args!("<br>{}", format_choices(&values)));
     }
     let heading = argument.get_help_heading().unwrap_or_default().to_owned();
     OptionDocRow { heading, name, meaning: escape_cell(&meaning) }
 }
 
-/// `csv`, with its meaning if it has one.
-fn format_choice(value: &clap::builder::PossibleValue) -> String {
-    let name = value.get_name();
-    value.get_help().map_or_else(|| format!("`{name}`"), |help| format!("`{name}`: {help}"))
+/// The values of an option, each with its meaning unless all meanings only repeat the names.
+fn format_choices(values: &[PossibleValue]) -> String {
+    let help = |value: &PossibleValue| value.get_help().map(ToString::to_string).unwrap_or_default();
+    if values.iter().all(|value| help(value).split(' ').count() <= 2) {
+        return format_code_list(&values.iter().map(|value| value.get_name().to_owned()).collect::<Vec<_>>());
+    }
+    values.iter().map(|value| format!("`{}`: {}", value.get_name(), help(value))).collect::<Vec<_>>().join("<br>")
 }
 
 #[cfg(test)]
@@ -467,6 +529,25 @@ mod tests {
         let page = render_page(&crate::cli::build_clap_command());
         for option in ["--bootstrap-server HOST:PORT", "--theme NAME", "--durability MODE", "--throttle SIZE/s"] {
             assert_eq!(page.matches(&format!("{option}` |")).count(), 1, "{option}");
+        }
+    }
+
+    #[test]
+    fn every_command_and_option_of_the_language_is_named() {
+        let page = render_page(&crate::cli::build_clap_command()).replace('\n', " ");
+        for doc in command_docs() {
+            assert!(page.contains(&format!("`{}", doc.name)), "{}", doc.name);
+            for option in doc.arguments.iter().filter(|argument| argument.name.starts_with('-')) {
+                assert!(page.contains(option.name.as_str()), "{} {}", doc.name, option.name);
+            }
+        }
+    }
+
+    #[test]
+    fn every_group_of_the_language_but_the_last_is_in_one_table() {
+        for section in &SECTIONS[..SECTIONS.len() - 1] {
+            let tables = LANGUAGE_TABLES.iter().filter(|(_, titles)| titles.contains(&section.title));
+            assert_eq!(tables.count(), 1, "{}", section.title);
         }
     }
 }

@@ -16,7 +16,9 @@ use std::fmt::Write as _;
 /// How many brokers the defaults are for: some depend on it.
 const BROKERS: usize = 3;
 /// The number of APIs in a row of their table.
-const PER_ROW: usize = 3;
+const PER_ROW: usize = 4;
+/// The types of groups, as they are spelled in the names of settings.
+const GROUP_TYPES: [&str; 3] = ["consumer.", "share.", "streams."];
 /// When a broker's setting can change.
 const AT_START: &str = "at start";
 const ANY_TIME: &str = "any time";
@@ -45,15 +47,16 @@ pub(super) fn broker_settings_table() -> String {
     format!("{}\n{}\n", settings_table(BROKER_CONFIGS, true), textwrap::fill(&list, wrapping_options(120)))
 }
 
-/// Every API that is served, with its versions.
+/// Every API that is served, with its versions, in the order of names.
 pub(super) fn api_versions_table() -> String {
     let one = |api: &ApiKey| {
         let (first, last) = (api.min_version(), api.max_version());
         let versions = if first == last { first.to_string() } else { format!("{first} to {last}") };
-        format!("{} | {} | {versions}", api.key(), api.name())
+        format!("{} | {versions}", api.name())
     };
-    let apis: Vec<ApiKey> = ApiKey::ALL.to_vec();
-    let mut text = format!("|{}\n|{}\n", " key | API | versions |".repeat(PER_ROW), "---:|---|---|".repeat(PER_ROW));
+    let mut apis: Vec<ApiKey> = ApiKey::ALL.to_vec();
+    apis.sort_by_key(|api| api.name());
+    let mut text = format!("|{}\n|{}\n", " API | versions |".repeat(PER_ROW), "---|---|".repeat(PER_ROW));
     for row in apis.chunks(PER_ROW) {
         let _ = writeln!(text, "| {} |", row.iter().map(one).collect::<Vec<_>>().join(" | "));
     }
@@ -69,12 +72,20 @@ fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
         format!("| setting | values | default | `kafka` | {column} | what it does |\n|---|---|---|---|---|---|\n");
     let is_effective = |def: &ConfigDef| !has_no_effect(def) && !is_cluster_assigned(def) && !is_synonym(def);
     let is_row = |def: &&ConfigDef| is_effective(def) && !(is_broker_table && has_kafka_default(def));
-    for def in defs.iter().filter(is_row) {
+    let rows: Vec<&ConfigDef> = defs.iter().filter(is_row).collect();
+    for (at, def) in rows.iter().enumerate() {
+        if rows[..at].iter().any(|earlier| is_same_setting(earlier, def)) {
+            continue;
+        }
+        let same: Vec<&ConfigDef> = rows.iter().copied().filter(|other| is_same_setting(other, def)).collect();
+        let lines = |line: fn(&ConfigDef) -> String| same.iter().copied().map(line).collect::<Vec<_>>().join("<br>");
         let [lab, kafka] = default_values(def);
         let kafka = if kafka == lab { "" } else { &kafka };
-        let column = if is_broker_table { format_update_mode(def).to_owned() } else { format_synonyms(def) };
-        let (name, values, what) = (def.name, format_allowed_values(def), quote_setting_names(def.doc));
-        let _ = writeln!(text, "| `{name}` | {values} | {lab} | {kafka} | {column} | {what} |");
+        let column = if is_broker_table { format_update_mode(def).to_owned() } else { lines(format_synonyms) };
+        let (names, values) = (lines(|def| format!("`{}`", def.name)), format_allowed_values(def));
+        let what = quote_setting_names(def.doc);
+        let what = if same.len() > 1 { what.replace("consumer group", "group") } else { what };
+        let _ = writeln!(text, "| {names} | {values} | {lab} | {kafka} | {column} | {what} |");
     }
     let mut list = |title: &str, is_in: &dyn Fn(&ConfigDef) -> bool| {
         let names: Vec<String> = defs.iter().filter(|def| is_in(def)).map(|def| format!("`{}`", def.name)).collect();
@@ -92,6 +103,15 @@ fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
     list("Accepted and shown, but without effect", &|def| has_no_effect(def) && !is_cluster_assigned(def));
     list("Set for each broker at the start, and read-only afterwards", &is_cluster_assigned);
     text
+}
+
+/// Whether two settings differ at most in their type of group, so that they share a row.
+fn is_same_setting(one: &ConfigDef, other: &ConfigDef) -> bool {
+    let cells = |def: &ConfigDef| {
+        let name = GROUP_TYPES.iter().fold(def.name.to_owned(), |name, kind| name.replace(*kind, "TYPE."));
+        (name, format_allowed_values(def), default_values(def), format_update_mode(def))
+    };
+    cells(one) == cells(other)
 }
 
 /// Formats the setting names in a description as code.
@@ -236,6 +256,16 @@ mod tests {
         assert!(is_listed("max.connections") && is_listed("connections.max.idle.ms"));
         assert!(!is_listed("broker.session.timeout.ms"), "its default is shorter than Kafka's");
         assert!(!is_listed("leader.imbalance.per.broker.percentage"), "its text names a difference");
+    }
+
+    #[test]
+    fn the_same_setting_of_several_types_of_groups_has_one_row() {
+        let table = group_settings_table();
+        assert!(
+            table.contains("| `consumer.session.timeout.ms`<br>`share.session.timeout.ms`<br>`streams."),
+            "{table}"
+        );
+        assert!(table.contains("| `share.isolation.level` |"), "{table}");
     }
 
     #[test]
