@@ -18,7 +18,7 @@ use kafkarium_command::Reply;
 use kafkarium_http::HttpServer;
 use kafkarium_net::client_config::clusters::ClustersFile;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_player::LessonBackend;
+use kafkarium_player::{ClassIncident, LessonBackend};
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_text::escape;
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
@@ -148,10 +148,11 @@ impl AttachArgs {
         if self.output == OutputFormat::Json {
             return follow_events(&cluster, url, &shutdown);
         }
-        let mut backend = AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start);
+        let mut backend = LessonBackend::new(AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start));
+        backend.shared_incident = Some(Box::new(ClassIncident::for_student(&cluster)?));
         if !is_line_output {
             let options = ConsoleOptions { schema_file_topics: self.schema_files.topics(), ..self.console.options() };
-            return run::run_console(LessonBackend::new(backend), options).map(|_| ()).map_err(CliError::from);
+            return run::run_console(backend, options).map(|_| ()).map_err(CliError::from);
         }
         if !has_responded {
             let (_, status) = cluster.status();

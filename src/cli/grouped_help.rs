@@ -42,7 +42,7 @@ const NOTES: [&str; 3] = [
     "The commands of `ctl` also work without that word: `kafkarium kill 2`, `kafkarium heal`.",
     "`attach`, `status` and the commands for records and operations work on any Kafka cluster: name it with -b HOST:PORT. \
      Without it they use localhost:9092, or else your running cluster.",
-    concat!("The manual, and kits for tests in Python, JavaScript, Java, Go and Rust: ", env!("CARGO_PKG_REPOSITORY")),
+    "The source code has the manual in docs/, and kits for tests in Python, JavaScript, Java and Go in kits/.",
 ];
 
 /// The program's help, in groups.

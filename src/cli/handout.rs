@@ -188,6 +188,10 @@ impl HandoutPage {
             lesson.seed
         ));
         self.body.extend(lesson.scenes[0].paragraphs().map(paragraph_html));
+        if let Some(evidence) = &incident.evidence {
+            self.body.push("<p><b>Where is the cause?</b> Name a broker, partition, group or client.</p>".to_owned());
+            self.answers.push(format!("<h3>Evidence</h3>\n{}", paragraph_html(&evidence.text)));
+        }
         self.add_question(&incident.question);
         self.answers.push("<h3>Hints</h3>".to_owned());
         self.answers.extend(
@@ -198,7 +202,11 @@ impl HandoutPage {
                 .map(|hint| paragraph_html(&Paragraph { is_item: true, ..hint.clone() })),
         );
         self.answers.push(format!("<h3>Repair</h3>\n{}\n<h3>Checks</h3>", commands_html(&incident.solution)));
-        let checks = incident.checks.iter();
+        let constraints = incident.constraints.iter().map(|constraint| constraint.requirement.as_str());
+        let general: Vec<&str> =
+            constraints.chain(incident.standard_checks.iter().map(|one| one.requirement())).collect();
+        self.answers.push(format!("<p>{}</p>", escape_xml(&general.join(" "))));
+        let checks = incident.symptom.iter().chain(&incident.checks);
         self.answers.extend(
             checks.map(|check| format!("<p>{}</p>{}", escape_xml(&check.requirement), commands_html(&check.commands))),
         );

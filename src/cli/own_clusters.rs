@@ -4,6 +4,8 @@
 
 use kafkarium_cluster::control_socket::ControlSocketClient;
 use kafkarium_config::data_dir;
+use kafkarium_view::BrokerState;
+use serde::Deserialize;
 use serde_json::Value;
 use std::net::TcpStream;
 use std::path::Path;
@@ -32,9 +34,10 @@ impl BrokerPorts {
         let mut ports = BrokerPorts::default();
         for broker in receiver.recv_timeout(ANSWER_TIMEOUT).ok()??.as_array()? {
             let port = u16::try_from(broker["port"].as_u64()?).ok()?;
-            match broker["state"].as_str()? {
-                "Running" | "Fenced" => ports.running.push(port),
-                "Suspended" | "Starting" | "Stopping" => ports.unready.push(port),
+            // The name of a state without fields is also its JSON.
+            match BrokerState::deserialize(&broker["state"]) {
+                Ok(BrokerState::Running | BrokerState::Fenced) => ports.running.push(port),
+                Ok(state) if !state.is_dead() => ports.unready.push(port),
                 _ => ports.down.push(port),
             }
         }

@@ -104,7 +104,7 @@ impl PlayLessonArgs {
         for lesson in lessons {
             let lesson = incident::with_seed(lesson, self.seed)?;
             if lesson.incident.is_some() && (self.update || self.live || self.http.is_enabled()) {
-                let reason = "an incident takes none of --update, --live and --http: `kafkarium serve --incident` runs it on real brokers";
+                let reason = "an incident takes none of --update, --live and --http: `kafkarium up --incident NAME` runs it on real brokers";
                 return Err(CliError::usage(reason));
             }
             match (self.update, self.console.is_line_mode()) {

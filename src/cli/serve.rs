@@ -6,11 +6,12 @@
 
 use super::buffered_output::BackgroundOutputWriter;
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::host::{DurabilityArg, LiveClusterArgs};
+use super::host::LiveClusterArgs;
+use super::incident::ClassArgs;
 use super::init_file::{InitFile, InitTarget};
 use super::ready_file::ReadyFile;
 use super::signals::register_shutdown_flag;
-use super::{incident, output, play, ports};
+use super::{incident, output, ports};
 use clap::Args;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_config::data_dir::DataDir;
@@ -18,12 +19,10 @@ use kafkarium_config::options::{ClusterOptions, Durability};
 use kafkarium_http::HttpServer;
 use kafkarium_live::events::{self, JsonEventEncoder};
 use kafkarium_live::{BrokerOrHostEvent, ClusterStartError, LiveCluster};
-use kafkarium_player::lesson_racks;
 use kafkarium_text::escape;
 use kafkarium_view::cluster_api::ClusterApi;
-use kafkarium_view::lesson_model::Lesson;
 use serde_json::{Value, json};
-use std::io;
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -47,10 +46,8 @@ pub(crate) struct ServeArgs {
     /// Stop when standard input closes, so that the cluster ends with the process that has started it
     #[arg(long, help_heading = "Control")]
     end_with_stdin: bool,
-    /// Run an incident for a class, by its name or file, on the brokers that it needs and with temporary data
-    #[arg(long, value_name = "INCIDENT", help_heading = "Teaching")]
-    #[arg(conflicts_with_all = ["data", "brokers", "controllers", "racks", "timing"])]
-    incident: Option<String>,
+    #[command(flatten)]
+    class: ClassArgs,
     /// The seed of the incident, which varies its brokers and names [default: a new one]
     #[arg(long, value_name = "N", requires = "incident", help_heading = "Teaching")]
     seed: Option<u64>,
@@ -199,34 +196,13 @@ fn to_cli_error(error: ClusterStartError, has_configured_listeners: bool) -> Cli
 }
 
 impl ServeArgs {
-    /// The incident of `--incident`, with its seed.
-    fn load_incident(&self) -> Result<Option<Arc<Lesson>>, CliError> {
-        let Some(name) = &self.incident else { return Ok(None) };
-        match play::find_lesson(name)? {
-            lesson if lesson.incident.is_some() => Ok(Some(Arc::new(incident::with_seed(lesson, self.seed)?))),
-            _ => Err(CliError::usage(format!("{name} is a lesson: `kafkarium lessons` lists the incidents"))),
-        }
-    }
-
-    fn cluster_options(&self, incident: Option<&Lesson>) -> Result<ClusterOptions, CliError> {
-        let Some(incident) = incident else { return self.host.build_options(false) };
-        let host = LiveClusterArgs {
-            brokers: Some(incident.brokers),
-            racks: Some(lesson_racks(incident)),
-            settings: [&incident.settings[..], &self.host.settings].concat(),
-            secure: self.host.secure.or(incident.is_secure.then_some(None)),
-            ephemeral: true,
-            // Faults of disks need a journal.
-            durability: self.host.durability.or(Some(DurabilityArg::Process)),
-            ..self.host.clone()
-        };
-        Ok(ClusterOptions { timing: incident.timing, ..host.build_options(false)? })
-    }
-
     /// Runs until a signal comes.
     pub(crate) fn run(&self) -> CliResult {
-        let incident = self.load_incident()?;
-        let options = self.cluster_options(incident.as_deref())?;
+        let incident = self.class.load(self.seed)?;
+        let options = match &incident {
+            Some(incident) => incident::cluster_options(&self.host, incident)?,
+            None => self.host.build_options(false)?,
+        };
         let shutdown = register_shutdown_flag()?;
         if self.end_with_stdin {
             stop_on_stdin_close(Arc::clone(&shutdown))?;
@@ -235,7 +211,11 @@ impl ServeArgs {
         let hosted = start_cluster(&self.host, options)?;
         let cluster = &hosted.cluster;
         let bootstrap = cluster.bootstrap_servers();
-        let output = BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(&shutdown))?;
+        // On a teacher's terminal, events would bury the symptom and show the cause.
+        let output = match incident.is_some() && io::stdout().is_terminal() {
+            true => BackgroundOutputWriter::spawn(io::sink(), Arc::clone(&shutdown))?,
+            false => BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(&shutdown))?,
+        };
         let mut printer = EventPrinter { cluster, output, last_event: 0, encoder: JsonEventEncoder::default() };
         let ready_event = await_ready(cluster, &mut printer, &shutdown);
         if ready_event.is_err() || shutdown.load(Ordering::Acquire) {
@@ -243,10 +223,11 @@ impl ServeArgs {
             return ready_event;
         }
         hosted.initialize(&shutdown).inspect_err(|_| cluster.shut_down())?;
+        let started = incident.as_ref().map(|incident| incident::start_on_live_cluster(incident, cluster, &shutdown));
+        let class = started.transpose().inspect_err(|_| cluster.shut_down())?.flatten();
         match &incident {
-            Some(incident) => {
-                incident::start_on_live_cluster(incident, cluster, &shutdown).inspect_err(|_| cluster.shut_down())?
-            }
+            Some(incident) if class.is_some() => incident::announce(incident, cluster),
+            Some(_) => {}
             None => cluster.spawn_preferred_leader_restore(),
         }
         if shutdown.load(Ordering::Acquire) {

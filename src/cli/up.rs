@@ -3,12 +3,13 @@
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::host::LiveClusterArgs;
+use super::incident::ClassArgs;
 use super::ready_file::ReadyFile;
 use super::schema_files::SchemaFileArgs;
 use super::serve::LiveClusterWithServers;
 use super::signals::register_shutdown_flag;
-use super::{output, ports, replay, serve};
-use clap::Args;
+use super::{incident, output, ports, replay, serve};
+use clap::{ArgGroup, Args};
 use kafkarium_command::{Command, Reply};
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_live::LiveBackend;
@@ -18,6 +19,7 @@ use kafkarium_sim::interactive::{RunLink, SimOrigin};
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_tui::screens::error_pages::{PortInUseChoice, PortInUseErrorPage};
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
+use kafkarium_view::lesson_model::Lesson;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -31,7 +33,8 @@ const READY_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Options without a use in a simulated cluster, which are refused.
-const SIM_CONFLICTS: [&str; 18] = [
+const SIM_CONFLICTS: [&str; 19] = [
+    "incident",
     "data",
     "config",
     "ready_file",
@@ -54,15 +57,18 @@ const SIM_CONFLICTS: [&str; 18] = [
 
 /// Host a cluster and show it (the default)
 #[derive(Debug, Clone, Args)]
+#[command(group = ArgGroup::new("seeded").args(["sim", "incident"]))]
 pub(crate) struct UpArgs {
     #[command(flatten)]
     host: LiveClusterArgs,
     /// Simulate the cluster: virtual time, network and disks, without ports and files. For `ctl` use --socket
     #[arg(long, help_heading = "Simulation", conflicts_with_all = SIM_CONFLICTS)]
     sim: bool,
-    /// The seed of the simulation [default: a new one each time]
-    #[arg(long, value_name = "S", requires = "sim", help_heading = "Simulation")]
+    /// The seed of the simulation or of the incident [default: a new one each time]
+    #[arg(long, value_name = "S", requires = "seeded", help_heading = "Simulation")]
     seed: Option<u64>,
+    #[command(flatten)]
+    class: ClassArgs,
     /// Start without the demo workload, as with --init
     #[arg(long, help_heading = "Console")]
     empty: bool,
@@ -95,6 +101,9 @@ impl UpArgs {
             return self.run_simulated();
         }
         let shutdown = if self.console.is_line_mode() { register_shutdown_flag()? } else { Arc::default() };
+        if let Some(incident) = self.class.load(self.seed)? {
+            return self.run_incident(&incident, console, &shutdown);
+        }
         let mut options = self.host.build_options(!self.empty)?;
         let schema_files = self.schema_files.load()?;
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
@@ -153,6 +162,28 @@ impl UpArgs {
         });
         cluster.shut_down();
         drop(ready);
+        ended
+    }
+
+    /// The teacher's console, on the real brokers of an incident.
+    fn run_incident(&self, incident: &Arc<Lesson>, console: ConsoleOptions, shutdown: &Arc<AtomicBool>) -> CliResult {
+        let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
+        let hosted = serve::start_cluster(&self.host, incident::cluster_options(&self.host, incident)?)?;
+        let cluster = &hosted.cluster;
+        let show = || {
+            cluster.wait_ready(serve::READY_TIMEOUT).map_err(CliError::failed)?;
+            hosted.initialize(shutdown)?;
+            let mut backend = LessonBackend::new(LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start));
+            let Some(class) = incident::start_on_live_cluster(incident, cluster, shutdown)? else { return Ok(()) };
+            backend.shared_incident = Some(Box::new(class));
+            ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()))?;
+            match self.console.is_line_mode() {
+                true => self.console.run_line_mode(&mut backend, shutdown, false),
+                false => run::run_console(backend, console).map(|_| ()).map_err(CliError::from),
+            }
+        };
+        let ended = show();
+        cluster.shut_down();
         ended
     }
 

@@ -239,7 +239,7 @@ fn condition_candidates(
     let words = |words: &[&str]| words.iter().map(|word| plain_candidate(word)).collect::<Vec<_>>();
     match typed_words {
         [] => words(&SUBJECTS),
-        ["leader" | "isr" | "replicas" | "epoch" | "high-watermark" | "log-end" | "log-start"] => {
+        ["leader" | "isr" | "replicas" | "epoch" | "high-watermark" | "log-end" | "log-start" | "min-isr"] => {
             names.partition_candidates(typed)
         }
         ["state" | "committed"] => names.group_candidates(typed),
@@ -260,7 +260,9 @@ fn condition_candidates(
             values
         }
         [count, _] if is_group_metric(count) => words(&COMPARISONS),
-        [_] | ["committed", _, _] | ["epoch" | "high-watermark" | "log-end" | "log-start", _] => words(&COMPARISONS),
+        [_] | ["committed", _, _] | ["epoch" | "high-watermark" | "log-end" | "log-start" | "min-isr", _] => {
+            words(&COMPARISONS)
+        }
         _ => Vec::new(),
     }
 }

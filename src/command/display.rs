@@ -349,7 +349,8 @@ fn config_command_line(command: &ConfigCommand) -> CommandLine {
 }
 
 fn produce_command_line(produce: &ProduceRecordsCommandArgs) -> CommandLine {
-    let ProduceRecordsCommandArgs { topic, records, name, escapes, open_transaction, transaction_timeout } = produce;
+    let ProduceRecordsCommandArgs { topic, records, name, escapes, open_transaction, transaction_timeout, within } =
+        produce;
     let ProduceRecordOptions { value, tombstone, size, count, rate, key, header, partition, acks } = records;
     let acks: Option<&str> = match acks {
         Acks::All => None,
@@ -370,6 +371,7 @@ fn produce_command_line(produce: &ProduceRecordsCommandArgs) -> CommandLine {
         .optional_flag("--acks", acks)
         .optional_flag("--open-transaction", open_transaction.as_ref())
         .optional_flag("--transaction-timeout", transaction_timeout.map(values::format_duration_arg))
+        .optional_flag("--within", within.map(values::format_duration_arg))
         .optional_flag("--name", name.as_ref())
 }
 

@@ -63,6 +63,7 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ("high-watermark orders-0 = 12", "the high watermark; with `on 2` that of broker 2"),
     ("log-end orders-0 on 2 = 12", "the log end offset"),
     ("log-start orders-0 = 0", "the log start offset"),
+    ("min-isr orders-0 >= 2", "the replicas that a write with `acks=all` needs; unknown on an attached cluster"),
     ("lag billing < 10", "the lag of a consumer group, over all partitions"),
     ("expired billing = 0", "the records that retention has deleted before the group committed them"),
     ("members billing = 2", "the members of a consumer group"),

@@ -123,14 +123,17 @@ pub enum PartitionMetric {
     LogEndOffset,
     /// `log-start orders-0`: the offset of the oldest record that is kept.
     LogStartOffset,
+    /// `min-isr orders-0`: how many replicas have to be in sync for a write with `acks=all`.
+    MinIsr,
 }
 
 impl PartitionMetric {
-    const NAMES: [(&'static str, PartitionMetric); 4] = [
+    const NAMES: [(&'static str, PartitionMetric); 5] = [
         ("epoch", PartitionMetric::LeaderEpoch),
         ("high-watermark", PartitionMetric::HighWatermark),
         ("log-end", PartitionMetric::LogEndOffset),
         ("log-start", PartitionMetric::LogStartOffset),
+        ("min-isr", PartitionMetric::MinIsr),
     ];
 
     fn name(self) -> &'static str {
@@ -551,7 +554,7 @@ impl ReplicaListKind {
 }
 
 /// What a predicate may be about, for errors and completion.
-pub(crate) const SUBJECTS: [&str; 30] = [
+pub(crate) const SUBJECTS: [&str; 31] = [
     "leader",
     "isr",
     "replicas",
@@ -559,6 +562,7 @@ pub(crate) const SUBJECTS: [&str; 30] = [
     "high-watermark",
     "log-end",
     "log-start",
+    "min-isr",
     "lag",
     "expired",
     "available",

@@ -557,6 +557,9 @@ pub struct ProduceRecordsCommandArgs {
     /// The time after which the coordinator aborts the open transaction (transaction.timeout.ms) [default: 1m]
     #[arg(long, value_name = "DURATION", requires = "open_transaction", value_parser = parse_duration)]
     pub transaction_timeout: Option<Duration>,
+    /// Fail if the records are not acknowledged within this time [default: after 30s without progress]
+    #[arg(long, value_name = "DURATION", conflicts_with = "rate", value_parser = parse_duration)]
+    pub within: Option<Duration>,
 }
 
 impl ProduceRecordsCommandArgs {
@@ -589,6 +592,7 @@ impl ProduceRecordsCommandArgs {
             escapes,
             open_transaction: None,
             transaction_timeout: None,
+            within: None,
         }
     }
 

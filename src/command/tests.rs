@@ -434,6 +434,7 @@ fn any_predicate() -> impl Strategy<Value = ClusterPredicate> {
     let metric = prop_oneof![
         Just(PartitionMetric::LeaderEpoch),
         Just(PartitionMetric::LogStartOffset),
+        Just(PartitionMetric::MinIsr),
         Just(PartitionMetric::LogEndOffset)
     ];
     let of_group = prop_oneof![Just(GroupMetric::Lag), Just(GroupMetric::Members), Just(GroupMetric::Generation)];
@@ -522,6 +523,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
                 escapes: open_transaction.is_some(),
                 transaction_timeout: open_transaction.as_ref().map(|_| Duration::from_secs(90)),
                 open_transaction,
+                within: (rate.is_none() && count.is_some()).then_some(Duration::from_millis(300)),
             }))
         },
     )

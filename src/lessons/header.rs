@@ -1,5 +1,6 @@
 //! Parses the header of a lesson.
 
+use crate::incident_parts::parse_standard_checks;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::static_config::set_static_config;
@@ -33,6 +34,7 @@ pub(crate) fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), S
         }
         // The parser draws them when it knows the seed.
         "vary" => {}
+        "checks" => lesson.incident.get_or_insert_default().standard_checks = parse_standard_checks(value)?,
         "level" => lesson.level = Some(value.parse()?),
         "seed" => lesson.seed = number(value)?,
         "live" => lesson.is_live = value.parse().map_err(|_| format!("live is true or false, not `{value}`"))?,
@@ -50,7 +52,7 @@ pub(crate) fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), S
         }
         other => {
             return Err(format!(
-                "`{other}` is not a field of the header: title, teaches, level, needs, racks, timing, set, seed, vary, live, secure"
+                "`{other}` is not a field of the header: title, teaches, level, needs, racks, timing, set, seed, vary, checks, live, secure"
             ));
         }
     }

@@ -12,6 +12,7 @@ pub mod course;
 mod from_history;
 mod glossary;
 mod header;
+mod incident_parts;
 mod parse;
 #[cfg(test)]
 mod style_tests;

@@ -14,14 +14,16 @@
 //! Not here: the grammars of Markdown (`pulldown-cmark`) and of the command language.
 
 use crate::header::parse_header_line;
+use crate::incident_parts::{add_incident_block, incident_problem, list_evidence_subjects};
 use crate::variables::{draw_variables, replace_variables};
 use kafkarium_command::values::{SpeedFactor, parse_duration};
 use kafkarium_command::{ClusterPredicate, Command, CommandParseError, parse_line};
 use kafkarium_engine::config::Timing;
 use kafkarium_engine::prng::Prng;
+use kafkarium_view::incident_model::IncidentEvidence;
 use kafkarium_view::lesson_model::{
-    ExpectedLessonOutput, Incident, IncidentRepairRequirement, Lesson, LessonCommandBlock, LessonFocus, LessonScene,
-    LessonSceneElement, LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion,
+    ExpectedLessonOutput, Lesson, LessonCommandBlock, LessonFocus, LessonScene, LessonSceneElement, LessonScriptAction,
+    LessonScriptLine, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion,
 };
 use pulldown_cmark::{CodeBlockKind, Event, MetadataBlockKind, Options, Parser, Tag, TagEnd};
 use std::ops::Range;
@@ -41,8 +43,8 @@ const HIDDEN_BLOCK_MARKERS: (&str, &str) = ("<!-- kafkarium", "-->");
 const QUESTION_MARKER: &str = "[!PREDICT]";
 /// The beginning of the question of an incident.
 const CAUSE_MARKER: &str = "[!CAUSE]";
-/// The beginning of a hint at the cause, and of one at the repair.
-const HINT_MARKERS: [&str; 2] = ["[!HINT]", "[!REPAIR]"];
+/// The beginning of a hint at the cause, of one at the repair, and of the evidence.
+const HINT_MARKERS: [&str; 3] = ["[!HINT]", "[!REPAIR]", "[!EVIDENCE]"];
 
 /// An error in a lesson, with its line.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -132,6 +134,7 @@ fn parse_with_seed(
     match (&mut lesson.incident, field("vary:").next()) {
         (Some(incident), _) => {
             random.shuffle(&mut incident.question.choices);
+            list_evidence_subjects(incident, lesson.brokers).map_err(|(line, reason)| error_at(line, reason))?;
             lesson.seed = seed.unwrap_or(lesson.seed);
         }
         (None, Some((_, number))) => return Err(error_at(number, "only an incident has variables".to_owned())),
@@ -237,28 +240,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     fn parse_incident_block(&mut self, role: &str, range: &Range<usize>) -> Result<(), ParseErrorAtOffset> {
         let commands = self.parse_command_block(range)?;
         let incident = self.lesson.incident.get_or_insert_default();
-        match role {
-            "setup" => incident.setup.lines.extend(commands.lines),
-            "cause" => incident.cause.lines.extend(commands.lines),
-            "solution" => incident.solution.lines.extend(commands.lines),
-            "wrong" => incident.wrong_repairs.push(commands),
-            "check" => {
-                let comment = self.source[range.clone()].lines().nth(1).and_then(|line| line.trim().strip_prefix('#'));
-                let missing =
-                    || (range.start, "a check begins with its requirement: `# No record is lost.`".to_owned());
-                incident.checks.push(IncidentRepairRequirement {
-                    requirement: comment.ok_or_else(missing)?.trim().to_owned(),
-                    commands,
-                });
-            }
-            _ => {
-                return Err((
-                    range.start,
-                    format!("`{role}` is not a block of an incident: setup, cause, check, solution, wrong"),
-                ));
-            }
-        }
-        Ok(())
+        add_incident_block(incident, role, commands, &self.source[range.clone()])
+            .map_err(|reason| (range.start, reason))
     }
 
     /// Parses a question, or a hint.
@@ -274,8 +257,11 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             }
             let hint = Paragraph { line: self.line_number_at(range.start), is_item: false, spans };
             let incident = self.lesson.incident.get_or_insert_default();
-            let hints = if marker == HINT_MARKERS[0] { &mut incident.hints } else { &mut incident.repair_hints };
-            hints.push(hint);
+            match marker {
+                "[!HINT]" => incident.hints.push(hint),
+                "[!REPAIR]" => incident.repair_hints.push(hint),
+                _ => incident.evidence = Some(IncidentEvidence { text: hint, subjects: Vec::new() }),
+            }
         } else {
             let question = self.parse_question(range, QUESTION_MARKER)?;
             self.push_scene_element(LessonSceneElement::Question(question));
@@ -502,23 +488,6 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 }
 
-/// What an incident lacks, or has and must not.
-fn incident_problem(lesson: &Lesson, incident: &Incident) -> Option<String> {
-    let is_text = |part: &LessonSceneElement| matches!(part, LessonSceneElement::Text(_));
-    let requirements = [
-        (!incident.cause.lines.is_empty(), "a block `kafkarium cause`"),
-        (!incident.question.choices.is_empty(), "a question `> [!CAUSE]`"),
-        (!incident.checks.is_empty(), "a block `kafkarium check`"),
-        (!incident.solution.lines.is_empty(), "a block `kafkarium solution`"),
-        (lesson.scenes.len() >= 2, "its symptom, and then a heading with what happened"),
-        (
-            lesson.scenes.iter().flat_map(|scene| &scene.parts).all(is_text),
-            "a second word in every tag, and no [!PREDICT]",
-        ),
-    ];
-    requirements.into_iter().find(|(is_met, _)| !is_met).map(|(_, what)| format!("an incident needs {what}"))
-}
-
 /// The tag that ends a text.
 #[derive(Clone, Copy)]
 enum MarkdownEndTag {
@@ -680,6 +649,9 @@ mod tests {
         assert!(error("kafkarium setup", "kafkarium").ends_with("a second word in every tag, and no [!PREDICT]"));
         assert!(error("kafkarium setup", "kafkarium start").contains("`start` is not a block of an incident"));
         assert!(error("check\n#", "check\n\n#").contains("a check begins with its requirement"));
+        assert!(error("kafkarium symptom", "kafkarium check").ends_with("`kafkarium symptom` for its standard checks"));
+        assert!(error("checks: standard", "checks: standard except speed").contains("`speed` is not a standard check"));
+        assert!(error("`broker {a}`", "`broker 7`").contains("the incident has no broker 7"));
         assert_eq!(
             parse_error("---\nvary: a from 1\n---\n```kafkarium\nkill {a}\n```\n"),
             "a.md:2: only an incident has variables"
@@ -694,7 +666,7 @@ mod tests {
         assert!(parse_error("```kafkarium\nsleep 1s\n```\n").ends_with("did you mean `run`?"));
         assert_eq!(
             parse_error("---\ntitle: a\nteaches: b\ncolour: red\n---\n"),
-            "a.md:4: `colour` is not a field of the header: title, teaches, level, needs, racks, timing, set, seed, vary, live, secure"
+            "a.md:4: `colour` is not a field of the header: title, teaches, level, needs, racks, timing, set, seed, vary, checks, live, secure"
         );
         let message = parse_error(&format!("{HEADER}```kafkarium\nrun 1s\nkil 2\n```\n"));
         assert_eq!(message, "a.md:10: no such command `kil`: did you mean `kill`?");

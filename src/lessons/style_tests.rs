@@ -15,6 +15,7 @@ fn texts(lesson: &Lesson) -> Vec<String> {
     let mut texts = vec![lesson.title.clone(), lesson.teaches.clone()];
     if let Some(incident) = &lesson.incident {
         texts.extend(incident.hints.iter().chain(&incident.repair_hints).map(|hint| hint.text()));
+        texts.extend(incident.evidence.iter().map(|evidence| evidence.text.text()));
         texts.extend(incident.question.choices.iter().map(|choice| choice.explanation.clone()));
     }
     for scene in &lesson.scenes {

@@ -1,6 +1,7 @@
 //! The commands that start, control and stop clients on sockets.
 
 use super::consumer::BackgroundConsumerTask;
+use super::load::LoadProducerTask;
 use super::reassigner::ReassignerTask;
 use super::{WorkloadTasks, lock_ignoring_poison, one_shot};
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
@@ -9,9 +10,12 @@ use kafkarium_command::values::RecordRate;
 use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceRecordsCommandArgs, Reply};
 use kafkarium_engine::time::Instant;
 use kafkarium_schemas::KeyOrValue;
+use kafkarium_view::inventory::WorkloadInventory;
 use kafkarium_workload::COMMAND_TIMEOUT;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
-use kafkarium_workload::commands::{ConsumerControlAction, WorkloadLauncher};
+use kafkarium_workload::commands::{
+    ConsumerControlAction, WorkloadLauncher, audit_printed_records, unacknowledged_reply,
+};
 use kafkarium_workload::consumers::RateLimitedConsumer;
 use kafkarium_workload::one_shot::{OneShotProduceSpec, records_reply};
 use std::sync::mpsc;
@@ -21,6 +25,17 @@ use std::time::Duration;
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl WorkloadTasks {
+    /// The clients that run now. The first call starts the audit of their records.
+    pub fn inventory(&self) -> WorkloadInventory {
+        let loads = lock_ignoring_poison(&self.loads);
+        let producers = loads.values().filter(|load| load.is_running()).filter_map(LoadProducerTask::command_and_acked);
+        let readers = lock_ignoring_poison(&self.shared.consumers);
+        let consumers =
+            readers.values().filter(|reader| reader.is_running()).filter_map(|reader| reader.command.clone());
+        let audit = lock_ignoring_poison(&self.shared.ledger).audit.get_or_insert_default().clone();
+        WorkloadInventory { producers: producers.collect(), consumers: consumers.collect(), audit }
+    }
+
     /// Pauses or resumes a background consumer, if it runs. Without `rate`, it reads as fast as at its start.
     pub fn set_consumer_faults(&self, name: &str, is_paused: bool, rate: Option<RecordRate>) {
         let readers = lock_ignoring_poison(&self.shared.consumers);
@@ -52,14 +67,17 @@ impl WorkloadLauncher for &WorkloadTasks {
             // With escapes the user gives the bytes.
             if produce.escapes { Vec::new() } else { vec![KeyOrValue::Key, KeyOrValue::Value] },
         );
-        self.runtime.spawn(async move {
+        let task = self.runtime.spawn(async move {
             // The caller may have given up.
             let _ = done.send(written.await);
         });
-        match outcome.recv_timeout(COMMAND_TIMEOUT + REPORT_TIMEOUT) {
+        match outcome.recv_timeout(produce.within.unwrap_or(COMMAND_TIMEOUT + REPORT_TIMEOUT)) {
             Ok(Ok(written)) => written.to_reply(&produce.topic),
             Ok(Err(error)) => error.to_reply(&produce.topic),
-            Err(_) => Reply::timed_out(format!("{}: not acknowledged in time", produce.topic)),
+            Err(_) => {
+                task.abort();
+                unacknowledged_reply(produce)
+            }
         }
     }
 
@@ -73,9 +91,9 @@ impl WorkloadLauncher for &WorkloadTasks {
             ConsumerOptions { read_committed: *read_committed, rack: rack.clone(), ..ConsumerOptions::default() };
         let consumer = AnyConsumer::new(&join.consume, options, new_member_id);
         let reader = RateLimitedConsumer::from_command(join, consumer, Instant::ZERO);
-        let config = self.shared.connection_config(&join.name);
         super::drop_ended_if_full(&mut readers, BackgroundConsumerTask::is_running);
-        readers.insert(join.name.clone(), BackgroundConsumerTask::spawn(&self.runtime, config, reader, join.rate));
+        readers
+            .insert(join.name.clone(), BackgroundConsumerTask::spawn(&self.runtime, &self.shared, reader, join.rate));
         true
     }
 
@@ -116,7 +134,10 @@ impl WorkloadLauncher for &WorkloadTasks {
         });
         // The reader has its own timeout, counted from the last record.
         match outcome.recv() {
-            Ok(Ok(records)) => records_reply(&consume.topic, &records),
+            Ok(Ok(records)) => {
+                audit_printed_records(&mut lock_ignoring_poison(&self.shared.ledger), consume, &records);
+                records_reply(&consume.topic, &records)
+            }
             Ok(Err(error)) => error.to_reply(&consume.topic),
             Err(_) => Reply::failed("the reader ended without a result"),
         }

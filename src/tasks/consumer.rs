@@ -5,12 +5,13 @@
 //!
 //! Not here: the processing of records (`consumers`), and the consumers for the ledger (`ledger_consumer`).
 
-use kafkarium_command::AcknowledgeTypeArg;
+use super::{WorkloadShared, lock_ignoring_poison};
 use kafkarium_command::values::RecordRate;
+use kafkarium_command::{AcknowledgeTypeArg, BackgroundConsumerSpec};
 use kafkarium_engine::time::Instant;
 use kafkarium_net::TcpClientDriver;
-use kafkarium_net::config::ConnectionConfig;
 use kafkarium_workload::consumers::RateLimitedConsumer;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -34,6 +35,8 @@ pub(crate) struct BackgroundConsumerTask {
     task: JoinHandle<()>,
     control: watch::Sender<ConsumerDesiredState>,
     group: String,
+    /// The command that has started it; `None` for a member of the demo workload.
+    pub(super) command: Option<BackgroundConsumerSpec>,
     is_share_member: bool,
     initial_rate: Option<RecordRate>,
     generation: watch::Receiver<Option<i32>>,
@@ -52,7 +55,7 @@ impl BackgroundConsumerTask {
     /// Starts to read, at full speed or with a limit.
     pub(super) fn spawn(
         runtime: &Handle,
-        config: ConnectionConfig,
+        shared: &Arc<WorkloadShared>,
         reader: RateLimitedConsumer,
         rate: Option<RecordRate>,
     ) -> BackgroundConsumerTask {
@@ -61,7 +64,8 @@ impl BackgroundConsumerTask {
         let (generation_sender, generation) = watch::channel(None);
         let (group, is_share_member) = (reader.group.clone(), reader.is_share_member());
         BackgroundConsumerTask {
-            task: runtime.spawn(run_consumer(config, reader, control_receiver, generation_sender)),
+            command: reader.command.clone(),
+            task: runtime.spawn(run_consumer(Arc::clone(shared), reader, control_receiver, generation_sender)),
             control,
             group,
             is_share_member,
@@ -106,12 +110,12 @@ impl BackgroundConsumerTask {
 }
 
 async fn run_consumer(
-    config: ConnectionConfig,
+    shared: Arc<WorkloadShared>,
     reader: RateLimitedConsumer,
     mut control_receiver: watch::Receiver<ConsumerDesiredState>,
     generation: watch::Sender<Option<i32>>,
 ) {
-    let config = ConnectionConfig { client_id: reader.name.clone(), ..config };
+    let config = shared.connection_config(&reader.name);
     let mut driver = TcpClientDriver::from_config(reader, config);
     let mut rate = None;
     while !driver.client.is_done() {
@@ -139,7 +143,7 @@ async fn run_consumer(
             changed = control_receiver.changed(), if !is_leaving => if changed.is_err() { return },
         }
         let now = Instant::from_millis(driver.now_ms());
-        driver.client.process_due_records(now, &mut |_| {});
+        driver.client.process_due_records(now, &mut lock_ignoring_poison(&shared.ledger), &mut |_| {});
         generation.send_replace(driver.client.generation());
     }
 }

@@ -40,7 +40,7 @@ pub(crate) struct LoadProducerTask {
     task: JoinHandle<()>,
     stop: watch::Sender<bool>,
     status: Arc<Mutex<BackgroundProducerStatus>>,
-    topics: Vec<String>,
+    source: LoadRecordSource,
 }
 
 impl Drop for LoadProducerTask {
@@ -75,16 +75,20 @@ impl LoadProducerTask {
         let status =
             Arc::new(Mutex::new(BackgroundProducerStatus { is_running: true, ..BackgroundProducerStatus::default() }));
         lock_ignoring_poison(&shared.ledger).start_workload(id, source.acks());
-        let topics = source.topics();
         let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
-        let run =
-            LoadTaskRunner { shared, source, status: Arc::clone(&status), stopped, client_id: load.client_id.clone() };
+        let client_id = load.client_id.clone();
+        let run = LoadTaskRunner { shared, source: source.clone(), status: Arc::clone(&status), stopped, client_id };
         let task = runtime.spawn(run.run(load));
-        LoadProducerTask { task, stop, status, topics }
+        LoadProducerTask { task, stop, status, source }
     }
 
     pub(crate) fn is_running(&self) -> bool {
         lock_ignoring_poison(&self.status).is_running && !*self.stop.borrow()
+    }
+
+    /// Its command and the number of its acknowledged records; `None` for the demo workload.
+    pub(crate) fn command_and_acked(&self) -> Option<(ProduceRecordsCommandArgs, u64)> {
+        Some((self.source.command()?.clone(), lock_ignoring_poison(&self.status).acked))
     }
 
     pub(crate) fn stop(&self) {
@@ -93,7 +97,7 @@ impl LoadProducerTask {
 
     /// Whether it writes to a topic and to no other.
     pub(crate) fn writes_only_to(&self, topic: &str) -> bool {
-        self.topics.iter().all(|own| own == topic)
+        self.source.topics().iter().all(|own| own == topic)
     }
 
     /// Ends it at once: it does not wait for records in flight.
@@ -201,8 +205,7 @@ impl LoadTaskRunner {
         for name in (1..=demo::CONSUMER_COUNT).map(demo::consumer_name) {
             let consumer = demo::new_consumer(self.shared.session_timeout_ms, start != StartOffset::Latest);
             let reader = RateLimitedConsumer::new(&name, demo::GROUP, consumer, Instant::ZERO);
-            let config = self.shared.connection_config(&name);
-            readers.insert(name, BackgroundConsumerTask::spawn(&Handle::current(), config, reader, None));
+            readers.insert(name, BackgroundConsumerTask::spawn(&Handle::current(), &self.shared, reader, None));
         }
     }
 

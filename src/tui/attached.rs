@@ -216,7 +216,10 @@ pub(crate) fn draw_no_data_page(pen: &mut Pen<'_>, model: &Model, view: &Cluster
     let is_concealed =
         model.screen == Screen::Faults && view.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause());
     let concealed = || {
-        let commands = "An operator's commands work: :broker metrics, :start 2, :disk heal 2, :link heal 1 2.";
+        let commands = match view.host.attached {
+            Some(_) => ":broker metrics and :broker list show the measurements of the brokers.",
+            None => "An operator's commands work: :broker metrics, :start 2, :disk heal 2, :link heal 1 2.",
+        };
         ("The faults are hidden until the incident is solved.".to_owned(), vec![commands.to_owned()])
     };
     let of_attached = || no_data_text(model, view, view.host.attached.as_ref()?);
@@ -241,6 +244,9 @@ pub(crate) fn action_unavailable_reason(view: &ClusterView, changes: bool) -> Op
         return Some(("This is a recording.".to_owned(), "It is read-only."));
     }
     let attached = view.host.attached.as_ref()?;
+    if view.lesson.is_some() {
+        return Some(("The class shares this cluster.".to_owned(), "Only the teacher changes it."));
+    }
     if !changes {
         return Some((
             format!("That cannot be done to {}.", view.host.name),

@@ -39,7 +39,11 @@ impl ClusterView {
         for group in self.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows) {
             (group.cause, group.trend) = (None, group.trend.max(GroupLagTrend::Grows));
         }
-        self.timeline.events.retain(|event| !event.kind.is_intervention());
+        // A member's throttle time stays on the Groups screen, where the learner has to find it.
+        self.pipelines.iter_mut().flat_map(|graph| &mut graph.applications).for_each(|one| one.throttle_ms = 0);
+        self.timeline
+            .events
+            .retain(|event| !event.kind.is_intervention() && event.kind != TimelineEventKind::Throttled);
         self.host.can = HostCapabilities { faults: false, rewind: false, step: false, demo: false, ..self.host.can };
         let text = "That is yours to find out. On screen 9, i gives a hint.".to_owned();
         let step = CausalExplanationStep { at_ms: self.at_ms, kind: TimelineEventKind::Mark, text, expected: false };

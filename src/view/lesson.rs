@@ -36,6 +36,8 @@ pub struct LessonView {
 /// How far the learner of an incident is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IncidentPhase {
+    /// The broker, partition, group or client that shows the cause has to be named.
+    Locating,
     /// The cause has to be named.
     Diagnosing,
     /// The cause is named, and the repair has to pass its checks.
@@ -111,6 +113,10 @@ pub enum LessonReaderAction {
     TryOut,
     /// Show the next hint of an incident.
     Hint,
+    /// Point at a subject of an incident's evidence, by its index.
+    PointAt(usize),
+    /// Continue with the causes of an incident, without its evidence.
+    SkipEvidence,
     /// Leave the lesson.
     Leave,
     /// Choose an answer, by its index.

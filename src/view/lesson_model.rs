@@ -5,6 +5,7 @@
 //!
 //! Not here: Markdown (`parse`).
 
+use crate::incident_model::{IncidentEvidence, StandardCheck};
 use crate::partition_name::PartitionName;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{ClusterPredicate, Command};
@@ -55,18 +56,28 @@ pub struct Lesson {
 pub struct Incident {
     /// Builds the healthy cluster.
     pub setup: LessonCommandBlock,
+    /// Circumstances that no repair may end. The commands of each run after the setup, and their faults have to last.
+    pub constraints: Vec<IncidentRepairRequirement>,
     /// Injects the fault, and lets time pass until the symptom shows.
     pub cause: LessonCommandBlock,
+    /// Where the cause shows; `None`: the learner chooses a cause at once.
+    pub evidence: Option<IncidentEvidence>,
     /// The possible causes, in an order that depends on the seed.
     pub question: QuizQuestion,
     /// Hints at the cause, from the vaguest to the most specific.
     pub hints: Vec<Paragraph>,
     /// Hints at the repair, for a learner who has named the cause.
     pub repair_hints: Vec<Paragraph>,
-    /// What has to hold after a repair.
+    /// Its commands succeed if clients no longer see the symptom.
+    pub symptom: Option<IncidentRepairRequirement>,
+    /// The checks for harm that it has turned on.
+    pub standard_checks: Vec<StandardCheck>,
+    /// What else has to hold after a repair.
     pub checks: Vec<IncidentRepairRequirement>,
     /// A repair that passes every check.
     pub solution: LessonCommandBlock,
+    /// Other repairs that pass every check.
+    pub other_solutions: Vec<LessonCommandBlock>,
     /// Tempting repairs, each of which fails a check.
     pub wrong_repairs: Vec<LessonCommandBlock>,
 }
@@ -76,6 +87,8 @@ pub struct Incident {
 pub struct IncidentRepairRequirement {
     /// In a sentence for the learner.
     pub requirement: String,
+    /// What the business notices if it is not met; may be empty.
+    pub consequence: String,
     /// Commands that all have to succeed.
     pub commands: LessonCommandBlock,
 }

@@ -23,6 +23,8 @@ mod diagnosis;
 pub mod event_buffer;
 mod faults;
 mod groups;
+pub mod incident_model;
+pub mod inventory;
 pub mod ledger;
 mod lesson;
 pub mod lesson_model;

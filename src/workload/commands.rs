@@ -5,10 +5,13 @@
 
 use super::DEMO;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, ProduceOrStopCommand,
+    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, DisplayRecord, ProduceOrStopCommand,
     ProduceRecordsCommandArgs, Reply,
 };
+use kafkarium_view::ledger::Ledger;
 use serde_json::json;
 
 /// What a command can do to a background consumer, besides injecting a fault.
@@ -73,6 +76,20 @@ pub fn execute_demo(clients: &mut dyn WorkloadLauncher) -> Reply {
         ));
     }
     Reply::failed("the demo workload runs already")
+}
+
+/// Reports the records that `consume` prints to the audit, if there is one.
+pub fn audit_printed_records(ledger: &mut Ledger, consume: &ConsumeOptions, records: &[DisplayRecord]) {
+    let (Some(audit), Some(group)) = (&mut ledger.audit, &consume.membership.group) else { return };
+    for record in records {
+        audit.on_read(group, &TopicPartition::new(&consume.topic, record.partition), record.offset, true);
+    }
+}
+
+/// The reply to a `produce` whose records were not acknowledged in its time.
+pub fn unacknowledged_reply(produce: &ProduceRecordsCommandArgs) -> Reply {
+    let time = produce.within.map_or_else(|| "time".to_owned(), format_duration_arg);
+    Reply::timed_out(format!("{}: not acknowledged in {time}", produce.topic))
 }
 
 /// Says that writing has created a topic.

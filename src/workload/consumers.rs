@@ -85,6 +85,8 @@ pub struct RateLimitedConsumer {
     /// What `consume stop` calls it.
     pub name: String,
     pub group: String,
+    /// The command that has started it; `None` for a member of the demo workload.
+    pub command: Option<BackgroundConsumerSpec>,
     consumer: AnyConsumer,
     /// The rate that it was started with, and returns to after a fault.
     pub initial_rate: Option<RecordRate>,
@@ -103,6 +105,7 @@ impl RateLimitedConsumer {
         RateLimitedConsumer {
             name: name.to_owned(),
             group: group.to_owned(),
+            command: None,
             consumer,
             is_leaving: false,
             initial_rate: None,
@@ -117,7 +120,7 @@ impl RateLimitedConsumer {
     pub fn from_command(join: &BackgroundConsumerSpec, consumer: AnyConsumer, now: Instant) -> RateLimitedConsumer {
         let group = join.consume.membership.group.clone().unwrap_or_default();
         let mut reader = RateLimitedConsumer::new(&join.name, &group, consumer, now);
-        reader.initial_rate = join.rate;
+        (reader.command, reader.initial_rate) = (Some(join.clone()), join.rate);
         reader.set_rate(join.rate, now);
         reader
     }
@@ -167,7 +170,7 @@ impl RateLimitedConsumer {
     }
 
     /// Processes the records that are due; `log` gets the events of its group.
-    pub fn process_due_records(&mut self, now: Instant, log: &mut dyn FnMut(Arguments)) {
+    pub fn process_due_records(&mut self, now: Instant, ledger: &mut Ledger, log: &mut dyn FnMut(Arguments)) {
         let limit = match &mut self.rate_limit {
             None => usize::MAX,
             Some((rate, pacer)) => {
@@ -185,7 +188,11 @@ impl RateLimitedConsumer {
             log(format_args!("{} got {error}", self.name));
         }
         if limit > 0 {
-            self.processed_count += self.consumer.take_records(limit).len() as u64;
+            let records = self.consumer.take_records(limit);
+            if let Some(audit) = &mut ledger.audit {
+                records.iter().for_each(|read| audit.on_read(&self.group, &read.partition, read.record.offset, false));
+            }
+            self.processed_count += records.len() as u64;
             self.consumer.mark_processed();
         }
     }

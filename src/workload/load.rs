@@ -11,6 +11,7 @@ use bytes::Bytes;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::producer::{Producer, ProducerOptions};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
+use kafkarium_command::ProduceRecordsCommandArgs;
 use kafkarium_engine::time::Instant;
 use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;
@@ -155,6 +156,11 @@ impl LoadProducer {
         if self.source.record_limit() == Some(self.last_number) {
             self.stop(now);
         }
+    }
+
+    /// The command that has started it; `None` for the demo workload.
+    pub fn command(&self) -> Option<&ProduceRecordsCommandArgs> {
+        self.source.command()
     }
 
     /// What it writes to.

@@ -27,6 +27,14 @@ impl LoadRecordSource {
         }
     }
 
+    /// The command that describes the records; `None` for the demo workload.
+    pub fn command(&self) -> Option<&ProduceRecordsCommandArgs> {
+        match self {
+            LoadRecordSource::Demo => None,
+            LoadRecordSource::Command(produce) => Some(produce),
+        }
+    }
+
     /// From one record to the next.
     pub fn interval(&self) -> Duration {
         match self {

@@ -7,11 +7,13 @@
 
 use super::handle::AttachedCluster;
 use super::status;
+use crate::incident::CHANGE_REFUSAL;
 use kafkarium_admin::Transport;
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::sasl::NewScramCredential;
+use kafkarium_cluster::published_incident::MEASUREMENTS;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsumeCommand, ElectCommand, ProduceOrStopCommand,
@@ -82,6 +84,9 @@ fn is_mutating(command: &Command) -> bool {
 impl AttachedCluster {
     /// Why changes are not allowed; `None`: they are.
     pub(super) fn read_only_reason(&self) -> Option<String> {
+        if self.runs_incident() {
+            return Some(CHANGE_REFUSAL.to_owned());
+        }
         let options = &self.inner.options;
         let reason = match self.inner.is_read_only {
             true => "its entry in clusters.toml says so",
@@ -93,6 +98,7 @@ impl AttachedCluster {
     /// Why a command is refused here.
     pub(super) fn command_rejection_reason(&self, command: &Command) -> Option<String> {
         match unsupported_reason(command) {
+            Some(_) if self.runs_incident() => (!MEASUREMENTS.contains(command)).then(|| CHANGE_REFUSAL.to_owned()),
             Some(reason) => Some(format!("{} is not hosted by kafkarium: {reason}", self.inner.options.name)),
             None => self.read_only_reason().filter(|_| is_mutating(command)),
         }
@@ -136,6 +142,9 @@ impl AttachedCluster {
     pub fn execute_command(&self, command: Command) -> Reply {
         if let Some(reason) = self.command_rejection_reason(&command) {
             return Reply::unavailable(reason);
+        }
+        if let Some(reply) = self.published_reply(&command) {
+            return reply;
         }
         let pinned = resolve_selector(command, |selector| self.resolve_brokers(selector));
         let command = match pinned {

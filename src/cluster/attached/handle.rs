@@ -72,6 +72,8 @@ pub(super) struct AttachedClusterPollStatus {
     pub(super) knows_groups: bool,
     /// A broker has returned the list of topics.
     pub(super) knows_topics: bool,
+    /// The cluster runs an incident for a class.
+    pub(super) runs_incident: bool,
     /// Where clients reach each broker.
     pub(super) addresses: BTreeMap<BrokerId, String>,
     /// Every leader of a log in view has returned its log start offset.
@@ -346,6 +348,7 @@ impl AttachedObserverState {
         let groups = groups.filter(|(_, group)| group.offsets_ms.is_some() || !poller.can_fetch_offsets(group.kind));
         coverage.groups_with_offsets = groups.map(|(name, _)| Arc::clone(name)).collect();
         (coverage.knows_groups, coverage.knows_topics) = (poller.has_listed_all_groups(), remote.metadata_ms.is_some());
+        coverage.runs_incident = remote.runs_incident;
         if self.polls_everything {
             let address = |(id, node): (&BrokerId, &PolledBroker)| (*id, format_host_port(&node.host, node.port));
             coverage.addresses = remote.nodes.iter().map(address).collect();

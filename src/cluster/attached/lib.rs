@@ -21,6 +21,7 @@ mod execute;
 mod feed;
 mod forecast;
 mod handle;
+mod incident;
 mod pipelines;
 mod poller;
 mod preview;

@@ -10,4 +10,5 @@
 pub mod control_socket;
 pub mod event_json;
 pub mod execute;
+pub mod published_incident;
 pub mod recorded;

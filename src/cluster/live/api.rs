@@ -14,6 +14,7 @@ use kafkarium_net::address::format_host_port;
 use kafkarium_view::cluster_api::{
     ClusterApi, ClusterEventJson, ClusterReport, ClusterReportScope, EventPage, ReportItemSelection, TopicLedger,
 };
+use kafkarium_view::inventory::ClusterInventory;
 use kafkarium_view::record_access::{RecordAccessError, RecordPosition, RecordQuery, RecordToProduce};
 use serde_json::Value;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -33,6 +34,17 @@ struct LiveClusterApi {
 }
 
 impl LiveCluster {
+    /// The state that a repair may harm. The first call starts the audit of records.
+    pub fn inventory(&self) -> ClusterInventory {
+        let supervisor = &self.inner;
+        supervisor.audit_acked_records(AUDIT_TIMEOUT);
+        // Offsets come first: a record is processed before its offset is committed.
+        supervisor.refresh_scoped_snapshots(&ClusterReportScope::default());
+        let observer = supervisor.host.lock_observer().observer.clone_for_recording();
+        let faults = supervisor.host.list_faults().into_iter().flat_map(|fault| fault.ids).collect();
+        ClusterInventory::collect(&observer, supervisor.workload.inventory(), faults)
+    }
+
     /// Access for the control socket. Unlike [`LiveCluster::api_with_recording`], it starts no recording.
     pub fn control_socket_api(&self) -> Arc<dyn ClusterApi> {
         Arc::new(LiveClusterApi {

@@ -428,7 +428,11 @@ impl BrokerThread {
     }
 
     fn offer_to_interceptor(&mut self, mut pending: BrokerQueuedRequest) {
-        let action = match self.host.interceptor.get() {
+        let interceptor = self.host.interceptor.get();
+        if let Some(response) = interceptor.and_then(|interceptor| interceptor.own_response(&pending.request)) {
+            return pending.connection.respond(pending.token, Some(&response));
+        }
+        let action = match interceptor {
             None => RequestAction::Execute,
             Some(_) if self.held.iter().any(|held| held.connection.id == pending.connection.id) => RequestAction::Hold,
             Some(interceptor) => interceptor.on_request(&InterceptedRequest {

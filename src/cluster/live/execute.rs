@@ -315,11 +315,9 @@ impl ClusterCommandHost for LiveCluster {
         let phase = self.inner.lock_brokers().get(&id).map(|slot| slot.status.phase());
         Err(match phase {
             Some(BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message })) => {
-                CommandError::Failed(format!("broker {id} crashed: {message}"))
+                CommandError::CrashedAtStart { broker: id, message }
             }
-            Some(BrokerThreadLifecycleState::Ended(_)) | None => {
-                CommandError::Failed(format!("broker {id} was ended before it was up"))
-            }
+            Some(BrokerThreadLifecycleState::Ended(_)) | None => CommandError::EndedAtStart(id),
             _ => CommandError::StillFenced { broker: id, after: START_TIMEOUT },
         })
     }

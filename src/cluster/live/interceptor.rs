@@ -1,4 +1,5 @@
-//! Lets a program in this process see each request of a client, and decide what happens to it. `kafkarium check` uses it.
+//! Lets a program in this process see each request of a client, and decide what happens to it. `kafkarium check` and
+//! an incident for a class use it.
 //!
 //! Invariants: the calls come from a broker's thread, before the broker acts. The requests of a connection keep their
 //! order, also when one is held.
@@ -40,10 +41,16 @@ pub enum RequestAction {
 /// Sees the traffic of all clients. A call blocks its broker, so it has to be short.
 pub trait RequestInterceptor: Send + Sync {
     fn on_request(&self, request: &InterceptedRequest) -> RequestAction;
+    /// The response to a request that is not meant for the broker, which then does not see it.
+    fn own_response(&self, _request: &Request) -> Option<Response> {
+        None
+    }
     /// Returns whether the client gets the response; otherwise its connection is closed. `None`: the request has no response.
-    fn on_response(&self, at_ms: u64, token: RequestToken, response: Option<&Response>) -> bool;
+    fn on_response(&self, _at_ms: u64, _token: RequestToken, _response: Option<&Response>) -> bool {
+        true
+    }
     /// A connection has closed. Its last requests may still follow.
-    fn on_connection_closed(&self, at_ms: u64, connection: ConnectionId);
+    fn on_connection_closed(&self, _at_ms: u64, _connection: ConnectionId) {}
 }
 
 impl LiveCluster {

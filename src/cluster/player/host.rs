@@ -10,6 +10,7 @@ use kafkarium_engine::controller::static_config::set_static_config;
 use kafkarium_sim::run::SimRun;
 use kafkarium_sim::run::plan_file::FaultPlanFile;
 use kafkarium_sim::run::timeline::SimTimeline;
+use kafkarium_view::inventory::ClusterInventory;
 use kafkarium_view::lesson_model::{Lesson, LessonScriptLine};
 use std::time::Duration;
 
@@ -41,6 +42,10 @@ pub trait LessonHost {
     /// The invariant that the cluster violated, if any.
     fn violation(&self) -> Option<String> {
         None
+    }
+    /// The state that a repair may harm. The first call starts the audit of records. Empty if the host cannot know it.
+    fn inventory(&mut self) -> ClusterInventory {
+        ClusterInventory::default()
     }
     /// An independent copy of the cluster; `None` if this host cannot be copied.
     fn fork(&self) -> Option<SimTimeline> {
@@ -105,6 +110,10 @@ impl LessonHost for SimTimeline {
 
     fn violation(&self) -> Option<String> {
         SimTimeline::first_violation(self).map(ToString::to_string)
+    }
+
+    fn inventory(&mut self) -> ClusterInventory {
+        SimTimeline::inventory(self)
     }
 
     fn fork(&self) -> Option<SimTimeline> {

@@ -1,13 +1,21 @@
 //! An incident on any host: starts it, checks a repair, and tests the incident itself.
 //!
-//! Invariant: on a simulated cluster, checks run on a copy, so they change nothing for the learner.
+//! Invariant: on a simulated cluster, checks run on a copy, so they change nothing for the learner. On real brokers their
+//! faults and clients are ended afterwards.
 //!
-//! Not here: the learner's progress (`sim_incident`).
+//! Not here: the standard checks (`harm`), and the learner's progress (`incident_progress`).
 
+use super::harm::{self, RecordHarm};
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer};
 use kafkarium_command::{Command, ElectCommand};
-use kafkarium_view::lesson_model::{Incident, Lesson, LessonCommandBlock, LessonScriptAction};
+use kafkarium_view::FaultId;
+use kafkarium_view::incident_model::StandardCheck;
+use kafkarium_view::inventory::ClusterInventory;
+use kafkarium_view::lesson_model::{
+    Incident, IncidentRepairRequirement, Lesson, LessonCommandBlock, LessonScriptAction,
+};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,10 +43,38 @@ pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnmetRepairRequirement {
     pub requirement: String,
-    /// The commands of its check, up to the one that has failed.
-    pub commands: String,
-    /// What the cluster shows instead.
+    /// What the business notices; may be empty.
+    pub consequence: String,
+    /// What the cluster shows instead, in a clause.
     pub observed: String,
+    /// No further command can meet it.
+    pub is_final: bool,
+}
+
+impl UnmetRepairRequirement {
+    fn of_block(check: &IncidentRepairRequirement, observed: String, is_final: bool) -> UnmetRepairRequirement {
+        let (requirement, consequence) = (check.requirement.clone(), check.consequence.clone());
+        UnmetRepairRequirement { requirement, consequence, observed, is_final }
+    }
+
+    fn of_standard_check(check: StandardCheck, observed: String) -> UnmetRepairRequirement {
+        UnmetRepairRequirement {
+            requirement: check.requirement().to_owned(),
+            consequence: harm::consequence(check).to_owned(),
+            observed,
+            is_final: matches!(check, StandardCheck::Records | StandardCheck::Retention),
+        }
+    }
+}
+
+/// The cluster as the learner has got it.
+#[derive(Debug, Clone, Default)]
+pub struct IncidentBaseline {
+    /// The host's time before the first fault.
+    pub(super) injected_at: Duration,
+    inventory: ClusterInventory,
+    /// The faults of each constraint.
+    constraint_faults: Vec<BTreeSet<FaultId>>,
 }
 
 /// Plays the blocks of an incident.
@@ -65,50 +101,137 @@ impl IncidentPlayer {
         LessonPlayer::new(Arc::clone(&self.lesson)).play_block(block, host)
     }
 
-    /// Builds the cluster, injects the fault, and waits for the symptom. Returns the host's time of the injection.
+    /// Builds the cluster, injects the faults, and waits for the symptom.
     ///
     /// # Errors
     /// If the cluster contradicts a line.
-    pub fn start(&self, host: &mut dyn LessonHost) -> Result<Duration, LessonMismatch> {
+    pub fn start(&self, host: &mut dyn LessonHost) -> Result<IncidentBaseline, LessonMismatch> {
+        // Starts the audit of records.
+        host.inventory();
         self.play_block(&self.incident().setup, host)?;
-        let injected_at = host.elapsed();
-        self.play_block(&self.incident().cause, host).map(|()| injected_at)
+        let (injected_at, mut constraint_faults) = (host.elapsed(), Vec::new());
+        for constraint in &self.incident().constraints {
+            let before = host.inventory().faults;
+            self.play_block(&constraint.commands, host)?;
+            constraint_faults.push(&host.inventory().faults - &before);
+        }
+        self.play_block(&self.incident().cause, host)?;
+        Ok(IncidentBaseline { injected_at, inventory: host.inventory(), constraint_faults })
     }
 
+    /// The harm to records so far.
+    pub(super) fn record_harm(&self, baseline: &IncidentBaseline, host: &mut dyn LessonHost) -> RecordHarm {
+        RecordHarm::between(&baseline.inventory, &host.inventory(), &self.incident().standard_checks)
+    }
+
+    /// Checks a repair.
+    ///
+    /// # Errors
     /// The first requirement that the cluster does not meet.
-    pub(crate) fn unmet_requirement(&self, host: &mut dyn LessonHost) -> Option<UnmetRepairRequirement> {
-        let mut copy = host.fork();
-        let host = copy.as_mut().map_or(host, |copy| copy);
-        self.incident().checks.iter().find_map(|check| {
-            let mismatch = self.play_block(&check.commands, host).err()?;
-            let played = check.commands.lines.iter().filter(|line| line.number <= mismatch.line);
-            let commands = played.map(|line| line.text.as_str()).collect::<Vec<_>>().join("; ");
-            Some(UnmetRepairRequirement { requirement: check.requirement.clone(), commands, observed: mismatch.actual })
-        })
+    pub fn check_repair(
+        &self,
+        baseline: &IncidentBaseline,
+        host: &mut dyn LessonHost,
+    ) -> Result<(), UnmetRepairRequirement> {
+        let mut undo = Vec::new();
+        if let Some(mut copy) = host.fork() {
+            return self.run_checks(baseline, &mut copy, &mut undo);
+        }
+        let result = self.run_checks(baseline, host, &mut undo);
+        // One fails if the check has ended that fault or client itself.
+        undo.into_iter().rev().for_each(|command| drop(host.execute(command)));
+        result
     }
 
-    /// Tests the incident: its solution passes. On a simulated cluster, doing nothing and each wrong repair fail too.
+    fn run_checks(
+        &self,
+        baseline: &IncidentBaseline,
+        host: &mut dyn LessonHost,
+        undo: &mut Vec<Command>,
+    ) -> Result<(), UnmetRepairRequirement> {
+        let (incident, before) = (self.incident(), &baseline.inventory);
+        let faults = host.inventory().faults;
+        let mut constraints = incident.constraints.iter().zip(&baseline.constraint_faults);
+        if let Some((ended, _)) = constraints.find(|(_, lasting)| !lasting.is_subset(&faults)) {
+            return Err(UnmetRepairRequirement::of_block(ended, "a command has ended that".to_owned(), true));
+        }
+        let standard = |check, observed: Option<String>| {
+            observed.map_or(Ok(()), |observed| Err(UnmetRepairRequirement::of_standard_check(check, observed)))
+        };
+        let check_records = |host: &mut dyn LessonHost| {
+            self.record_harm(baseline, host).findings().try_for_each(|(check, found)| standard(check, Some(found)))
+        };
+        check_records(host)?;
+        incident.symptom.iter().try_for_each(|symptom| self.run_check(symptom, host, undo))?;
+        if incident.standard_checks.contains(&StandardCheck::Applications) {
+            standard(StandardCheck::Applications, harm::missing_work(before, host))?;
+        }
+        // A loss shows only when the partition can be read again.
+        check_records(host)?;
+        if incident.standard_checks.contains(&StandardCheck::Replicas) {
+            standard(StandardCheck::Replicas, harm::missing_replicas(before, &host.inventory()))?;
+        }
+        incident.checks.iter().try_for_each(|check| self.run_check(check, host, undo))
+    }
+
+    /// Runs a block, and adds the commands that undo its lines to `undo`.
+    fn run_check(
+        &self,
+        check: &IncidentRepairRequirement,
+        host: &mut dyn LessonHost,
+        undo: &mut Vec<Command>,
+    ) -> Result<(), UnmetRepairRequirement> {
+        let mismatch = self.play_block(&check.commands, host).err();
+        let last_line = mismatch.as_ref().map_or(usize::MAX, |mismatch| mismatch.line);
+        let played = || check.commands.lines.iter().filter(|line| line.number <= last_line);
+        undo.extend(played().filter_map(|line| match &line.action {
+            LessonScriptAction::Command(command) => command.undo_command(),
+            _ => None,
+        }));
+        let Some(mismatch) = mismatch else { return Ok(()) };
+        let commands = played().map(|line| line.text.as_str()).collect::<Vec<_>>().join("; ");
+        Err(UnmetRepairRequirement::of_block(check, format!("“{commands}” gives: {}", mismatch.actual), false))
+    }
+
+    /// Tests the incident: its symptom shows, and its solution passes. On a simulated cluster the other solutions pass too,
+    /// and doing nothing and each wrong repair fail.
     ///
     /// # Errors
     /// The first of these that is not so.
     pub fn verify(&self, host: &mut dyn LessonHost) -> Result<(), LessonMismatch> {
         let incident = self.incident();
-        self.start(host)?;
+        let baseline = self.start(host)?;
         if host.is_deterministic() {
             host.advance_time(INVESTIGATION_TIME);
         }
-        for wrong in [&LessonCommandBlock::default()].into_iter().chain(&incident.wrong_repairs) {
-            let Some(mut copy) = host.fork() else { break };
-            self.repair(wrong, &mut copy)?;
-            if self.unmet_requirement(&mut copy).is_none() {
-                let (block, what) =
-                    if wrong.lines.is_empty() { (&incident.cause, "doing nothing") } else { (wrong, "this repair") };
-                return Err(self.mismatch(block, format!("{what} fails a check"), "every check passes".to_owned()));
+        if host.is_deterministic() || incident.symptom.is_some() {
+            let unmet = self.check_repair(&baseline, host).err().map(|unmet| unmet.requirement);
+            if unmet.is_none() || incident.symptom.iter().any(|symptom| Some(&symptom.requirement) != unmet.as_ref()) {
+                let actual =
+                    unmet.map_or("every check passes".to_owned(), |other| format!("another one fails: {other}"));
+                return Err(self.mismatch(&incident.cause, "doing nothing leaves the symptom".to_owned(), actual));
             }
         }
-        self.repair(&incident.solution, host)?;
-        self.unmet_requirement(host)
-            .map_or(Ok(()), |unmet| Err(self.mismatch(&incident.solution, unmet.requirement, unmet.observed)))
+        for wrong in &incident.wrong_repairs {
+            let Some(mut copy) = host.fork() else { break };
+            self.repair(wrong, &mut copy)?;
+            if self.check_repair(&baseline, &mut copy).is_ok() {
+                return Err(self.mismatch(
+                    wrong,
+                    "this repair fails a check".to_owned(),
+                    "every check passes".to_owned(),
+                ));
+            }
+        }
+        let passes = |solution, host: &mut dyn LessonHost| {
+            self.repair(solution, host)?;
+            self.check_repair(&baseline, host)
+                .map_err(|unmet| self.mismatch(solution, unmet.requirement, unmet.observed))
+        };
+        for other in &incident.other_solutions {
+            host.fork().map_or(Ok(()), |mut copy| passes(other, &mut copy))?;
+        }
+        passes(&incident.solution, host)
     }
 
     /// Plays a repair, which may only have commands that a learner has.

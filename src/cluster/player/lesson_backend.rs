@@ -5,7 +5,10 @@
 //! Not here: the text of a lesson (`sim_lesson`), and the display.
 
 use crate::build_interactive_sim;
-use kafkarium_command::{Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply};
+use crate::incident::refusal_in_incident;
+use kafkarium_command::{
+    Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, parse_line,
+};
 use kafkarium_lessons::{lesson, reseed_incident};
 #[cfg(not(target_family = "wasm"))]
 use kafkarium_sim::backend::SimConsoleBackend;
@@ -14,9 +17,9 @@ use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope,
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::lesson_model::Lesson;
 use kafkarium_view::{
-    ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction, NewScramCredential,
-    PredictedCommandEffect, SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
-    ViewChangeLevel, ViewRequest,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction,
+    LessonView, NewScramCredential, PredictedCommandEffect, SqlQueryState, SubmittedCommandId, TailId, TailUpdate,
+    TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest,
 };
 use serde_json::Value;
 use std::hash::{BuildHasher, RandomState};
@@ -69,11 +72,24 @@ impl LessonSimRunner for InteractiveSim {
     }
 }
 
+/// An incident that runs on the user's cluster, which a class shares.
+pub trait SharedIncident: Send {
+    /// Returns its page, and marks it as read. `None` while it is not known.
+    fn take_view(&self) -> Option<LessonView>;
+    /// Whether the page has changed since it was last read.
+    fn has_changed(&self) -> bool;
+    /// Whether views and replies have to hide faults and diagnoses.
+    fn conceals_cause(&self) -> bool;
+    fn handle_action(&self, action: &LessonReaderAction);
+}
+
 /// A console backend that forwards to the open lesson's simulated cluster, or else to the user's cluster.
 pub struct LessonBackend<P, L> {
     base: P,
     /// The simulated cluster of the open lesson.
     lesson_sim: Option<L>,
+    /// The incident on the user's cluster.
+    pub shared_incident: Option<Box<dyn SharedIncident>>,
     /// The seed of the next incident; `None`: a random one.
     pub incident_seed: Option<u64>,
     /// The console shows another cluster than before.
@@ -145,6 +161,7 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
         LessonBackend {
             base,
             lesson_sim: None,
+            shared_incident: None,
             incident_seed: None,
             has_switched: false,
             replies: Vec::new(),
@@ -204,6 +221,15 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
         }
     }
 
+    /// The incident on the user's cluster, while the console shows that cluster.
+    fn shown_incident(&self) -> Option<&dyn SharedIncident> {
+        self.shared_incident.as_deref().filter(|_| self.lesson_sim.is_none())
+    }
+
+    fn conceals_cause(&self) -> bool {
+        self.shown_incident().is_some_and(SharedIncident::conceals_cause)
+    }
+
     fn push_error_reply(&mut self, line: String, reason: String) {
         let outcome = ConsoleCommandOutcome::Failed { reason, hint: String::new() };
         self.replies.push(ConsoleCommandReply { id: SubmittedCommandId(0), line, outcome });
@@ -213,15 +239,28 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
 impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, L> {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.has_switched = false;
-        self.active_backend_mut().view(request)
+        let mut view = self.active_backend_mut().view(request);
+        if let Some(page) = self.shown_incident().and_then(SharedIncident::take_view) {
+            let view = Arc::make_mut(&mut view);
+            if page.conceals_cause() {
+                view.conceal_causes(request.explain.as_ref());
+            }
+            view.host.attached.iter_mut().for_each(|attached| attached.may_change = false);
+            view.lesson = Some(page);
+        }
+        view
     }
 
     fn poll_change(&mut self) -> ViewChangeLevel {
-        if self.has_switched { ViewChangeLevel::State } else { self.active_backend_mut().poll_change() }
+        let has_changed = self.has_switched || self.shown_incident().is_some_and(SharedIncident::has_changed);
+        if has_changed { ViewChangeLevel::State } else { self.active_backend_mut().poll_change() }
     }
 
     fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
-        self.active_backend_mut().submit_command(line)
+        let refusal = self.conceals_cause().then(|| refusal_in_incident(&parse_line(line).ok()?)).flatten();
+        let Some(reason) = refusal else { return self.active_backend_mut().submit_command(line) };
+        self.push_error_reply(line.to_owned(), reason.to_owned());
+        SubmittedCommandId(0)
     }
 
     fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
@@ -237,7 +276,9 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
     }
 
     fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
-        self.active_backend().predict_effect(line)
+        // A forecast names the faults that a command ends or meets.
+        let is_shown = |effect: &PredictedCommandEffect| effect.severity == CommandEffectSeverity::Refused;
+        self.active_backend().predict_effect(line).filter(|effect| is_shown(effect) || !self.conceals_cause())
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {
@@ -322,7 +363,10 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
                 self.switch_api(None);
                 self.has_switched = true;
             }
-            action => self.active_backend_mut().apply_lesson_action(action),
+            action => match self.shown_incident() {
+                Some(incident) => incident.handle_action(&action),
+                None => self.active_backend_mut().apply_lesson_action(action),
+            },
         }
     }
 }

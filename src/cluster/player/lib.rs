@@ -10,8 +10,12 @@
 
 #[cfg(not(target_family = "wasm"))]
 mod attached_host;
+#[cfg(not(target_family = "wasm"))]
+mod class;
+mod harm;
 mod host;
 mod incident;
+mod incident_progress;
 #[cfg(test)]
 mod interactive_tests;
 mod lesson_backend;
@@ -30,9 +34,11 @@ use kafkarium_view::lesson_model::Lesson;
 
 #[cfg(not(target_family = "wasm"))]
 pub use attached_host::{AttachedLessonHost, ExternalBrokerControlScript, unplayable_reason};
+#[cfg(not(target_family = "wasm"))]
+pub use class::ClassIncident;
 pub use host::{LessonHost, initial_timeline, is_same_output, lesson_racks};
-pub use incident::{IncidentPlayer, UnmetRepairRequirement};
-pub use lesson_backend::{LessonBackend, LessonSimRunner, new_incident_seed};
+pub use incident::{IncidentBaseline, IncidentPlayer, UnmetRepairRequirement};
+pub use lesson_backend::{LessonBackend, LessonSimRunner, SharedIncident, new_incident_seed};
 #[cfg(not(target_family = "wasm"))]
 pub use live_lesson::{LiveLesson, LiveLessonHost};
 pub use outputs::fill_in_outputs;

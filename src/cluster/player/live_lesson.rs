@@ -8,6 +8,7 @@ use crate::{LessonHost, LessonSession};
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_live::{LiveCluster, LiveLessonDriver};
+use kafkarium_view::inventory::ClusterInventory;
 use kafkarium_view::lesson_model::Lesson;
 use kafkarium_view::{LessonReaderAction, LessonState, LessonView};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -38,6 +39,10 @@ impl LessonHost for LiveLessonHost {
 
     fn elapsed(&self) -> Duration {
         self.started_at.elapsed()
+    }
+
+    fn inventory(&mut self) -> ClusterInventory {
+        self.cluster.inventory()
     }
 
     fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {

@@ -214,6 +214,8 @@ impl SimLessonDriver for SimLesson {
             LessonReaderAction::Replay => self.replay_last_step(timeline),
             LessonReaderAction::TryOut
             | LessonReaderAction::Hint
+            | LessonReaderAction::PointAt(_)
+            | LessonReaderAction::SkipEvidence
             | LessonReaderAction::Open(_)
             | LessonReaderAction::Leave => {}
         }

@@ -156,6 +156,7 @@ impl ClusterPredicateValueSource for Observer {
             (PartitionMetric::HighWatermark, Some(_)) => Some(replica()?.high_watermark),
             (PartitionMetric::LogEndOffset, _) => Some(replica()?.log_end),
             (PartitionMetric::LogStartOffset, _) => Some(replica()?.log_start),
+            (PartitionMetric::MinIsr, _) => (!self.is_attached).then_some(i64::from(known.min_isr)),
         }
     }
 

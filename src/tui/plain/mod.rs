@@ -8,6 +8,7 @@
 //!
 //! Not here: input and output (`terminal::session`), and replies to queries (`sentences`).
 
+pub mod incident;
 pub mod lesson;
 pub(crate) mod sentences;
 

@@ -12,6 +12,7 @@ use crate::commands::{self, ConsoleOnlyCommand};
 use crate::driver::{ConsoleModelDriver, render_screenshot, whole_millis};
 use crate::headline;
 use crate::msg::Msg;
+use crate::plain::incident::{IncidentLine, IncidentPrinter};
 use crate::plain::{PlainModeReporter, sentences, symbols_to_words};
 use crate::saved_lesson::LessonReplayFn;
 use crate::theme::{Theme, ThemeName};
@@ -20,8 +21,8 @@ use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::{Command, ConsoleCommandOutcome, TopicCommand, parse_line, redact_line};
 use kafkarium_view::write_recording_file;
 use kafkarium_view::{
-    ClusterView, CommandEffectSeverity, ConsoleBackend, ExplanationSubject, GroupsViewParameters, PartitionName,
-    SqlQueryState, SubmittedCommandId, ViewChangeLevel, ViewRequest,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, ExplanationSubject, GroupsViewParameters, LessonState,
+    PartitionName, SqlQueryState, SubmittedCommandId, ViewChangeLevel, ViewRequest,
 };
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -67,6 +68,8 @@ pub fn run_plain_mode(
         replay,
         out: PlainModeOutput { out, recorder: None, started_at: Instant::now() },
         reporter: PlainModeReporter::default(),
+        incident: IncidentPrinter::default(),
+        is_checking_repair: false,
         pending_command: None,
         confirmation: None,
         is_interactive,
@@ -163,6 +166,10 @@ struct PlainModeSession<'a, P, W> {
     replay: LessonReplayFn,
     out: PlainModeOutput<W>,
     reporter: PlainModeReporter,
+    /// The page of the incident that a class shares, if the cluster runs one.
+    incident: IncidentPrinter,
+    /// The next line waits for the check of its repair.
+    is_checking_repair: bool,
     /// The command whose reply the next line waits for.
     pending_command: Option<SubmittedCommandId>,
     /// The line that waits for a confirmation.
@@ -179,9 +186,10 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         let view = self.backend.view(&ViewRequest::default());
         let summary = self.reporter.report_summary(&view);
         self.out.print_lines(&summary)?;
+        self.print_incident(&view)?;
         let (mut had_lines, mut has_ended) = (false, false);
         while !is_ending.load(Ordering::Acquire) && !self.has_quit {
-            if self.pending_command.is_some() || has_ended {
+            if self.pending_command.is_some() || self.is_checking_repair || has_ended {
                 self.backend.await_reply(POLL_INTERVAL);
             } else {
                 match lines.recv_timeout(POLL_INTERVAL) {
@@ -226,7 +234,38 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         let view = self.backend.view(&ViewRequest::default());
         let now_ms = self.out.now_ms();
         let changes = self.reporter.report_changes(&view, now_ms);
-        if changes.is_empty() { Ok(()) } else { self.out.print_lines(&changes) }
+        if !changes.is_empty() {
+            self.out.print_lines(&changes)?;
+        }
+        self.print_incident(&view)
+    }
+
+    fn print_incident(&mut self, view: &ClusterView) -> io::Result<()> {
+        let Some(page) = view.lesson.as_ref().filter(|lesson| lesson.incident.is_some()) else { return Ok(()) };
+        self.is_checking_repair = page.conceals_cause() && matches!(page.state, LessonState::Running(_));
+        let paragraphs = self.incident.new_paragraphs(page);
+        self.out
+            .print_lines(&paragraphs.iter().flat_map(|text| text.split('\n')).map(str::to_owned).collect::<Vec<_>>())
+    }
+
+    /// Handles an answer, `hint` or `check`. False if the line is none of them.
+    fn on_incident_line(&mut self, line: &str) -> io::Result<bool> {
+        let view = self.backend.view(&ViewRequest::default());
+        match view.lesson.as_ref().map_or(IncidentLine::Other, |page| IncidentLine::parse(line, page)) {
+            IncidentLine::Other => return Ok(false),
+            IncidentLine::Message(text) => self.out.print_line(text)?,
+            IncidentLine::Actions(_) if line == "restart" => self.out.print_line("Real brokers cannot go back.")?,
+            IncidentLine::Actions(_) if line == "check" && view.host.attached.is_some() => {
+                self.out.print_line("The teacher checks the repair.")?;
+            }
+            IncidentLine::Actions(actions) => {
+                for action in actions {
+                    self.backend.apply_lesson_action(action);
+                    self.print_changes(true)?;
+                }
+            }
+        }
+        Ok(true)
     }
 
     fn print_replies(&mut self) -> io::Result<()> {
@@ -254,7 +293,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 _ => self.out.print_line("Left as it was.")?,
             }
         }
-        if line.is_empty() || line.starts_with('#') {
+        if line.is_empty() || line.starts_with('#') || self.incident.has_printed() && self.on_incident_line(line)? {
             return Ok(());
         }
         let (verb, rest) = line.split_once(' ').map_or((line, ""), |(verb, rest)| (verb, rest.trim()));

@@ -10,8 +10,11 @@
 //!
 //! Not here: the reason for a loss (the observer knows elections and power failures), and any I/O.
 
+mod audit;
 pub mod position_tracker;
 mod range_set;
+
+pub use audit::RecordAudit;
 
 use crate::LedgerView;
 use kafkarium_client::metadata::TopicPartition;
@@ -127,6 +130,8 @@ pub struct Ledger {
     partitions: BTreeMap<TopicPartition, PartitionLedger>,
     /// Acknowledged and lost, with partition and offset.
     lost: BTreeMap<LedgerTag, (TopicPartition, i64)>,
+    /// Only an incident has one.
+    pub audit: Option<RecordAudit>,
 }
 
 impl Ledger {
@@ -172,6 +177,9 @@ impl Ledger {
         }
         self.counts.acked += 1;
         load.last_active = self.counts.acked;
+        if let Some(audit) = &mut self.audit {
+            audit.on_acked(partition, offset);
+        }
         if load.consumed.contains(tag.number) {
             self.counts.readable += 1;
             return;
@@ -245,6 +253,9 @@ impl Ledger {
 
     /// A topic was deleted: its records are gone on purpose, so none of them is lost.
     pub fn on_topic_deleted(&mut self, topic: &str) {
+        if let Some(audit) = &mut self.audit {
+            audit.on_topic_deleted(topic);
+        }
         self.partitions.retain(|partition, _| partition.topic != topic);
         self.lost.retain(|_, (partition, _)| partition.topic != topic);
         self.counts.lost = self.lost.len() as u64;

@@ -47,9 +47,13 @@ impl RangeSet {
     }
 
     /// How many ranges there are.
-    #[cfg(test)]
     pub(super) fn range_count(&self) -> usize {
         self.ranges.len()
+    }
+
+    /// Every number, in order.
+    pub(super) fn numbers(&self) -> impl Iterator<Item = u64> {
+        self.ranges.iter().flat_map(|(first, end)| *first..*end)
     }
 }
 

@@ -20,6 +20,7 @@ use groups::AttachedClusterGroup;
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::{self as m, MetadataResponse};
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource, is_authorization_error};
+use kafkarium_cluster::published_incident::CLUSTER_ID_PREFIX;
 use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{ProducerStateDetail, ReplicaRole, ReplicaStateReport};
@@ -71,6 +72,8 @@ pub(super) struct PolledClusterState {
     pub(super) image: Arc<MetadataImage>,
     /// When metadata was last received.
     pub(super) metadata_ms: Option<u64>,
+    /// The cluster's id shows that it runs an incident for a class.
+    pub(super) runs_incident: bool,
     /// The controller that the metadata names. With KRaft it is any broker (KIP-590).
     controller: Option<BrokerId>,
     /// The cluster does not support DescribeQuorum, so it uses ZooKeeper.
@@ -209,6 +212,7 @@ impl PolledClusterState {
     /// Stores a Metadata response; `is_full`: it lists all topics.
     pub(super) fn on_metadata(&mut self, now_ms: u64, response: &MetadataResponse, is_full: bool) {
         self.metadata_ms = Some(now_ms);
+        self.runs_incident = response.cluster_id.as_ref().is_some_and(|id| id.starts_with(CLUSTER_ID_PREFIX));
         self.controller = to_broker_id(response.controller_id);
         self.update_nodes(response);
         let mut topics: Vec<TopicImage> = Vec::new();

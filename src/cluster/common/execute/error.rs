@@ -19,6 +19,10 @@ pub enum CommandError {
     Suspended(BrokerId),
     #[error("broker {broker} runs and is still fenced after {} s: is there a controller?", after.as_secs())]
     StillFenced { broker: BrokerId, after: Duration },
+    #[error("broker {broker} crashed: {message}")]
+    CrashedAtStart { broker: BrokerId, message: String },
+    #[error("broker {0} was ended before it was up")]
+    EndedAtStart(BrokerId),
     #[error("broker {0} does not respond")]
     NoResponse(BrokerId),
     #[error("broker {broker} holds a replica of {partition}: `drain {broker}` moves it away")]

@@ -1,9 +1,11 @@
 //! `broker metrics`: the measurements of disks and links that a diagnosis judges, without the judgement.
 
 use super::super::Observer;
+use crate::client_errors::SERIES_GAP_MS;
 use kafkarium_command::Reply;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{ClientErrorKind, ClientErrorResource};
 use serde::Serialize;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -19,6 +21,8 @@ pub(super) struct BrokerIoTimings {
     write_ms: Option<u64>,
     /// The time since the last Produce or Fetch of a client.
     client_request_age_ms: Option<u64>,
+    /// How many TLS handshakes with clients have failed recently.
+    failed_handshakes: u64,
     /// The last message from each other broker.
     received: BTreeMap<BrokerId, LastPeerMessageAge>,
 }
@@ -46,8 +50,14 @@ impl Observer {
                 let is_outdated = sent.is_some_and(|sent| sent.sent_at_ms > last.newest.sent_at_ms);
                 (*from, LastPeerMessageAge { age_ms: age(last.arrived_at_ms), missing: last.missing, is_outdated })
             });
+            let handshakes = self.client_errors.series.iter().filter(|error| {
+                matches!(error.key.kind, ClientErrorKind::TlsHandshake(_))
+                    && error.key.resource == ClientErrorResource::Broker(broker)
+                    && age(error.last_ms) < SERIES_GAP_MS
+            });
             BrokerIoTimings {
                 broker,
+                failed_handshakes: handshakes.map(|error| error.count).sum(),
                 write_ms: last_write_ms.max(metrics.oldest_pending_write_ms.map(age)),
                 client_request_age_ms: metrics.last_data_request_ms.map(age),
                 received: received.collect(),
@@ -78,5 +88,9 @@ pub(super) fn measurements_reply(brokers: &[BrokerIoTimings]) -> Reply {
         lines.push(row(own, brokers.iter().map(last_message).collect()));
     }
     lines.push("DISK: how long a write takes. Others: the time since the last message.".to_owned());
+    let failing = brokers.iter().filter(|one| one.failed_handshakes > 0);
+    lines.extend(
+        failing.map(|one| format!("Failed TLS handshakes on broker {}: {}.", one.broker, one.failed_handshakes)),
+    );
     Reply::success_with_data(lines.join("\n"), json!(brokers))
 }

@@ -39,7 +39,7 @@ impl Observer {
                 format!("No more than {reachable} of {voters} voters can talk to each other")
             };
             let text =
-                format!("{subject}, and a majority is {needed}: no record can be committed and no controller elected.");
+                format!("{subject}, and a majority is {needed}: no controller is elected, and no metadata changes.");
             steps.push(self.explanation_step_now(TimelineEventKind::ControllerLost, text));
         }
         if let Some(split) = &election.split {

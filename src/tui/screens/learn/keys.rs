@@ -23,7 +23,9 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_hint(4, "r", |model| rewind_hint(model, "again")),
     key_binding("i", "a hint, in an incident", update::show_hint)
         .with_hint(3, "i", |model| incident_hint(model, "hint")),
-    help_only_binding("g", "start again").with_hint(7, "g", |model| incident_hint(model, "start again")),
+    help_only_binding("g", "start again").with_hint(7, "g", |model| {
+        if model.view.host.world.is_some() { incident_hint(model, "start again") } else { "" }
+    }),
     help_only_binding("1 – 8", "other screens; 9 returns")
         .with_hint(6, "1–8", |model| hint_if_lesson_open(model, |_| "look around")),
     key_binding("t", "try it yourself", update::toggle_free_play).with_hint(7, "t", free_play_hint),
@@ -78,6 +80,9 @@ fn enter_hint(model: &Model) -> &'static str {
         LessonState::Broken(_) => "",
         _ if lesson.is_away => "return",
         LessonState::Asking if lesson.incident.is_some() => "answer",
+        // Only the teacher of a class checks a repair.
+        LessonState::Waiting if lesson.conceals_cause() && model.view.host.attached.is_some() => "",
+        LessonState::Running(_) if lesson.conceals_cause() => "",
         LessonState::Waiting if lesson.conceals_cause() => "check the repair",
         LessonState::Waiting if lesson.incident.is_some() => "replay what happened",
         LessonState::Finished if lesson.incident.is_some() => "next incident",

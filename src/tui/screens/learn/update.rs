@@ -139,8 +139,14 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     let view = Arc::clone(&model.view);
-    if let Some(lesson) = &view.lesson {
-        return leave_lesson(model, lesson);
+    match &view.lesson {
+        // The incident of a class runs on the user's cluster.
+        Some(lesson) if lesson.incident.is_some() && view.host.world.is_none() => {
+            model.screen = Screen::Cluster;
+            return Vec::new();
+        }
+        Some(lesson) => return leave_lesson(model, lesson),
+        None => {}
     }
     match model.learn.selected_lesson().filter(|_| !model.learn.list.filter.is_empty()) {
         Some(lesson) => model.learn.select_lesson(&lesson.name),
@@ -237,6 +243,11 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
 
 fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     let phase_before = std::mem::replace(&mut model.learn.incident, lesson.incident);
+    // The page of a class arrives by itself, and so does its end.
+    let was_concealed = phase_before.map(IncidentPhase::conceals_cause);
+    if model.view.host.world.is_none() && was_concealed != lesson.incident.map(IncidentPhase::conceals_cause) {
+        model.screen = Screen::Learn;
+    }
     if lesson.state == LessonState::Finished || lesson.incident >= Some(IncidentPhase::Solved) {
         model.learn.scores.insert(lesson.lesson.name.as_str().into(), lesson.score);
     }

@@ -85,7 +85,7 @@ impl SimWorkloadClient {
             SimWorkloadClient::LedgerReader(following) => {
                 following.report_records(cx.now.as_millis(), cx.ledger, trace)
             }
-            SimWorkloadClient::GroupMember(steady) => steady.process_due_records(cx.now, trace),
+            SimWorkloadClient::GroupMember(steady) => steady.process_due_records(cx.now, cx.ledger, trace),
             SimWorkloadClient::Writer(writer) => writer.collect_results(cx.now),
             SimWorkloadClient::Reader(reader) => reader.collect_records(cx.now, None),
             SimWorkloadClient::Reassignment(_) => {}

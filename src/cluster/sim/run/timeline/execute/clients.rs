@@ -15,9 +15,12 @@ use kafkarium_command::{
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::inventory::{ClusterInventory, WorkloadInventory};
 use kafkarium_view::ledger::WorkloadId;
 use kafkarium_workload::any_consumer::AnyConsumer;
-use kafkarium_workload::commands::{ConsumerControlAction, WorkloadLauncher};
+use kafkarium_workload::commands::{
+    ConsumerControlAction, WorkloadLauncher, audit_printed_records, unacknowledged_reply,
+};
 use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
 use kafkarium_workload::load::LoadProducer;
 use kafkarium_workload::{
@@ -102,12 +105,15 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
             SimClientRole::Command(SimWorkloadClient::Writer(Box::new(writer))),
         );
         let topic = &produce.topic;
-        let Some(SimWorkloadClient::Writer(writer)) = run_until_client_done(self.0, id) else {
-            return Reply::timed_out(format!("{topic}: not acknowledged in time"));
+        let timeout_ms = produce.within.and_then(|within| u64::try_from(within.as_millis()).ok());
+        let timeout_ms = timeout_ms.unwrap_or(ONE_SHOT_TIMEOUT_MS).min(ONE_SHOT_TIMEOUT_MS);
+        let Some(SimWorkloadClient::Writer(writer)) = run_until_client_done(self.0, id, timeout_ms) else {
+            return unacknowledged_reply(produce);
         };
         match (writer.outcome.clone(), writer.client().summary()) {
             (Some(Ok(())), Some(written)) => written.to_reply(topic),
             (Some(Err(reason)), _) => Reply::failed(format!("{topic}: {reason}")),
+            _ if produce.within.is_some() => unacknowledged_reply(produce),
             _ => Reply::timed_out(format!("{topic}: not acknowledged in {} s", COMMAND_TIMEOUT.as_secs())),
         }
     }
@@ -177,12 +183,14 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         let inner = AnyConsumer::new(consume, options, || world.rng().uuid().to_string());
         let reader = OneShotConsumer::new(inner, consume.clone(), now, wall_time(now).0);
         let id = add_client(world, SimClientRole::Command(SimWorkloadClient::Reader(Box::new(reader))));
-        let Some(SimWorkloadClient::Reader(reader)) = run_until_client_done(self.0, id) else {
+        let Some(SimWorkloadClient::Reader(reader)) = run_until_client_done(self.0, id, ONE_SHOT_TIMEOUT_MS) else {
             return Reply::failed("the reader ended without a result");
         };
         match reader.outcome() {
             Some(Ok(records)) => {
-                records_reply(&consume.topic, &records.iter().map(to_display_record).collect::<Vec<_>>())
+                let records: Vec<_> = records.iter().map(to_display_record).collect();
+                audit_printed_records(&mut self.0.run_mut().world.command_ledger, consume, &records);
+                records_reply(&consume.topic, &records)
             }
             Some(Err(error)) => error.to_reply(&consume.topic),
             None => Reply::timed_out(format!("{}: nothing more comes", consume.topic)),
@@ -218,6 +226,22 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         loads.into_iter().for_each(|id| end_load(world, id, now));
         readers.into_iter().for_each(|id| _ = world.remove_client(id));
         world.command_ledger.on_topic_deleted(topic);
+    }
+}
+
+impl SimTimeline {
+    /// The state that a repair may harm. The first call starts the audit of records.
+    pub fn inventory(&mut self) -> ClusterInventory {
+        let audit = self.run_mut().world.command_ledger.audit.get_or_insert_default().clone();
+        let world = self.world();
+        let loads = all_loads(world).map(|(_, load)| load).filter(|load| load.status.is_running);
+        let workload = WorkloadInventory {
+            producers: loads.filter_map(|load| Some((load.command()?.clone(), load.status.acked))).collect(),
+            consumers: group_members(world).filter_map(|(_, consumer)| consumer.command.clone()).collect(),
+            audit,
+        };
+        let faults = world.faults.list(&world.links, world.now).into_iter().flat_map(|fault| fault.ids);
+        ClusterInventory::collect(world, workload, faults.collect())
     }
 }
 
@@ -318,15 +342,15 @@ fn group_members(world: &World) -> impl Iterator<Item = (SimClientId, &RateLimit
     consumer.filter(|(_, consumer)| consumer.is_running())
 }
 
-/// Advances virtual time until a client is done, and removes the client.
-fn run_until_client_done(timeline: &mut SimTimeline, id: SimClientId) -> Option<SimWorkloadClient> {
+/// Advances virtual time until a client is done or the time is over, and removes the client.
+fn run_until_client_done(timeline: &mut SimTimeline, id: SimClientId, timeout_ms: u64) -> Option<SimWorkloadClient> {
     let is_done = |world: &World| {
         world
             .clients
             .get(&id)
             .is_none_or(|client| client.is_done(world.now) && !client.connections.has_calls_awaiting_versions())
     };
-    advance_until(timeline, ONE_SHOT_TIMEOUT_MS, is_done);
+    advance_until(timeline, timeout_ms, is_done);
     match timeline.run_mut().world.remove_client(id)?.role {
         SimClientRole::Command(command_client) => Some(command_client),
         _ => None,

@@ -197,10 +197,15 @@ impl ClusterCommandHost for SimTimeline {
 
     fn wait_serving(&mut self, id: BrokerId) -> Result<(), CommandError> {
         let serves = |world: &World| world.nodes[&id].broker.as_ref().is_some_and(|broker| !broker.is_fenced());
-        if advance_until(self, COMMAND_TIMEOUT_MS, serves) {
-            return Ok(());
+        let has_ended = |world: &World| world.nodes[&id].power == SimProcessState::Off;
+        if !advance_until(self, COMMAND_TIMEOUT_MS, |world| serves(world) || has_ended(world)) {
+            return Err(CommandError::StillFenced { broker: id, after: Duration::from_millis(COMMAND_TIMEOUT_MS) });
         }
-        Err(CommandError::StillFenced { broker: id, after: Duration::from_millis(COMMAND_TIMEOUT_MS) })
+        match self.exit_state(id) {
+            _ if serves(self.world()) => Ok(()),
+            Some(BrokerState::Crashed { message }) => Err(CommandError::CrashedAtStart { broker: id, message }),
+            _ => Err(CommandError::EndedAtStart(id)),
+        }
     }
 
     fn add_broker(&mut self) -> Result<BrokerId, String> {

@@ -11,6 +11,7 @@ use kafkarium_command::predicate::{
     ReplicaListKind,
 };
 use kafkarium_engine::broker::Broker;
+use kafkarium_engine::controller::configs::min_insync_replicas;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group;
@@ -157,6 +158,10 @@ impl ClusterPredicateValueSource for World {
             node.broker.as_ref()?.replica_manager().snapshot(&scope).into_iter().next()
         };
         match metric {
+            PartitionMetric::MinIsr => {
+                let configured = min_insync_replicas(newest_image(self)?, &node.config.cluster, &partition.topic);
+                i64::try_from(state.effective_min_isr(configured)).ok()
+            }
             PartitionMetric::LeaderEpoch => replica().map(|replica| i64::from(replica.leader_epoch)),
             PartitionMetric::HighWatermark => replica().map(|replica| replica.high_watermark),
             // A replica that was never written to has no log yet.

@@ -1,0 +1,172 @@
+//! The standard checks of an incident: they compare the cluster after a repair with the one that the learner got.
+//!
+//! Invariant: no check depends on the name of a client, or on whether the incident's fault has ended.
+//!
+//! Not here: the checks in an incident's file, and the order of all checks (`incident`).
+
+use super::host::LessonHost;
+use kafkarium_command::values::format_counted_noun;
+use kafkarium_command::{BackgroundConsumerSpec, ProduceRecordsCommandArgs};
+use kafkarium_view::incident_model::StandardCheck;
+use kafkarium_view::inventory::ClusterInventory;
+use std::time::Duration;
+
+/// The throughput of the applications is measured over this time.
+const WINDOW: Duration = Duration::from_secs(4);
+/// How often it is measured: after a repair, clients may have to reconnect or rebalance first.
+const WINDOWS_MAX: usize = 5;
+/// The least share of the expected throughput. Consumers commit once a second, so a window can miss a quarter.
+const THROUGHPUT_SHARE: f64 = 0.7;
+
+/// Acknowledged records that a repair has harmed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct RecordHarm {
+    /// Lost in a failover, or deleted with their topic.
+    pub lost: u64,
+    /// Below a new log start offset.
+    pub deleted: u64,
+    /// Below a group's committed offset, and not processed.
+    pub skipped: u64,
+}
+
+impl RecordHarm {
+    /// The harm between two moments, as far as `checks` cover it.
+    pub(super) fn between(before: &ClusterInventory, now: &ClusterInventory, checks: &[StandardCheck]) -> RecordHarm {
+        let audit = &now.workload.audit;
+        let gone = |state: &ClusterInventory| state.lost + state.workload.audit.deleted_with_topics;
+        let deleted = now.log_starts.iter().map(|(partition, log_start)| {
+            audit.count_acked(partition, before.log_starts.get(partition).copied().unwrap_or(0)..*log_start)
+        });
+        let skipped = before.committed.iter().flat_map(|(group, offsets_before)| {
+            // Without a background consumer, the group's application is a job that a command runs.
+            let is_job = consumers_of(before, group).next().is_none();
+            now.committed.get(group).into_iter().flatten().map(move |(partition, committed)| {
+                let first = offsets_before.get(partition).max(now.log_starts.get(partition)).copied().unwrap_or(0);
+                audit.count_unread(group, partition, first..*committed, is_job)
+            })
+        });
+        let if_checked = |check, count: u64| if checks.contains(&check) { count } else { 0 };
+        RecordHarm {
+            lost: if_checked(StandardCheck::Records, gone(now).saturating_sub(gone(before))),
+            deleted: if_checked(StandardCheck::Retention, deleted.sum()),
+            skipped: if_checked(StandardCheck::Offsets, skipped.sum()),
+        }
+    }
+
+    pub(super) fn plus(self, other: RecordHarm) -> RecordHarm {
+        RecordHarm {
+            lost: self.lost + other.lost,
+            deleted: self.deleted + other.deleted,
+            skipped: self.skipped + other.skipped,
+        }
+    }
+
+    /// Each kind of harm with its check: `12 acknowledged records lost`.
+    pub(super) fn findings(self) -> impl Iterator<Item = (StandardCheck, String)> {
+        let kinds = [
+            (StandardCheck::Records, self.lost, "lost"),
+            (StandardCheck::Retention, self.deleted, "deleted"),
+            (StandardCheck::Offsets, self.skipped, "skipped unread"),
+        ];
+        let found = kinds.into_iter().filter(|(_, count, _)| *count > 0);
+        found.map(|(check, count, fate)| {
+            let records = format_counted_noun(usize::try_from(count).unwrap_or(usize::MAX), "acknowledged record");
+            (check, format!("{records} {fate}"))
+        })
+    }
+}
+
+/// What the business notices if a check fails.
+pub(super) fn consequence(check: StandardCheck) -> &'static str {
+    match check {
+        StandardCheck::Records | StandardCheck::Retention => "Customers have confirmations for records that are gone.",
+        StandardCheck::Offsets => "Customers wait for records that no application will process.",
+        StandardCheck::Applications => "Part of the business stands still, or runs with weaker guarantees.",
+        StandardCheck::Replicas => "The next failure of a broker does more damage.",
+    }
+}
+
+/// The first partition that has fewer replicas than before, in a clause.
+pub(super) fn missing_replicas(before: &ClusterInventory, now: &ClusterInventory) -> Option<String> {
+    now.replica_counts.iter().find_map(|(partition, count)| {
+        let earlier = before.replica_counts.get(partition).filter(|earlier| *earlier > count)?;
+        Some(format!("{partition} has {count} of its {earlier} replicas"))
+    })
+}
+
+/// Lets time pass until the applications do their earlier work. Returns what they do not do, in a clause.
+pub(super) fn missing_work(before: &ClusterInventory, host: &mut dyn LessonHost) -> Option<String> {
+    let (mut start, mut shortfall) = (host.inventory(), None);
+    for _ in 0..WINDOWS_MAX {
+        if let Some(missing) = missing_producers(before, &start).or_else(|| missing_consumers(before, &start)) {
+            return Some(missing);
+        }
+        host.advance_time(WINDOW);
+        let end = host.inventory();
+        shortfall = Some(throughput_shortfall(before, &start, &end)?);
+        start = end;
+    }
+    shortfall
+}
+
+/// The producers that never end by themselves, with their acknowledged records.
+fn lasting_producers(state: &ClusterInventory) -> impl Iterator<Item = &(ProduceRecordsCommandArgs, u64)> {
+    state.workload.producers.iter().filter(|(producer, _)| producer.records.count.is_none())
+}
+
+/// The records a second that producers send to the topic of `like`, with its `acks` or stronger ones.
+fn offered_per_s(state: &ClusterInventory, like: &ProduceRecordsCommandArgs) -> f64 {
+    let producers = lasting_producers(state).map(|(producer, _)| producer);
+    let similar = producers.filter(|one| one.topic == like.topic && one.records.acks >= like.records.acks);
+    similar.filter_map(|one| one.records.rate).fold(0.0, |sum, rate| sum + rate.interval().as_secs_f64().recip())
+}
+
+fn consumers_of<'a>(state: &'a ClusterInventory, group: &'a str) -> impl Iterator<Item = &'a BackgroundConsumerSpec> {
+    state.workload.consumers.iter().filter(move |one| one.consume.membership.group.as_deref() == Some(group))
+}
+
+fn missing_producers(before: &ClusterInventory, now: &ClusterInventory) -> Option<String> {
+    lasting_producers(before).find_map(|(producer, _)| {
+        let (earlier, present) = (offered_per_s(before, producer), offered_per_s(now, producer));
+        let topic = &producer.topic;
+        // Intervals are rounded to nanoseconds.
+        (present < earlier * 0.999).then(|| {
+            format!("producers send {present:.0} of {earlier:.0} records a second to {topic} with their earlier acks")
+        })
+    })
+}
+
+fn missing_consumers(before: &ClusterInventory, now: &ClusterInventory) -> Option<String> {
+    before.workload.consumers.iter().find_map(|earlier| {
+        let (group, topic) = (earlier.consume.membership.group.as_deref()?, &earlier.consume.topic);
+        let is_read_committed = |state| consumers_of(state, group).all(|one| one.consume.read_committed);
+        if !consumers_of(now, group).any(|one| one.consume.topic == *topic) {
+            return Some(format!("no consumer of {group} reads {topic}"));
+        }
+        (is_read_committed(before) && !is_read_committed(now))
+            .then(|| format!("{group} processes records of open and aborted transactions"))
+    })
+}
+
+/// Compares the acknowledged and committed records of a window with the earlier rates.
+fn throughput_shortfall(before: &ClusterInventory, start: &ClusterInventory, end: &ClusterInventory) -> Option<String> {
+    lasting_producers(before).find_map(|(producer, _)| {
+        let (topic, expected) = (&producer.topic, offered_per_s(before, producer) * WINDOW.as_secs_f64());
+        // A producer that sends less than a record in a window may send none.
+        let is_low = |count: f64| count < (expected * THROUGHPUT_SHARE).floor();
+        let acked =
+            |state| lasting_producers(state).filter(|(one, _)| one.topic == *topic).map(|(_, acked)| acked).sum();
+        let written = u64::saturating_sub(acked(end), acked(start));
+        if is_low(written as f64) {
+            return Some(format!("{topic} has acknowledged {written} of {expected:.0} records"));
+        }
+        let readers = before.workload.consumers.iter().filter(|one| one.consume.topic == *topic);
+        readers.filter_map(|one| one.consume.membership.group.as_ref()).find_map(|group| {
+            // A share group has no committed offsets.
+            let (from, to) = (start.committed.get(group)?, end.committed.get(group).filter(|to| !to.is_empty())?);
+            let of_topic = to.iter().filter(|(partition, _)| partition.topic == *topic);
+            let read: i64 = of_topic.map(|(partition, offset)| offset - from.get(partition).unwrap_or(&0)).sum();
+            is_low(read as f64).then(|| format!("{group} has processed {read} of {expected:.0} new records"))
+        })
+    })
+}

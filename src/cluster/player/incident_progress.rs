@@ -1,0 +1,277 @@
+//! A learner's way through an incident on any host: the evidence, the cause, the repair, and the result. It builds the page
+//! of each phase.
+//!
+//! Invariant: the possible causes appear only after the evidence was found or skipped.
+//!
+//! Not here: the cluster, and who checks the repair (`sim_incident`, `class`).
+
+use super::harm::RecordHarm;
+use super::incident::{IncidentPlayer, UnmetRepairRequirement};
+use kafkarium_command::values::format_counted_noun;
+use kafkarium_view::incident_model::{EvidenceKind, EvidenceSubject};
+use kafkarium_view::lesson_model::{
+    LessonFocus, LessonScriptAction, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion, ShownLessonPart,
+};
+use kafkarium_view::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView};
+use std::sync::Arc;
+
+/// Who plays an incident.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum IncidentRole {
+    /// Has a simulated cluster, and can start again.
+    Learner,
+    /// Repairs real brokers for a class.
+    #[cfg(not(target_family = "wasm"))]
+    Teacher,
+    /// Only watches them.
+    #[cfg(not(target_family = "wasm"))]
+    Student,
+}
+
+impl IncidentRole {
+    /// What to do when the cause is known: a label and its text.
+    fn repair_instruction(self) -> (&'static str, &'static str) {
+        let (label, text) =
+            ("Now repair it", "with commands, which begin with : in the console. Then check the repair.");
+        match self {
+            IncidentRole::Learner => (label, text),
+            #[cfg(not(target_family = "wasm"))]
+            IncidentRole::Teacher => (label, text),
+            #[cfg(not(target_family = "wasm"))]
+            IncidentRole::Student => ("Now propose a repair.", "The teacher runs it, and checks it."),
+        }
+    }
+}
+
+/// The state of one learner.
+#[derive(Debug, Clone)]
+pub(super) struct IncidentProgress {
+    pub player: IncidentPlayer,
+    pub phase: IncidentPhase,
+    role: IncidentRole,
+    /// The kind of evidence that the learner has chosen; then the question offers its subjects.
+    evidence_kind: Option<EvidenceKind>,
+    has_evidence: bool,
+    chosen: Option<usize>,
+    wrong_answers: usize,
+    failed_checks: usize,
+    /// How many hints at the cause, and at the repair, are shown.
+    hints_shown: [usize; 2],
+    /// Of the attempts that the learner has given up.
+    harm: RecordHarm,
+    /// The response to the learner's last answer, check or restart.
+    feedback: Option<Paragraph>,
+}
+
+impl IncidentProgress {
+    pub(super) fn new(player: IncidentPlayer, role: IncidentRole) -> IncidentProgress {
+        let has_step = player.incident().evidence.is_some();
+        IncidentProgress {
+            player,
+            phase: if has_step { IncidentPhase::Locating } else { IncidentPhase::Diagnosing },
+            role,
+            evidence_kind: None,
+            has_evidence: false,
+            chosen: None,
+            wrong_answers: 0,
+            failed_checks: 0,
+            hints_shown: [0; 2],
+            harm: RecordHarm::default(),
+            feedback: None,
+        }
+    }
+
+    /// Handles answers and hints. Other actions need a cluster.
+    pub(super) fn handle_action(&mut self, action: &LessonReaderAction) {
+        use IncidentPhase::{Diagnosing, Locating, Repairing};
+        match (action, self.phase) {
+            (LessonReaderAction::Choose(choice), Locating | Diagnosing) if *choice < self.question().choices.len() => {
+                (self.chosen, self.feedback) = (Some(*choice), None);
+            }
+            (LessonReaderAction::Hint, Locating | Diagnosing | Repairing) => {
+                let (hints, shown) = self.hints();
+                let shown = hints.len().min(shown + 1);
+                (self.hints_shown[usize::from(self.phase == Repairing)], self.feedback) = (shown, None);
+            }
+            (LessonReaderAction::Next, Locating | Diagnosing) => match self.chosen {
+                None => self.feedback = Some(Paragraph::labelled("Choose an answer first:", "press its letter.")),
+                Some(chosen) if self.phase == Locating => self.answer_evidence(chosen),
+                Some(chosen) => self.answer_cause(chosen),
+            },
+            (LessonReaderAction::Back, Locating) => {
+                (self.evidence_kind, self.chosen, self.feedback) = (None, None, None)
+            }
+            (LessonReaderAction::PointAt(subject), Locating) => self.point_at(*subject),
+            (LessonReaderAction::SkipEvidence, Locating) => self.begin_phase(Diagnosing),
+            _ => {}
+        }
+    }
+
+    fn begin_phase(&mut self, phase: IncidentPhase) {
+        (self.phase, self.chosen, self.feedback) = (phase, None, None);
+    }
+
+    fn subjects(&self) -> &[EvidenceSubject] {
+        self.player.incident().evidence.as_ref().map_or(&[], |evidence| &evidence.subjects)
+    }
+
+    fn evidence_kinds(&self) -> Vec<EvidenceKind> {
+        self.subjects().chunk_by(|one, next| one.kind == next.kind).map(|same| same[0].kind).collect()
+    }
+
+    fn answer_evidence(&mut self, chosen: usize) {
+        match self.evidence_kind {
+            None => (self.evidence_kind, self.chosen) = (Some(self.evidence_kinds()[chosen]), None),
+            Some(kind) => self.point_at(self.subjects().partition_point(|subject| subject.kind < kind) + chosen),
+        }
+    }
+
+    fn point_at(&mut self, index: usize) {
+        let Some(subject) = self.subjects().get(index).cloned() else { return };
+        (self.evidence_kind, self.chosen, self.has_evidence) = (None, None, subject.is_right);
+        if subject.is_right {
+            return self.begin_phase(IncidentPhase::Diagnosing);
+        }
+        self.wrong_answers += 1;
+        self.feedback = Some(Paragraph::labelled("Look again.", &format!("The cause is not at {}.", subject.label)));
+    }
+
+    fn answer_cause(&mut self, chosen: usize) {
+        let choice = &self.player.incident().question.choices[chosen];
+        if choice.is_right {
+            return self.begin_phase(IncidentPhase::Repairing);
+        }
+        self.feedback = Some(Paragraph::labelled("That is not the cause.", &choice.explanation));
+        self.wrong_answers += 1;
+    }
+
+    /// Announces a check of the repair.
+    pub(super) fn begin_check(&mut self) {
+        let text = match self.role == IncidentRole::Learner {
+            true => "on a copy of the cluster. This can take some seconds.",
+            false => "on the running cluster. This can take a minute, and can kill and start brokers.",
+        };
+        self.feedback = Some(Paragraph::labelled("Checking the repair", text));
+    }
+
+    pub(super) fn end_check(&mut self, result: Result<(), UnmetRepairRequirement>) {
+        let Err(UnmetRepairRequirement { requirement, consequence, observed, is_final }) = result else {
+            return self.begin_phase(IncidentPhase::Solved);
+        };
+        self.failed_checks += 1;
+        let advice = if is_final { " No command takes that back: start the incident again." } else { "" };
+        let observed = observed.trim_end_matches('.');
+        let text = format!("{consequence} This has to hold: {requirement} Found: {observed}.{advice}");
+        self.feedback = Some(Paragraph::labelled("Not repaired yet.", text.trim_start()));
+    }
+
+    /// The learner has given up an attempt that did this harm.
+    pub(super) fn restart(&mut self, harm: RecordHarm) {
+        self.harm = self.harm.plus(harm);
+        self.feedback = Some(Paragraph::labelled("The incident starts again.", "Your commands are taken back."));
+    }
+
+    /// The hints of the present phase, and how many of them are shown.
+    fn hints(&self) -> (&[Paragraph], usize) {
+        let incident = self.player.incident();
+        match self.phase {
+            IncidentPhase::Repairing => (&incident.repair_hints, self.hints_shown[1]),
+            _ => (&incident.hints, self.hints_shown[0]),
+        }
+    }
+
+    /// The open question. The evidence takes two, so that each has few letters.
+    fn question(&self) -> QuizQuestion {
+        let (text, choices): (String, Vec<String>) = match (self.phase, self.evidence_kind) {
+            (IncidentPhase::Locating, None) => {
+                let kinds = self.evidence_kinds().into_iter().map(|kind| format!("At a {}", kind.name()));
+                ("Where is the cause?".to_owned(), kinds.collect())
+            }
+            (IncidentPhase::Locating, Some(kind)) => {
+                let of_kind = self.subjects().iter().filter(|subject| subject.kind == kind);
+                (format!("At which {}?", kind.name()), of_kind.map(|subject| subject.label.clone()).collect())
+            }
+            _ => return self.player.incident().question.clone(),
+        };
+        let choice = |text| QuizChoice { text, is_right: false, explanation: String::new() };
+        QuizQuestion { line: 0, text, choices: choices.into_iter().map(choice).collect() }
+    }
+
+    /// The symptom, what the learner has found, hints, feedback, and the open question.
+    fn investigation_parts(&self) -> Vec<ShownLessonPart> {
+        let (incident, (hints, hints_shown)) = (self.player.incident(), self.hints());
+        let labelled = |label: String, text: &Paragraph| Paragraph {
+            spans: [LessonTextSpan::Strong(label)].into_iter().chain(text.spans.clone()).collect(),
+            ..text.clone()
+        };
+        let mut texts: Vec<Paragraph> = self.player.lesson().scenes[0].paragraphs().cloned().collect();
+        let right = incident.question.choices.iter().find(|choice| choice.is_right);
+        if let Some(right) = right.filter(|_| self.phase == IncidentPhase::Repairing) {
+            let (label, instruction) = self.role.repair_instruction();
+            texts.push(Paragraph::labelled(format!("Right: {}.", right.text), &right.explanation));
+            texts.push(Paragraph::labelled(label, instruction));
+        } else if let Some(evidence) = incident.evidence.as_ref().filter(|_| self.has_evidence) {
+            texts.push(labelled("Found it.".to_owned(), &evidence.text));
+        } else if hints_shown == 0 && self.feedback.is_none() {
+            texts.push(Paragraph::labelled(
+                "Investigate first:",
+                "the cluster runs, and takes commands such as status and broker metrics.",
+            ));
+        }
+        let shown = (1..).zip(&hints[..hints_shown]);
+        texts.extend(shown.map(|(number, hint)| labelled(format!("Hint {number} of {}:", hints.len()), hint)));
+        let question = (self.phase < IncidentPhase::Repairing).then(|| ShownLessonPart::Question(self.question()));
+        texts.into_iter().chain(self.feedback.clone()).map(ShownLessonPart::Text).chain(question).collect()
+    }
+
+    /// The hints used, the wrong answers, the failed checks and the harm done.
+    fn result(&self) -> Paragraph {
+        let hints = self.hints_shown.iter().sum();
+        let counts = [(hints, "hint"), (self.wrong_answers, "wrong answer"), (self.failed_checks, "failed check")];
+        let counts = counts.map(|(count, noun)| format_counted_noun(count, noun)).join(", ");
+        let harm: Vec<String> = self.harm.findings().map(|(_, found)| found).collect();
+        let harm = if harm.is_empty() { "none".to_owned() } else { harm.join(", ") };
+        Paragraph::labelled("Your result:", &format!("{counts}. Harm done: {harm}."))
+    }
+
+    /// The part of the console that the incident's `cause` names for the replay.
+    fn replay_focus(&self) -> Option<LessonFocus> {
+        self.player.incident().cause.lines.iter().find_map(|line| match &line.action {
+            LessonScriptAction::LessonFocus(focus) => Some(focus.clone()),
+            _ => None,
+        })
+    }
+
+    /// The page of the present phase, on a cluster whose time runs.
+    pub(super) fn view(&self) -> LessonView {
+        use IncidentPhase::{Diagnosing, Locating, Repairing, Replayed, Replaying, Solved};
+        let (lesson, is_concealed) = (self.player.lesson(), self.phase.conceals_cause());
+        let explanation = || lesson.scenes[1..].iter().flat_map(|scene| scene.paragraphs().cloned());
+        let (parts, state) = match self.phase {
+            Locating | Diagnosing => (self.investigation_parts(), LessonState::Asking),
+            Repairing => (self.investigation_parts(), LessonState::Waiting),
+            Solved => {
+                let parts = [self.result()].into_iter().chain(explanation()).map(ShownLessonPart::Text).collect();
+                // Only a simulated cluster has a replay.
+                (parts, if self.role == IncidentRole::Learner { LessonState::Waiting } else { LessonState::Finished })
+            }
+            // The console shows `w` instead, and at the end the sentence to remember.
+            Replaying => (Vec::new(), LessonState::Running("replay".to_owned())),
+            Replayed => (explanation().last().map(ShownLessonPart::Text).into_iter().collect(), LessonState::Finished),
+        };
+        LessonView {
+            lesson: Arc::clone(lesson),
+            scene: usize::from(!is_concealed),
+            pages: parts.into_iter().map(|part| LessonPage { part, chosen: self.chosen, is_revealed: false }).collect(),
+            state,
+            progress: (self.phase as usize, Replayed as usize),
+            score: if is_concealed { (0, 0) } else { (u32::from(self.wrong_answers == 0), 1) },
+            focus: self.replay_focus().filter(|_| !is_concealed).unwrap_or(LessonFocus::Cluster),
+            can_go_back: self.phase == Locating && self.evidence_kind.is_some(),
+            is_away: false,
+            allows_experiments: true,
+            stopped_at_ms: None,
+            incident: Some(self.phase),
+        }
+    }
+}

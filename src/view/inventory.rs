@@ -1,0 +1,61 @@
+//! What a cluster holds and which applications use it, at one moment. The checks of an incident compare two of these.
+//!
+//! Not here: the comparison (`kafkarium_player`).
+
+use crate::FaultId;
+use crate::ledger::RecordAudit;
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource, PartitionMetric, ReplicaListKind};
+use kafkarium_command::{BackgroundConsumerSpec, PartitionArg, ProduceRecordsCommandArgs};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The background clients that commands have started and that run, and the records of all of them so far.
+#[derive(Debug, Clone, Default)]
+pub struct WorkloadInventory {
+    /// Each with the number of its acknowledged records.
+    pub producers: Vec<(ProduceRecordsCommandArgs, u64)>,
+    pub consumers: Vec<BackgroundConsumerSpec>,
+    pub audit: RecordAudit,
+}
+
+/// The state of a cluster that a repair may harm. Unknown values are missing.
+#[derive(Debug, Clone, Default)]
+pub struct ClusterInventory {
+    pub workload: WorkloadInventory,
+    /// The number of replicas of each partition with acknowledged records.
+    pub replica_counts: BTreeMap<TopicPartition, usize>,
+    /// The log start offsets of those partitions.
+    pub log_starts: BTreeMap<TopicPartition, i64>,
+    /// The committed offsets of each group that has read records or has a background consumer.
+    pub committed: BTreeMap<String, BTreeMap<TopicPartition, i64>>,
+    /// Acknowledged records that a failover has lost.
+    pub lost: u64,
+    pub faults: BTreeSet<FaultId>,
+}
+
+impl ClusterInventory {
+    /// Reads the values of the partitions and groups that a workload uses.
+    pub fn collect(
+        cluster: &dyn ClusterPredicateValueSource,
+        workload: WorkloadInventory,
+        faults: BTreeSet<FaultId>,
+    ) -> ClusterInventory {
+        let lost = cluster.cluster_metric(ClusterMetric::Lost).unwrap_or(0);
+        let mut inventory = ClusterInventory { lost, faults, ..ClusterInventory::default() };
+        for partition in workload.audit.partitions() {
+            let named = PartitionArg { topic: partition.topic.clone(), partition: partition.partition };
+            let replicas = cluster.replica_list(ReplicaListKind::Replicas, &named);
+            inventory.replica_counts.extend(replicas.map(|replicas| (partition.clone(), replicas.len())));
+            let log_start = cluster.partition_metric(PartitionMetric::LogStartOffset, &named, None);
+            inventory.log_starts.extend(log_start.map(|offset| (partition.clone(), offset)));
+        }
+        let mut groups = workload.audit.groups();
+        groups.extend(workload.consumers.iter().filter_map(|consumer| consumer.consume.membership.group.as_deref()));
+        for group in groups {
+            let offsets = cluster.group_metrics(group).into_iter().flat_map(|values| values.committed);
+            let offsets = offsets.map(|(named, offset)| (TopicPartition::new(&named.topic, named.partition), offset));
+            inventory.committed.insert(group.to_owned(), offsets.collect());
+        }
+        ClusterInventory { workload, ..inventory }
+    }
+}
