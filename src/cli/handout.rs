@@ -3,7 +3,7 @@
 //! Invariants: the file loads nothing. Its pictures come from playing the lesson. Answers, hints and solutions are only in
 //! the last section, which starts on a new page.
 //!
-//! No template engine: the page has six kinds of element, and every text goes through `escape_xml`.
+//! No template engine: the page has few kinds of element, and every text goes through `escape_xml`. Addresses are text.
 
 use super::exit::{CliError, CliResult};
 use super::{incident, output, play};
@@ -17,7 +17,8 @@ use kafkarium_tui::screens::learn::lesson_picture;
 use kafkarium_tui::screenshot::{escape_xml, to_svg, without_blank_last_rows};
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_view::lesson_model::{
-    Incident, Lesson, LessonCommandBlock, LessonScriptAction, LessonTextSpan, Paragraph, QuizQuestion, ShownLessonPart,
+    ColumnAlignment, Incident, Lesson, LessonCommandBlock, LessonScriptAction, LessonTextSpan, Paragraph,
+    ParagraphContainer, ParagraphKind, QuizQuestion, ShownLessonPart,
 };
 use kafkarium_view::{LessonReaderAction, LessonState};
 use std::sync::Arc;
@@ -31,13 +32,19 @@ section + section { break-before: page }
 h1, h2, h3 { break-after: avoid; line-height: 1.2 }
 h2 { font-size: 13pt; margin-bottom: 0.3em }
 p { margin: 0.45em 0 }
+p, li { white-space: pre-wrap; overflow-wrap: break-word }
 pre, code { font-family: ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace; font-size: 9pt }
 pre { margin: 0; padding: 0.1em 0.8em; border-left: 3px solid #bbb; white-space: pre-wrap; break-inside: avoid }
 figure { margin: 0.6em 0; break-inside: avoid; break-before: avoid }
 svg { width: 100%; height: auto; border: 1px solid #ccc }
-.item { margin-left: 1.2em; display: list-item }
+ul, ol { margin: 0; padding-left: 1.8em }
+.continued { list-style: none }
+blockquote { display: flow-root; margin: 0; padding-left: 0.8em; border-left: 3px solid #ddd }
+.code { margin: 0.45em 0; padding: 0.4em 0.8em; border: 0; background: #f3f3f3; overflow-wrap: anywhere }
+table { margin: 0.6em 0; border-collapse: collapse }
+th, td { padding: 0.15em 0.6em; border: 1px solid #ccc; vertical-align: top }
 .question { border: 1px solid #888; padding: 0.2em 0.8em; margin: 0.8em 0; break-inside: avoid }
-.question ol { list-style: lower-alpha; margin: 0.3em 0 }
+.question ol { list-style: lower-alpha; margin: 0.3em 0; padding-left: 2.7em }
 @page { margin: 18mm }
 @media print { body { margin: 0; padding: 0; max-width: none } }";
 
@@ -117,7 +124,7 @@ impl HandoutPage {
                 added = (view.scene, view.pages.len());
                 let last_command = pages.iter().rposition(|page| matches!(page.part, ShownLessonPart::Command { .. }));
                 for (index, page) in pages.iter().enumerate() {
-                    self.add_part(&page.part, view.scene);
+                    self.add_part(&page.part, (view.scene == 0).then_some(&view.lesson.title));
                     if last_command == Some(index) {
                         self.add_picture(&console.model, &mut last_picture);
                     }
@@ -140,10 +147,10 @@ impl HandoutPage {
         }
     }
 
-    fn add_part(&mut self, part: &ShownLessonPart, scene: usize) {
+    /// Adds a part. `heading` is the one above it, if that is the lesson's title.
+    fn add_part(&mut self, part: &ShownLessonPart, heading: Option<&String>) {
         match part {
-            // The first scene has the lesson's title.
-            ShownLessonPart::LessonScene(_) if scene == 0 => {}
+            ShownLessonPart::LessonScene(title) if heading == Some(title) => {}
             ShownLessonPart::LessonScene(title) => self.body.push(format!("<h2>{}</h2>", escape_xml(title))),
             ShownLessonPart::Text(paragraph) => self.body.push(paragraph_html(paragraph)),
             ShownLessonPart::Question(question) => self.add_question(question),
@@ -214,12 +221,49 @@ fn commands_html(block: &LessonCommandBlock) -> String {
     format!("<pre>{}</pre>", lines.join("\n"))
 }
 
+/// A paragraph inside its own lists and quotes, which the style joins to those of its neighbours.
 fn paragraph_html(paragraph: &Paragraph) -> String {
+    let mut html = match &paragraph.kind {
+        ParagraphKind::Prose => format!("<p>{}</p>", spans_html(&paragraph.spans)),
+        ParagraphKind::Code => format!("<pre class=\"code\">{}</pre>", escape_xml(&paragraph.text())),
+        ParagraphKind::Table(alignments) => table_html(paragraph, alignments),
+        ParagraphKind::Rule => "<hr>".to_owned(),
+    };
+    let lone_item = (paragraph.is_item && paragraph.containers.is_empty()).then_some(ParagraphContainer::Item(None));
+    for (index, container) in paragraph.containers.iter().copied().chain(lone_item).rev().enumerate() {
+        html = match (container, index == 0 && paragraph.is_item) {
+            (ParagraphContainer::Quote, _) => format!("<blockquote>{html}</blockquote>"),
+            (ParagraphContainer::Item(Some(number)), true) => format!("<ol start=\"{number}\"><li>{html}</li></ol>"),
+            (ParagraphContainer::Item(None), true) => format!("<ul><li>{html}</li></ul>"),
+            (ParagraphContainer::Item(_), false) => format!("<ul class=\"continued\"><li>{html}</li></ul>"),
+        };
+    }
+    html
+}
+
+fn table_html(table: &Paragraph, alignments: &[ColumnAlignment]) -> String {
+    let mut rows = Vec::new();
+    for row in table.table_cells() {
+        let tag = if rows.is_empty() { "th" } else { "td" };
+        let cells = row.zip(alignments).map(|(spans, alignment)| {
+            let side = match alignment {
+                ColumnAlignment::Left => "left",
+                ColumnAlignment::Center => "center",
+                ColumnAlignment::Right => "right",
+            };
+            format!("<{tag} style=\"text-align: {side}\">{}</{tag}>", spans_html(spans))
+        });
+        rows.push(format!("<tr>{}</tr>", cells.collect::<String>()));
+    }
+    format!("<table>{}</table>", rows.concat())
+}
+
+fn spans_html(spans: &[LessonTextSpan]) -> String {
     let span_html = |span: &LessonTextSpan| match span {
-        LessonTextSpan::Plain(text) => escape_xml(text),
+        LessonTextSpan::Plain(_) | LessonTextSpan::CellBreak => escape_xml(span.text()),
         LessonTextSpan::Strong(text) => format!("<b>{}</b>", escape_xml(text)),
         LessonTextSpan::Code(text) | LessonTextSpan::Claim(_, text) => format!("<code>{}</code>", escape_xml(text)),
+        LessonTextSpan::LineBreak => "<br>".to_owned(),
     };
-    let class = if paragraph.is_item { " class=\"item\"" } else { "" };
-    format!("<p{class}>{}</p>", paragraph.spans.iter().map(span_html).collect::<String>())
+    spans.iter().map(span_html).collect()
 }

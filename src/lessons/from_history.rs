@@ -3,7 +3,8 @@
 //!
 //! Invariants: `parse_lesson` can read the result. An `undo` is written as the command that it ran, if any. Brokers that were
 //! down when the cluster was last healed are down at the start. Topics of other clients are created in the setup; their
-//! groups and transactions cannot be recreated and are left out. Times are rounded to milliseconds.
+//! groups and transactions cannot be recreated and are left out. Pauses are rounded up to one digit, and idle time
+//! is shortened.
 //!
 //! Not here: the file (the console writes it), and explanations, which the user adds.
 
@@ -11,7 +12,6 @@ use kafkarium_command::values::{format_counted_noun, format_duration_arg};
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClockSkewCommand, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand,
     DEMO_TOPICS, DiskFaultCommand, PartitionArg, ProduceOrStopCommand, TopicCommand, UserLoginFaultCommand,
-    command_docs,
 };
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::command_history::{ClusterCommandHistory, CommandHistoryEntry};
@@ -21,6 +21,8 @@ use std::time::Duration;
 
 /// The longest time between two steps of the setup.
 const SET_UP_PAUSE_MAX: Duration = Duration::from_secs(2);
+/// The longest time between two later steps. The cluster has reacted to a fault by then.
+const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// At most this many topics that no command names are created in the lesson: they show what happens to brokers.
 const OTHER_TOPICS_MAX: usize = 20;
 /// The placeholder of an output.
@@ -189,27 +191,15 @@ fn lesson_start_index(entries: &[CommandHistoryEntry]) -> Option<usize> {
     Some(entries[..last].iter().rposition(is_heal).map_or(0, |index| index + 1))
 }
 
-/// `2.1 s`, for readers.
-fn format_elapsed(time: Duration) -> String {
-    let ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    if ms < 1_000 { format!("{ms} ms") } else { format!("{}.{} s", ms / 1_000, ms % 1_000 / 100) }
+/// A pause as the lesson has it: `300ms` for 211 ms. It is rounded up, so that what had happened still happens.
+fn round_pause(time: Duration) -> Duration {
+    let ms = u64::try_from(time.min(PAUSE_MAX).as_millis()).unwrap_or(u64::MAX);
+    Duration::from_millis(ms.next_multiple_of(10_u64.pow(ms.checked_ilog10().unwrap_or(0))))
 }
 
 fn format_run_line(time: Duration) -> Option<String> {
-    let rounded = Duration::from_millis(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+    let rounded = round_pause(time);
     (!rounded.is_zero()).then(|| format!("run {}", format_duration_arg(rounded)))
-}
-
-/// The summary of a command from its manual, for the middle of a sentence.
-fn command_summary(command: &Command) -> String {
-    let line = command.to_string();
-    let begins = |name: &str| line.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
-    let doc = command_docs().into_iter().filter(|doc| begins(&doc.name)).max_by_key(|doc| doc.name.len());
-    let mut text = doc.map_or_else(|| line.clone(), |doc| doc.summary);
-    if text.chars().nth(1).is_some_and(char::is_lowercase) {
-        text[..1].make_ascii_lowercase();
-    }
-    text
 }
 
 /// The text of the lesson. Outputs are `…`; `fill_in_outputs` replaces them by those of a simulated cluster.
@@ -252,8 +242,14 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
 pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
     let all = &history.entries;
     let since = &all[lesson_start_index(all).unwrap_or(0)..];
-    let first = since.iter().find(|entry| command_role(&entry.command) == HistoryCommandKind::Fault);
-    history.now.saturating_sub(first.map_or(Duration::ZERO, |entry| entry.started_at))
+    let (mut duration, mut until) = (Duration::ZERO, None);
+    let from_fault = since.iter().skip_while(|entry| command_role(&entry.command) != HistoryCommandKind::Fault);
+    for entry in from_fault.filter(|entry| command_role(&entry.command) != HistoryCommandKind::Ignored) {
+        duration += round_pause(entry.started_at.saturating_sub(until.unwrap_or(entry.started_at)));
+        duration += entry.ended_at.saturating_sub(entry.started_at);
+        until = Some(entry.ended_at);
+    }
+    duration + round_pause(history.now.saturating_sub(until.unwrap_or_default()))
 }
 
 fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str) -> String {
@@ -297,10 +293,10 @@ fn write_setup_commands(text: &mut String, set_up: &[CommandHistoryEntry], end: 
 
 fn write_history_entry(text: &mut String, entry: &CommandHistoryEntry, after: Duration, has_output: bool) {
     if let Some(line) = format_run_line(after) {
-        writeln!(text, "\n{} pass.\n\n```kafkarium\n{line}\n```", format_elapsed(after)).expect("a string takes it");
+        writeln!(text, "\nThe cluster continues.\n\n```kafkarium\n{line}\n```").expect("a string takes it");
     }
-    let (title, summary) = (capitalize(&entry.command.to_string()), command_summary(&entry.command));
-    writeln!(text, "\n## {}\n\nWe {summary}.\n\n```kafkarium\n{}", escape_markdown(&title), entry.command)
+    let title = escape_markdown(&capitalize(&entry.command.to_string()));
+    writeln!(text, "\n## {title}\n\nWatch how the cluster reacts.\n\n```kafkarium\n{}", entry.command)
         .expect("a string takes it");
     if has_output {
         writeln!(text, "----\n{OUTPUT_PLACEHOLDER}").expect("a string takes it");

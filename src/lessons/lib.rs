@@ -12,7 +12,9 @@ pub mod course;
 mod from_history;
 mod glossary;
 mod header;
+mod markdown;
 mod parse;
+mod quotes;
 #[cfg(test)]
 mod style_tests;
 mod summary;

@@ -11,24 +11,24 @@
 //!
 //! Invariant: errors are found here, before anything starts, and have a line number.
 //!
-//! Not here: the grammars of Markdown (`pulldown-cmark`) and of the command language.
+//! Not here: the text that is only shown (`markdown`), questions (`quotes`), and the grammar of the command language.
 
 use crate::header::parse_header_line;
+use crate::markdown::{COMMAND_BLOCK_TAG, ErrorAtLine, MarkdownBlock, MarkdownReader};
+use crate::quotes::{join_paragraphs, parse_question};
 use crate::variables::{draw_variables, replace_variables};
 use kafkarium_command::values::{SpeedFactor, parse_duration};
-use kafkarium_command::{ClusterPredicate, Command, CommandParseError, parse_line};
+use kafkarium_command::{Command, CommandParseError, parse_line};
 use kafkarium_engine::config::Timing;
 use kafkarium_engine::prng::Prng;
 use kafkarium_view::lesson_model::{
     ExpectedLessonOutput, Incident, IncidentRepairRequirement, Lesson, LessonCommandBlock, LessonFocus, LessonScene,
-    LessonSceneElement, LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion,
+    LessonSceneElement, LessonScriptAction, LessonScriptLine, Paragraph,
 };
 use pulldown_cmark::{CodeBlockKind, Event, MetadataBlockKind, Options, Parser, Tag, TagEnd};
 use std::ops::Range;
 use std::str::FromStr;
 
-/// The tag of a block of commands.
-const COMMAND_BLOCK_TAG: &str = "kafkarium";
 /// The tag of a fault plan.
 const PLAN_BLOCK_TAG: &str = "plan";
 /// The line between commands and their output.
@@ -37,12 +37,6 @@ const OUTPUT_SEPARATOR: &str = "----";
 const MUST_FAIL_PREFIX: &str = "! ";
 /// The beginning and end of hidden commands.
 const HIDDEN_BLOCK_MARKERS: (&str, &str) = ("<!-- kafkarium", "-->");
-/// The beginning of a question.
-const QUESTION_MARKER: &str = "[!PREDICT]";
-/// The beginning of the question of an incident.
-const CAUSE_MARKER: &str = "[!CAUSE]";
-/// The beginning of a hint at the cause, and of one at the repair.
-const HINT_MARKERS: [&str; 2] = ["[!HINT]", "[!REPAIR]"];
 
 /// An error in a lesson, with its line.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -123,7 +117,7 @@ fn parse_with_seed(
         variables.extend(draw_variables(line, &mut random).map_err(|reason| error_at(number, reason))?);
     }
     let text = replace_variables(source, &variables);
-    let options = Options::ENABLE_YAML_STYLE_METADATA_BLOCKS | Options::ENABLE_TASKLISTS;
+    let options = Options::ENABLE_TABLES | Options::ENABLE_TASKLISTS;
     let events = Parser::new_ext(&text, options).into_offset_iter().peekable();
     let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
     let mut reader = LessonParser { source: &text, line_ends, events, read_plan, lesson };
@@ -157,64 +151,22 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         self.line_ends.partition_point(|end| *end < at) + 1
     }
 
+    /// The same error at the first byte of its line.
+    fn error_at_offset(&self, (line, reason): ErrorAtLine) -> ParseErrorAtOffset {
+        (line.checked_sub(2).map_or(0, |previous| self.line_ends[previous] + 1), reason)
+    }
+
     fn parse(&mut self) -> Result<(), ParseErrorAtOffset> {
-        if let Some((Event::Start(Tag::MetadataBlock(MetadataBlockKind::YamlStyle)), _)) = self.events.peek() {
-            self.parse_header()?;
-        }
+        self.parse_header()?;
         if self.lesson.title.is_empty() {
             self.lesson.title.clone_from(&self.lesson.name);
         }
         self.lesson.scenes.push(LessonScene { title: self.lesson.title.clone(), parts: Vec::new() });
-        let mut item_depth = 0_u32;
+        let mut text = MarkdownReader::default();
         while let Some((event, range)) = self.events.next() {
-            match event {
-                Event::Start(Tag::Heading { .. }) => {
-                    let title = self.parse_spans(MarkdownEndTag::Heading)?;
-                    let title = title.iter().map(LessonTextSpan::text).collect();
-                    self.lesson.scenes.push(LessonScene { title, parts: Vec::new() });
-                }
-                Event::Start(Tag::Paragraph) => self.parse_paragraph(&range, item_depth > 0)?,
-                Event::Start(Tag::List(_)) => {}
-                Event::Start(Tag::Item) => {
-                    item_depth += 1;
-                    // The text of a tight list has no paragraphs.
-                    let is_tight = !matches!(self.events.peek(), Some((Event::Start(Tag::Paragraph), _)));
-                    if is_tight {
-                        let line = self.line_number_at(range.start);
-                        let spans = self.parse_spans(MarkdownEndTag::Item)?;
-                        self.push_scene_element(LessonSceneElement::Text(Paragraph { line, is_item: true, spans }));
-                        item_depth -= 1;
-                    }
-                }
-                Event::End(TagEnd::Item) => item_depth -= 1,
-                Event::End(_) => {}
-                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == COMMAND_BLOCK_TAG => {
-                    let block = self.parse_command_block(&range)?;
-                    self.push_scene_element(LessonSceneElement::Commands(block));
-                }
-                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == PLAN_BLOCK_TAG => {
-                    self.parse_fault_plan().map_err(|reason| (range.start, format!("in the plan: {reason}")))?;
-                }
-                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.starts_with(COMMAND_BLOCK_TAG) => {
-                    self.parse_incident_block(tag[COMMAND_BLOCK_TAG.len()..].trim(), &range)?;
-                }
-                Event::Start(Tag::HtmlBlock) if !self.source[range.clone()].trim_start().starts_with("<!--") => {
-                    self.parse_html_as_text(&range);
-                }
-                Event::Start(Tag::HtmlBlock) => {
-                    let block = self.parse_hidden_block(&range)?;
-                    self.push_scene_element(LessonSceneElement::HiddenCommands(block));
-                }
-                Event::Start(Tag::BlockQuote(_)) => self.parse_quote(&range)?,
-                _ => {
-                    return Err((
-                        range.start,
-                        "a lesson consists of text, lists, questions and blocks of commands".into(),
-                    ));
-                }
-            }
+            self.parse_event(event, range, &mut text)?;
         }
-        self.lesson.scenes.retain(|scene| !scene.parts.is_empty());
+        self.remove_empty_scenes();
         let (problem, teaches) = match &self.lesson.incident {
             Some(incident) => {
                 (incident_problem(&self.lesson, incident), "to find the cause of an incident, and to repair it")
@@ -231,6 +183,78 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             teaches.clone_into(&mut self.lesson.teaches);
         }
         problem.map_or(Ok(()), |reason| Err((self.source.len(), reason)))
+    }
+
+    /// Parses the block that begins with this event if it runs, and passes any other event to the reader of the text.
+    fn parse_event(
+        &mut self,
+        event: Event<'a>,
+        range: Range<usize>,
+        text: &mut MarkdownReader,
+    ) -> Result<(), ParseErrorAtOffset> {
+        let (source, line) = (self.source, self.line_number_at(range.start));
+        let opening = match &event {
+            _ if text.is_in_quote() => "",
+            Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) => &**tag,
+            Event::Start(Tag::HtmlBlock) => source[range.clone()].lines().next().unwrap_or_default().trim(),
+            _ => "",
+        };
+        let role =
+            opening.strip_prefix(COMMAND_BLOCK_TAG).filter(|role| role.is_empty() || role.starts_with([' ', '\t']));
+        let is_hidden = opening == HIDDEN_BLOCK_MARKERS.0 && event == Event::Start(Tag::HtmlBlock);
+        if role.is_none() && !is_hidden && opening != PLAN_BLOCK_TAG {
+            let result = text.read(event, source, range, line);
+            return self.take_text(result, text);
+        }
+        self.take_text(text.end_paragraph(), text)?;
+        match role {
+            Some("") => {
+                let block = self.parse_command_block(&range)?;
+                self.push_scene_element(LessonSceneElement::Commands(block));
+            }
+            Some(role) => self.parse_incident_block(role.trim(), &range)?,
+            None if is_hidden => {
+                let block = self.parse_hidden_block(&range)?;
+                self.push_scene_element(LessonSceneElement::HiddenCommands(block));
+                let after = source[range.clone()].split_once(HIDDEN_BLOCK_MARKERS.1).map_or("", |(_, after)| after);
+                self.take_text(text.read_html_block(after, self.line_number_at(range.end - 1)), text)?;
+            }
+            None => self.parse_fault_plan().map_err(|reason| (range.start, format!("in the plan: {reason}")))?,
+        }
+        Ok(())
+    }
+
+    /// Adds the blocks that the reader has completed in a call with this result.
+    fn take_text(
+        &mut self,
+        result: Result<(), ErrorAtLine>,
+        text: &mut MarkdownReader,
+    ) -> Result<(), ParseErrorAtOffset> {
+        result.map_err(|error| self.error_at_offset(error))?;
+        for block in text.blocks.drain(..) {
+            match block {
+                MarkdownBlock::Heading(title) => self.lesson.scenes.push(LessonScene { title, parts: Vec::new() }),
+                MarkdownBlock::Text(paragraph) => self.push_scene_element(LessonSceneElement::Text(paragraph)),
+                MarkdownBlock::MarkedQuote(marker, paragraphs) => {
+                    self.parse_quote(marker, paragraphs).map_err(|error| self.error_at_offset(error))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A heading without parts joins the next one. In an incident it may stand above hidden blocks, and is left out.
+    fn remove_empty_scenes(&mut self) {
+        let Lesson { scenes, title, incident, .. } = &mut self.lesson;
+        scenes.retain(|scene| !scene.parts.is_empty() || incident.is_none() && scene.title != *title);
+        scenes.dedup_by(|scene, previous| {
+            let joins = previous.parts.is_empty();
+            if joins {
+                previous.title.extend([": ", &scene.title]);
+                previous.parts.append(&mut scene.parts);
+            }
+            joins
+        });
     }
 
     /// Parses a block of an incident. `role` is the second word of its tag.
@@ -262,23 +286,13 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses a question, or a hint.
-    fn parse_quote(&mut self, range: &Range<usize>) -> Result<(), ParseErrorAtOffset> {
-        let text = self.source[range.clone()].trim_start_matches(['>', ' ']);
-        if text.starts_with(CAUSE_MARKER) {
-            self.lesson.incident.get_or_insert_default().question = self.parse_question(range, CAUSE_MARKER)?;
-        } else if let Some(marker) = HINT_MARKERS.into_iter().find(|marker| text.starts_with(marker)) {
-            self.events.next();
-            let mut spans = self.parse_spans(MarkdownEndTag::Paragraph)?;
-            if let Some(LessonTextSpan::Plain(first)) = spans.first_mut() {
-                *first = first.replacen(marker, "", 1);
-            }
-            let hint = Paragraph { line: self.line_number_at(range.start), is_item: false, spans };
-            let incident = self.lesson.incident.get_or_insert_default();
-            let hints = if marker == HINT_MARKERS[0] { &mut incident.hints } else { &mut incident.repair_hints };
-            hints.push(hint);
-        } else {
-            let question = self.parse_question(range, QUESTION_MARKER)?;
-            self.push_scene_element(LessonSceneElement::Question(question));
+    fn parse_quote(&mut self, marker: &str, paragraphs: Vec<Paragraph>) -> Result<(), ErrorAtLine> {
+        match marker {
+            "PREDICT" => self.push_scene_element(LessonSceneElement::Question(parse_question(paragraphs)?)),
+            "CAUSE" => self.lesson.incident.get_or_insert_default().question = parse_question(paragraphs)?,
+            "HINT" => self.lesson.incident.get_or_insert_default().hints.push(join_paragraphs(&paragraphs)),
+            "REPAIR" => self.lesson.incident.get_or_insert_default().repair_hints.push(join_paragraphs(&paragraphs)),
+            _ => self.push_scene_element(LessonSceneElement::Text(join_paragraphs(&paragraphs))),
         }
         Ok(())
     }
@@ -287,10 +301,15 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         self.lesson.scenes.last_mut().expect("the first scene was opened").parts.push(part);
     }
 
-    /// Parses the header between the `---` at the beginning.
+    /// Parses the header between the `---` at the beginning. It has its own parser, which would take the text between
+    /// two later rules for a header too.
     fn parse_header(&mut self) -> Result<(), ParseErrorAtOffset> {
-        self.events.next();
-        for (event, range) in self.events.by_ref() {
+        let mut events = Parser::new_ext(self.source, Options::ENABLE_YAML_STYLE_METADATA_BLOCKS).into_offset_iter();
+        let Some((Event::Start(Tag::MetadataBlock(MetadataBlockKind::YamlStyle)), header)) = events.next() else {
+            return Ok(());
+        };
+        while self.events.next_if(|(_, range)| range.start < header.end).is_some() {}
+        for (event, range) in events {
             match event {
                 Event::Text(text) => {
                     let mut at = range.start;
@@ -323,56 +342,6 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         Ok(())
     }
 
-    fn parse_paragraph(&mut self, range: &Range<usize>, is_item: bool) -> Result<(), ParseErrorAtOffset> {
-        let spans = self.parse_spans(MarkdownEndTag::Paragraph)?;
-        self.push_scene_element(LessonSceneElement::Text(Paragraph {
-            line: self.line_number_at(range.start),
-            is_item,
-            spans,
-        }));
-        Ok(())
-    }
-
-    /// Parses the text up to the end of a tag.
-    fn parse_spans(&mut self, end: MarkdownEndTag) -> Result<Vec<LessonTextSpan>, ParseErrorAtOffset> {
-        let mut spans: Vec<LessonTextSpan> = Vec::new();
-        let mut is_strong = false;
-        for (event, range) in self.events.by_ref() {
-            let plain = match event {
-                Event::End(tag) if end.matches(tag) => break,
-                Event::Start(Tag::Strong | Tag::Emphasis) => {
-                    is_strong = true;
-                    continue;
-                }
-                Event::End(TagEnd::Strong | TagEnd::Emphasis) => {
-                    is_strong = false;
-                    continue;
-                }
-                Event::Code(text) => {
-                    let claim = ClusterPredicate::from_str(&text)
-                        .ok()
-                        .map(|claim| LessonTextSpan::Claim(claim, text.to_string()));
-                    spans.push(claim.unwrap_or_else(|| LessonTextSpan::Code(text.to_string())));
-                    continue;
-                }
-                // HTML is text, as in `<topic>`.
-                Event::Text(text) | Event::InlineHtml(text) => text.to_string(),
-                Event::SoftBreak => " ".to_owned(),
-                // Of a link only the text remains.
-                Event::Start(Tag::Link { .. }) | Event::End(TagEnd::Link) => continue,
-                _ => return Err((range.start, "a paragraph has only plain, `code` and **strong** text".to_owned())),
-            };
-            match (spans.last_mut(), is_strong) {
-                (Some(LessonTextSpan::Plain(before)), false) | (Some(LessonTextSpan::Strong(before)), true) => {
-                    before.push_str(&plain)
-                }
-                (_, true) => spans.push(LessonTextSpan::Strong(plain)),
-                (_, false) => spans.push(LessonTextSpan::Plain(plain)),
-            }
-        }
-        Ok(spans)
-    }
-
     /// Parses commands and their output.
     fn parse_command_block(&mut self, outer: &Range<usize>) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
         let mut end = outer.start;
@@ -385,14 +354,6 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         self.parse_commands(outer.start..end)
     }
 
-    /// A paragraph that begins with an HTML tag is plain text.
-    fn parse_html_as_text(&mut self, outer: &Range<usize>) {
-        self.events.find(|(event, _)| matches!(event, Event::End(TagEnd::HtmlBlock)));
-        let text = self.source[outer.clone()].split_whitespace().collect::<Vec<_>>().join(" ");
-        let (line, spans) = (self.line_number_at(outer.start), vec![LessonTextSpan::Plain(text)]);
-        self.push_scene_element(LessonSceneElement::Text(Paragraph { line, is_item: false, spans }));
-    }
-
     /// Parses hidden commands.
     fn parse_hidden_block(&mut self, outer: &Range<usize>) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
         for (event, _) in self.events.by_ref() {
@@ -400,14 +361,9 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 break;
             }
         }
-        let text = &self.source[outer.clone()];
-        let (begin, end) = HIDDEN_BLOCK_MARKERS;
-        let first = text.lines().next().unwrap_or_default().trim();
-        let Some(length) = text.find(end).filter(|_| first == begin) else {
-            return Err((
-                outer.start,
-                format!("a comment holds commands that no reader sees: `{begin}`, lines, `{end}`"),
-            ));
+        let end = HIDDEN_BLOCK_MARKERS.1;
+        let Some(length) = self.source[outer.clone()].find(end) else {
+            return Err((outer.start, format!("the comment has no end: write `{end}`")));
         };
         let block = self.parse_commands(outer.start..outer.start + length)?;
         match block
@@ -431,7 +387,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             let text = rest[..length].trim();
             if text == OUTPUT_SEPARATOR {
                 let range = at + length..end;
-                let output = self.source[range.clone()].trim_end().to_owned();
+                // In a list, the output is indented like the separator.
+                let indent = &rest[..rest.len() - rest.trim_start().len()];
+                let lines = self.source[range.clone()].trim_end().split_inclusive('\n');
+                let output = lines.map(|line| line.strip_prefix(indent).unwrap_or(line)).collect();
                 block.expected =
                     Some(ExpectedLessonOutput { line: self.line_number_at(range.start), range, text: output });
                 break;
@@ -457,49 +416,6 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         }
         Ok(block)
     }
-
-    /// Parses a question and its choices.
-    fn parse_question(&mut self, outer: &Range<usize>, marker: &str) -> Result<QuizQuestion, ParseErrorAtOffset> {
-        let line = self.line_number_at(outer.start);
-        let mut question = QuizQuestion { line, text: String::new(), choices: Vec::new() };
-        let mut is_right = None;
-        let mut lines: Vec<String> = vec![String::new()];
-        for (event, range) in self.events.by_ref() {
-            match event {
-                // A quote in a choice is part of its text.
-                Event::End(TagEnd::BlockQuote(_)) if range == *outer => break,
-                Event::Start(Tag::Item) => {
-                    lines = vec![String::new()];
-                    is_right = None;
-                }
-                Event::TaskListMarker(is_checked) => is_right = Some(is_checked),
-                Event::Text(text) | Event::Code(text) => lines.last_mut().expect("a line").push_str(&text),
-                Event::SoftBreak | Event::HardBreak | Event::Start(Tag::BlockQuote(_)) => lines.push(String::new()),
-                Event::End(TagEnd::Paragraph) if question.text.is_empty() => question.text = lines.join(" "),
-                Event::End(TagEnd::Item) => {
-                    let Some(is_right) = is_right else {
-                        return Err((range.start, "a choice begins with `[ ]` or `[x]`".to_owned()));
-                    };
-                    let text = lines[0].trim().to_owned();
-                    let explanation = lines[1..].iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
-                    if !is_right && explanation.is_empty() {
-                        return Err((range.start, format!("`{text}` is wrong: say why on the next line")));
-                    }
-                    question.choices.push(QuizChoice { text, is_right, explanation });
-                }
-                _ => {}
-            }
-        }
-        let Some(text) = question.text.strip_prefix(marker) else {
-            return Err((outer.start, format!("a quote is a question: it begins with `{QUESTION_MARKER}`")));
-        };
-        question.text = text.trim().to_owned();
-        let right = question.choices.iter().filter(|choice| choice.is_right).count();
-        if question.text.is_empty() || right != 1 || question.choices.len() < 2 {
-            return Err((outer.start, "a question needs its text, two choices at least, and one that is right".into()));
-        }
-        Ok(question)
-    }
 }
 
 /// What an incident lacks, or has and must not.
@@ -517,25 +433,6 @@ fn incident_problem(lesson: &Lesson, incident: &Incident) -> Option<String> {
         ),
     ];
     requirements.into_iter().find(|(is_met, _)| !is_met).map(|(_, what)| format!("an incident needs {what}"))
-}
-
-/// The tag that ends a text.
-#[derive(Clone, Copy)]
-enum MarkdownEndTag {
-    Heading,
-    Paragraph,
-    Item,
-}
-
-impl MarkdownEndTag {
-    fn matches(self, end: TagEnd) -> bool {
-        matches!(
-            (self, end),
-            (MarkdownEndTag::Heading, TagEnd::Heading(_))
-                | (MarkdownEndTag::Paragraph, TagEnd::Paragraph)
-                | (MarkdownEndTag::Item, TagEnd::Item)
-        )
-    }
 }
 
 /// Parses a line of a block.
@@ -573,6 +470,8 @@ fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kafkarium_command::ClusterPredicate;
+    use kafkarium_view::lesson_model::LessonTextSpan;
 
     const HEADER: &str = "---\ntitle: The leader dies\nteaches: election\nneeds: 5 brokers\nseed: 7\nlive: true\n---\n";
 
@@ -639,7 +538,7 @@ mod tests {
         else {
             panic!("a question, a text and commands");
         };
-        assert_eq!((question.choices[2].explanation.as_str(), after.is_item), ("Never. Quoted.", false));
+        assert_eq!((question.choices[2].explanation.as_str(), after.is_item), ("Never.\n> Quoted.", false));
     }
 
     #[test]
@@ -665,7 +564,7 @@ mod tests {
         assert_eq!(&lesson.source[expected.range.clone()], "alive is 2.\n");
         assert_eq!((after.text().as_str(), lesson.command_lines().count()), ("Told too.", 1));
         let wrong = |comment: &str| parse_error(&format!("{HEADER}Told.\n{comment}\n"));
-        assert!(wrong("<!-- note -->").starts_with("a.md:9: a comment holds commands that no reader sees"));
+        assert!(wrong("<!-- kafkarium\nkill 1").starts_with("a.md:9: the comment has no end"));
         assert!(wrong("<!-- kafkarium\nfocus cluster\n-->").contains("an aside has no reader"));
         assert!(wrong("<!-- kafkarium\n-->").contains("a block without commands"));
     }
@@ -700,7 +599,6 @@ mod tests {
         assert_eq!(message, "a.md:10: no such command `kil`: did you mean `kill`?");
         assert!(parse_error(&format!("{HEADER}Text only.\n")).contains("nothing happens"));
         assert!(parse_error(&format!("{HEADER}> [!PREDICT] Who?\n> - [ ] I.\n> - [x] You.\n")).contains("say why"));
-        assert!(parse_error(&format!("{HEADER}> Just so.\n")).contains("begins with `[!PREDICT]`"));
         assert!(parse_error(&format!("{HEADER}```kafkarium\nquit\n```\n")).contains("about a console"));
         assert!(
             parse_error(&format!("{HEADER}```kafkarium\n! run 2s\n```\n")).contains("only a command can be refused")

@@ -51,7 +51,9 @@ pub(crate) fn downgrade_for_terminal(theme: &Theme, buffer: &mut Buffer) {
 
 fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let lesson = view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
-    if let (Some(lesson), true, true) = (lesson, model.is_presenting, model.overlays.is_empty()) {
+    if let Some(lesson) =
+        lesson.filter(|lesson| learn::presenter::is_presented(model, lesson) && model.overlays.is_empty())
+    {
         return learn::presenter::draw_presenter_mode(pen, model, view, lesson, frame.area);
     }
     header::draw(pen, model, view, frame);

@@ -161,7 +161,7 @@ impl Model {
         let frame = self.layout()?;
         match &self.view.lesson {
             // As wide as the terminal; the height depends on the text.
-            Some(_) if self.screen == Screen::Learn && self.is_presenting => {
+            Some(lesson) if self.screen == Screen::Learn && learn::presenter::is_presented(self, lesson) => {
                 Some(ScreenLayout::for_lesson_pane(self.area))
             }
             Some(lesson) if self.screen == Screen::Learn => {

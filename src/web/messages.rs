@@ -128,12 +128,21 @@ pub struct PageState {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct LessonText {
     pub title: String,
-    pub paragraphs: Vec<Vec<TextSpan>>,
+    pub paragraphs: Vec<TextParagraph>,
     /// The answers to the open question; the chosen one is pressed.
     pub answers: Vec<KeyButton>,
     /// The commands that the hints of an incident name. Each has its line as its key.
     pub commands: Vec<KeyButton>,
     pub keys: Vec<KeyButton>,
+}
+
+/// A paragraph of a lesson, or a row of its code or of a table.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TextParagraph {
+    pub spans: Vec<TextSpan>,
+    /// Whether it has columns to keep.
+    pub is_monospace: bool,
 }
 
 /// A piece of a paragraph.

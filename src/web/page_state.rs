@@ -1,6 +1,6 @@
 //! Derives the page's buttons and the text of a lesson from the console's model. Their labels are the console's key hints.
 
-use crate::messages::{KeyButton, LessonText, PageState, TextSpan};
+use crate::messages::{KeyButton, LessonText, PageState, TextParagraph, TextSpan};
 use kafkarium_command::parse_line;
 use kafkarium_tui::headline::cluster_headline;
 use kafkarium_tui::key_binding::{ScreenKeymap, pause_key_hint};
@@ -98,7 +98,10 @@ fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
         Some(scene) => format!("{} / {}  {}", lesson.scene + 1, scenes.len(), scene.title),
         None => lesson.lesson.title.clone(),
     };
-    let paragraphs = text.rows.iter().filter(|row| !row.is_empty()).map(|row| join_spans(row)).collect();
+    let rows = text.rows.iter().enumerate().filter(|(_, row)| !row.is_empty());
+    let is_monospace = |index: usize| text.monospace.iter().any(|rows| rows.contains(&index));
+    let paragraphs =
+        rows.map(|(index, row)| TextParagraph { spans: join_spans(row), is_monospace: is_monospace(index) }).collect();
     let keys = if model.overlays.is_empty() { hint_buttons(model, Screen::Learn.spec().keys) } else { Vec::new() };
     LessonText { title, paragraphs, answers, commands: hinted_commands(lesson), keys }
 }

@@ -62,7 +62,7 @@ impl TestPage {
     }
 
     fn lesson_text(&self) -> String {
-        let spans = self.state.lesson.iter().flat_map(|lesson| lesson.paragraphs.iter().flatten());
+        let spans = self.state.lesson.iter().flat_map(|lesson| &lesson.paragraphs).flat_map(|row| &row.spans);
         spans.map(|span| &*span.text).collect()
     }
 

@@ -1,6 +1,6 @@
 /** Shows the page's state outside the terminal. Text from the module is only ever set as text, never as markup. */
 
-import type { KeyButton, LessonText, PageInput, PageState, TextSpan } from "./messages";
+import type { KeyButton, LessonText, PageInput, PageState, TextParagraph } from "./messages";
 
 /** An element of `index.html`. */
 export function byId<T extends HTMLElement = HTMLElement>(id: string): T {
@@ -67,7 +67,7 @@ function setText(element: HTMLElement, text: string): void {
   if (element.textContent !== text) element.textContent = text;
 }
 
-function createParagraph(spans: TextSpan[]): HTMLParagraphElement {
+function createParagraph({ spans, isMonospace }: TextParagraph): HTMLParagraphElement {
   const paragraph = document.createElement("p");
   for (const { text, isBold, color, background } of spans) {
     const span = create(isBold ? "strong" : "span", text);
@@ -75,8 +75,9 @@ function createParagraph(spans: TextSpan[]): HTMLParagraphElement {
     span.style.background = background ?? "";
     paragraph.append(span);
   }
-  // Commands and their output keep their columns.
-  paragraph.classList.toggle("output", /^(\$ | {2}[^ ]+ .* {2})/.test(paragraph.textContent ?? ""));
+  // Code, tables, commands and their output keep their columns.
+  const isOutput = /^(\$ | {2}[^ ]+ .* {2})/.test(paragraph.textContent ?? "");
+  paragraph.classList.toggle("output", isMonospace || isOutput);
   return paragraph;
 }
 

@@ -41,9 +41,14 @@ export interface TextSpan {
   background: string | null;
 }
 
+export interface TextParagraph {
+  spans: TextSpan[];
+  isMonospace: boolean;
+}
+
 export interface LessonText {
   title: string;
-  paragraphs: TextSpan[][];
+  paragraphs: TextParagraph[];
   answers: KeyButton[];
   commands: KeyButton[];
   keys: KeyButton[];

@@ -102,6 +102,30 @@ mod tests {
     }
 
     #[test]
+    fn idle_time_becomes_a_short_round_pause() {
+        let mut history = history_of(&[&SET_UP[..], &["kill 3", "start 3"]].concat());
+        let [.., kill, start] = &mut history.entries[..] else { panic!("two faults") };
+        start.started_at = kill.ended_at + Duration::from_millis(409_211);
+        (start.ended_at, history.now) = (start.started_at, start.started_at + Duration::from_millis(1_211));
+        assert!(kafkarium_lessons::lesson_duration(&history) < Duration::from_secs(15));
+        let text = kafkarium_lessons::lesson_from_history(&history, "idle").expect("a fault");
+        let pauses: Vec<&str> = text.lines().filter(|line| line.starts_with("run ")).collect();
+        assert!(pauses.ends_with(&["run 10s", "run 2s"]), "{text}");
+        check_lesson(&fill_in_outputs("idle.md", &text).expect("it can be played"));
+    }
+
+    #[test]
+    fn the_output_of_a_block_in_a_list_stays_in_the_list() {
+        let text = "1. List them.\n   ```kafkarium\n   broker list\n   ----\n   ```\n2. Done.\n";
+        let text = fill_in_outputs("list.md", text).expect("it can be played");
+        assert!(
+            text.lines().skip(1).take_while(|line| *line != "2. Done.").all(|line| line.starts_with("   ")),
+            "{text}"
+        );
+        check_lesson(&text);
+    }
+
+    #[test]
     fn healed_faults_are_left_out_except_brokers_that_stayed_down() {
         let before = ["link cut 1 to 2", "kill 3", "kill 9", "heal"];
         let history = history_of(&[&SET_UP[..], &before[..], &["disk slow 1 100ms"]].concat());

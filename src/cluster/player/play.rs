@@ -256,7 +256,11 @@ impl LessonPlayer {
     pub fn updated_source(&self) -> String {
         let mut source = self.lesson.source.clone();
         for (range, output) in self.outputs.iter().rev() {
-            source.replace_range(range.clone(), &format!("{output}\n"));
+            // In a list, the output is indented like the separator above it.
+            let separator = source[..range.start].lines().next_back().unwrap_or_default();
+            let indent = &separator[..separator.len() - separator.trim_start().len()];
+            let lines: String = output.split('\n').flat_map(|line| [indent, line, "\n"]).collect();
+            source.replace_range(range.clone(), &lines);
         }
         source
     }

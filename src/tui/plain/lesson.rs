@@ -6,40 +6,31 @@
 //! Not here: playing the lesson, and reading answers (the command line).
 
 use super::symbols_to_words;
+use crate::pen::{styled, width};
 use crate::screens::learn::text::choice_letter;
-use kafkarium_view::lesson_model::{Paragraph, QuizQuestion, ShownLessonPart};
+use crate::widgets::styled_text::StyledLine;
+use crate::widgets::text_table::table_rows;
+use kafkarium_view::lesson_model::{LessonTextSpan, Paragraph, ParagraphKind, QuizQuestion, ShownLessonPart};
+use ratatui::style::Style;
 use std::fmt::Write;
 use textwrap::{Options, WordSeparator, WordSplitter};
 
 /// The width of the text.
-const WIDTH: usize = 80;
+const WIDTH: u16 = 80;
 
-/// How lessons describe the picture of a log, and what it means without the picture. Longer texts come first.
-const VISUAL_PHRASES: [(&str, &str); 13] = [
-    ("The white line is the high watermark", "One offset of the log is the high watermark"),
-    ("Look right of the white line", "Above the high watermark"),
-    ("Look left of the white line", "Below the high watermark"),
-    ("Look at the white line", "Think of the high watermark"),
-    ("right of the white line", "above the high watermark"),
-    ("left of the white line", "below the high watermark"),
-    ("right of the line", "above the high watermark"),
-    ("left of the line", "below the high watermark"),
-    ("white line", "high watermark"),
-    ("Right of it", "Above it"),
-    ("Left of it", "Below it"),
-    ("right of it", "above it"),
-    ("left of it", "below it"),
+/// How lessons describe the picture of a log, and what it means without the picture.
+const VISUAL_PHRASES: [(&str, &str); 6] = [
+    ("Look to the right of the line", "Above the high watermark"),
+    ("to the right of the line", "above the high watermark"),
+    ("to the left of the line", "below the high watermark"),
+    ("high watermark. To the left of it", "high watermark. Below it"),
+    ("high watermark. Left of it", "high watermark. Below it"),
+    ("orders right of the line", "orders above the high watermark"),
 ];
 
-/// Words that need the picture.
-const VISUAL_WORDS: [&str; 4] = ["left of", "right of", "white line", "in the picture"];
-
-/// The text for readers without the picture: descriptions of it are replaced by their meaning, and other sentences about it are left out.
+/// The text for readers without the picture: descriptions of it are replaced by their meaning.
 fn remove_visual_references(text: &str) -> String {
-    let plain =
-        VISUAL_PHRASES.iter().fold(text.to_owned(), |text, (phrase, replacement)| text.replace(phrase, replacement));
-    let is_visual = |sentence: &&str| VISUAL_WORDS.iter().any(|words| sentence.to_lowercase().contains(words));
-    plain.split_inclusive(". ").filter(|sentence| !is_visual(sentence)).collect::<String>().trim_end().to_owned()
+    VISUAL_PHRASES.iter().fold(text.to_owned(), |text, (phrase, replacement)| text.replace(phrase, replacement))
 }
 
 /// Words are not split at hyphens: `under-replicated` is one.
@@ -47,8 +38,20 @@ pub(crate) fn text_wrapping_options<'a>(width: usize) -> Options<'a> {
     Options::new(width).word_splitter(WordSplitter::NoHyphenation).word_separator(WordSeparator::AsciiSpace)
 }
 
+/// The rows of a text. Each line keeps its indentation.
+fn wrap_lines(text: &str, cells: u16) -> Vec<String> {
+    let mut rows = Vec::new();
+    for line in remove_visual_references(text).split('\n').map(symbols_to_words) {
+        let indent = &line[..line.len() - line.trim_start().len()];
+        // An address stays in one piece, so that it can be copied.
+        let options = text_wrapping_options(usize::from(cells)).break_words(false).subsequent_indent(indent);
+        rows.extend(textwrap::wrap(&line, options).into_iter().map(String::from));
+    }
+    rows
+}
+
 fn wrap_plain_text(text: &str) -> String {
-    textwrap::fill(&symbols_to_words(&remove_visual_references(text)), text_wrapping_options(WIDTH))
+    wrap_lines(text, WIDTH).join("\n")
 }
 
 /// A passage as text, with an empty line after each paragraph.
@@ -63,13 +66,23 @@ pub fn format_lesson_part(passage: &ShownLessonPart) -> String {
 }
 
 fn format_paragraph(paragraph: &Paragraph) -> String {
-    let text = symbols_to_words(&remove_visual_references(&paragraph.text()));
-    if text.is_empty() {
-        return text;
-    }
-    let (first, rest) = if paragraph.is_item { ("- ", "  ") } else { ("", "") };
-    let options = text_wrapping_options(WIDTH).initial_indent(first).subsequent_indent(rest);
-    format!("{}\n", textwrap::fill(&text, options))
+    let (first, rest) = paragraph.margins("- ", "> ");
+    let cells = WIDTH.saturating_sub(width(&rest)).max(WIDTH / 2);
+    let rows = match &paragraph.kind {
+        ParagraphKind::Prose => wrap_lines(&paragraph.text(), cells),
+        ParagraphKind::Code => paragraph.text().split('\n').map(|line| format!("    {line}")).collect(),
+        ParagraphKind::Table(alignments) => {
+            let cell = |spans: &[LessonTextSpan]| -> StyledLine {
+                spans.iter().map(|span| styled(symbols_to_words(span.text()), Style::new())).collect()
+            };
+            let table: Vec<Vec<StyledLine>> = paragraph.table_cells().map(|row| row.map(cell).collect()).collect();
+            let rows = table_rows(&table, alignments, cells, ("-", Style::new()));
+            rows.iter().map(|row| row.iter().map(|(text, _)| &**text).collect::<String>()).collect()
+        }
+        ParagraphKind::Rule => vec!["---".to_owned()],
+    };
+    let margins = std::iter::once(&first).chain(std::iter::repeat(&rest));
+    margins.zip(rows).map(|(margin, row)| format!("{margin}{row}").trim_end().to_owned() + "\n").collect()
 }
 
 fn format_question(question: &QuizQuestion) -> String {
@@ -114,7 +127,7 @@ pub fn format_correct_answer(question: &QuizQuestion, chosen: Option<usize>) -> 
 mod tests {
     use super::*;
     use kafkarium_lessons::lessons;
-    use kafkarium_view::lesson_model::{LessonSceneElement, QuizChoice};
+    use kafkarium_view::lesson_model::QuizChoice;
 
     fn question() -> QuizQuestion {
         let choice = |text: &str, is_right, sentence: &str| QuizChoice {
@@ -141,27 +154,14 @@ mod tests {
         assert_eq!(wrong, "Not quite.\n\nIt is dead.\n\nThe answer is b: Broker 3.\n\nIt was in sync.\n");
     }
 
+    /// A description that [`VISUAL_PHRASES`] lacks would stay.
     #[test]
     fn no_text_refers_to_a_position_on_the_screen() {
-        let plain = remove_visual_references(
-            "Look right of the white line: these orders are on broker 2 only. No shop knows them.",
-        );
-        assert_eq!(plain, "Above the high watermark: these orders are on broker 2 only. No shop knows them.");
-        assert_eq!(remove_visual_references("It is there. The bar left of broker 2 is short."), "It is there.");
-    }
-
-    /// Plain text has as many sentences as the console: a description that [`VISUAL_PHRASES`] lacks would lose one.
-    #[test]
-    fn no_sentence_of_a_lesson_is_lost() {
-        let texts = lessons().iter().flat_map(|lesson| &lesson.scenes).flat_map(|scene| &scene.parts);
-        let paragraphs = texts.filter_map(|part| match part {
-            LessonSceneElement::Text(paragraph) => Some(paragraph.text()),
-            _ => None,
-        });
-        for text in paragraphs {
-            let (before, plain) = (text.trim().matches(". ").count(), remove_visual_references(&text));
-            assert_eq!(plain.matches(". ").count(), before, "{text}\n{plain}");
-            assert!(!plain.is_empty(), "{text}");
+        let paragraphs = lessons().iter().flat_map(|lesson| &lesson.scenes).flat_map(|scene| scene.paragraphs());
+        for text in paragraphs.map(|paragraph| remove_visual_references(&paragraph.text()).to_lowercase()) {
+            let visual_words = ["left of ", "right of ", "white line", "in the picture"];
+            assert!(!visual_words.iter().any(|words| text.contains(words)), "{text}");
         }
+        assert_eq!(wrap_plain_text("Nothing is left of it."), "Nothing is left of it.");
     }
 }

@@ -10,4 +10,5 @@ pub(crate) mod offset_axis;
 pub(crate) mod panel;
 pub(crate) mod sparkline;
 pub(crate) mod styled_text;
+pub(crate) mod text_table;
 pub(crate) mod timeline;

@@ -61,13 +61,38 @@ pub(crate) fn wrap(pieces: &[(Cow<'_, str>, Style)], cells: u16) -> Vec<StyledLi
                 space = Some(*style);
                 continue;
             }
-            if word.cells >= cells {
+            if word.cells + width(character.encode_utf8(&mut [0; 4])).max(1) > cells {
                 put(&mut word, &mut space);
             }
             word.push(character, *style);
         }
     }
     put(&mut word, &mut space);
+    rows
+}
+
+/// Like [`wrap`], but a line feed starts a row, and the spaces after it indent that line.
+pub(crate) fn wrap_lines(pieces: &[StyledText<'_>], cells: u16) -> Vec<StyledLine> {
+    let mut lines = vec![Vec::new()];
+    for (text, style) in pieces {
+        for (index, part) in text.split('\n').enumerate() {
+            if index > 0 {
+                lines.push(Vec::new());
+            }
+            lines.last_mut().expect("a line").push(styled(part, *style));
+        }
+    }
+    let mut rows = Vec::new();
+    for (index, line) in lines.iter().enumerate() {
+        let spaces = line.iter().flat_map(|(text, _)| text.chars()).take_while(|character| *character == ' ');
+        let indent: String = spaces.take(if index == 0 { 0 } else { usize::from(cells / 2) }).collect();
+        for mut row in wrap(line, cells - width(&indent)) {
+            if !indent.is_empty() {
+                row.insert(0, styled(indent.clone(), Style::new()));
+            }
+            rows.push(row);
+        }
+    }
     rows
 }
 

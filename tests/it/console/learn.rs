@@ -17,7 +17,7 @@ use kafkarium_tui::screens::learn::votes::QuizVotes;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
-use kafkarium_view::lesson_model::{LessonSceneElement, ShownLessonPart};
+use kafkarium_view::lesson_model::{Lesson, LessonSceneElement, ShownLessonPart};
 use kafkarium_view::{ConsoleBackend, LessonPage, LessonReaderAction, LessonState, LessonView};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -34,7 +34,11 @@ pub(super) struct LessonConsole {
 impl LessonConsole {
     pub(super) fn new(name: &str, theme: ThemeName, columns: u16, rows: u16) -> LessonConsole {
         let lesson = kafkarium_lessons::lesson(name).expect("it ships");
-        let stage = build_interactive_sim(Arc::clone(lesson));
+        LessonConsole::with_lesson(Arc::clone(lesson), theme, columns, rows)
+    }
+
+    pub(super) fn with_lesson(lesson: Arc<Lesson>, theme: ThemeName, columns: u16, rows: u16) -> LessonConsole {
+        let stage = build_interactive_sim(lesson);
         let palette = Arc::from(commands::palette_commands(stage.command_docs()));
         let mut model = Model::new(Theme::new(theme), palette, Rect::new(0, 0, columns, rows));
         model.screen = Screen::Learn;

@@ -13,6 +13,7 @@ mod groups;
 mod habits;
 mod incidents;
 mod learn;
+mod lesson_markdown;
 mod lesson_pictures;
 mod messages;
 mod partition;

@@ -2,7 +2,8 @@
 //! The presenter explains the rest.
 //!
 //! Invariants: the described part of the cluster is always visible. If large letters need its space, the text becomes
-//! small, the answers first. The rest of a shortened answer stands below it in small letters.
+//! small, the answers first. The rest of a shortened answer stands below it in small letters. Code, tables,
+//! quotes and numbered or nested lists cannot be shortened: a page with them looks as it does without presenter mode.
 
 use super::text::{RenderedLesson, choice_letter};
 use super::votes::QuizVotes;
@@ -13,7 +14,9 @@ use crate::pen::{Pen, styled, styled_width, wrap};
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
 use crate::widgets::styled_text::StyledLine;
-use kafkarium_view::lesson_model::{LessonTextSpan, QuizQuestion, ShownLessonPart};
+use kafkarium_view::lesson_model::{
+    LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind, QuizQuestion, ShownLessonPart,
+};
 use kafkarium_view::{ClusterView, LessonPage, LessonState, LessonView};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -23,10 +26,25 @@ const CLUSTER_ROWS_MIN: u16 = 8;
 /// The most lines of large letters in a short text.
 const LINES_MAX: usize = 2;
 
+/// Whether the console shows this page of the lesson in the layout for a class. Counted hands always need it.
+pub(crate) fn is_presented(model: &Model, lesson: &LessonView) -> bool {
+    let mut parts = lesson.pages.iter().rev().map(|page| &page.part).peekable();
+    let question = parts.next_if(|part| matches!(part, ShownLessonPart::Question(_)));
+    let has_lines = matches!(question, Some(ShownLessonPart::Question(question)) if question.text.contains('\n'));
+    let mut texts = parts.map_while(|part| if let ShownLessonPart::Text(text) = part { Some(text) } else { None });
+    model.is_presenting && (model.learn.votes.counts(lesson).is_some() || !has_lines && texts.all(can_be_shortened))
+}
+
+fn can_be_shortened(paragraph: &Paragraph) -> bool {
+    paragraph.kind == ParagraphKind::Prose
+        && matches!(paragraph.containers[..], [] | [ParagraphContainer::Item(None)])
+        && !paragraph.spans.contains(&LessonTextSpan::LineBreak)
+}
+
 /// The last sentence of a question.
 pub(crate) fn last_sentence(question: &str) -> &str {
     let end = question.trim_end_matches(['?', ' ']);
-    let from = end.rfind(['.', ':', '?']).map_or(0, |at| at + 1);
+    let from = end.rfind(['.', ':', '?', '\n']).map_or(0, |at| at + 1);
     question[from..].trim()
 }
 
@@ -87,7 +105,7 @@ impl PresenterFooter<'_> {
         match lesson.pages.iter().rev().find(is_prose) {
             Some(page) => match &page.part {
                 ShownLessonPart::Question(question) => PresenterFooter::Choices(question, page),
-                ShownLessonPart::Text(paragraph) => {
+                ShownLessonPart::Text(paragraph) if can_be_shortened(paragraph) => {
                     // A claim is a condition for the player, and no sentence for a class.
                     let prose = paragraph.spans.iter().take_while(|span| !matches!(span, LessonTextSpan::Claim(..)));
                     let text: String = prose.map(LessonTextSpan::text).collect();
@@ -101,7 +119,7 @@ impl PresenterFooter<'_> {
                     };
                     PresenterFooter::Line(leading_clauses(first, letters).to_owned())
                 }
-                ShownLessonPart::Command { .. } | ShownLessonPart::LessonScene(_) => {
+                ShownLessonPart::Text(_) | ShownLessonPart::Command { .. } | ShownLessonPart::LessonScene(_) => {
                     PresenterFooter::Line(String::new())
                 }
             },

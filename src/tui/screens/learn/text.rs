@@ -4,21 +4,29 @@
 //! breaks.
 
 use crate::glyphs;
-use crate::pen::{StyledText, styled, width};
+use crate::pen::{StyledText, split_to_width, styled, width};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::styled_text::{self, StyledLine};
+use crate::widgets::text_table::table_rows;
 use kafkarium_command::Command;
 use kafkarium_lessons::next_lesson;
 use kafkarium_view::lesson_model::{
-    LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, QuizQuestion, ShownLessonPart,
+    LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind, QuizQuestion,
+    ShownLessonPart,
 };
 use kafkarium_view::{LessonPage, LessonState, LessonView};
+use ratatui::style::Modifier;
+use std::ops::Range;
 
 /// The most rows of a command's output; the text has the important parts.
 const OUTPUT_ROWS: usize = 12;
 /// Longer lines are hard to read.
 pub(crate) const MAX_WIDTH: u16 = 60;
 const INCIDENT_MAX_WIDTH: u16 = 78;
+/// The width for a front end that wraps text itself.
+const UNWRAPPED_WIDTH: u16 = u16::MAX / 2;
+/// The width of its tables and rules, which it cannot wrap: that of a phone.
+const UNWRAPPED_TABLE_WIDTH: u16 = 42;
 
 /// The text of a lesson, in rows.
 #[derive(Debug, Clone, Default)]
@@ -30,6 +38,8 @@ pub struct RenderedLesson {
     pub choices: Vec<(usize, usize)>,
     /// The selected answer, if one can be selected.
     pub chosen: Option<usize>,
+    /// The rows of code, tables and rules, which need letters of one width.
+    pub monospace: Vec<Range<usize>>,
 }
 
 /// The letter of a choice: `a`.
@@ -47,16 +57,21 @@ impl RenderedLesson {
 
     /// The same with a row for each paragraph, for a front end that wraps text itself.
     pub fn unwrapped(lesson: &LessonView, theme: &Theme) -> RenderedLesson {
-        RenderedLesson::with_width(lesson, theme, u16::MAX / 2)
+        RenderedLesson::with_width(lesson, theme, UNWRAPPED_WIDTH)
     }
 
     fn with_width(lesson: &LessonView, theme: &Theme, cells: u16) -> RenderedLesson {
         let mut text = RenderedLesson::default();
+        let mut previous = None;
         for page in lesson.pages.iter() {
             text.pages.push(text.rows.len());
+            previous = previous.filter(|_| matches!(page.part, ShownLessonPart::Text(_)));
             match &page.part {
                 ShownLessonPart::LessonScene(_) => {}
-                ShownLessonPart::Text(paragraph) => text.push_paragraph(paragraph, theme, cells),
+                ShownLessonPart::Text(paragraph) => {
+                    text.push_paragraph_gap(previous.replace(paragraph), paragraph, theme);
+                    text.push_paragraph(paragraph, theme, cells);
+                }
                 ShownLessonPart::Command { line, output } => text.push_command(line, output, theme, cells),
                 ShownLessonPart::Question(question) => {
                     text.push_blank_row();
@@ -81,7 +96,7 @@ impl RenderedLesson {
     fn push_wrapped(&mut self, first: StyledText<'static>, pieces: &[StyledText<'_>], cells: u16) {
         let indent = width(&first.0);
         let blank = styled(" ".repeat(usize::from(indent)), first.1);
-        for (at, mut row) in styled_text::wrap(pieces, cells.saturating_sub(indent)).into_iter().enumerate() {
+        for (at, mut row) in styled_text::wrap_lines(pieces, cells.saturating_sub(indent)).into_iter().enumerate() {
             if indent > 0 {
                 row.insert(0, if at == 0 { first.clone() } else { blank.clone() });
             }
@@ -89,25 +104,55 @@ impl RenderedLesson {
         }
     }
 
+    /// The row before a paragraph: empty, but inside a quote with its bar. An item directly follows prose.
+    fn push_paragraph_gap(&mut self, previous: Option<&Paragraph>, paragraph: &Paragraph, theme: &Theme) {
+        let is_quoted = |paragraph: &Paragraph| paragraph.containers.first() == Some(&ParagraphContainer::Quote);
+        let is_alike =
+            |previous: &Paragraph| previous.kind == ParagraphKind::Prose && is_quoted(previous) == is_quoted(paragraph);
+        if paragraph.is_item && previous.is_none_or(is_alike) {
+            return;
+        }
+        match previous.is_some_and(is_quoted) && is_quoted(paragraph) {
+            true => self.rows.push(vec![styled("│", theme.fg(ColorRole::Faint))]),
+            false => self.push_blank_row(),
+        }
+    }
+
     fn push_paragraph(&mut self, paragraph: &Paragraph, theme: &Theme, cells: u16) {
-        if !paragraph.is_item {
-            self.push_blank_row();
-        }
-        let mut pieces = Vec::new();
-        for span in &paragraph.spans {
-            let (text, style) = match span {
-                LessonTextSpan::Plain(text) => (text, theme.fg(ColorRole::Text)),
-                LessonTextSpan::Strong(text) => (text, theme.bold(ColorRole::Text)),
-                LessonTextSpan::Code(text) | LessonTextSpan::Claim(_, text) => (text, theme.fg(ColorRole::Client)),
-            };
-            pieces.push(styled(text.as_str(), style));
-            if matches!(span, LessonTextSpan::Claim(..)) {
-                // It was checked against the cluster.
-                pieces.push(styled(glyphs::DONE, theme.fg(ColorRole::Sync)));
+        let (first, rest) = paragraph.margins("· ", "│ ");
+        // Deeply nested text keeps half of the width.
+        let excess = usize::from(width(&rest).saturating_sub(cells / 2));
+        let [first, rest] = [first, rest].map(|margin| margin.chars().skip(excess).collect::<String>());
+        let table_cells = if cells == UNWRAPPED_WIDTH { UNWRAPPED_TABLE_WIDTH } else { cells };
+        let (cells, table_cells) = (cells - width(&rest), table_cells.saturating_sub(width(&rest)));
+        let rule = ("─", theme.fg(ColorRole::Line));
+        let rows = match &paragraph.kind {
+            ParagraphKind::Prose => styled_text::wrap_lines(&styled_spans(&paragraph.spans, theme), cells),
+            ParagraphKind::Code => {
+                paragraph.text().split('\n').flat_map(|line| code_rows(line, theme, cells)).collect()
             }
+            ParagraphKind::Table(alignments) => {
+                let mut table: Vec<Vec<StyledLine>> =
+                    paragraph.table_cells().map(|row| row.map(|cell| styled_spans(cell, theme)).collect()).collect();
+                for (_, style) in table.iter_mut().take(1).flatten().flatten() {
+                    *style = style.add_modifier(Modifier::BOLD);
+                }
+                table_rows(&table, alignments, table_cells, rule)
+            }
+            ParagraphKind::Rule => vec![vec![styled(rule.0.repeat(usize::from(table_cells)), rule.1)]],
+        };
+        if paragraph.kind != ParagraphKind::Prose {
+            self.monospace.push(self.rows.len()..self.rows.len() + rows.len());
         }
-        let first = if paragraph.is_item { "· " } else { "" };
-        self.push_wrapped(styled(first, theme.fg(ColorRole::Faint)), &pieces, cells);
+        for (index, mut row) in rows.into_iter().enumerate() {
+            if !rest.is_empty() {
+                row.insert(
+                    0,
+                    styled(if index == 0 { first.clone() } else { rest.clone() }, theme.fg(ColorRole::Faint)),
+                );
+            }
+            self.rows.push(row);
+        }
     }
 
     /// `$ kill leader of orders-0`, and the output of the cluster.
@@ -230,4 +275,32 @@ impl RenderedLesson {
             LessonState::Waiting | LessonState::Asking => {}
         }
     }
+}
+
+fn styled_spans(spans: &[LessonTextSpan], theme: &Theme) -> StyledLine {
+    let mut pieces = Vec::new();
+    for span in spans {
+        let style = match span {
+            LessonTextSpan::Plain(_) | LessonTextSpan::LineBreak | LessonTextSpan::CellBreak => {
+                theme.fg(ColorRole::Text)
+            }
+            LessonTextSpan::Strong(_) => theme.bold(ColorRole::Text),
+            LessonTextSpan::Code(_) | LessonTextSpan::Claim(..) => theme.fg(ColorRole::Client),
+        };
+        pieces.push(styled(span.text().to_owned(), style));
+        if matches!(span, LessonTextSpan::Claim(..)) {
+            // It was checked against the cluster.
+            pieces.push(styled(glyphs::DONE, theme.fg(ColorRole::Sync)));
+        }
+    }
+    pieces
+}
+
+/// A line of code with all its spaces. A mark begins each further row of a line that is too long.
+fn code_rows(line: &str, theme: &Theme, cells: u16) -> Vec<StyledLine> {
+    let row = |mark: &'static str, code: &str| {
+        vec![styled(mark, theme.fg(ColorRole::Faint)), styled(code.to_owned(), theme.fg(ColorRole::Client))]
+    };
+    let mut parts = split_to_width(line, cells.saturating_sub(2)).into_iter();
+    std::iter::once(row("  ", parts.next().unwrap_or_default())).chain(parts.map(|part| row("… ", part))).collect()
 }

@@ -3,6 +3,7 @@
 //! Invariants: new text is visible before the lesson continues. A lesson has its own cluster, so selections and marks
 //! are not shared with the user's cluster.
 
+use super::presenter::is_presented;
 use super::text::RenderedLesson;
 use super::{LearnScreen, list, view as look};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
@@ -204,7 +205,9 @@ fn render_lesson(model: &Model, lesson: &LessonView) -> Option<(RenderedLesson, 
 
 /// Scrolls down. False if the end was visible.
 fn try_page_down(model: &mut Model, lesson: &LessonView) -> bool {
-    let Some((text, height)) = render_lesson(model, lesson).filter(|_| !model.is_presenting) else { return false };
+    let Some((text, height)) = render_lesson(model, lesson).filter(|_| !is_presented(model, lesson)) else {
+        return false;
+    };
     let last = text.rows.len().saturating_sub(height);
     if model.learn.scroll >= last {
         return false;
