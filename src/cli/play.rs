@@ -169,16 +169,21 @@ impl PlayLessonArgs {
 
     /// Tests an incident with each seed, and prints whether it holds.
     fn check_incident(&self, incident: &Lesson) -> Result<bool, CliError> {
-        let (first, started_at) = (self.seed.unwrap_or(1), Instant::now());
+        let (first, started_at, mut shortcuts) = (self.seed.unwrap_or(1), Instant::now(), 0);
         for seed in (0..self.seeds).map(|offset| first.wrapping_add(offset.into())) {
             let varied = Arc::new(incident::with_seed(incident.clone(), Some(seed))?);
             let player = IncidentPlayer::new(&varied).expect("the caller has an incident");
-            if let Err(mismatch) = player.verify(&mut *self.start_cluster(&varied)?.host) {
-                return output::print_text(&format!("NO  {}\n{mismatch}", incident.name)).map(|()| false);
+            match player.verify(&mut *self.start_cluster(&varied)?.host) {
+                Ok(refused) => shortcuts += refused.len(),
+                Err(mismatch) => {
+                    return output::print_text(&format!("NO  {}\n{mismatch}", incident.name)).map(|()| false);
+                }
             }
         }
         let (seeds, took) = (format_counted_noun(self.seeds.into(), "seed"), started_at.elapsed().as_secs_f64());
-        output::print_text(&format!("ok  {:<28} an incident, {seeds} in {took:.2} s", incident.name)).map(|()| true)
+        let refused = if shortcuts > 0 { format!(", {shortcuts} shortcuts refused") } else { String::new() };
+        output::print_text(&format!("ok  {:<28} an incident, {seeds} in {took:.2} s{refused}", incident.name))
+            .map(|()| true)
     }
 
     /// Checks whether every lesson holds.

@@ -13,7 +13,9 @@ mod from_history;
 mod glossary;
 mod header;
 mod incident_parts;
+mod markdown;
 mod parse;
+mod quotes;
 #[cfg(test)]
 mod style_tests;
 mod summary;

@@ -62,7 +62,7 @@ impl TestPage {
     }
 
     fn lesson_text(&self) -> String {
-        let spans = self.state.lesson.iter().flat_map(|lesson| lesson.paragraphs.iter().flatten());
+        let spans = self.state.lesson.iter().flat_map(|lesson| &lesson.paragraphs).flat_map(|row| &row.spans);
         spans.map(|span| &*span.text).collect()
     }
 
@@ -126,6 +126,8 @@ fn on_a_phone_the_page_has_the_text_of_a_lesson_and_the_terminal_its_picture() {
 fn the_commands_in_the_hints_of_an_incident_are_buttons_that_repair_it() {
     let mut page = TestPage::open("incident=checkout-times-out&seed=3", true);
     let lesson = |page: &TestPage| page.state.lesson.clone().expect("an incident");
+    // The partitions are the second kind of evidence, and the first one has no leader.
+    ["b", "↵", "a", "↵"].into_iter().for_each(|key| page.press_lesson_key(key));
     for answer in lesson(&page).answers {
         if !lesson(&page).answers.is_empty() {
             page.press_lesson_key(&answer.key);

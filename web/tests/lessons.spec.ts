@@ -28,6 +28,10 @@ async function solveFirstIncident(page: Page, press: (button: Locator) => Promis
   await page.getByLabel("Screen", { exact: true }).selectOption("Cluster");
   await expect(screen(page)).toContainText(/✕\s+(broker\s)?\d/i);
   const dead = /✕\s+(?:broker\s)?(\d)/i.exec(await screen(page).innerText())?.[1];
+  for (const evidence of ["At a broker", `broker ${dead}`]) {
+    await press(button(page, evidence));
+    await press(button(page, "answer"));
+  }
   await press(button(page, new RegExp(`Broker ${dead} .*(down|dead|died)`, "i")));
   await page.screenshot({ path: test.info().outputPath("incident.png") });
   await press(button(page, "answer"));

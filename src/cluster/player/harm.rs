@@ -94,13 +94,15 @@ pub(super) fn missing_replicas(before: &ClusterInventory, now: &ClusterInventory
     })
 }
 
-/// Lets time pass until the applications do their earlier work. Returns what they do not do, in a clause.
-pub(super) fn missing_work(before: &ClusterInventory, host: &mut dyn LessonHost) -> Option<String> {
+/// The first application that no longer runs as it did, in a clause.
+pub(super) fn missing_applications(before: &ClusterInventory, now: &ClusterInventory) -> Option<String> {
+    missing_producers(before, now).or_else(|| missing_consumers(before, now))
+}
+
+/// Lets time pass until the applications have their earlier throughput. Returns the one that has not, in a clause.
+pub(super) fn missing_throughput(before: &ClusterInventory, host: &mut dyn LessonHost) -> Option<String> {
     let (mut start, mut shortfall) = (host.inventory(), None);
     for _ in 0..WINDOWS_MAX {
-        if let Some(missing) = missing_producers(before, &start).or_else(|| missing_consumers(before, &start)) {
-            return Some(missing);
-        }
         host.advance_time(WINDOW);
         let end = host.inventory();
         shortfall = Some(throughput_shortfall(before, &start, &end)?);

@@ -8,7 +8,8 @@
 use super::harm::{self, RecordHarm};
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer};
-use kafkarium_command::{Command, ElectCommand};
+use super::shortcuts::{Shortcut, shortcuts};
+use kafkarium_command::{Command, ElectCommand, parse_line};
 use kafkarium_view::FaultId;
 use kafkarium_view::incident_model::StandardCheck;
 use kafkarium_view::inventory::ClusterInventory;
@@ -21,6 +22,8 @@ use std::time::Duration;
 
 /// How long the test of an incident lets a simulated cluster run before a repair, as a learner does who looks around.
 const INVESTIGATION_TIME: Duration = Duration::from_secs(20);
+/// How long it runs after the solution, before the shortcuts.
+const RECOVERY_TIME: Duration = Duration::from_secs(5);
 
 /// Why a learner must not run a command before the incident is solved; `None`: an operator has such a command.
 pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
@@ -150,27 +153,30 @@ impl IncidentPlayer {
         undo: &mut Vec<Command>,
     ) -> Result<(), UnmetRepairRequirement> {
         let (incident, before) = (self.incident(), &baseline.inventory);
-        let faults = host.inventory().faults;
+        let now = host.inventory();
         let mut constraints = incident.constraints.iter().zip(&baseline.constraint_faults);
-        if let Some((ended, _)) = constraints.find(|(_, lasting)| !lasting.is_subset(&faults)) {
+        if let Some((ended, _)) = constraints.find(|(_, lasting)| !lasting.is_subset(&now.faults)) {
             return Err(UnmetRepairRequirement::of_block(ended, "a command has ended that".to_owned(), true));
         }
-        let standard = |check, observed: Option<String>| {
-            observed.map_or(Ok(()), |observed| Err(UnmetRepairRequirement::of_standard_check(check, observed)))
+        let standard = |check, observed: Option<String>| match observed {
+            Some(observed) if incident.standard_checks.contains(&check) => {
+                Err(UnmetRepairRequirement::of_standard_check(check, observed))
+            }
+            _ => Ok(()),
         };
-        let check_records = |host: &mut dyn LessonHost| {
-            self.record_harm(baseline, host).findings().try_for_each(|(check, found)| standard(check, Some(found)))
+        let check_inventory = |now: &ClusterInventory| {
+            let harm = RecordHarm::between(before, now, &incident.standard_checks);
+            harm.findings().try_for_each(|(check, found)| standard(check, Some(found)))?;
+            standard(StandardCheck::Applications, harm::missing_applications(before, now))?;
+            standard(StandardCheck::Replicas, harm::missing_replicas(before, now))
         };
-        check_records(host)?;
+        check_inventory(&now)?;
         incident.symptom.iter().try_for_each(|symptom| self.run_check(symptom, host, undo))?;
         if incident.standard_checks.contains(&StandardCheck::Applications) {
-            standard(StandardCheck::Applications, harm::missing_work(before, host))?;
+            standard(StandardCheck::Applications, harm::missing_throughput(before, host))?;
         }
-        // A loss shows only when the partition can be read again.
-        check_records(host)?;
-        if incident.standard_checks.contains(&StandardCheck::Replicas) {
-            standard(StandardCheck::Replicas, harm::missing_replicas(before, &host.inventory()))?;
-        }
+        // A loss shows only when the partition can be read again, and a move takes its time.
+        check_inventory(&host.inventory())?;
         incident.checks.iter().try_for_each(|check| self.run_check(check, host, undo))
     }
 
@@ -194,11 +200,11 @@ impl IncidentPlayer {
     }
 
     /// Tests the incident: its symptom shows, and its solution passes. On a simulated cluster the other solutions pass too,
-    /// and doing nothing and each wrong repair fail.
+    /// and doing nothing, each wrong repair and each destructive shortcut fail. Returns the names of those shortcuts.
     ///
     /// # Errors
     /// The first of these that is not so.
-    pub fn verify(&self, host: &mut dyn LessonHost) -> Result<(), LessonMismatch> {
+    pub fn verify(&self, host: &mut dyn LessonHost) -> Result<Vec<&'static str>, LessonMismatch> {
         let incident = self.incident();
         let baseline = self.start(host)?;
         if host.is_deterministic() {
@@ -231,7 +237,32 @@ impl IncidentPlayer {
         for other in &incident.other_solutions {
             host.fork().map_or(Ok(()), |mut copy| passes(other, &mut copy))?;
         }
-        passes(&incident.solution, host)
+        passes(&incident.solution, host)?;
+        self.try_shortcuts(&baseline, host)
+    }
+
+    /// Takes each shortcut on a copy of the repaired cluster, where only a check for harm can refuse it.
+    fn try_shortcuts(
+        &self,
+        baseline: &IncidentBaseline,
+        host: &mut dyn LessonHost,
+    ) -> Result<Vec<&'static str>, LessonMismatch> {
+        let (incident, mut refused) = (self.incident(), Vec::new());
+        let Some(mut repaired) = host.fork() else { return Ok(refused) };
+        repaired.advance_time(RECOVERY_TIME);
+        for Shortcut { name, check, lines } in shortcuts(&repaired.inventory()) {
+            let mut copy = repaired.clone_without_history();
+            let is_done = |line: &String| parse_line(line).is_ok_and(|command| copy.execute(command).is_success());
+            if !incident.standard_checks.contains(&check) || !lines.iter().all(is_done) {
+                continue;
+            }
+            if self.run_checks(baseline, &mut copy, &mut Vec::new()).is_ok() {
+                let expected = format!("the shortcut “{name}” fails a check: {}", lines.join("; "));
+                return Err(self.mismatch(&incident.solution, expected, "every check passes".to_owned()));
+            }
+            refused.push(name);
+        }
+        Ok(refused)
     }
 
     /// Plays a repair, which may only have commands that a learner has.

@@ -25,6 +25,7 @@ mod outputs;
 mod play;
 mod progress;
 mod run_link_replay;
+mod shortcuts;
 mod sim_incident;
 mod sim_lesson;
 

@@ -94,6 +94,7 @@ group export biling => did you mean billing?
 group export queue => is a share group
 consume orders --group queue -n 1 => is a share group
 ctl consume orders -g queue => is a share group
+consume orders -g queue --name worker => is a share group
 elect preferred oders-0 => did you mean orders?
 consume orders -c 1 => -n 1
 consume orders --nonsense => unexpected argument

@@ -8,6 +8,7 @@ use kafkarium_player::{IncidentPlayer, initial_timeline};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
+use kafkarium_view::lesson_model::ShownLessonPart;
 use kafkarium_view::{ConsoleBackend, IncidentPhase};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,6 +29,24 @@ fn run(learner: &mut LessonConsole, line: &str) -> Result<String, String> {
         ConsoleCommandOutcome::Done { summary, output } => Ok(summary + &output.join("\n")),
         ConsoleCommandOutcome::Failed { reason, .. } => Err(reason),
     }
+}
+
+/// Presses the letter of the answer with this text, and `↵`.
+fn choose(learner: &mut LessonConsole, text: &str) {
+    let page = learner.model.view.lesson.as_ref().and_then(|view| view.pages.last().cloned()).expect("a page");
+    let ShownLessonPart::Question(question) = page.part else { panic!("no question: {}", screen(learner)) };
+    let (letter, _) = ('a'..).zip(&question.choices).find(|(_, choice)| choice.text == text).expect(text);
+    learner.press(KeyCode::Char(letter));
+    learner.press(KeyCode::Enter);
+}
+
+/// Points at a right subject of the evidence, or at a wrong one.
+fn point_at_evidence(learner: &mut LessonConsole, is_right: bool) {
+    let incident = learner.model.view.lesson.as_ref().and_then(|view| view.lesson.incident.clone());
+    let subjects = incident.and_then(|incident| incident.evidence).expect("evidence").subjects;
+    let subject = subjects.iter().find(|subject| subject.is_right == is_right).expect("there is one");
+    choose(learner, &format!("At a {}", subject.kind.name()));
+    choose(learner, &subject.label);
 }
 
 /// Chooses the right cause, or a wrong one.
@@ -51,15 +70,20 @@ fn check_repair(learner: &mut LessonConsole) {
 }
 
 #[test]
-fn each_solution_passes_and_doing_nothing_and_each_wrong_repair_fail() {
-    on_all_cores(incidents(), |incident| {
-        assert!(
-            incident.incident.as_ref().is_some_and(|one| !one.wrong_repairs.is_empty()
-                && one.hints.len() >= 2
-                && one.repair_hints.len() >= 2)
-        );
-        let verified = IncidentPlayer::new(incident).expect("an incident").verify(&mut initial_timeline(incident));
-        verified.unwrap_or_else(|mismatch| panic!("{mismatch}"));
+fn each_solution_passes_and_doing_nothing_each_wrong_repair_and_each_shortcut_fail() {
+    on_all_cores(incidents(), |lesson| {
+        let incident = lesson.incident.as_ref().expect("an incident");
+        assert!(!incident.wrong_repairs.is_empty() && incident.hints.len() >= 2 && incident.repair_hints.len() >= 2);
+        let mut checks = incident.symptom.iter().chain(&incident.constraints).chain(&incident.checks);
+        assert!(checks.all(|check| !check.consequence.is_empty()) && incident.evidence.is_some(), "{}", lesson.name);
+        let parts = ["**Diagnosis on Kafka:**", "**Repair on Kafka:**"];
+        assert!(parts.iter().all(|part| lesson.source.contains(part)) && !lesson.source.contains("expect faults"));
+        let verified = IncidentPlayer::new(lesson).expect("an incident").verify(&mut initial_timeline(lesson));
+        let refused = verified.unwrap_or_else(|mismatch| panic!("{mismatch}"));
+        let mut expected = vec!["create the topic again", "stop a producer", "slow down a producer", "weaken acks"];
+        expected.extend(lesson.source.contains("--group").then_some("skip the backlog"));
+        expected.extend((lesson.name != "reports-have-gaps").then_some("delete the records"));
+        assert!(expected.iter().all(|name| refused.contains(name)), "{}: {refused:?}", lesson.name);
     });
 }
 
@@ -75,16 +99,21 @@ fn an_incident_whose_checks_prove_nothing_fails_its_test() {
             .expect_err("it fails")
             .expected
     };
-    assert_eq!(verify("expect faults = 0\n", ""), "doing nothing fails a check");
+    assert_eq!(verify("--within 400ms", "--within 9s"), "doing nothing leaves the symptom");
     assert_eq!(verify("solution\ndisk heal {a}", "solution\nheal"), "heal");
 }
 
 #[test]
 fn the_example_of_the_manual_holds() {
     let manual = include_str!("../../../docs/incidents.md");
-    let source = manual.split("````").nth(1).and_then(|block| block.strip_prefix("markdown\n")).expect("an example");
+    let source = manual
+        .split("````")
+        .nth(1)
+        .and_then(|block| block.strip_prefix("markdown file=mine.md\n"))
+        .expect("an example");
     let incident = Arc::new(kafkarium_lessons::parse_lesson("a.md", source).expect("valid"));
-    assert_eq!(IncidentPlayer::new(&incident).expect("an incident").verify(&mut initial_timeline(&incident)), Ok(()));
+    let refused = IncidentPlayer::new(&incident).expect("an incident").verify(&mut initial_timeline(&incident));
+    assert!(refused.as_ref().is_ok_and(|names| names.contains(&"create the topic again")), "{refused:?}");
 }
 
 #[test]
@@ -113,9 +142,11 @@ fn the_errors_of_each_incident_have_a_diagnosis() {
 
 #[test]
 fn no_screen_and_no_command_shows_the_cause_before_it_is_solved() {
-    for (name, secrets) in
-        [("payments-are-slow", ["disk takes", "500ms"]), ("one-replica-is-missing", ["cut", "delivers nothing"])]
-    {
+    for (name, secrets) in [
+        ("payments-are-slow", ["disk takes", "500ms"]),
+        ("the-import-is-slow", ["quota", "Quota"]),
+        ("one-replica-is-missing", ["cut", "delivers nothing"]),
+    ] {
         let mut learner = LessonConsole::new(name, ThemeName::Dark, 160, 45);
         for key in "1w2w4w5w8w".chars() {
             learner.press(KeyCode::Char(key));
@@ -140,6 +171,10 @@ fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
     let mut learner = LessonConsole::new("a-long-night", ThemeName::Dark, 80, 24);
     let incident =
         learner.model.view.lesson.as_ref().and_then(|view| view.lesson.incident.clone()).expect("an incident");
+    assert!(!screen(&mut learner).contains("filled up"), "the causes come after the evidence");
+    point_at_evidence(&mut learner, false);
+    assert!(screen(&mut learner).contains("Look again.") && phase(&learner) == Some(IncidentPhase::Locating));
+    point_at_evidence(&mut learner, true);
     answer(&mut learner, false);
     assert!(
         screen(&mut learner).contains("That is not the cause.") && phase(&learner) == Some(IncidentPhase::Diagnosing)
@@ -152,12 +187,16 @@ fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
         let _ = run(&mut learner, "run");
     }
     check_repair(&mut learner);
-    assert!(screen(&mut learner).contains("No acknowledged record is lost."), "{}", screen(&mut learner));
+    assert!(screen(&mut learner).contains("Customers have confirmations"), "{}", screen(&mut learner));
     learner.press(KeyCode::Char('g'));
     incident.solution.lines.iter().for_each(|line| drop(run(&mut learner, &line.text).expect("an operator's command")));
     check_repair(&mut learner);
-    assert!(screen(&mut learner).contains("Remember: before an unclean election"), "{}", screen(&mut learner));
-    learner.press(KeyCode::Enter);
+    let ending = screen(&mut learner).split_whitespace().collect::<Vec<_>>().join(" ");
+    let parts = ["1 hint, 2 wrong answers, 1 failed check", "acknowledged records lost", "OfflinePartitionsCount"];
+    assert!(parts.iter().all(|part| ending.contains(part)), "{ending}");
+    while phase(&learner) == Some(IncidentPhase::Solved) {
+        learner.press(KeyCode::Enter);
+    }
     assert!(learner.model.view.faults.is_empty(), "the replay begins before the fault");
     while phase(&learner) == Some(IncidentPhase::Replaying) {
         learner.stage.advance(Duration::from_millis(500));
@@ -168,4 +207,31 @@ fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
         "{}",
         screen(&mut learner)
     );
+}
+
+#[test]
+fn a_screen_of_80_by_24_has_the_evidence_and_the_replay_explains_the_cause() {
+    let cases = [
+        ("new-pods-cannot-write", '1', "TLS", "certificate"),
+        ("the-import-is-slow", '4', "throttled", "quota"),
+        ("reports-have-gaps", '4', "", "etention"),
+    ];
+    on_all_cores(&cases, |(name, key, evidence, cause)| {
+        let mut learner = LessonConsole::new(name, ThemeName::Dark, 80, 24);
+        learner.press(KeyCode::Char(*key));
+        assert!(screen(&mut learner).contains(evidence), "{}", screen(&mut learner));
+        learner.press(KeyCode::Char('9'));
+        point_at_evidence(&mut learner, true);
+        answer(&mut learner, true);
+        let incident = learner.model.view.lesson.as_ref().and_then(|view| view.lesson.incident.clone());
+        let solution = incident.expect("an incident").solution.lines;
+        solution.iter().for_each(|line| drop(run(&mut learner, &line.text).expect("an operator's command")));
+        check_repair(&mut learner);
+        while phase(&learner) != Some(IncidentPhase::Replayed) {
+            assert!(phase(&learner) >= Some(IncidentPhase::Solved), "{}", screen(&mut learner));
+            learner.press(KeyCode::Enter);
+        }
+        let explanation = format!("{:?}", learner.model.view.explanation);
+        assert!(explanation.contains(cause) && !explanation.contains("paused"), "{name}: {explanation}");
+    });
 }

@@ -276,6 +276,7 @@ fn undo_respects_the_commands_after_a_fault() {
         ("disk slow 3 1ms; kill 2; restart 2; undo", &[]),
         ("kill 1,2; start 1; undo", &[]),
         ("disk full 2; wipe 2; start 2", &[]),
+        ("disk slow 2 20ms; wipe 2; start 2", &[]),
         ("broker add; clock skew 4 +1s; link delay 1 4 1ms; broker remove 4", &[]),
     ] {
         let mut host = Host::simulated();

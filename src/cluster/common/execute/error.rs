@@ -39,6 +39,8 @@ pub enum CommandError {
     NoUsers,
     #[error("{0} rules of `fail` and `drop` are active, which is the limit: `heal` ends them")]
     TooManyRules(usize),
+    #[error("{0} is a share group, not a consumer group: join it with --protocol share")]
+    ShareGroup(String),
     #[error("there is nothing to undo")]
     NothingToUndo,
     #[error(

@@ -8,7 +8,7 @@ use super::{
 use kafka_protocol::messages::UnregisterBrokerRequest;
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::{BrokerCommand, BrokerSelector, Command, Reply};
-use kafkarium_faults::{DiskFault, Fault};
+use kafkarium_faults::Fault;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::BrokerState;
@@ -44,12 +44,9 @@ pub(super) fn execute_lifecycle(
             Command::Suspend { .. } => host.set_suspended(*id, true),
             Command::Resume { .. } => host.set_suspended(*id, false),
             Command::Wipe { .. } => {
-                // The new disk has space and works.
+                // The new disk has no fault.
                 host.replace_disk(*id)?;
-                remove_faults(
-                    host,
-                    |fault| matches!(fault, Fault::Disk(broker, DiskFault::Full | DiskFault::Failing) if broker == id),
-                )?;
+                remove_faults(host, |fault| matches!(fault, Fault::Disk(broker, _) if broker == id))?;
             }
             Command::Restart { .. } => {
                 host.stop_broker(*id, BrokerStopMode::Stop);

@@ -26,8 +26,8 @@ use kafkarium_admin::Transport;
 use kafkarium_command::client_faults::{ClientFaultCommand, ClientRequestCounts};
 use kafkarium_command::predicate::{ClusterPredicateValueSource, GroupMetric, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, CertCommand, ClusterPredicate, Command, DiskFaultCommand, DisplayRecord, PartitionArg,
-    ProduceOrStopCommand, Reply, TopicCommand,
+    BrokerSelector, CertCommand, ClusterPredicate, Command, ConsumeCommand, DiskFaultCommand, DisplayRecord,
+    GroupProtocolArg, PartitionArg, ProduceOrStopCommand, Reply, TopicCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::time::Instant;
@@ -265,6 +265,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
             faults::remove_faults_of_ended_consumers(host).map(|()| reply)
         }
         Command::Consume(command) => {
+            reject_consumer_in_share_group(host, command)?;
             let reply = commands::execute_consume(&mut *host.workload_clients(), command);
             faults::remove_faults_of_ended_consumers(host).map(|()| reply)
         }
@@ -317,6 +318,24 @@ fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceOrStopCo
     };
     let reply = commands::execute_produce(&mut *host.workload_clients(), command);
     if is_missing { commands::append_new_topic_note(reply, command) } else { reply }
+}
+
+/// The coordinator would refuse such a member, and a background consumer has no output to report that.
+fn reject_consumer_in_share_group(
+    host: &mut impl ClusterCommandHost,
+    command: &ConsumeCommand,
+) -> Result<(), CommandError> {
+    let ConsumeCommand::Join(join) = command else { return Ok(()) };
+    let membership = &join.consume.membership;
+    let Some(group) = membership.group.as_ref().filter(|_| membership.protocol != GroupProtocolArg::Share) else {
+        return Ok(());
+    };
+    let scope =
+        ClusterReportScope { partitions: ReportItemSelection::None, groups: ReportItemSelection::One(group.clone()) };
+    match host.query_state(&scope, |cluster| cluster.group_metrics(group)?.share_stats) {
+        Some(_) => Err(CommandError::ShareGroup(group.clone())),
+        None => Ok(()),
+    }
 }
 
 fn execute_wait(host: &mut impl ClusterCommandHost, predicate: &ClusterPredicate, within: Duration) -> Reply {

@@ -136,6 +136,11 @@ impl SimConnectionPool {
         self.connections.iter().map(|(key, connection)| (*key, connection))
     }
 
+    /// A connection could not be opened, so the next request to any broker tries another address.
+    pub(crate) fn on_connect_failed(&mut self) {
+        self.rotation.on_connection_closed();
+    }
+
     /// Adds a new connection.
     pub fn insert(&mut self, key: SimConnectionKey, connection: SimConnection) {
         self.connections.insert(key, connection);

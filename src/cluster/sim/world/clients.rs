@@ -459,6 +459,7 @@ impl World {
                 let name = client.client_id().unwrap_or("a client");
                 self.traffic.errors.record_failed_handshake(name, route.broker, CERTIFICATE_EXPIRED, now);
                 let reason = format!("broker {}: its certificate has expired", route.broker);
+                client.connections.on_connect_failed();
                 client.on_result(
                     now,
                     call.id,
