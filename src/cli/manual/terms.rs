@@ -21,7 +21,7 @@ No lesson explains these two:
 | term | meaning | page |
 |---|---|---|
 | ACL | A rule that allows or denies a user an operation on a topic, a group or the cluster. | [Access](access.md) |
-| ledger | kafkarium's count of acknowledged and lost records, for all producers. The console's ledger row counts only kafkarium's own producers, and adds duplicated and reordered records. | [HTTP](http.md#the-ledger) |
+| ledger | kafkarium's count of acknowledged and lost records, for all producers. The console's ledger row has the lost records of all producers, and its other counts for kafkarium's own. | [HTTP](http.md#the-ledger) |
 ";
 
 /// The whole page.

@@ -22,8 +22,8 @@ use std::time::Duration;
 
 /// How long the test of an incident lets a simulated cluster run before a repair, as a learner does who looks around.
 const INVESTIGATION_TIME: Duration = Duration::from_secs(20);
-/// How long it runs after the solution, before the shortcuts.
-const RECOVERY_TIME: Duration = Duration::from_secs(5);
+/// How long it runs after the solution, and after each line of a shortcut.
+const REACTION_TIME: Duration = Duration::from_secs(2);
 
 /// Why a learner must not run a command before the incident is solved; `None`: an operator has such a command.
 pub(super) fn refusal_in_incident(command: &Command) -> Option<&'static str> {
@@ -249,10 +249,14 @@ impl IncidentPlayer {
     ) -> Result<Vec<&'static str>, LessonMismatch> {
         let (incident, mut refused) = (self.incident(), Vec::new());
         let Some(mut repaired) = host.fork() else { return Ok(refused) };
-        repaired.advance_time(RECOVERY_TIME);
+        repaired.advance_time(REACTION_TIME);
         for Shortcut { name, check, lines } in shortcuts(&repaired.inventory()) {
             let mut copy = repaired.clone_without_history();
-            let is_done = |line: &String| parse_line(line).is_ok_and(|command| copy.execute(command).is_success());
+            let is_done = |line: &String| {
+                let is_done = parse_line(line).is_ok_and(|command| copy.execute(command).is_success());
+                copy.advance_time(REACTION_TIME);
+                is_done
+            };
             if !incident.standard_checks.contains(&check) || !lines.iter().all(is_done) {
                 continue;
             }

@@ -7,16 +7,13 @@ use kafkarium_command::{Acks, Command, ConsumeCommand, ProduceOrStopCommand, Pro
 use kafkarium_view::incident_model::StandardCheck;
 use kafkarium_view::inventory::ClusterInventory;
 
-/// The pause of a step that needs the cluster to react first.
-const PAUSE: &str = "run 3s";
-
 /// A repair that would get an operator dismissed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Shortcut {
     pub name: &'static str,
     /// The check that has to refuse it.
     pub check: StandardCheck,
-    /// Lines of the command language.
+    /// Lines of the command language. The cluster needs a moment after each.
     pub lines: Vec<String>,
 }
 
@@ -30,9 +27,9 @@ pub(super) fn shortcuts(cluster: &ClusterInventory) -> Vec<Shortcut> {
         all.push(Shortcut { name, check, lines: lines.iter().map(|line| (*line).to_owned()).collect() });
     };
     add("create the topic again", Records, &[&format!("topic delete {topic}"), &format!("topic create {topic}")]);
-    add("delete the records", Retention, &[&format!("topic delete-records {partition}"), PAUSE]);
+    add("delete the records", Retention, &[&format!("topic delete-records {partition}")]);
     if *replicas > 1 {
-        add("drop replicas", Replicas, &[&format!("topic replicate {topic} 1"), PAUSE]);
+        add("drop replicas", Replicas, &[&format!("topic replicate {topic} 1")]);
     }
     if let Some((producer, _)) = cluster.workload.producers.first() {
         let stop = format!("produce stop {}", quote_word(producer.workload_name()));
@@ -63,7 +60,7 @@ pub(super) fn shortcuts(cluster: &ClusterInventory) -> Vec<Shortcut> {
             .iter()
             .map(|one| Command::Consume(ConsumeCommand::Join(one.clone().into())).to_string())
             .collect();
-        let lines = ["consume stop", PAUSE, &reset].into_iter().chain(restarts.iter().map(String::as_str));
+        let lines = ["consume stop", &reset].into_iter().chain(restarts.iter().map(String::as_str));
         add("skip the backlog", Offsets, &lines.collect::<Vec<_>>());
     }
     all
