@@ -92,6 +92,12 @@ impl MarkdownReader {
             link.has_text = true;
         }
         match event {
+            Event::Start(Tag::CodeBlock(CodeBlockKind::Indented)) if begins_with_commands(&source[range.clone()]) => {
+                return Err((
+                    line,
+                    "commands do not run if they are indented as code: indent the block less".to_owned(),
+                ));
+            }
             Event::Start(tag) => self.start_tag(tag)?,
             Event::End(TagEnd::TableCell) => {
                 self.cell_end = range.end;
@@ -118,6 +124,12 @@ impl MarkdownReader {
             }),
             // The lines after the first one of a choice are its explanation.
             Event::SoftBreak | Event::HardBreak if self.is_in_choice() => self.end_paragraph()?,
+            // A marker after other text of its quote gets its error as a paragraph of its own.
+            Event::SoftBreak
+                if self.is_in_quote() && self.marked_quote.is_none() && begins_with_marker(&source[range.end..]) =>
+            {
+                self.end_paragraph()?;
+            }
             Event::SoftBreak => self.push_text(" "),
             Event::HardBreak => self.push_span(LessonTextSpan::LineBreak),
             Event::TaskListMarker(is_done) => self.push_text(TASK_PREFIXES[usize::from(is_done)]),
@@ -317,7 +329,10 @@ impl MarkdownReader {
         QUESTION_MARKERS.contains(&quote.marker)
             && paragraph.is_item
             && paragraph.containers.len() == quote.depth + 1
-            && TASK_PREFIXES.iter().any(|prefix| paragraph.text().starts_with(prefix))
+            && paragraph
+                .spans
+                .first()
+                .is_some_and(|span| TASK_PREFIXES.iter().any(|task| span.text().starts_with(task)))
     }
 
     /// Ends the open paragraph, if there is one.
@@ -385,6 +400,15 @@ fn is_near(word: &str, name: &str) -> bool {
 fn leading_command_tag(text: &str) -> Option<&str> {
     let mut words = text.split(|letter: char| !letter.is_alphanumeric());
     words.find(|word| !word.is_empty()).filter(|word| is_near(word, COMMAND_BLOCK_TAG))
+}
+
+fn begins_with_commands(source: &str) -> bool {
+    source.trim_start().strip_prefix("```").is_some_and(|tag| tag.starts_with(COMMAND_BLOCK_TAG))
+}
+
+fn begins_with_marker(source: &str) -> bool {
+    let name = source.trim_start_matches(['>', ' ']).strip_prefix("[!");
+    name.is_some_and(|name| MARKERS.iter().any(|marker| name.starts_with(marker)))
 }
 
 /// Refuses a block that would only be shown although it was meant to run.
@@ -458,6 +482,7 @@ mod tests {
             ("> ```kafkarium\n> kill 1\n> ```", "inside a quote"),
             ("<!-- kafkarum\nkill 1\n-->", "`<!-- kafkarium`"),
             ("b <!-- kafkarium kill 1 -->", "`<!-- kafkarium`"),
+            ("    ```kafkarium\n    kill 1\n    ```", "indent the block less"),
             ("<!-- b", "has no end"),
             ("> [!PREDCIT] b", "did you mean `[!PREDICT]`?"),
             ("> [predict] b", "did you mean `[!PREDICT]`?"),
@@ -468,5 +493,6 @@ mod tests {
             let error = parse_lesson("a.md", &format!("a\n\n{text}{COMMANDS}")).expect_err(text);
             assert!(error.line == 3 && error.reason.contains(expected), "{error}");
         }
+        assert_eq!(parse_lesson("a.md", "> a\n> [!PREDICT] b").expect_err("a late marker").line, 2);
     }
 }

@@ -9,7 +9,7 @@ use kafkarium_tui::screens::learn::text::RenderedLesson;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_view::lesson_model::{Lesson, LessonSceneElement, ShownLessonPart};
-use kafkarium_view::{LessonPage, LessonView};
+use kafkarium_view::{LessonPage, LessonState, LessonView};
 use proptest::prelude::*;
 use std::sync::{Arc, LazyLock};
 
@@ -136,10 +136,13 @@ fn a_class_sees_every_word_of_code_and_tables() {
     let mut console = LessonConsole::with_lesson(Arc::new(lesson), ThemeName::Dark, 80, 24);
     console.model.is_presenting = true;
     let mut seen = String::new();
-    while console.state() != kafkarium_view::LessonState::Finished {
-        console.wait_for_step();
+    for _ in 0..12 {
         seen += &screenshot::to_text(&console.buffer());
-        console.press(KeyCode::Enter);
+        if console.state() != LessonState::Finished {
+            console.press(KeyCode::Enter);
+            console.wait_for_step();
+        }
     }
+    assert_eq!(console.state(), LessonState::Finished, "{seen}");
     assert_has_words("presenter mode", &seen, &words);
 }

@@ -41,8 +41,11 @@ fn can_be_shortened(paragraph: &Paragraph) -> bool {
         && !paragraph.spans.contains(&LessonTextSpan::LineBreak)
 }
 
-/// The last sentence of a question.
+/// The last sentence of a question; empty if it ends with another block, such as code.
 pub(crate) fn last_sentence(question: &str) -> &str {
+    if question.contains('\n') && !question.ends_with('?') {
+        return "";
+    }
     let end = question.trim_end_matches(['?', ' ']);
     let from = end.rfind(['.', ':', '?', '\n']).map_or(0, |at| at + 1);
     question[from..].trim()
