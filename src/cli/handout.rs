@@ -13,8 +13,8 @@ use kafkarium_lessons::course::{COURSES, Course, CourseItemKind};
 use kafkarium_player::build_forward_only_sim;
 use kafkarium_tui::driver::ConsoleModelDriver;
 use kafkarium_tui::model::{Model, Screen};
-use kafkarium_tui::screens::learn::lesson_picture;
-use kafkarium_tui::screenshot::{escape_xml, to_svg, without_blank_last_rows};
+use kafkarium_tui::screens::learn::lesson_picture_svg;
+use kafkarium_tui::screenshot::escape_xml;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_view::lesson_model::{
     ColumnAlignment, Incident, Lesson, LessonCommandBlock, LessonScriptAction, LessonTextSpan, Paragraph,
@@ -140,7 +140,7 @@ impl HandoutPage {
 
     /// Adds the picture of this moment, unless the last one is the same.
     fn add_picture(&mut self, model: &Model, last: &mut String) {
-        let picture = to_svg(&without_blank_last_rows(lesson_picture(model)), &model.theme);
+        let picture = lesson_picture_svg(model);
         if picture != *last {
             self.body.push(format!("<figure>{picture}</figure>"));
             *last = picture;

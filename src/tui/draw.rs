@@ -7,7 +7,7 @@
 //! ▲ ledger  …
 //! (screen)
 //! Timeline ─────────────────────────────────────────────────────────────────────────────
-//! h l broker  K kill  R restart  p produce …                          : command  ? help
+//! h l broker  K kill  p produce  c consume …                          : command  ? help
 //! ```
 //! Invariants: there is no other input, and the same input gives the same cells. The reduction to 16 colours and to
 //! ASCII comes last, on the finished buffer.

@@ -49,6 +49,12 @@ pub(crate) const ABOVE_HW: &str = "▂";
 pub(crate) const MISSING: &str = "·";
 /// Log: will be cut.
 pub(crate) const CUT: &str = "╱";
+/// Scene: committed.
+pub(crate) const RECORD: &str = "■";
+/// Scene: above the high watermark.
+pub(crate) const UNCOMMITTED_RECORD: &str = "□";
+pub(crate) const ARROW_LEFT: &str = "◄";
+pub(crate) const ARROW_RIGHT: &str = "►";
 /// High watermark, playhead.
 pub(crate) const BAR: &str = "┃";
 /// Selected row.
@@ -160,6 +166,10 @@ mod tests {
             ABOVE_HW,
             MISSING,
             CUT,
+            RECORD,
+            UNCOMMITTED_RECORD,
+            ARROW_LEFT,
+            ARROW_RIGHT,
             BAR,
             SELECTED,
             TOPIC,

@@ -29,6 +29,7 @@ pub mod overlays;
 pub mod pen;
 pub mod plain;
 pub mod saved_lesson;
+pub mod scene;
 pub mod screen;
 pub mod screens;
 pub mod screenshot;

@@ -113,7 +113,7 @@ fn indexed_to_rgb(index: u8) -> (u8, u8, u8) {
     }
 }
 
-fn color_to_hex(color: Color, background: bool) -> String {
+pub(crate) fn color_to_hex(color: Color, background: bool) -> String {
     let (red, green, blue) = color_to_rgb(color, background);
     format!("#{red:02x}{green:02x}{blue:02x}")
 }
@@ -125,7 +125,7 @@ fn cell_colors(cell: &Cell) -> (String, String) {
 }
 
 /// Removes the rows at the end that have no text.
-pub fn without_blank_last_rows(mut buffer: Buffer) -> Buffer {
+pub(crate) fn without_blank_last_rows(mut buffer: Buffer) -> Buffer {
     let last = buffer.content.iter().rposition(|cell| !cell.symbol().trim().is_empty()).unwrap_or(0);
     let height = buffer.pos_of(last).1 - buffer.area.y + 1;
     buffer.resize(ratatui::layout::Rect { height, ..buffer.area });

@@ -7,6 +7,7 @@
 
 use crate::incident_model::{IncidentEvidence, StandardCheck};
 use crate::partition_name::PartitionName;
+use crate::scene::SceneLayer;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{ClusterPredicate, Command};
 use kafkarium_engine::config::Timing;
@@ -309,6 +310,19 @@ pub enum LessonFocus {
     Wire(String),
     /// `pipelines`: applications and their topics.
     Pipelines,
+    /// `scene orders offsets isr`: records on their way through a topic, with layers.
+    Scene(Arc<str>, Vec<SceneLayer>),
+}
+
+/// The topic and the layers after `focus scene`.
+fn parse_scene_focus(text: &str) -> Result<LessonFocus, String> {
+    let mut words = text.split_whitespace();
+    let topic = words.next().ok_or("focus on which topic? `focus scene orders`")?;
+    let layer = |word: &str| {
+        let known = SceneLayer::ALL.into_iter().find(|layer| layer.name() == word);
+        known.ok_or_else(|| format!("`{word}` is no layer: {}", SceneLayer::ALL.map(SceneLayer::name).join(", ")))
+    };
+    Ok(LessonFocus::Scene(topic.into(), words.map(layer).collect::<Result<_, _>>()?))
 }
 
 impl FromStr for LessonFocus {
@@ -325,11 +339,12 @@ impl FromStr for LessonFocus {
             "cluster" if object.is_empty() => Ok(LessonFocus::Cluster),
             "quorum" if object.is_empty() => Ok(LessonFocus::Quorum),
             "pipelines" if object.is_empty() => Ok(LessonFocus::Pipelines),
+            "scene" => parse_scene_focus(object),
             "wire" => Ok(LessonFocus::Wire(object.to_owned())),
             "group" if !object.is_empty() => Ok(LessonFocus::Group(object.into())),
             "partition" => partition().ok_or_else(|| "focus on which partition? `focus partition orders-0`".to_owned()),
             _ => {
-                Err("focus takes cluster, partition orders-0, group app, quorum, pipelines, or wire with words"
+                Err("focus takes cluster, scene orders, partition orders-0, group app, quorum, pipelines, or wire with words"
                     .to_owned())
             }
         }

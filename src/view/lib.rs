@@ -37,6 +37,7 @@ pub mod record_access;
 pub mod record_pairs;
 mod recorded;
 mod rules;
+mod scene;
 mod sql;
 mod topic_tree;
 mod topics;
@@ -83,6 +84,7 @@ pub use quorum::{
 pub use recorded::RecordedTimeRange;
 pub use recorded::write_recording_file;
 pub use rules::{InvariantVerdict, ObservedInvariantViolation, RULE_NAMES};
+pub use scene::{RecordTraffic, RecordTrafficKind, SCENE_PARTITIONS_MAX, SceneLayer, SceneTopicView};
 pub use sql::{SqlCell, SqlQueryState, SqlResult};
 pub use topic_tree::{BrokerReplicaCounts, InternalTopicCounts, TopicRowSummary, topics_to_expand};
 pub use topics::{
@@ -145,6 +147,8 @@ pub struct ViewRequest {
     pub partition: Option<PartitionName>,
     /// Include the details of a partition.
     pub partition_detail: Option<PartitionDetailRequest>,
+    /// Include the data of the scene for this partition.
+    pub scene: Option<PartitionName>,
     /// Include the details of a link, and the effects of a command.
     pub faults: Option<FaultsScreenDataRequest>,
 }
@@ -174,6 +178,7 @@ impl Default for ViewRequest {
             wire: None,
             partition: None,
             partition_detail: None,
+            scene: None,
             faults: None,
         }
     }
@@ -250,6 +255,8 @@ pub struct ClusterView {
     pub partition: Option<PartitionCommittedOffsetsView>,
     /// The details of a partition, if they were requested and it exists.
     pub partition_detail: Option<Box<PartitionDetailView>>,
+    /// The data of the scene, if it was requested and the partition exists.
+    pub scene: Option<SceneTopicView>,
     /// The link and the forecast requested in [`ViewRequest::faults`].
     pub link_faults: Option<Box<FaultsScreenDataResponse>>,
 }

@@ -5,7 +5,7 @@
 //!
 //! Not here: recording messages (`observer::messages`), and the display.
 
-use super::BrokerId;
+use super::{BrokerId, RecordTraffic};
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
@@ -89,6 +89,8 @@ pub struct NetworkMessageRow {
     pub summary: Arc<str>,
     /// Kafka's name of the first error in it.
     pub error: Option<&'static str>,
+    /// Its part in the path of records, if it has one.
+    pub traffic: Option<RecordTraffic>,
     pub state: NetworkMessageState,
     /// How many messages before it are not shown.
     pub hidden_before: u32,

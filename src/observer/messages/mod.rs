@@ -7,6 +7,7 @@
 //! Not here: when a host records (`sim/world/wire_capture.rs`, `live/wire_capture.rs`), and the descriptions of messages (`summary`).
 
 mod fields;
+mod record_traffic;
 mod summary;
 
 use kafkarium_engine::time::Instant;
@@ -157,6 +158,7 @@ impl CapturedMessage {
             size: summary.size,
             summary: Arc::clone(&summary.text),
             error: summary.error,
+            traffic: summary.traffic.clone(),
             state: self.state,
             hidden_before,
         }

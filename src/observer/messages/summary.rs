@@ -5,7 +5,7 @@
 //!
 //! Not here: the fields of the selected message (`fields`).
 
-use super::{CapturedMessageBody, CapturedMessageHeader};
+use super::{CapturedMessageBody, CapturedMessageHeader, record_traffic};
 use kafkarium_engine::controller::secrets;
 use kafkarium_faults::estimated_size;
 use kafkarium_protocol::codec;
@@ -13,6 +13,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::field_tree::{self, FrameFieldTree};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use kafkarium_protocol::schema::FieldType;
+use kafkarium_view::RecordTraffic;
 use std::sync::Arc;
 
 /// The maximum number of fields that a summary uses.
@@ -30,14 +31,16 @@ pub(super) struct NetworkMessageSummary {
     pub error: Option<&'static str>,
     /// A heartbeat, or an empty fetch.
     pub is_routine: bool,
+    pub traffic: Option<RecordTraffic>,
 }
 
 pub(super) fn summarize(body: &CapturedMessageBody) -> NetworkMessageSummary {
-    match body {
+    let summary = match body {
         CapturedMessageBody::Peer(message) => summarize_peer_message(message),
         CapturedMessageBody::Request(..) | CapturedMessageBody::Response(..) => summarize_client_message(body),
         CapturedMessageBody::Outline(outline) => summarize_header(outline),
-    }
+    };
+    NetworkMessageSummary { traffic: record_traffic::classify(body), ..summary }
 }
 
 fn summarize_header(outline: &CapturedMessageHeader) -> NetworkMessageSummary {
@@ -49,7 +52,17 @@ fn summarize_header(outline: &CapturedMessageHeader) -> NetworkMessageSummary {
         (_, false) => format!("{api} {kibibytes} KiB"),
     };
     let text = text.into();
-    NetworkMessageSummary { api, version, correlation_id, is_response, size, text, error: None, is_routine: false }
+    NetworkMessageSummary {
+        api,
+        version,
+        correlation_id,
+        is_response,
+        size,
+        text,
+        error: None,
+        is_routine: false,
+        traffic: None,
+    }
 }
 
 fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary {
@@ -82,6 +95,7 @@ fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary
         text: summary.into(),
         error,
         is_routine,
+        traffic: None,
     }
 }
 
@@ -179,6 +193,7 @@ fn summarize_peer_message(message: &PeerMessage) -> NetworkMessageSummary {
         text: summary.into(),
         error,
         is_routine: is_routine && error.is_none(),
+        traffic: None,
     }
 }
 

@@ -133,7 +133,9 @@ impl Observer {
         let small = own().take(if is_small { POLL_ALL_MAX } else { 0 }).map(|partition| partition.id);
         let window = self.partitions.ids_in_window(request);
         let worst = self.partitions.unhealthy().take(ATTENTION_MAX);
-        let named = named.into_iter().flatten().filter_map(find);
+        let scene = request.scene.as_ref().and_then(|name| self.scene_topic_view(name));
+        let of_scene = scene.iter().flat_map(|scene| &scene.partitions).map(|(partition, _)| &partition.name);
+        let named = named.into_iter().flatten().chain(of_scene).filter_map(find);
         let mut ids: Vec<PartitionId> = small.chain(window).chain(worst).chain(named).chain(read).collect();
         ids.sort();
         ids.dedup();

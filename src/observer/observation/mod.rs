@@ -752,6 +752,7 @@ impl Observer {
             quorum: request.quorum.then(|| Box::new(self.quorum_view())),
             partition: request.partition.as_ref().and_then(|name| self.partition_with_committed_offsets(name)),
             partition_detail: request.partition_detail.as_ref().and_then(|request| self.partition_detail_view(request)),
+            scene: request.scene.as_ref().and_then(|name| self.scene_topic_view(name)),
             link_faults: request.faults.as_ref().map(|request| Box::new(self.faults_view(request))),
             brokers,
         }

@@ -157,13 +157,14 @@ fn the_first_lesson_shows_the_record_the_death_and_the_new_leader() {
             reader.press(KeyCode::Enter);
             reader.wait_for_step();
             let screen = screenshot::to_text(&reader.buffer());
-            let tracks = screen.lines().filter(|row| {
-                row.split_whitespace().nth(1) == Some("broker") && !row.trim().starts_with(char::is_alphabetic)
-            });
-            states.push(tracks.filter_map(|row| row.trim().chars().next()).collect());
+            // Each broker's state, and its records.
+            let rows = screen.lines().filter(|row| row.contains("│ broker ") || row.contains("╎ broker "));
+            let symbols = |row: &str| row.chars().filter(|symbol| "✕◆■".contains(*symbol)).collect::<String>();
+            states.push(rows.map(symbols).collect::<Vec<_>>().join("|"));
         }
         states.retain(|glyphs| !glyphs.is_empty());
         states.dedup();
-        assert_eq!(states, ["◆●●", "✕●●", "✕◆●", "●◆●"], "presenting: {is_presenting}");
+        let expected = ["|◆|", "■|◆■|■", "■|✕◆■|■", "■|✕■|◆■", "■■|✕■|◆■■", "■■|■■|◆■■"];
+        assert_eq!(states, expected, "presenting: {is_presenting}");
     }
 }

@@ -24,6 +24,7 @@ mod plain;
 mod query;
 mod quorum;
 mod saving;
+mod scene;
 mod simulated;
 mod terminal;
 mod topics;

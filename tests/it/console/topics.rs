@@ -33,9 +33,7 @@ pub struct SimulatedConsole {
 impl SimulatedConsole {
     /// A simulated cluster with three brokers, four topics and some load, on the Topics screen.
     pub fn new(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
-        let stage = InteractiveSim::new(SimRun::interactive(11, 3), 11);
-        let model = new_model(&stage, theme, columns, rows);
-        let mut world = SimulatedConsole { stage, model, terminal_cmds: Vec::new(), tail: None };
+        let mut world = SimulatedConsole::on(InteractiveSim::new(SimRun::interactive(11, 3), 11), theme, columns, rows);
         world.execute("topic create orders --partitions 6 --replicas 3 --config min.insync.replicas=2 --config retention.ms=3600000");
         world.execute("topic create customers --partitions 3 --replicas 3 --config cleanup.policy=compact");
         world.execute("topic create clicks --partitions 4 --replicas 2 --config min.insync.replicas=1");
@@ -47,10 +45,14 @@ impl SimulatedConsole {
         world
     }
 
+    pub fn on(stage: InteractiveSim, theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
+        let model = new_model(&stage, theme, columns, rows);
+        SimulatedConsole { stage, model, terminal_cmds: Vec::new(), tail: None }
+    }
+
     /// Another console on the same cluster at the same moment.
     pub fn reopen(self, theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
-        let model = new_model(&self.stage, theme, columns, rows);
-        let mut world = SimulatedConsole { stage: self.stage, model, terminal_cmds: Vec::new(), tail: None };
+        let mut world = SimulatedConsole::on(self.stage, theme, columns, rows);
         world.refresh();
         world.keys("5");
         world.model.toasts.clear();

@@ -14,8 +14,8 @@ use kafkarium_engine::observe::{BatchSummary, BrokerSnapshot, PartitionOffsetRan
 use kafkarium_engine::replica::moves::current_logs;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{
-    PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaLogView, ReplicaView, TruncationStage,
-    TruncationView, epoch_at,
+    PartitionDetailRequest, PartitionDetailView, PartitionName, ProducerDetailView, ReplicaLogView, ReplicaView,
+    SCENE_PARTITIONS_MAX, SceneTopicView, TruncationStage, TruncationView, epoch_at,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -281,6 +281,19 @@ impl Observer {
             name: row.name,
             replicas,
         }))
+    }
+
+    /// A partition and its neighbours; `None` if it does not exist.
+    pub(crate) fn scene_topic_view(&self, name: &PartitionName) -> Option<SceneTopicView> {
+        let id = self.partitions.by_name(&name.topic, name.partition)?.id.topic;
+        let first = name.partition - name.partition % SCENE_PARTITIONS_MAX;
+        let partitions = (first..first + SCENE_PARTITIONS_MAX).filter_map(|number| {
+            let changed_ms = self.partitions.by_name(&name.topic, number)?.row(&self.liveness).leader_changed_ms;
+            let partition = PartitionName { partition: number, ..name.clone() };
+            Some((*self.partition_detail_view(&PartitionDetailRequest { partition, from: 0, to: 0 })?, changed_ms))
+        });
+        let partition_count = self.partitions.names_in_topic(&name.topic).count();
+        Some(SceneTopicView { id, partition_count, partitions: partitions.collect() })
     }
 
     /// The offset where a replica's log diverges from the leader's, if it has records beyond.

@@ -7,5 +7,7 @@ pub(super) const PARAGRAPHS: &[&str] = &[
     "The consumer groups follow, the worst first, and then the errors that clients have received. ↵ on any row opens its details.",
     "In a failover the diamond moves to another broker, the leader epoch rises by one, and the ISR shrinks. When the broker is back, it catches up \
      and joins the ISR.",
+    "v shows the selected topic as a scene: its records travel from the producers through the brokers to the consumers. L adds offsets, the ISR, \
+     the high watermark and the leader epoch, one at a time.",
     "K acts on the broker in brackets, after showing the effect.",
 ];

@@ -1,9 +1,16 @@
 //! The keys of the Cluster screen.
 
-use super::update;
-use crate::key_binding::{KeyBinding, KeyBindingRequirement, help_only_binding, key_binding, pause_hint_binding};
+use super::{scene, update};
+use crate::key_binding::{
+    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, pause_hint_binding,
+};
 use crate::keymap::{CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
+use crate::model::Model;
 use crate::update::changes;
+
+fn is_broker_dead(model: &Model) -> bool {
+    changes::selected_broker(model).is_some_and(|card| card.state.is_dead())
+}
 
 /// The demo workload.
 pub(super) const DEMO: KeyBinding = key_binding("d", "start the demo workload", update::start_demo_workload)
@@ -16,15 +23,19 @@ pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("h l ← →", "broker").with_hint(0, "h l", |_| "broker"),
     key_binding("↵", "open the row", update::open_selected).with_hint(6, "↵", |_| "details"),
     KILL.with_hint(1, "K", |_| "kill"),
-    RESTART.with_hint(2, "R", |model| {
-        if changes::selected_broker(model).is_some_and(|card| card.state.is_dead()) { "start" } else { "restart" }
-    }),
+    RESTART.with_hint(2, "R", |model| if is_broker_dead(model) { "start" } else { "" }),
+    hint_only_binding("R", 6, |model| if is_broker_dead(model) { "" } else { "restart" })
+        .with_requirement(KeyBindingRequirement::Faults),
     SUSPEND.with_hint(9, "S", |_| "suspend"),
     POWER_LOSS,
     CUT.with_hint(10, "X", |_| "cut"),
     PRODUCE.with_hint(3, "p", |_| "produce"),
     CONSUME.with_hint(4, "c", |_| "consume"),
-    NEW_TOPIC.with_hint(5, "n", |_| "new topic"),
+    NEW_TOPIC.with_hint(5, "n", |model| if model.scene_options().is_some() { "" } else { "new topic" }),
+    key_binding("v", "scene, or table", scene::toggle_scene)
+        .with_hint(5, "v", |model| if model.cluster.shows_scene { "table" } else { "scene" }),
+    key_binding("L", "next layer of the scene", scene::add_layer)
+        .with_hint(5, "L", |model| if model.cluster.shows_scene { "layer" } else { "" }),
     DELETE_TOPIC,
     DEMO,
     key_binding("s", "sort", update::cycle_sort).with_commands(&["sort"]).with_hint(11, "s", |_| "sort"),

@@ -6,6 +6,7 @@ mod help;
 mod keys;
 mod layout;
 mod partitions;
+mod scene;
 mod state;
 mod update;
 mod view;
@@ -26,8 +27,9 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     // Every screen requests its partitions, because all act on the selected one.
-    request: |model, request| {
-        request.group_summaries = model.displayed_layout().map(|frame| layout::group_capacity(frame).into());
+    request: |model, request| match model.scene_options() {
+        Some(scene) => scene.add_to_request(request),
+        None => request.group_summaries = model.displayed_layout().map(|frame| layout::group_capacity(frame).into()),
     },
     on_view: update::on_new_view,
     on_cluster_change: |model| model.cluster = ClusterScreen::default(),

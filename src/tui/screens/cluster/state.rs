@@ -49,6 +49,10 @@ pub struct ClusterScreen {
     pub sort: PartitionRowOrder,
     /// Every row for partitions (`z`).
     pub dense: bool,
+    /// The scene replaces the table (`v`).
+    pub shows_scene: bool,
+    /// How many layers the scene has (`L`).
+    pub scene_layers: usize,
     /// Length of the timeline.
     pub window_ms: u64,
     /// The pane that gets the keys.
@@ -68,6 +72,8 @@ impl Default for ClusterScreen {
             broker: None,
             sort: PartitionRowOrder::Topic,
             dense: false,
+            shows_scene: false,
+            scene_layers: 0,
             window_ms: WINDOW_MS,
             pane: ClusterPane::default(),
             client_row: None,

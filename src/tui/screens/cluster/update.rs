@@ -37,6 +37,8 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     } else if !cluster.list.filter.is_empty() {
         cluster.list.filter.clear();
         cluster.list.is_index_pending = true;
+    } else if cluster.shows_scene {
+        cluster.shows_scene = false;
     } else if model.cluster.dense {
         model.cluster.dense = false;
         model.keep_selection_in_view();
@@ -87,7 +89,8 @@ fn is_expanded_topic(row: &PartitionRow) -> bool {
 
 /// The visible groups and errors.
 fn client_rows(model: &Model) -> Vec<ClientRow> {
-    current_layout(model).iter().flat_map(|layout| selectable_rows(layout, &model.view)).map(|(_, row)| row).collect()
+    let table = current_layout(model).filter(|_| !model.cluster.shows_scene);
+    table.iter().flat_map(|layout| selectable_rows(layout, &model.view)).map(|(_, row)| row).collect()
 }
 
 /// Selects a group or an error. Without one, the partitions get the keys.
@@ -237,8 +240,10 @@ pub(super) fn start_demo_workload(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let (view, (x, y)) = (Arc::clone(&model.view), click.at);
     let layout = ClusterLayout::new(model, &view, frame);
-    if layout.brokers.contains(click.at.into()) {
-        model.cluster.broker = Some(layout.broker_at(x)?);
+    let scene = model.scene(&view, frame);
+    if scene.is_some() || layout.brokers.contains(click.at.into()) {
+        let broker = scene.map_or_else(|| layout.broker_at(x), |scene| scene.broker_at(click.at.into()));
+        model.cluster.broker = Some(broker?);
         model.cluster.focus_partitions();
         return Some(if click.is_double { press_key(model, "x") } else { changes::request_broker_forecast(model) });
     }

@@ -22,6 +22,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     if model.shows_welcome_page() {
         return welcome::draw(pen, view, frame.body);
     }
+    if let Some(scene) = model.scene(view, frame) {
+        return scene.draw(pen);
+    }
     let layout = ClusterLayout::new(model, view, frame);
     let table = PartitionTable::new(model, view, &layout);
     draw_corner(pen, &layout, model, view, frame);

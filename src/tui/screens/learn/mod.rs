@@ -12,7 +12,7 @@ mod view;
 pub mod votes;
 
 pub use state::{LearnScreen, LessonScores};
-pub use view::{cluster_pane_layout, lesson_picture, screen_for_focus, visible_picture_area};
+pub use view::{cluster_pane_layout, lesson_picture_svg, screen_for_focus, visible_picture_area};
 
 pub(crate) use update::open_lesson;
 pub(crate) use view::draw_headline;
@@ -30,9 +30,9 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     help: help::PARAGRAPHS,
     request: |model, want| {
         if model.view.lesson.is_some() {
-            (model.displayed_screen().spec().request)(model, want);
-            // A lesson shows the status of its clients.
+            // A lesson shows the status of its clients. The scene requests other messages.
             (wire::SPEC.request)(model, want);
+            (model.displayed_screen().spec().request)(model, want);
         }
         if let Some(lesson) = model.view.lesson.as_ref().filter(|lesson| lesson.is_in_replay()) {
             want.explain.get_or_insert_with(|| ExplanationSubject::for_focus(&lesson.focus));

@@ -19,7 +19,7 @@ use crate::screens::{MouseClick, partition};
 use crate::update::actions::{dismiss_notices, open_help};
 use kafkarium_lessons::next_lesson;
 use kafkarium_view::lesson_model::{Lesson, LessonFocus};
-use kafkarium_view::{IncidentPhase, LessonReaderAction, LessonState, LessonView};
+use kafkarium_view::{IncidentPhase, LessonReaderAction, LessonState, LessonView, PartitionName};
 use std::sync::Arc;
 
 /// A key of this screen alone: the letter of an answer, or the size of the presenter's letters.
@@ -291,6 +291,7 @@ fn select_lesson_focus(model: &mut Model, focus: &LessonFocus) {
             model.cluster.list.select_item(name.clone());
             partition::update_axis(model);
         }
+        LessonFocus::Scene(topic, _) => model.cluster.list.select_item(PartitionName::new(topic, 0)),
         LessonFocus::Group(name) => model.groups.list.selected = Some(Arc::clone(name)),
         LessonFocus::Wire(filter) => model.wire.list.filter.clone_from(filter),
         LessonFocus::Cluster | LessonFocus::Quorum | LessonFocus::Pipelines => {}

@@ -25,6 +25,7 @@ use crate::overlays::explain;
 use crate::pen::{Pen, StyledText, styled, styled_width};
 use crate::screen::Screen;
 use crate::screens::confirm_hint::draw_confirm_hint;
+use crate::screenshot::{to_svg, without_blank_last_rows};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
 use kafkarium_view::lesson_model::{LessonFocus, ShownLessonPart};
@@ -88,7 +89,13 @@ pub(super) fn layout(frame: ScreenLayout, steps: usize) -> LessonLayout {
 /// The areas of an open lesson. An incident has no steps, and on a narrow terminal its text needs all rows until the replay.
 pub(super) fn layout_for_lesson(frame: ScreenLayout, lesson: &LessonView) -> LessonLayout {
     if lesson.incident.is_none() {
-        return layout(frame, lesson.lesson.scenes.len());
+        let areas = layout(frame, lesson.lesson.scenes.len());
+        if !matches!(lesson.focus, LessonFocus::Scene(..)) {
+            return areas;
+        }
+        // The scene shows the other events itself, without their terms.
+        let cluster_pane = Rect { height: areas.cluster_pane.height + areas.activity.height, ..areas.cluster_pane };
+        return LessonLayout { cluster_pane, activity: Rect { height: 0, ..areas.activity }, ..areas };
     }
     let areas = layout(frame, 0);
     if frame.width > WidthBreakpoint::Narrow || lesson.is_in_replay() {
@@ -101,7 +108,10 @@ pub(super) fn layout_for_lesson(frame: ScreenLayout, lesson: &LessonView) -> Les
 
 /// The frame of the described part, below its title.
 pub fn cluster_pane_layout(frame: ScreenLayout, steps: usize) -> ScreenLayout {
-    let stage = layout(frame, steps).cluster_pane;
+    layout_below_title(layout(frame, steps).cluster_pane)
+}
+
+fn layout_below_title(stage: Rect) -> ScreenLayout {
     ScreenLayout::for_lesson_pane(Rect { y: stage.y + 1, height: stage.height.saturating_sub(1), ..stage })
 }
 
@@ -114,7 +124,7 @@ pub fn visible_picture_area(model: &Model) -> Option<Rect> {
 /// The screen that a lesson shows.
 pub fn screen_for_focus(focus: &LessonFocus) -> Screen {
     match focus {
-        LessonFocus::Cluster => Screen::Cluster,
+        LessonFocus::Cluster | LessonFocus::Scene(..) => Screen::Cluster,
         LessonFocus::Partition(_) => Screen::Partition,
         LessonFocus::Group(_) => Screen::Groups,
         LessonFocus::Quorum => Screen::Quorum,
@@ -140,7 +150,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         draw_text(pen, lesson, model.learn.scroll, layout.text);
     }
     if layout.cluster_pane.height > 0 {
-        draw_cluster_pane(pen, model, view, lesson, layout.cluster_pane, frame);
+        draw_cluster_pane(pen, model, view, lesson, layout.cluster_pane);
     }
     if layout.activity.height > 1 {
         activity::draw_client_activity(pen, view, layout.activity);
@@ -200,19 +210,13 @@ fn draw_text(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, area: Rect) 
 }
 
 /// The described part, with its name and whether time passes.
-fn draw_cluster_pane(
-    pen: &mut Pen<'_>,
-    model: &Model,
-    view: &ClusterView,
-    lesson: &LessonView,
-    area: Rect,
-    frame: ScreenLayout,
-) {
+fn draw_cluster_pane(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson: &LessonView, area: Rect) {
     let theme = pen.theme;
     let name = match &lesson.focus {
         LessonFocus::Cluster => "The cluster".to_owned(),
         LessonFocus::Partition(name) => name.to_string(),
         LessonFocus::Group(name) => format!("Group {name}"),
+        LessonFocus::Scene(topic, _) => format!("Topic {topic}"),
         LessonFocus::Quorum => "The quorum".to_owned(),
         LessonFocus::Wire(_) => "Messages".to_owned(),
         LessonFocus::Pipelines => "Producers and consumers".to_owned(),
@@ -224,7 +228,7 @@ fn draw_cluster_pane(
     };
     let (title, time) = ([styled(name, theme.bold(ColorRole::Text))], [styled(time, theme.fg(ColorRole::Dim))]);
     pen.draw_titled_rule(area.x, area.right().saturating_sub(1), area.y, &title, &time);
-    draw_embedded_screen(pen, model, view, lesson, cluster_pane_layout(frame, lesson.lesson.scenes.len()));
+    draw_embedded_screen(pen, model, view, lesson, layout_below_title(area));
 }
 
 /// The described part.
@@ -236,7 +240,8 @@ pub(super) fn draw_embedded_screen(
     inner: ScreenLayout,
 ) {
     let theme = pen.theme;
-    let awaits_topic = view.health.no_topics && matches!(lesson.focus, LessonFocus::Partition(_));
+    let awaits_topic =
+        view.health.no_topics && matches!(lesson.focus, LessonFocus::Partition(_) | LessonFocus::Scene(..));
     let has_begun = lesson.scene > 0 && !awaits_topic
         || lesson.incident.is_some()
         || lesson.pages.iter().any(|page| matches!(page.part, ShownLessonPart::Command { .. }));
@@ -257,14 +262,18 @@ pub(super) fn draw_embedded_screen(
 }
 
 /// Only the described part of a lesson's cluster, for a handout. The model has to be in presenter mode, whose views fit the whole area.
-pub fn lesson_picture(model: &Model) -> Buffer {
+pub fn lesson_picture_svg(model: &Model) -> String {
+    let frame = ScreenLayout::for_lesson_pane(model.area);
+    if let Some(scene) = model.scene(&model.view, frame) {
+        return scene.to_svg(&model.theme);
+    }
     let mut buffer = Buffer::empty(model.area);
     let mut pen = Pen { buffer: &mut buffer, theme: &model.theme };
     pen.clear(model.area, ThemeBackgroundRole::Canvas);
     if let Some(lesson) = &model.view.lesson {
-        draw_embedded_screen(&mut pen, model, &model.view, lesson, ScreenLayout::for_lesson_pane(model.area));
+        draw_embedded_screen(&mut pen, model, &model.view, lesson, frame);
     }
-    buffer
+    to_svg(&without_blank_last_rows(buffer), &model.theme)
 }
 
 /// `2 / 5  The leader dies   Who leads now? ━━━━━━───`, in the row of the headline.

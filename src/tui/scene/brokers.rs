@@ -1,0 +1,253 @@
+//! The brokers of a scene, with their logs as rows of records.
+//!
+//! Invariant: an offset of a partition is in the same column on every broker.
+
+use super::{Scene, SceneInput, SceneLogRange, SceneShape, SceneSymbol, row_inside, skip_columns};
+use crate::glyphs;
+use crate::numbers::format_count;
+use crate::pen::{truncate_partition_name, width};
+use crate::theme::ColorRole;
+use crate::widgets::mark;
+use kafkarium_view::{
+    BrokerCard, BrokerState, PartitionDetailView, QuorumRoleView, ReplicaLogView, SceneLayer, TruncationStage,
+};
+use ratatui::layout::{Position, Rect};
+use std::ops::Range;
+
+/// From this width on, a broker has room for words beside its name.
+const WIDE_BROKER: u16 = 38;
+/// A cell stands for so many records that a row takes at least this long to fill, in seconds.
+const ROW_SECONDS_MIN: u64 = 1;
+
+/// Adds racks, brokers and logs. Returns how many records a cell stands for.
+pub(super) fn add_brokers(scene: &mut Scene, input: &SceneInput<'_>) -> i64 {
+    for (name, area) in &input.geometry.racks {
+        scene.shapes.push(SceneShape::Frame { area: *area, role: ColorRole::Line, is_dashed: true, broker: None });
+        scene.add_text(row_inside(*area, area.y, 0), &format!(" rack {name} "), ColorRole::Dim, false);
+    }
+    for (card, area) in &input.geometry.brokers {
+        add_frame(scene, input, card, *area);
+    }
+    let Some((_, first)) = input.geometry.brokers.first() else { return 1 };
+    let columns = LogColumns::new(input, *first);
+    for (index, partition) in input.partitions() {
+        let axis = OffsetAxis::new(input, partition, &columns);
+        for replica in &partition.replicas {
+            let Some(row) = input.geometry.row(replica.broker, index) else { continue };
+            add_labels(scene, input, partition, replica, &columns, row.y);
+            add_records(scene, input, partition, replica, &axis, Rect { y: row.y, ..columns.records });
+        }
+    }
+    columns.records_per_cell
+}
+
+/// What a broker is for the shown partitions: a symbol if something is wrong, a word, and their colour.
+fn describe_broker(input: &SceneInput<'_>, card: &BrokerCard) -> (&'static str, &'static str, ColorRole) {
+    let mut partitions = input.partitions().map(|(_, partition)| partition);
+    if card.state != BrokerState::Running {
+        let state = mark::broker_indicator(card);
+        // The legend does not explain fencing.
+        return (state.glyph, if card.state == BrokerState::Fenced { "excluded" } else { state.label }, state.role);
+    }
+    match partitions.find(|partition| partition.replicas.iter().any(|replica| replica.broker == card.id)) {
+        None => ("", "not used", ColorRole::Faint),
+        Some(_) if input.geometry.partitions.len() > 1 => ("", "", ColorRole::Dim),
+        Some(partition) if partition.leader == Some(card.id) => ("", "leader", ColorRole::Lead),
+        Some(_) => ("", "follower", ColorRole::Dim),
+    }
+}
+
+fn add_frame(scene: &mut Scene, input: &SceneInput<'_>, card: &BrokerCard, area: Rect) {
+    let (is_dead, is_selected) = (card.state.is_dead(), input.options.selected_broker == Some(card.id));
+    let (has_box, is_wide) = (input.geometry.has_boxes, area.width >= WIDE_BROKER);
+    let (glyph, word, role) = describe_broker(input, card);
+    let border = if is_dead { ColorRole::Line } else { ColorRole::Dim };
+    let border = if is_selected { ColorRole::Focus } else { border };
+    scene.shapes.push(SceneShape::Frame { area, role: border, is_dashed: is_dead, broker: Some(card.id) });
+    let name = if is_selected { format!("[broker {}]", card.id) } else { format!(" broker {} ", card.id) };
+    let name_role = if is_dead { ColorRole::Faint } else { ColorRole::Text };
+    let title = scene.add_text(row_inside(area, area.y, 0), &name, name_role, !is_dead);
+    let words = [glyph, if has_box || is_wide { word } else { "" }];
+    let state: String = words.into_iter().filter(|word| !word.is_empty()).flat_map(|word| [word, " "]).collect();
+    let state = if width(&state) > title.width { state.trim_end() } else { &state };
+    let title = scene.add_text(title, state, role, role != ColorRole::Dim && role != ColorRole::Faint);
+    let is_controller = card.quorum == QuorumRoleView::Controller && card.state.is_responsive();
+    if !has_box {
+        scene.add_text(title, if is_controller { glyphs::CONTROLLER } else { "" }, ColorRole::Lead, false);
+        return;
+    }
+    let controller = is_controller.then(|| (format!(" {} controller ", glyphs::CONTROLLER), ColorRole::Lead));
+    let faults = card.faults.iter().map(|fault| {
+        let kind = mark::fault_indicator(fault.kind);
+        (format!(" {} {} ", kind.glyph, fault.text), kind.role)
+    });
+    let rack = card.rack.iter().filter(|_| input.geometry.racks.is_empty());
+    let mut notes = row_inside(area, area.bottom() - 1, 0);
+    for (text, role) in controller.into_iter().chain(faults).chain(rack.map(|rack| (format!(" rack {rack} "), border)))
+    {
+        if width(&text) <= notes.width {
+            notes = scene.add_text(notes, &text, role, false);
+        }
+    }
+    if is_controller {
+        super::sentence::add_timer(scene, input, notes);
+    }
+}
+
+/// The columns of a log's row, and its scale.
+struct LogColumns {
+    /// The leader's mark, and the name of the partition if there are several.
+    name: Rect,
+    records: Rect,
+    /// The layers ISR and epoch.
+    tags: Rect,
+    records_per_cell: i64,
+}
+
+impl LogColumns {
+    fn new(input: &SceneInput<'_>, broker: Rect) -> LogColumns {
+        let title = if broker.width >= WIDE_BROKER { 20 } else { 12 };
+        let row = skip_columns(row_inside(broker, broker.y, 1), if input.geometry.has_boxes { 0 } else { title });
+        let longest = input.partitions().map(|(_, partition)| width(&partition.name.to_string())).max().unwrap_or(0);
+        let name = if input.geometry.partitions.len() > 1 { 2 + longest.min(row.width / 3) } else { 1 };
+        let tags = 4 * u16::from(input.has_layer(SceneLayer::Isr)) + 9 * u16::from(input.has_layer(SceneLayer::Epoch));
+        let rest = skip_columns(row, name + 1 + u16::from(name > 1));
+        let records = Rect { width: rest.width.saturating_sub(tags).max(rest.width.min(4)), ..rest };
+        // The peak of the last minute keeps the scale during a failover.
+        let topics = input.view.pipelines.iter().flat_map(|graph| &graph.topics);
+        let history = topics.filter(|topic| topic.name == input.options.partition.topic).flat_map(|one| &one.history);
+        let peak = history.max().map(|rate| rate / input.topic.partition_count as u64);
+        let rate = input.partitions().filter_map(|(_, partition)| partition.records_per_s).chain(peak).max();
+        let per_cell = rate.unwrap_or(0) * ROW_SECONDS_MIN / u64::from((records.width / 2).max(10));
+        LogColumns {
+            name: Rect { width: name.min(row.width), ..row },
+            records,
+            tags: skip_columns(rest, records.width + 1),
+            records_per_cell: per_cell.checked_ilog10().map_or(1, |digits| 10_i64.pow(digits + 1)),
+        }
+    }
+}
+
+/// The offsets of a partition's cells.
+struct OffsetAxis {
+    first: i64,
+    records_per_cell: i64,
+    count: u16,
+    /// The columns of a cell, with the space after it.
+    pitch: u16,
+}
+
+impl OffsetAxis {
+    fn new(input: &SceneInput<'_>, partition: &PartitionDetailView, columns: &LogColumns) -> OffsetAxis {
+        let ends = partition.replicas.iter().filter_map(|replica| replica.log_end);
+        let end = ends.chain(truncated_offsets(partition).map(|offsets| offsets.end)).max().unwrap_or(0);
+        let start = partition.replicas.iter().map(|replica| replica.log_start).min().unwrap_or(0);
+        let pitch = 2 + if input.has_layer(SceneLayer::Offsets) { width(&end.to_string()) } else { 0 };
+        let (count, records_per_cell) = (((columns.records.width + 1) / pitch).max(1), columns.records_per_cell);
+        // A long diverged log does not push the leader's records out of view.
+        let end = end.min(partition.log_end().unwrap_or(end) + i64::from(count / 2) * records_per_cell);
+        // The row moves by a third at a time: if it moved by one cell, a full row would never change.
+        let (first, step) = (start / records_per_cell, i64::from(count / 3).max(1));
+        let excess = ((end + records_per_cell - 1) / records_per_cell - first - i64::from(count)).max(0);
+        let first = (first + (excess + step - 1) / step * step) * records_per_cell;
+        OffsetAxis { first, records_per_cell, count, pitch }
+    }
+}
+
+/// The offsets that a replica has just truncated.
+fn truncated_offsets(partition: &PartitionDetailView) -> Option<Range<i64>> {
+    let truncation = partition.truncation.as_ref()?;
+    (truncation.stage == TruncationStage::Truncated).then_some(truncation.to..truncation.from)
+}
+
+fn add_labels(
+    scene: &mut Scene,
+    input: &SceneInput<'_>,
+    partition: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    columns: &LogColumns,
+    y: u16,
+) {
+    let is_up = input.is_responsive(replica.broker);
+    let dim = if is_up { ColorRole::Dim } else { ColorRole::Faint };
+    if partition.leader == Some(replica.broker) {
+        let log = Some(SceneLogRange { broker: replica.broker, partition: partition.name.partition, offsets: 0..0 });
+        let role = if is_up { ColorRole::Lead } else { ColorRole::Faint };
+        scene.shapes.push(SceneShape::Symbol {
+            at: (columns.name.x, y).into(),
+            symbol: SceneSymbol::Leader,
+            role,
+            log,
+        });
+    }
+    let name = skip_columns(Rect { y, ..columns.name }, 2);
+    scene.add_text(name, &truncate_partition_name(&partition.name.to_string(), name.width), dim, false);
+    let mut tags = Rect { y, ..columns.tags };
+    if input.has_layer(SceneLayer::Isr) {
+        scene.add_text(tags, if replica.in_isr { "ISR" } else { "" }, ColorRole::Sync, false);
+        tags = skip_columns(tags, 4);
+    }
+    if let Some(epoch) = replica.leader_epoch.filter(|_| input.has_layer(SceneLayer::Epoch)) {
+        scene.add_text(tags, &format!("epoch {epoch}"), dim, false);
+    }
+}
+
+/// The symbol of a replica's cell with these offsets, and those of them that it stands for.
+fn cell_content(
+    partition: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    cell: &Range<i64>,
+) -> Option<(SceneSymbol, Range<i64>)> {
+    let part = |log: Range<i64>| Some(log.start.max(cell.start)..log.end.min(cell.end)).filter(|part| !part.is_empty());
+    if let Some(offsets) = part(replica.log_start..replica.log_end?) {
+        let is_diverged = replica.diverges_at.is_some_and(|offset| offset < offsets.end);
+        let is_committed = partition.high_watermark.is_some_and(|offset| offset >= offsets.end);
+        let symbol = if is_committed { SceneSymbol::Committed } else { SceneSymbol::Uncommitted };
+        return Some((if is_diverged { SceneSymbol::Diverged } else { symbol }, offsets));
+    }
+    let has_truncated = partition.truncation.as_ref().is_some_and(|truncation| truncation.broker == replica.broker);
+    if let Some(offsets) = truncated_offsets(partition).filter(|_| has_truncated).and_then(part) {
+        return Some((SceneSymbol::Cross, offsets));
+    }
+    // An in-sync replica lacks new records for a moment all the time.
+    let missing = part(replica.log_end?..partition.log_end()?).filter(|_| !replica.in_isr)?;
+    Some((SceneSymbol::Missing, missing))
+}
+
+fn add_records(
+    scene: &mut Scene,
+    input: &SceneInput<'_>,
+    partition: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    axis: &OffsetAxis,
+    row: Rect,
+) {
+    let Some(log_end) = replica.log_end else {
+        scene.add_text(row, "not known", ColorRole::Faint, false);
+        return;
+    };
+    if axis.first > replica.log_start {
+        scene.add_text(Rect::new(row.x - 1, row.y, 1, 1), "…", ColorRole::Faint, false);
+    }
+    if log_end <= axis.first && replica.behind > 0 && !replica.in_isr {
+        scene.add_text(row, &format!("{} missing", format_count(replica.behind)), ColorRole::Lag, false);
+        return;
+    }
+    let is_dead = input.card(replica.broker).is_none_or(|card| card.state.is_dead());
+    let has_watermark = input.has_layer(SceneLayer::HighWatermark) && partition.leader == Some(replica.broker);
+    for index in 0..=axis.count {
+        let first = axis.first + i64::from(index) * axis.records_per_cell;
+        let (cell, at) = (first..first + axis.records_per_cell, Position::new(row.x + index * axis.pitch, row.y));
+        if has_watermark && partition.high_watermark.is_some_and(|offset| cell.contains(&offset)) {
+            scene.add_symbol(Position { x: at.x - 1, ..at }, SceneSymbol::HighWatermark, ColorRole::Text);
+        }
+        let content = cell_content(partition, replica, &cell).filter(|_| index < axis.count);
+        let Some((symbol, offsets)) = content else { continue };
+        let role = if is_dead && symbol != SceneSymbol::Diverged { ColorRole::Faint } else { symbol.role() };
+        if input.has_layer(SceneLayer::Offsets) && symbol != SceneSymbol::Missing {
+            scene.add_text(skip_columns(row, index * axis.pitch + 1), &first.to_string(), role, false);
+        }
+        let log = Some(SceneLogRange { broker: replica.broker, partition: partition.name.partition, offsets });
+        scene.shapes.push(SceneShape::Symbol { at, symbol, role, log });
+    }
+}

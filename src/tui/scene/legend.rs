@@ -1,0 +1,83 @@
+//! The legend below a scene, and the colour of each symbol.
+//!
+//! Invariant: an entry does not come and go with single messages. Where rows are scarce, the last entries are left out.
+
+use super::{Scene, SceneInput, SceneShape, SceneSymbol, skip_columns};
+use crate::glyphs;
+use crate::numbers::pluralize;
+use crate::pen::{truncate_partition_name, width};
+use crate::theme::ColorRole;
+use kafkarium_view::{RecordTrafficKind, SceneLayer};
+use ratatui::layout::Rect;
+
+impl SceneSymbol {
+    /// Its colour, unless its broker is dead.
+    pub(super) fn role(self) -> ColorRole {
+        match self {
+            SceneSymbol::Committed | SceneSymbol::Message(RecordTrafficKind::Acknowledgement) => ColorRole::Sync,
+            SceneSymbol::Uncommitted => ColorRole::Lag,
+            SceneSymbol::Diverged | SceneSymbol::Cross => ColorRole::Dead,
+            SceneSymbol::Leader => ColorRole::Lead,
+            SceneSymbol::HighWatermark => ColorRole::Text,
+            SceneSymbol::Message(RecordTrafficKind::Records) => ColorRole::Client,
+            SceneSymbol::Missing | SceneSymbol::Message(RecordTrafficKind::Fetch) => ColorRole::Dim,
+            SceneSymbol::ArrowLeft | SceneSymbol::ArrowRight => ColorRole::Faint,
+        }
+    }
+}
+
+/// The entries, the most important first.
+fn entries(scene: &Scene, input: &SceneInput<'_>, records_per_cell: i64) -> Vec<(Option<SceneSymbol>, String)> {
+    use SceneSymbol::{Committed, Cross, Diverged, HighWatermark, Leader, Message, Missing, Uncommitted};
+    let (view, geometry, selected) = (input.view, &input.geometry, &input.options.partition);
+    let is_in_log = |wanted: SceneSymbol| {
+        let is_it =
+            |shape: &SceneShape| matches!(shape, SceneShape::Symbol { symbol, log: Some(_), .. } if *symbol == wanted);
+        scene.shapes.iter().any(is_it)
+    };
+    let records =
+        if records_per_cell > 1 { pluralize(records_per_cell.unsigned_abs(), "record") } else { "record".into() };
+    let place = match geometry.partitions {
+        [_] => format!(" in {}", truncate_partition_name(&selected.to_string(), 24)),
+        _ => String::new(),
+    };
+    let lost = view.health.lost.as_ref().filter(|lost| lost.name.topic == selected.topic).map(|lost| lost.count);
+    let lost_text = format!("{} lost", pluralize(lost.unwrap_or(0), "acknowledged record"));
+    let hidden = view.brokers.len() - geometry.brokers.len();
+    let hidden_text = format!("{} not shown", pluralize(hidden as u64, "broker"));
+    let parts = format!("the topic has {} partitions", input.topic.partition_count);
+    let (controller, has_messages) = (format!("{} controller: picks leaders", glyphs::CONTROLLER), view.wire.is_some());
+    let all: [(bool, Option<SceneSymbol>, &str); 17] = [
+        (true, Some(Committed), &format!("{records}{place}")),
+        (lost.is_some(), Some(Cross), &lost_text),
+        (is_in_log(Diverged), Some(Diverged), "will be deleted"),
+        (is_in_log(Cross), Some(Cross), "deleted"),
+        (input.has_layer(SceneLayer::Offsets), None, "0 1 2 offsets: the numbers of records"),
+        (input.has_layer(SceneLayer::Isr), None, "ISR: in sync, the leader waits for it"),
+        (input.has_layer(SceneLayer::HighWatermark), Some(HighWatermark), "high watermark: consumers read up to it"),
+        (input.has_layer(SceneLayer::Epoch), None, "epoch: rises with each new leader"),
+        (true, Some(Uncommitted), "waits for followers"),
+        (true, Some(Leader), "leader: takes writes"),
+        (is_in_log(Missing), Some(Missing), "missing"),
+        (hidden > 0, None, &hidden_text),
+        (true, None, &controller),
+        (has_messages, Some(Message(RecordTrafficKind::Records)), "records"),
+        (has_messages, Some(Message(RecordTrafficKind::Fetch)), "follower fetches"),
+        (has_messages, Some(Message(RecordTrafficKind::Acknowledgement)), "acknowledged"),
+        (input.topic.partition_count > 1, None, &parts),
+    ];
+    all.into_iter().filter(|(is_shown, ..)| *is_shown).map(|(_, symbol, text)| (symbol, text.to_owned())).collect()
+}
+
+/// Puts each entry into the first row that has room for it.
+pub(super) fn add_legend(scene: &mut Scene, input: &SceneInput<'_>, records_per_cell: i64) {
+    let mut rows: Vec<Rect> = input.geometry.legend.rows().collect();
+    for (symbol, text) in entries(scene, input, records_per_cell) {
+        let indent = 2 * u16::from(symbol.is_some());
+        let Some(row) = rows.iter_mut().find(|row| row.width >= indent + width(&text)) else { continue };
+        if let Some(symbol) = symbol {
+            scene.add_symbol(row.as_position(), symbol, symbol.role());
+        }
+        *row = skip_columns(scene.add_text(skip_columns(*row, indent), &text, ColorRole::Dim, false), 2);
+    }
+}

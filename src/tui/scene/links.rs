@@ -1,0 +1,210 @@
+//! The clients of a scene, the links on which records travel, and the messages on them.
+//!
+//! Invariant: a dot is a captured message, or many of them on one link. While time passes, a message that is too fast for the eye is shown for
+//! [`DOT_MS`]; in a pause and in the past every dot is where its message is.
+
+use super::geometry::ROOMY_WIDTH;
+use super::{Scene, SceneInput, SceneShape, SceneSymbol, row_inside};
+use crate::pen::to_single_line;
+use crate::theme::ColorRole;
+use kafkarium_faults::{CLIENTS, FaultKind};
+use kafkarium_view::{
+    BrokerId, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState, PartitionDetailView,
+    PipelineApplication, PipelineEdge, RecordTrafficKind, ViewTimeMode, short_client_id,
+};
+use ratatui::layout::{Position, Rect};
+
+/// The least real time that a dot takes for its link, in milliseconds.
+const DOT_MS: u64 = 350;
+/// More messages of a kind on a link are drawn as a flow.
+const DOTS_MAX: usize = 3;
+/// The most lines about the producers, and about the consumers.
+const CLIENT_LINES_MAX: u16 = 5;
+
+/// The way of a partition's records from one end to another. [`CLIENTS`] stands for the producers or the consumers.
+struct SceneLink<'a> {
+    partition: &'a PartitionDetailView,
+    from: BrokerId,
+    to: BrokerId,
+    cells: Vec<Position>,
+}
+
+/// Whether a fault cuts a link, in any direction.
+pub(super) fn is_cut(view: &ClusterView, one: BrokerId, other: BrokerId) -> bool {
+    let mut cut = view.faults.iter().filter(|fault| fault.kind == FaultKind::LinkCut).flat_map(|fault| &fault.links);
+    cut.any(|link| *link == (one, other) || *link == (other, one))
+}
+
+/// The sender and the receiver of a message that concerns a partition, and its kind.
+pub(super) fn route(
+    input: &SceneInput<'_>,
+    partition: &PartitionDetailView,
+    message: &NetworkMessageRow,
+) -> Option<(BrokerId, BrokerId, RecordTrafficKind)> {
+    let (traffic, name) = (message.traffic.as_ref()?, &partition.name);
+    let mut listed = traffic.partitions.iter();
+    let is_listed = listed
+        .any(|(topic, id, number)| *number == name.partition && (*id == input.topic.id || **topic == *name.topic));
+    let end = |end: &CapturedMessageEndpoint| match end {
+        CapturedMessageEndpoint::Broker(id) => *id,
+        CapturedMessageEndpoint::Client(_) => CLIENTS,
+    };
+    (is_listed || traffic.partitions.is_empty()).then(|| (end(&message.from), end(&message.to), traffic.kind))
+}
+
+/// Adds the clients, then the links, then the dots.
+pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
+    let producers = client_names(input, |application| &application.writes);
+    let consumers = client_names(input, |application| &application.reads);
+    let source = add_clients(scene, input, ("producer", "write"), &producers, input.geometry.producers);
+    let sink = add_clients(scene, input, ("consumer", "read"), &consumers, input.geometry.consumers);
+    let links: Vec<SceneLink<'_>> =
+        input.partitions().flat_map(|(index, partition)| links_of(input, index, partition, source, sink)).collect();
+    let is_open = |link: &SceneLink<'_>| {
+        let is_up = |end: BrokerId| end == CLIENTS || input.is_responsive(end);
+        is_up(link.from) && is_up(link.to) && !is_cut(input.view, link.from, link.to)
+    };
+    // Open links cover the others where they share cells.
+    for is_dashed in [true, false] {
+        for link in links.iter().filter(|link| is_open(link) != is_dashed) {
+            let role = if is_dashed { ColorRole::Line } else { ColorRole::Faint };
+            scene.shapes.push(SceneShape::Link { cells: link.cells.clone(), role, is_dashed });
+        }
+    }
+    for link in &links {
+        let last = link.cells.len() - 1;
+        if is_cut(input.view, link.from, link.to) {
+            scene.add_symbol(link.cells[last - 1], SceneSymbol::Cross, ColorRole::Dead);
+        } else if is_open(link) {
+            let is_to_follower = link.from != CLIENTS && link.to != CLIENTS;
+            let arrow = if is_to_follower { SceneSymbol::ArrowLeft } else { SceneSymbol::ArrowRight };
+            scene.add_symbol(link.cells[last], arrow, ColorRole::Faint);
+        }
+    }
+    for kind in [RecordTrafficKind::Fetch, RecordTrafficKind::Acknowledgement, RecordTrafficKind::Records] {
+        // A load checks its records with a consumer that is no application.
+        for link in links.iter().filter(|link| is_open(link) && (link.to != CLIENTS || !consumers.is_empty())) {
+            add_dots(scene, input, link, kind);
+        }
+    }
+}
+
+/// The applications that have the topic among their `edges`.
+fn client_names(input: &SceneInput<'_>, edges: fn(&PipelineApplication) -> &[PipelineEdge]) -> Vec<String> {
+    let applications = input.view.pipelines.iter().flat_map(|graph| &graph.applications);
+    let of_topic = applications.filter(|one| edges(one).iter().any(|edge| edge.topic == input.options.partition.topic));
+    of_topic.map(|application| to_single_line(short_client_id(&application.name))).collect()
+}
+
+/// Adds the producers or the consumers in the middle of their column. Returns the row at which links end.
+fn add_clients(
+    scene: &mut Scene,
+    input: &SceneInput<'_>,
+    (kind, verb): (&str, &str),
+    clients: &[String],
+    column: Rect,
+) -> Rect {
+    let has_box = input.geometry.has_client_boxes;
+    let border = 1 + u16::from(has_box);
+    let room = usize::from(column.height.saturating_sub(border).min(CLIENT_LINES_MAX));
+    let named = if clients.len() > room { room.saturating_sub(1).max(1) } else { clients.len() };
+    let mut lines: Vec<_> = clients.iter().take(named).map(|name| (name.clone(), ColorRole::Client)).collect();
+    let last = match clients.len() {
+        // An attached cluster reports only groups.
+        0 if input.view.host.attached.is_some() => "unknown".to_owned(),
+        0 => "none".to_owned(),
+        1 => format!("{verb}s"),
+        count if count > named => format!("+{} more", count - named),
+        _ => verb.to_owned(),
+    };
+    lines.push((last, ColorRole::Dim));
+    lines.truncate(room);
+    let height = (lines.len() as u16).max(2).saturating_add(border).min(column.height);
+    let area = Rect { y: column.y + (column.height - height) / 2, height, ..column };
+    let title = if clients.len() > 1 && area.width > 8 { format!("{kind}s") } else { kind.to_owned() };
+    if has_box {
+        scene.shapes.push(SceneShape::Frame { area, role: ColorRole::Dim, is_dashed: false, broker: None });
+        scene.add_text(row_inside(area, area.y, 0), &format!(" {title} "), ColorRole::Text, true);
+    } else {
+        scene.add_text(area, &title, ColorRole::Text, true);
+    }
+    for ((text, role), y) in lines.iter().zip(area.y + 1..) {
+        scene.add_text(if has_box { row_inside(area, y, 1) } else { Rect { y, ..area } }, text, *role, false);
+    }
+    // A text keeps a column away from its link.
+    let gap = u16::from(!has_box && input.geometry.area.width >= ROOMY_WIDTH);
+    Rect::new(area.x.saturating_sub(gap), area.y + u16::from(height > 1), area.width + gap, 1)
+}
+
+/// The links of the partition with this index: none without a leader.
+fn links_of<'a>(
+    input: &SceneInput<'_>,
+    index: u16,
+    partition: &'a PartitionDetailView,
+    source: Rect,
+    sink: Rect,
+) -> Vec<SceneLink<'a>> {
+    let row = |broker: BrokerId| Some((broker, input.geometry.row(broker, index)?));
+    let Some((leader, of_leader)) = partition.leader.and_then(row) else { return Vec::new() };
+    let link = |from, to, start: (u16, u16), turn_x: u16, end: (u16, u16)| {
+        let mut cells = vec![Position::from(start)];
+        for (x, y) in [(turn_x, start.1), (turn_x, end.1), end] {
+            while let Some(at) = cells.last().copied().filter(|at| *at != Position::new(x, y)) {
+                let step = |from: u16, to: u16| from + u16::from(to > from) - u16::from(to < from);
+                cells.push(Position::new(step(at.x, x), step(at.y, y)));
+            }
+        }
+        SceneLink { partition, from, to, cells }
+    };
+    let (left, right) = (of_leader.x, of_leader.right());
+    let mut links = vec![link(CLIENTS, leader, (source.right(), source.y), left - 3, (left - 1, of_leader.y))];
+    let followers = partition.replicas.iter().map(|replica| replica.broker).filter(|broker| *broker != leader);
+    for (follower, of_follower) in followers.filter(|broker| input.is_responsive(*broker)).filter_map(row) {
+        links.push(link(leader, follower, (right, of_leader.y), right + 2 + index, (right, of_follower.y)));
+    }
+    let near = partition.follower_readers.iter().filter_map(|reader| row(reader.broker));
+    for (broker, of_broker) in near.chain([(leader, of_leader)]) {
+        links.push(link(broker, CLIENTS, (right, of_broker.y), sink.x - 2, (sink.x - 1, sink.y)));
+    }
+    links
+}
+
+/// How far a message has come on its link, in thousandths; `None` if it is not on it.
+fn progress_permille(message: &NetworkMessageRow, now_us: u64, least_us: u64) -> Option<u64> {
+    let arrival_us = match message.state {
+        NetworkMessageState::InFlight(Some(at_us)) | NetworkMessageState::Delivered(at_us) => at_us,
+        NetworkMessageState::InFlight(None) | NetworkMessageState::Held => return Some(500),
+        NetworkMessageState::Dropped(..) => return None,
+    };
+    let travel_us = arrival_us.saturating_sub(message.sent_us).max(least_us);
+    let progress = (now_us.saturating_sub(message.sent_us) * 1_000).checked_div(travel_us).unwrap_or(1_000);
+    (progress < 1_000 || message.state.is_in_flight()).then_some(progress.min(999))
+}
+
+/// Adds the messages of one kind. Records travel along a link. Fetches and acknowledgements travel against it, one at a time.
+fn add_dots(scene: &mut Scene, input: &SceneInput<'_>, link: &SceneLink<'_>, kind: RecordTrafficKind) {
+    let Some(wire) = &input.view.wire else { return };
+    let least_us = match input.view.clock {
+        ViewTimeMode::Live { speed_permille } => DOT_MS * u64::from(speed_permille),
+        ViewTimeMode::Paused { .. } | ViewTimeMode::Rewound { .. } => 0,
+    };
+    let (is_along, is_still) = (kind == RecordTrafficKind::Records, input.options.reduced_motion);
+    let wanted = Some(if is_along { (link.from, link.to, kind) } else { (link.to, link.from, kind) });
+    let messages = wire.messages.iter().filter(|message| route(input, link.partition, message) == wanted);
+    let progress = messages.filter_map(|message| progress_permille(message, wire.at_us, least_us));
+    // The last cell has the arrow.
+    let length = link.cells.len() - 1;
+    let mut steps: Vec<usize> =
+        progress.map(|done| if is_still { 500 } else { done as usize } * length / 1_000).collect();
+    if steps.len() > DOTS_MAX {
+        let spacing = if is_along { 4 } else { length };
+        let phase = (wire.at_us * 5).checked_div(least_us).filter(|_| !is_still).unwrap_or(1) % spacing as u64;
+        steps = (phase as usize..length).step_by(spacing).collect();
+    } else if !is_along {
+        steps.truncate(1);
+    }
+    let symbol = SceneSymbol::Message(kind);
+    for step in steps {
+        scene.add_symbol(link.cells[if is_along { step } else { length - 1 - step }], symbol, symbol.role());
+    }
+}

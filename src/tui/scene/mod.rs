@@ -1,0 +1,213 @@
+//! The scene: a picture of a topic, with producers at the left, the logs of the brokers in the middle and consumers at the right.
+//!
+//! ```text
+//!                     ╭ broker 1 leader ──────────╮
+//!                 ╭──►│ ◆ ■ ■ ■ □                 │───┬──╮
+//! ╭ producer ─╮   │   ╰───────────────────────────╯   ●  │  ╭ consumer ─╮
+//! │ shop      │─●─╯   ╭ broker 2 follower ────────╮   │  ╰─►│ billing   │
+//! ╰───────────╯       │   ■ ■ ■                   │◄──╯     ╰───────────╯
+//!                     ╰───────────────────────────╯
+//! ```
+//! [`Scene::new`] lays out shapes on a grid of cells. `cells` paints them in a terminal, and `svg` as a drawing.
+//!
+//! Invariants: the layout is a pure function of a view, and has no rule of Kafka: it shows what the observer reports. Its only clock is that of
+//! the view. A painter knows only shapes.
+//!
+//! Not here: the keys (`screens/cluster`).
+
+mod brokers;
+mod cells;
+mod geometry;
+mod legend;
+mod links;
+mod sentence;
+mod svg;
+
+use crate::pen::{truncate_middle, width};
+use crate::theme::ColorRole;
+use geometry::SceneGeometry;
+use kafkarium_view::{
+    BrokerCard, BrokerId, ClusterView, NetworkMessagesRequest, PartitionDetailRequest, PartitionDetailView,
+    PartitionName, RecordTrafficKind, SceneLayer, SceneTopicView, ViewRequest,
+};
+use ratatui::layout::{Position, Rect};
+use std::ops::Range;
+
+/// How many samples of the last minute decide how many records a cell stands for.
+const RATE_SAMPLES: usize = 12;
+
+/// What a scene shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SceneOptions {
+    /// Its neighbours are shown too if they fit.
+    pub partition: PartitionName,
+    pub layers: Vec<SceneLayer>,
+    /// The broker that keys act on.
+    pub selected_broker: Option<BrokerId>,
+    /// Dots do not move.
+    pub reduced_motion: bool,
+}
+
+impl SceneOptions {
+    /// Adds the data of the scene to a request.
+    pub fn add_to_request(&self, request: &mut ViewRequest) {
+        request.scene = Some(self.partition.clone());
+        // No batches, but the leader epochs: they show where logs diverge.
+        request.partition_detail = Some(PartitionDetailRequest { partition: self.partition.clone(), from: 0, to: 0 });
+        request.pipelines = Some(RATE_SAMPLES);
+        request.wire = Some(NetworkMessagesRequest { routine: true, ..NetworkMessagesRequest::default() });
+    }
+}
+
+/// Something that fills one cell.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SceneSymbol {
+    /// Records below the high watermark.
+    Committed,
+    /// Records that are not known to be below it.
+    Uncommitted,
+    /// Records that the leader's log does not have.
+    Diverged,
+    /// Records of the leader that a replica lacks.
+    Missing,
+    /// Records that were just truncated, or the place where a link is cut.
+    Cross,
+    Leader,
+    HighWatermark,
+    Message(RecordTrafficKind),
+    ArrowLeft,
+    ArrowRight,
+}
+
+/// The part of a log that a symbol stands for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SceneLogRange {
+    pub broker: BrokerId,
+    pub partition: i32,
+    /// Empty for the leader's mark.
+    pub offsets: Range<i64>,
+}
+
+/// An element of a scene. Later ones cover earlier ones.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SceneShape {
+    /// A box whose border runs through its outer cells. It is dashed for a rack and for a dead broker.
+    Frame {
+        area: Rect,
+        role: ColorRole,
+        is_dashed: bool,
+        broker: Option<BrokerId>,
+    },
+    /// A line through adjacent cells. It is dashed if nothing can pass.
+    Link {
+        cells: Vec<Position>,
+        role: ColorRole,
+        is_dashed: bool,
+    },
+    Text {
+        at: Position,
+        text: String,
+        role: ColorRole,
+        is_bold: bool,
+    },
+    Symbol {
+        at: Position,
+        symbol: SceneSymbol,
+        role: ColorRole,
+        log: Option<SceneLogRange>,
+    },
+    /// A bar that fills until the controller fences a broker.
+    Timer {
+        area: Rect,
+        elapsed_permille: u16,
+    },
+}
+
+/// The layout of a scene.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Scene {
+    /// The cells that it uses.
+    pub area: Rect,
+    pub shapes: Vec<SceneShape>,
+}
+
+impl Scene {
+    /// Lays out a view within an area. The view is the response to [`SceneOptions::add_to_request`].
+    pub fn new(view: &ClusterView, options: &SceneOptions, area: Rect) -> Scene {
+        let Some(topic) = view.scene.as_ref().filter(|_| area.height >= 3 && area.width >= 40) else {
+            let mut scene = Scene { area: Rect { height: area.height.min(1), ..area }, shapes: Vec::new() };
+            let text = if view.scene.is_some() { "The scene needs more space." } else { "There is no topic to show." };
+            scene.add_text(scene.area, text, ColorRole::Dim, false);
+            return scene;
+        };
+        let geometry = SceneGeometry::new(view, topic, options, area);
+        let mut scene = Scene { area: geometry.area, shapes: Vec::new() };
+        let input = SceneInput { view, topic, options, geometry };
+        let records_per_cell = brokers::add_brokers(&mut scene, &input);
+        links::add_clients_and_links(&mut scene, &input);
+        sentence::add_sentence(&mut scene, &input);
+        legend::add_legend(&mut scene, &input, records_per_cell);
+        scene
+    }
+
+    /// The broker whose box has a cell.
+    pub fn broker_at(&self, at: Position) -> Option<BrokerId> {
+        self.shapes.iter().find_map(|shape| match shape {
+            SceneShape::Frame { area, broker, .. } if area.contains(at) => *broker,
+            _ => None,
+        })
+    }
+
+    /// Adds a text in the first row of an area, shortened to its width. Returns the rest of the area.
+    fn add_text(&mut self, row: Rect, text: &str, role: ColorRole, is_bold: bool) -> Rect {
+        if row.is_empty() || text.is_empty() {
+            return row;
+        }
+        let text = truncate_middle(text, row.width).into_owned();
+        let rest = skip_columns(row, width(&text));
+        self.shapes.push(SceneShape::Text { at: row.as_position(), text, role, is_bold });
+        rest
+    }
+
+    fn add_symbol(&mut self, at: Position, symbol: SceneSymbol, role: ColorRole) {
+        self.shapes.push(SceneShape::Symbol { at, symbol, role, log: None });
+    }
+}
+
+/// An area without its first columns.
+fn skip_columns(area: Rect, columns: u16) -> Rect {
+    let columns = columns.min(area.width);
+    Rect { x: area.x + columns, width: area.width - columns, ..area }
+}
+
+/// Row `y` of a frame, without the border and `margin` further columns at each side.
+fn row_inside(frame: Rect, y: u16, margin: u16) -> Rect {
+    Rect::new(frame.x + 1 + margin, y, frame.width.saturating_sub(2 + 2 * margin), 1)
+}
+
+/// Everything that the parts of a scene are computed from.
+struct SceneInput<'a> {
+    view: &'a ClusterView,
+    topic: &'a SceneTopicView,
+    options: &'a SceneOptions,
+    geometry: SceneGeometry<'a>,
+}
+
+impl SceneInput<'_> {
+    /// The partitions that have a row, each with its index.
+    fn partitions(&self) -> impl Iterator<Item = (u16, &PartitionDetailView)> {
+        (0..).zip(self.geometry.partitions.iter().map(|(partition, _)| partition))
+    }
+
+    fn has_layer(&self, layer: SceneLayer) -> bool {
+        self.options.layers.contains(&layer)
+    }
+
+    fn card(&self, broker: BrokerId) -> Option<&BrokerCard> {
+        self.view.brokers.iter().find(|card| card.id == broker)
+    }
+
+    fn is_responsive(&self, broker: BrokerId) -> bool {
+        self.card(broker).is_some_and(|card| card.state.is_responsive())
+    }
+}

@@ -1,0 +1,186 @@
+//! The sentence above a scene, and the controller's timer.
+//!
+//! Invariant: the sentence uses only words that the picture shows, and fits into 78 columns with short names.
+//!
+//! Not here: causes (`headline`).
+
+use super::links::{is_cut, route};
+use super::{Scene, SceneInput, SceneShape, skip_columns};
+use crate::numbers::{format_count, pluralize};
+use crate::pen::{truncate_at_word_boundary, wrap};
+use crate::theme::ColorRole;
+use kafkarium_faults::CLIENTS;
+use kafkarium_view::{
+    BrokerId, BrokerState, PartitionDetailView, QuorumRoleView, RecordTrafficKind, TruncationStage, ViewTimeMode,
+};
+use ratatui::layout::Rect;
+
+/// How long a leader is called new, in milliseconds.
+const NEW_LEADER_MS: u64 = 1_000;
+
+/// Describes one kind of state, if a partition is in it.
+type SceneDescriber = fn(&SceneInput<'_>, &PartitionDetailView) -> Option<String>;
+
+/// The most important first.
+const DESCRIBERS: [(SceneDescriber, ColorRole); 7] = [
+    (describe_lost_leader, ColorRole::Dead),
+    (describe_truncation, ColorRole::Dead),
+    (describe_slow_motion, ColorRole::Text),
+    (describe_new_leader, ColorRole::Lead),
+    (describe_cut_link, ColorRole::Dead),
+    (describe_stall, ColorRole::Lag),
+    (describe_follower, ColorRole::Text),
+];
+
+pub(super) fn add_sentence(scene: &mut Scene, input: &SceneInput<'_>) {
+    let found = DESCRIBERS.iter().find_map(|(describe, role)| {
+        let (name, text) = input.partitions().find_map(|(_, one)| Some((&one.name, describe(input, one)?)))?;
+        Some((if input.topic.partition_count > 1 { format!("{name}: {text}") } else { text }, *role))
+    });
+    let (text, role) = found.unwrap_or_else(|| (describe_health(input), ColorRole::Text));
+    let area = input.geometry.sentence;
+    let mut lines = wrap(&text, area.width);
+    if lines.len() > usize::from(area.height) {
+        let rest = lines.split_off(usize::from(area.height) - 1).join(" ");
+        lines.push(truncate_at_word_boundary(&rest, area.width).into_owned());
+    }
+    let mut rest = area;
+    for (line, y) in lines.iter().zip(area.y..) {
+        rest = scene.add_text(Rect { y, ..area }, line, role, true);
+    }
+    if !input.geometry.has_boxes {
+        add_timer(scene, input, skip_columns(rest, 1));
+    }
+}
+
+/// Adds the timer of the broker that the controller fences next, if there is one and a row has room.
+pub(super) fn add_timer(scene: &mut Scene, input: &SceneInput<'_>, row: Rect) {
+    let now_ms = input.view.at_ms;
+    let timers = input.view.brokers.iter().filter_map(|card| card.fenced_at_ms.zip(card.last_heartbeat_ms));
+    if let Some((end_ms, start_ms)) = timers.filter(|(end_ms, _)| *end_ms > now_ms && row.width >= 4).min() {
+        let elapsed = now_ms.saturating_sub(start_ms) * 1_000 / end_ms.saturating_sub(start_ms).max(1);
+        let area = Rect { width: row.width.min(16), height: 1, ..row };
+        scene.shapes.push(SceneShape::Timer { area, elapsed_permille: elapsed.min(1_000) as u16 });
+    }
+}
+
+/// `is dead`; `None` if the broker answers.
+fn describe_absence(input: &SceneInput<'_>, broker: BrokerId) -> Option<&'static str> {
+    match input.card(broker)?.state {
+        BrokerState::Running | BrokerState::Fenced | BrokerState::Stopping => None,
+        BrokerState::Killed | BrokerState::PowerLost | BrokerState::Crashed { .. } => Some("is dead"),
+        BrokerState::Stopped => Some("is stopped"),
+        BrokerState::Starting => Some("starts"),
+        BrokerState::Suspended | BrokerState::Silent { .. } => Some("does not answer"),
+    }
+}
+
+fn describe_lost_leader(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
+    let Some(leader) = partition.leader else {
+        return Some("There is no leader, so no program can write or read.".to_owned());
+    };
+    let view = input.view;
+    let left_ms = input.card(leader)?.fenced_at_ms.and_then(|at_ms| at_ms.checked_sub(view.at_ms)).filter(|ms| *ms > 0);
+    let absence = describe_absence(input, leader).or(left_ms.map(|_| "is silent"))?;
+    let has_controller =
+        view.brokers.iter().any(|card| card.quorum == QuorumRoleView::Controller && card.state.is_responsive());
+    let next = match left_ms.map(|ms| ms.div_ceil(100)) {
+        _ if !has_controller => "no controller can pick another yet".to_owned(),
+        Some(tenths) => format!("the controller waits {}.{} s more for it", tenths / 10, tenths % 10),
+        None => "the controller has not picked another yet".to_owned(),
+    };
+    Some(format!("The leader {absence}, and {next}."))
+}
+
+/// The step of a record's way, while the clock is slow enough to read it.
+fn describe_slow_motion(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
+    let is_slow = !matches!(input.view.clock, ViewTimeMode::Live { speed_permille: 11.. });
+    let are_followers_well = partition.stalled_since_ms.is_none()
+        && partition.isr.iter().all(|broker| input.is_responsive(*broker))
+        && describe_cut_link(input, partition).is_none();
+    if !is_slow || !are_followers_well {
+        return None;
+    }
+    let in_flight = input.view.wire.iter().flat_map(|wire| &wire.messages).filter(|one| one.state.is_in_flight());
+    let step = in_flight.filter_map(|message| match route(input, partition, message)? {
+        (CLIENTS, _, RecordTrafficKind::Records) => Some("The producer sends a record to the leader."),
+        (_, CLIENTS, RecordTrafficKind::Records) => Some("The consumer fetches a record."),
+        (_, CLIENTS, RecordTrafficKind::Acknowledgement) => Some("The leader acknowledges the record to the producer."),
+        _ => None,
+    });
+    let waits = partition.log_end() > partition.high_watermark && partition.isr.len() > 1;
+    step.max().or(waits.then_some("The leader has a new record, and the followers fetch it.")).map(str::to_owned)
+}
+
+fn describe_truncation(_: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
+    let truncation = partition.truncation.as_ref()?;
+    let verb = match truncation.stage {
+        TruncationStage::Diverged | TruncationStage::FindingDivergence => "will delete",
+        TruncationStage::Truncated => "has deleted",
+        TruncationStage::Rejoining => return None,
+    };
+    let records = pluralize(truncation.record_count(), "record");
+    Some(format!("Broker {} {verb} {records} that the new leader does not have.", truncation.broker))
+}
+
+fn describe_new_leader(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
+    let (_, changed_ms) = input.geometry.partitions.iter().find(|(one, _)| one.name == partition.name)?;
+    let leader =
+        partition.leader.filter(|_| changed_ms.is_some_and(|at_ms| input.view.at_ms < at_ms + NEW_LEADER_MS))?;
+    Some(format!("The controller has made broker {leader} the new leader."))
+}
+
+fn describe_cut_link(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
+    let leader = partition.leader?;
+    if is_cut(input.view, leader, CLIENTS) {
+        return Some("The link of the clients to the leader is cut.".to_owned());
+    }
+    let follower = partition.replicas.iter().find(|replica| is_cut(input.view, leader, replica.broker))?;
+    Some(format!("Broker {} cannot fetch, because its link to the leader is cut.", follower.broker))
+}
+
+fn describe_stall(_: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
+    partition.stalled_since_ms?;
+    let slowest = partition.replicas.iter().filter(|one| one.in_isr && one.behind > 0).max_by_key(|one| one.behind);
+    Some(match slowest {
+        Some(replica) => format!("New records wait until broker {} has them too.", replica.broker),
+        None => "New records wait, because too few brokers have stored them.".to_owned(),
+    })
+}
+
+fn describe_follower(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
+    let replica = partition.replicas.iter().find(|one| !one.in_isr || !input.is_responsive(one.broker))?;
+    let (broker, leader, missing) = (replica.broker, partition.leader?, pluralize(replica.behind, "record"));
+    Some(match (describe_absence(input, broker), replica.behind) {
+        (Some(absence), 0) => format!("Broker {broker} {absence}, and broker {leader} leads without it."),
+        (Some(absence), _) => format!("Broker {broker} {absence} and misses {missing}, while broker {leader} leads."),
+        (None, 0) => format!("The leader does not wait for broker {broker} until it keeps up again."),
+        (None, _) => format!("Broker {broker} has {missing} to fetch from the leader."),
+    })
+}
+
+fn describe_health(input: &SceneInput<'_>) -> String {
+    let partitions = || input.partitions().map(|(_, partition)| partition);
+    let replicas = || partitions().flat_map(|partition| &partition.replicas);
+    let rate: u64 = partitions().filter_map(|partition| partition.records_per_s).sum();
+    let has_followers = partitions().any(|partition| partition.replicas.len() > 1);
+    let leaders = if partitions().count() > 1 { "The leaders take" } else { "The leader takes" };
+    let is_behind = partitions().any(|partition| partition.log_end() != partition.high_watermark)
+        || replicas().any(|replica| replica.behind > 0);
+    // The first few records are no rate yet.
+    let written: i64 = partitions().filter_map(PartitionDetailView::log_end).sum();
+    if rate > 1 && rate < written.unsigned_abs() {
+        let followers = if has_followers { ", and the followers fetch them" } else { "" };
+        format!("{leaders} {} records a second{followers}.", format_count(rate))
+    } else if replicas().any(|replica| replica.log_end.is_none()) {
+        "Every partition here has a leader.".to_owned()
+    } else if replicas().all(|replica| replica.log_end == Some(replica.log_start)) {
+        "There are no records yet.".to_owned()
+    } else if !has_followers {
+        "Each record is on one broker only.".to_owned()
+    } else if is_behind {
+        "The followers fetch new records from the leader.".to_owned()
+    } else {
+        "The followers have fetched every record from the leader.".to_owned()
+    }
+}

@@ -1,0 +1,109 @@
+//! Paints a scene as an SVG drawing, with shapes and text.
+//!
+//! Invariant: the drawing loads nothing, and looks the same with any monospaced font.
+
+use super::{Scene, SceneShape, SceneSymbol};
+use crate::pen::width;
+use crate::screenshot::{color_to_hex, escape_xml};
+use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
+use kafkarium_view::RecordTrafficKind;
+use ratatui::layout::Position;
+
+/// Width and height of a cell in the drawing.
+const CELL_SIZE: (i32, i32) = (9, 22);
+const MARGIN: i32 = 12;
+
+/// The centre of a cell.
+fn centre(at: Position) -> (i32, i32) {
+    (i32::from(at.x) * CELL_SIZE.0 + CELL_SIZE.0 / 2, i32::from(at.y) * CELL_SIZE.1 + CELL_SIZE.1 / 2)
+}
+
+impl SceneSymbol {
+    /// Its outline from the centre of its cell, as the data of a path, and whether it is filled.
+    fn outline(self) -> (&'static str, bool) {
+        const SQUARE: &str = "m-6-6h12v12h-12z";
+        match self {
+            SceneSymbol::Committed => (SQUARE, true),
+            SceneSymbol::Uncommitted => (SQUARE, false),
+            SceneSymbol::Diverged => ("m-6-6h12v12h-12zm0 12 12-12", false),
+            SceneSymbol::Missing => ("m-1-1h2v2h-2z", true),
+            SceneSymbol::Cross => ("m-5-5 10 10m0-10-10 10", false),
+            SceneSymbol::Leader => ("m0-6 6 6-6 6-6-6z", true),
+            SceneSymbol::HighWatermark => ("m0-10v20", false),
+            SceneSymbol::Message(RecordTrafficKind::Records) => ("m-5 0a5 5 0 0 0 10 0a5 5 0 0 0-10 0z", true),
+            SceneSymbol::Message(RecordTrafficKind::Fetch) => ("m-4 0a4 4 0 0 0 8 0a4 4 0 0 0-8 0z", false),
+            SceneSymbol::Message(RecordTrafficKind::Acknowledgement) => ("m-5 0 4 5 7-10", false),
+            SceneSymbol::ArrowLeft => ("m-6 0 8-4v8z", true),
+            SceneSymbol::ArrowRight => ("m6 0-8-4v8z", true),
+        }
+    }
+}
+
+impl Scene {
+    /// The scene as an `svg` element, in the colours of a theme.
+    pub fn to_svg(&self, theme: &Theme) -> String {
+        let canvas = color_to_hex(theme.bg(ThemeBackgroundRole::Canvas).bg.unwrap_or_default(), true);
+        let (x, y) = (i32::from(self.area.x) * CELL_SIZE.0 - MARGIN, i32::from(self.area.y) * CELL_SIZE.1 - MARGIN);
+        let wide = i32::from(self.area.width) * CELL_SIZE.0 + 2 * MARGIN;
+        let high = i32::from(self.area.height) * CELL_SIZE.1 + 2 * MARGIN;
+        let shapes: Vec<String> = self.shapes.iter().map(|shape| shape_to_svg(shape, theme, &canvas)).collect();
+        format!(
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"{x} {y} {wide} {high}\" width=\"{wide}\" height=\"{high}\" \
+             font-family=\"ui-monospace,Menlo,Consolas,'DejaVu Sans Mono',monospace\" font-size=\"15\" stroke-width=\"1.5\" \
+             stroke-linejoin=\"round\">\n<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{canvas}\"/>\n{}\n</svg>\n",
+            shapes.join("\n")
+        )
+    }
+}
+
+fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
+    let color = |role: ColorRole| color_to_hex(theme.fg(role).fg.unwrap_or_default(), false);
+    let stroke = |role: ColorRole, is_dashed: bool| {
+        format!("stroke=\"{}\"{}", color(role), if is_dashed { " stroke-dasharray=\"5 4\"" } else { "" })
+    };
+    let rect = |(x, y): (i32, i32), wide: i32, high: i32, paint: &str| {
+        format!("<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" rx=\"5\" {paint}/>")
+    };
+    match shape {
+        SceneShape::Frame { area, role, is_dashed, .. } => {
+            let (x, y) = centre(area.as_position());
+            let (y, high) = if area.height == 1 { (y - 10, 20) } else { (y, i32::from(area.height - 1) * CELL_SIZE.1) };
+            let paint = format!("fill=\"none\" {}", stroke(*role, *is_dashed));
+            rect((x, y), i32::from(area.width - 1) * CELL_SIZE.0, high, &paint)
+        }
+        SceneShape::Link { cells, role, is_dashed } => {
+            // It begins at the border of the box at its left.
+            let start = cells.first().map(|first| Position { x: first.x.saturating_sub(1), ..*first });
+            let points = start.iter().chain(cells).map(|at| centre(*at)).map(|(x, y)| format!("{x},{y}"));
+            let points = points.collect::<Vec<_>>().join(" ");
+            format!("<polyline points=\"{points}\" fill=\"none\" {}/>", stroke(*role, *is_dashed))
+        }
+        SceneShape::Text { at, text, role, is_bold } => {
+            let ((x, y), shown) = (centre(*at), text.trim());
+            let left = x - CELL_SIZE.0 / 2;
+            // It covers the border that it stands on.
+            let ground = rect((left, y - 7), i32::from(width(text)) * CELL_SIZE.0, 14, &format!("fill=\"{canvas}\""));
+            format!(
+                "{}<text x=\"{}\" y=\"{}\" textLength=\"{}\" fill=\"{}\"{}>{}</text>",
+                if shown.len() < text.len() { ground.as_str() } else { "" },
+                left + i32::from(text.starts_with(' ')) * CELL_SIZE.0,
+                y + 5,
+                i32::from(width(shown)) * CELL_SIZE.0,
+                color(*role),
+                if *is_bold { " font-weight=\"700\"" } else { "" },
+                escape_xml(shown)
+            )
+        }
+        SceneShape::Symbol { at, symbol, role, .. } => {
+            let ((x, y), (outline, is_filled)) = (centre(*at), symbol.outline());
+            let fill = if is_filled { color(*role) } else { canvas.to_owned() };
+            format!("<path d=\"M{x} {y}{outline}\" fill=\"{fill}\" {}/>", stroke(*role, false))
+        }
+        SceneShape::Timer { area, elapsed_permille } => {
+            let ((x, y), wide) = (centre(area.as_position()), i32::from(area.width - 1) * CELL_SIZE.0);
+            let done = wide * i32::from(*elapsed_permille) / 1_000;
+            rect((x, y - 5), wide, 10, &format!("fill=\"{canvas}\" {}", stroke(ColorRole::Lag, false)))
+                + &rect((x, y - 5), done, 10, &format!("fill=\"{}\"", color(ColorRole::Lag)))
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! The data of the scene, the picture of a topic with its clients: a few partitions, the messages that move records, and the layers.
+//!
+//! Not here: the layout and the painters (`tui/scene`).
+
+use super::PartitionDetailView;
+use kafkarium_protocol::ids::TopicId;
+use std::sync::Arc;
+
+/// The most partitions in a scene.
+pub const SCENE_PARTITIONS_MAX: i32 = 3;
+
+/// The requested partition and its neighbours.
+#[derive(Debug, Clone, PartialEq)]
+pub struct SceneTopicView {
+    pub id: TopicId,
+    /// How many partitions the topic has.
+    pub partition_count: usize,
+    /// By number, and never empty. Each has the time at which its leader took over from another broker, if that was observed.
+    pub partitions: Vec<(PartitionDetailView, Option<u64>)>,
+}
+
+/// A term that the scene shows only on request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SceneLayer {
+    Offsets,
+    Isr,
+    HighWatermark,
+    Epoch,
+}
+
+impl SceneLayer {
+    /// In the order in which a beginner learns them.
+    pub const ALL: [SceneLayer; 4] =
+        [SceneLayer::Offsets, SceneLayer::Isr, SceneLayer::HighWatermark, SceneLayer::Epoch];
+
+    /// Its word after `focus scene TOPIC`.
+    pub fn name(self) -> &'static str {
+        match self {
+            SceneLayer::Offsets => "offsets",
+            SceneLayer::Isr => "isr",
+            SceneLayer::HighWatermark => "high-watermark",
+            SceneLayer::Epoch => "epoch",
+        }
+    }
+}
+
+/// The part that a message has in the path of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RecordTrafficKind {
+    /// The request of a follower.
+    Fetch,
+    /// A Produce request, or the response to a fetch that has records.
+    Records,
+    /// A Produce response without an error.
+    Acknowledgement,
+}
+
+/// A message that carries, requests or acknowledges records.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecordTraffic {
+    pub kind: RecordTrafficKind,
+    /// The name or the id of each topic, and the partition. Empty if they are not known: a fetch session omits them, and the contents of a
+    /// large message are not kept.
+    pub partitions: Arc<[(Box<str>, TopicId, i32)]>,
+}
