@@ -228,7 +228,8 @@ pub struct GroupPredicateValues {
     /// See [`GroupMetric::Lag`]; `None` if it has committed nothing.
     pub lag: Option<i64>,
     pub committed: Vec<(PartitionArg, i64)>,
-    /// How many records are in which state, if it is a share group.
+    pub is_share_group: bool,
+    /// How many records are in which state, if it is a share group that has read some.
     pub share_stats: Option<ShareRecordCounts>,
 }
 

@@ -154,6 +154,7 @@ fn predicate_results_name_the_observed_value() {
                 generation,
                 lag: None,
                 committed,
+                is_share_group: share_stats.is_some(),
                 share_stats,
             })
         }

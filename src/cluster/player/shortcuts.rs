@@ -26,7 +26,8 @@ pub(super) fn shortcuts(cluster: &ClusterInventory) -> Vec<Shortcut> {
     let mut add = |name, check, lines: &[&str]| {
         all.push(Shortcut { name, check, lines: lines.iter().map(|line| (*line).to_owned()).collect() });
     };
-    add("create the topic again", Records, &[&format!("topic delete {topic}"), &format!("topic create {topic}")]);
+    // A client may have created it already, so a write creates it here.
+    add("create the topic again", Records, &[&format!("topic delete {topic}"), &format!("produce {topic}")]);
     add("delete the records", Retention, &[&format!("topic delete-records {partition}")]);
     if *replicas > 1 {
         add("drop replicas", Replicas, &[&format!("topic replicate {topic} 1")]);

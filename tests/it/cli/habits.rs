@@ -3,6 +3,7 @@
 use super::{home, run};
 use crate::child_process::run_with_input;
 use crate::support::{ServerProcess, eventually, kafkarium_command};
+use clap::error::ErrorKind as ClapErrorKind;
 use kafkarium::cli;
 use std::ffi::OsString;
 use std::fs;
@@ -208,6 +209,25 @@ fn collect_hints(path: &Path, hints: &mut Vec<String>) {
     for hint in lines.flat_map(|line| line.split('`').skip(1).step_by(2)) {
         hints.push(hint.split(['{', '}']).step_by(2).collect::<Vec<_>>().join("1"));
     }
+}
+
+#[test]
+fn every_hint_that_names_the_program_is_a_command_line_of_it() {
+    let mut hints = Vec::new();
+    collect_hints(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut hints);
+    // A placeholder or a name in capitals stands for a value that the test does not know.
+    hints.retain(|hint| hint.starts_with("kafkarium ") && !hint.contains(|c: char| c == '1' || c.is_ascii_uppercase()));
+    // These are the tags of an incident's blocks.
+    hints.retain(|hint| !["cause", "setup", "solution", "symptom"].iter().any(|role| hint.ends_with(role)));
+    assert!(hints.len() > 20, "{hints:?}");
+    let is_wrong = |hint: &&String| {
+        let words: Vec<OsString> = hint.split_whitespace().map(OsString::from).collect();
+        // A hint may name a command without its arguments.
+        cli::parse(&words).is_err_and(|error| {
+            matches!(error.kind(), ClapErrorKind::InvalidSubcommand | ClapErrorKind::UnknownArgument)
+        })
+    };
+    assert_eq!(hints.iter().filter(is_wrong).collect::<Vec<_>>(), Vec::<&String>::new());
 }
 
 #[test]

@@ -56,7 +56,7 @@ fn a_served_incident_shows_its_symptom_to_an_attached_class() {
     let (_, status) = run(home.path(), &["status", "-b", servers], "");
     assert!(status.contains("1 without a leader"), "{status}");
     let (_, page) = run(home.path(), &["attach", "-b", servers], "hint\n");
-    assert!(page.contains("a third of its writes time out") && page.contains("Hint 1 of 2"), "{page}");
+    assert!(page.contains("Checkout writes to the topic") && page.contains("Hint 1 of 2"), "{page}");
     drop(server.stdin.take());
     assert!(server.wait_exit().success());
 }

@@ -212,14 +212,15 @@ fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
 #[test]
 fn a_screen_of_80_by_24_has_the_evidence_and_the_replay_explains_the_cause() {
     let cases = [
-        ("new-pods-cannot-write", '1', "TLS", "certificate"),
-        ("the-import-is-slow", '4', "throttled", "quota"),
-        ("reports-have-gaps", '4', "", "etention"),
+        ("new-pods-cannot-write", "1", "TLS", "certificate"),
+        ("the-import-is-slow", "4j\n", "throttled", "quota"),
+        ("reports-have-gaps", "4", "empty", "etention"),
     ];
-    on_all_cores(&cases, |(name, key, evidence, cause)| {
+    on_all_cores(&cases, |(name, keys, evidence, cause)| {
         let mut learner = LessonConsole::new(name, ThemeName::Dark, 80, 24);
-        learner.press(KeyCode::Char(*key));
+        keys.chars().for_each(|key| learner.press(if key == '\n' { KeyCode::Enter } else { KeyCode::Char(key) }));
         assert!(screen(&mut learner).contains(evidence), "{}", screen(&mut learner));
+        assert!(!screen(&mut learner).contains(cause), "{}", screen(&mut learner));
         learner.press(KeyCode::Char('9'));
         point_at_evidence(&mut learner, true);
         answer(&mut learner, true);

@@ -332,9 +332,9 @@ fn reject_consumer_in_share_group(
     };
     let scope =
         ClusterReportScope { partitions: ReportItemSelection::None, groups: ReportItemSelection::One(group.clone()) };
-    match host.query_state(&scope, |cluster| cluster.group_metrics(group)?.share_stats) {
-        Some(_) => Err(CommandError::ShareGroup(group.clone())),
-        None => Ok(()),
+    match host.query_state(&scope, |cluster| cluster.group_metrics(group).is_some_and(|values| values.is_share_group)) {
+        true => Err(CommandError::ShareGroup(group.clone())),
+        false => Ok(()),
     }
 }
 

@@ -90,7 +90,9 @@ fn member_properties(
     }
     fields.push(("rebalance", format!("may take {}", format_duration(member.rebalance_timeout_ms)), ColorRole::Text));
     if member.throttle_ms > 0 {
-        let text = format!("up to {} after a request: it has used up a quota", format_duration(member.throttle_ms));
+        let is_concealed = view.lesson.as_ref().is_some_and(|lesson| lesson.conceals_cause());
+        let reason = if is_concealed { "" } else { ": it has used up a quota" };
+        let text = format!("up to {} after a request{reason}", format_duration(member.throttle_ms));
         fields.push(("throttled", text, ColorRole::Lag));
     }
     fields.extend(

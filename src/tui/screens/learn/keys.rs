@@ -20,7 +20,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("←", "one step back").with_hint(3, "←", |model| rewind_hint(model, "back")),
     key_binding("r", "repeat this step", update::replay_step)
         .overriding_global()
-        .with_hint(4, "r", |model| rewind_hint(model, "again")),
+        .with_hint(4, "r", |model| if model.learn.incident.is_some() { "" } else { rewind_hint(model, "again") }),
     key_binding("i", "a hint, in an incident", update::show_hint)
         .with_hint(3, "i", |model| incident_hint(model, "hint")),
     help_only_binding("g", "start again").with_hint(7, "g", |model| {

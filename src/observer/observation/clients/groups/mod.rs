@@ -20,7 +20,7 @@ use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::NON_CONSUMER_GROUP_TYPES;
-use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot, STREAMS_GROUP_TYPE};
+use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -182,7 +182,9 @@ pub fn group_predicate_stats(
     // The sum is only known if the lag of every partition is.
     let lag = behind.sum::<Option<u64>>().filter(|_| !committed.is_empty()).and_then(|lag| i64::try_from(lag).ok());
     let generation = (snapshot.generation >= 0).then_some(snapshot.generation);
-    Some(GroupPredicateValues { phase, members: snapshot.members.len(), generation, lag, committed, share_stats: None })
+    let (members, is_share_group) =
+        (snapshot.members.len(), snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE));
+    Some(GroupPredicateValues { phase, members, generation, lag, committed, is_share_group, share_stats: None })
 }
 
 impl ObservedGroups {
