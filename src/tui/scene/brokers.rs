@@ -111,7 +111,7 @@ impl LogColumns {
         let longest = input.partitions().map(|(_, partition)| width(&partition.name.to_string())).max().unwrap_or(0);
         let name = if input.geometry.partitions.len() > 1 { 2 + longest.min(row.width / 3) } else { 1 };
         let tags = 4 * u16::from(input.has_layer(SceneLayer::Isr)) + 9 * u16::from(input.has_layer(SceneLayer::Epoch));
-        let rest = skip_columns(row, name + 1 + u16::from(name > 1));
+        let rest = skip_columns(row, name + 2);
         let records = Rect { width: rest.width.saturating_sub(tags).max(rest.width.min(4)), ..rest };
         // The peak of the last minute keeps the scale during a failover.
         let topics = input.view.pipelines.iter().flat_map(|graph| &graph.topics);
@@ -181,7 +181,9 @@ fn add_labels(
         });
     }
     let name = skip_columns(Rect { y, ..columns.name }, 2);
-    scene.add_text(name, &truncate_partition_name(&partition.name.to_string(), name.width), dim, false);
+    let is_selected = is_up && partition.name == input.options.partition;
+    let role = if is_selected { ColorRole::Text } else { dim };
+    scene.add_text(name, &truncate_partition_name(&partition.name.to_string(), name.width), role, is_selected);
     let mut tags = Rect { y, ..columns.tags };
     if input.has_layer(SceneLayer::Isr) {
         scene.add_text(tags, if replica.in_isr { "ISR" } else { "" }, ColorRole::Sync, false);

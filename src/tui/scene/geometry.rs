@@ -107,8 +107,8 @@ impl<'a> SceneGeometry<'a> {
             has_boxes: density.has_boxes,
             has_client_boxes,
         };
-        // The links of followers run at the right of the brokers, in a column for each partition.
-        let broker_width = width - 2 * (client + lane) - 2 - density.partitions;
+        // The links of followers run at the right of the brokers.
+        let broker_width = width - 2 * (client + lane) - 3;
         let first = Rect::new(body.x + client + lane, top, broker_width, density.broker_height() + padding);
         geometry.stack_brokers(&cards, first, gap, density.rack_frames > 0);
         geometry

@@ -61,7 +61,7 @@ fn entries(scene: &Scene, input: &SceneInput<'_>, records_per_cell: i64) -> Vec<
         (is_in_log(Missing), Some(Missing), "missing"),
         (hidden > 0, None, &hidden_text),
         (true, None, &controller),
-        (has_messages, Some(Message(RecordTrafficKind::Records)), "records"),
+        (has_messages, Some(Message(RecordTrafficKind::Records)), "in transit"),
         (has_messages, Some(Message(RecordTrafficKind::Fetch)), "follower fetches"),
         (has_messages, Some(Message(RecordTrafficKind::Acknowledgement)), "acknowledged"),
         (input.topic.partition_count > 1, None, &parts),

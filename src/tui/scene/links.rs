@@ -54,7 +54,11 @@ pub(super) fn route(
 
 /// Adds the clients, then the links, then the dots.
 pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
-    let producers = client_names(input, |application| &application.writes);
+    let mut producers = client_names(input, |application| &application.writes);
+    if producers.is_empty() {
+        // A producer is counted only after its first acknowledgement.
+        producers.extend(last_sender_of_records(input));
+    }
     let consumers = client_names(input, |application| &application.reads);
     let source = add_clients(scene, input, ("producer", "write"), &producers, input.geometry.producers);
     let sink = add_clients(scene, input, ("consumer", "read"), &consumers, input.geometry.consumers);
@@ -96,6 +100,16 @@ fn client_names(input: &SceneInput<'_>, edges: fn(&PipelineApplication) -> &[Pip
     of_topic.map(|application| to_single_line(short_client_id(&application.name))).collect()
 }
 
+/// The client that sent the latest captured records for a shown partition.
+fn last_sender_of_records(input: &SceneInput<'_>) -> Option<String> {
+    input.view.wire.as_ref()?.messages.iter().rev().find_map(|message| {
+        let CapturedMessageEndpoint::Client(name) = &message.from else { return None };
+        let is_listed = !message.traffic.as_ref()?.partitions.is_empty();
+        let is_shown = input.partitions().any(|(_, partition)| route(input, partition, message).is_some());
+        (is_listed && is_shown).then(|| to_single_line(short_client_id(name)))
+    })
+}
+
 /// Adds the producers or the consumers in the middle of their column. Returns the row at which links end.
 fn add_clients(
     scene: &mut Scene,
@@ -120,7 +134,7 @@ fn add_clients(
     lines.push((last, ColorRole::Dim));
     lines.truncate(room);
     let height = (lines.len() as u16).max(2).saturating_add(border).min(column.height);
-    let area = Rect { y: column.y + (column.height - height) / 2, height, ..column };
+    let area = Rect { y: column.y + (column.height - height).div_ceil(2), height, ..column };
     let title = if clients.len() > 1 && area.width > 8 { format!("{kind}s") } else { kind.to_owned() };
     if has_box {
         scene.shapes.push(SceneShape::Frame { area, role: ColorRole::Dim, is_dashed: false, broker: None });
@@ -136,7 +150,8 @@ fn add_clients(
     Rect::new(area.x.saturating_sub(gap), area.y + u16::from(height > 1), area.width + gap, 1)
 }
 
-/// The links of the partition with this index: none without a leader.
+/// The links of the partition with this index: none without a leader. Only the selected partition has those of its followers, which would
+/// otherwise cross each other.
 fn links_of<'a>(
     input: &SceneInput<'_>,
     index: u16,
@@ -158,9 +173,10 @@ fn links_of<'a>(
     };
     let (left, right) = (of_leader.x, of_leader.right());
     let mut links = vec![link(CLIENTS, leader, (source.right(), source.y), left - 3, (left - 1, of_leader.y))];
-    let followers = partition.replicas.iter().map(|replica| replica.broker).filter(|broker| *broker != leader);
+    let replicas = partition.replicas.iter().map(|replica| replica.broker);
+    let followers = replicas.filter(|broker| *broker != leader && partition.name == input.options.partition);
     for (follower, of_follower) in followers.filter(|broker| input.is_responsive(*broker)).filter_map(row) {
-        links.push(link(leader, follower, (right, of_leader.y), right + 2 + index, (right, of_follower.y)));
+        links.push(link(leader, follower, (right, of_leader.y), right + 2, (right, of_follower.y)));
     }
     let near = partition.follower_readers.iter().filter_map(|reader| row(reader.broker));
     for (broker, of_broker) in near.chain([(leader, of_leader)]) {
@@ -181,14 +197,17 @@ fn progress_permille(message: &NetworkMessageRow, now_us: u64, least_us: u64) ->
     (progress < 1_000 || message.state.is_in_flight()).then_some(progress.min(999))
 }
 
-/// Adds the messages of one kind. Records travel along a link. Fetches and acknowledgements travel against it, one at a time.
+/// Adds the messages of one kind. Records travel along a link. Fetches and acknowledgements travel against it, one at a time, and only for the
+/// selected partition.
 fn add_dots(scene: &mut Scene, input: &SceneInput<'_>, link: &SceneLink<'_>, kind: RecordTrafficKind) {
-    let Some(wire) = &input.view.wire else { return };
+    let is_along = kind == RecordTrafficKind::Records;
+    let is_shown = is_along || link.partition.name == input.options.partition;
+    let Some(wire) = input.view.wire.as_ref().filter(|_| is_shown) else { return };
     let least_us = match input.view.clock {
         ViewTimeMode::Live { speed_permille } => DOT_MS * u64::from(speed_permille),
         ViewTimeMode::Paused { .. } | ViewTimeMode::Rewound { .. } => 0,
     };
-    let (is_along, is_still) = (kind == RecordTrafficKind::Records, input.options.reduced_motion);
+    let is_still = input.options.reduced_motion;
     let wanted = Some(if is_along { (link.from, link.to, kind) } else { (link.to, link.from, kind) });
     let messages = wire.messages.iter().filter(|message| route(input, link.partition, message) == wanted);
     let progress = messages.filter_map(|message| progress_permille(message, wire.at_us, least_us));
@@ -197,7 +216,7 @@ fn add_dots(scene: &mut Scene, input: &SceneInput<'_>, link: &SceneLink<'_>, kin
     let mut steps: Vec<usize> =
         progress.map(|done| if is_still { 500 } else { done as usize } * length / 1_000).collect();
     if steps.len() > DOTS_MAX {
-        let spacing = if is_along { 4 } else { length };
+        let spacing = if is_along { 5 } else { length };
         let phase = (wire.at_us * 5).checked_div(least_us).filter(|_| !is_still).unwrap_or(1) % spacing as u64;
         steps = (phase as usize..length).step_by(spacing).collect();
     } else if !is_along {

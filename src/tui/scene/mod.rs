@@ -2,10 +2,10 @@
 //!
 //! ```text
 //!                     ╭ broker 1 leader ──────────╮
-//!                 ╭──►│ ◆ ■ ■ ■ □                 │───┬──╮
+//!                 ╭──►│ ◆  ■ ■ ■ □                │───┬──╮
 //! ╭ producer ─╮   │   ╰───────────────────────────╯   ●  │  ╭ consumer ─╮
 //! │ shop      │─●─╯   ╭ broker 2 follower ────────╮   │  ╰─►│ billing   │
-//! ╰───────────╯       │   ■ ■ ■                   │◄──╯     ╰───────────╯
+//! ╰───────────╯       │    ■ ■ ■                  │◄──╯     ╰───────────╯
 //!                     ╰───────────────────────────╯
 //! ```
 //! [`Scene::new`] lays out shapes on a grid of cells. `cells` paints them in a terminal, and `svg` as a drawing.

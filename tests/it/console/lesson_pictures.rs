@@ -157,10 +157,14 @@ fn the_first_lesson_shows_the_record_the_death_and_the_new_leader() {
             reader.press(KeyCode::Enter);
             reader.wait_for_step();
             let screen = screenshot::to_text(&reader.buffer());
-            // Each broker's state, and its records.
-            let rows = screen.lines().filter(|row| row.contains("│ broker ") || row.contains("╎ broker "));
-            let symbols = |row: &str| row.chars().filter(|symbol| "✕◆■".contains(*symbol)).collect::<String>();
-            states.push(rows.map(symbols).collect::<Vec<_>>().join("|"));
+            // A broker is a row, or a box with its records in one of the next two rows.
+            let rows: Vec<&str> = screen.lines().collect();
+            let brokers = rows.iter().enumerate().filter_map(|(index, row)| {
+                let border = row.split_once(" broker ")?.0.chars().last().filter(|border| "│╎╭".contains(*border))?;
+                let text = rows[index..][..if border == '╭' { 3 } else { 1 }].concat();
+                Some(text.chars().filter(|symbol| "✕◆■".contains(*symbol)).collect::<String>())
+            });
+            states.push(brokers.collect::<Vec<_>>().join("|"));
         }
         states.retain(|glyphs| !glyphs.is_empty());
         states.dedup();

@@ -96,7 +96,11 @@ fn assert_agreement(scene: &Scene, world: &World, number: i32, context: &str) ->
             };
             assert_eq!(*symbol, expected, "{context}: {log:?}");
         }
-        assert_eq!(next, first.max(epochs.len() as i64), "{context}: the end of broker {broker}");
+        // A long diverged log goes on beyond the row.
+        let is_cut_off =
+            records.iter().any(|(_, symbol, log)| log.broker == *broker && *symbol == SceneSymbol::Diverged);
+        let end = first.max(epochs.len() as i64);
+        assert!(next == end || is_cut_off && next < end, "{context}: broker {broker} ends at {end}, not at {next}");
     }
     records.iter().filter(|(_, symbol, _)| *symbol == SceneSymbol::Diverged).count()
 }
@@ -147,11 +151,13 @@ fn a_dot_is_a_message_of_the_topic_and_follows_the_clock() {
     execute(&mut sim, &["produce stop"]);
     advance(&mut sim, 1_000);
     execute(&mut sim, &["produce orders --value lamp --acks 1", "pause"]);
-    while dots(&mut sim, false).len() != 1 {
-        execute(&mut sim, &["step 20ms"]);
-    }
+    let is_on_its_way = (0..30).any(|_| {
+        execute(&mut sim, &["run 20ms"]);
+        dots(&mut sim, false).len() == 1
+    });
+    assert!(is_on_its_way, "the record takes 200 ms to broker 2");
     let (before, still) = (dots(&mut sim, false), dots(&mut sim, true));
-    execute(&mut sim, &["step 100ms"]);
+    execute(&mut sim, &["run 100ms"]);
     assert!(dots(&mut sim, false).len() == 1 && dots(&mut sim, false) != before, "it moves");
     assert_eq!(dots(&mut sim, true), still);
     execute(&mut sim, &["rewind 100ms"]);
