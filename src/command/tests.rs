@@ -147,16 +147,10 @@ fn predicate_results_name_the_observed_value() {
             let phase = PredicateGroupState::Rebalancing;
             let committed = vec![(orders(0), 5)];
             let share_stats = Some(ShareRecordCounts { available: 3, acquired: 0, acknowledged: 9, archived: 1 });
-            let generation = Some(7);
-            (group == "app").then_some(GroupPredicateValues {
-                phase,
-                members: 2,
-                generation,
-                lag: None,
-                committed,
-                is_share_group: share_stats.is_some(),
-                share_stats,
-            })
+            let (members, generation, lag, is_share_group) = (2, Some(7), None, true);
+            let values =
+                GroupPredicateValues { phase, members, generation, lag, committed, is_share_group, share_stats };
+            (group == "app").then_some(values)
         }
         fn applications_using_topic(&self, does: PipelinePredicateDirection, topic: &str) -> Option<Vec<String>> {
             let readers = vec!["audit".to_owned(), "billing".to_owned()];
