@@ -156,7 +156,9 @@ pub(crate) fn start_on_live_cluster(
     output::print_notice("kafkarium: the incident starts, which takes up to half a minute");
     let (mut host, (sender, started)) = (LiveLessonHost::new(cluster.clone()), mpsc::channel());
     let starting = player.clone();
-    std::thread::Builder::new().name("incident".to_owned()).spawn(move || sender.send(starting.start(&mut host)))?;
+    std::thread::Builder::new()
+        .name("incident".to_owned())
+        .spawn(move || sender.send(starting.start(&mut host)).is_ok())?;
     let baseline = loop {
         match started.recv_timeout(SHUTDOWN_POLL_INTERVAL) {
             Ok(result) => break result.map_err(CliError::failed)?,

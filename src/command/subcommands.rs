@@ -527,6 +527,7 @@ pub enum OnOff {
 
 /// `produce TOPIC …` or `produce stop`.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "`Records` is the usual variant, and a box would only add an allocation")]
 pub enum ProduceOrStopCommand {
     /// Write records.
     Records(ProduceRecordsCommandArgs),

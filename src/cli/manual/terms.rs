@@ -21,7 +21,7 @@ No lesson explains these two:
 | term | meaning | page |
 |---|---|---|
 | ACL | A rule that allows or denies a user an operation on a topic, a group or the cluster. | [Access](access.md) |
-| ledger | The count of acknowledged and lost records. The console has all losses, and its other counts for kafkarium's producers. | [HTTP](http.md#the-ledger) |
+| ledger | The count of acknowledged and lost records, for all producers. The console's other counts cover only its own. | [HTTP](http.md#the-ledger) |
 ";
 
 /// The whole page.
