@@ -60,6 +60,8 @@ impl IncidentPublisher {
 struct ClassPage {
     /// `None` until a student's console has the incident.
     progress: Option<IncidentProgress>,
+    /// The cluster runs an incident that it has not published yet.
+    is_starting: bool,
     is_checking: bool,
     has_changed: bool,
 }
@@ -129,8 +131,8 @@ impl ClassIncident {
         refresh_student_page(&cluster, &handle);
         thread::Builder::new().name("incident".to_owned()).spawn(move || {
             while handle.strong_count() > 0 {
-                let is_published = refresh_student_page(&cluster, &handle);
-                thread::sleep(if is_published { REFRESH_INTERVAL } else { DETECTION_INTERVAL });
+                refresh_student_page(&cluster, &handle);
+                thread::sleep(if cluster.runs_incident() { REFRESH_INTERVAL } else { DETECTION_INTERVAL });
             }
         })?;
         Ok(ClassIncident { page, checker: None })
@@ -153,10 +155,13 @@ impl ClassIncident {
     }
 }
 
-/// Opens the page, or ends it if the teacher has solved the incident. False if the cluster publishes none.
-fn refresh_student_page(cluster: &AttachedCluster, page: &Weak<Mutex<ClassPage>>) -> bool {
-    let Some((published, page)) = cluster.fetch_incident().zip(page.upgrade()) else { return false };
+/// Opens the page, or ends it if the teacher has solved the incident.
+fn refresh_student_page(cluster: &AttachedCluster, page: &Weak<Mutex<ClassPage>>) {
+    let (runs_incident, published) = (cluster.runs_incident(), cluster.fetch_incident());
+    let Some(page) = page.upgrade() else { return };
     let mut page = lock(&page);
+    page.is_starting = runs_incident && published.is_none();
+    let Some(published) = published else { return };
     let is_known = |progress: &IncidentProgress| {
         let lesson = progress.player.lesson();
         (lesson.seed, &lesson.source) == (published.seed, &published.source)
@@ -172,7 +177,6 @@ fn refresh_student_page(cluster: &AttachedCluster, page: &Weak<Mutex<ClassPage>>
     if published.is_solved && page.progress.as_ref().is_some_and(|progress| progress.phase.conceals_cause()) {
         page.update(|progress| progress.end_check(Ok(())));
     }
-    true
 }
 
 impl SharedIncident for ClassIncident {
@@ -189,7 +193,8 @@ impl SharedIncident for ClassIncident {
     }
 
     fn conceals_cause(&self) -> bool {
-        lock(&self.page).progress.as_ref().is_some_and(|progress| progress.phase.conceals_cause())
+        let page = lock(&self.page);
+        page.is_starting || page.progress.as_ref().is_some_and(|progress| progress.phase.conceals_cause())
     }
 
     fn handle_action(&self, action: &LessonReaderAction) {

@@ -242,11 +242,11 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
         let mut view = self.active_backend_mut().view(request);
         if let Some(page) = self.shown_incident().and_then(SharedIncident::take_view) {
             let view = Arc::make_mut(&mut view);
-            if page.conceals_cause() {
-                view.conceal_causes(request.explain.as_ref());
-            }
             view.host.attached.iter_mut().for_each(|attached| attached.may_change = false);
             view.lesson = Some(page);
+        }
+        if self.conceals_cause() {
+            Arc::make_mut(&mut view).conceal_causes(request.explain.as_ref());
         }
         view
     }
