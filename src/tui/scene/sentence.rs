@@ -109,6 +109,7 @@ fn describe_slow_motion(input: &SceneInput<'_>, partition: &PartitionDetailView)
         _ => None,
     });
     let waits = partition.log_end() > partition.high_watermark && partition.isr.len() > 1;
+    // Of several steps the same one is chosen in every frame.
     step.max().or(waits.then_some("The leader has a new record, and the followers fetch it.")).map(str::to_owned)
 }
 
