@@ -4,7 +4,7 @@
 //! [`DOT_MS`]; in a pause and in the past every dot is where its message is.
 
 use super::geometry::ROOMY_WIDTH;
-use super::{Scene, SceneInput, SceneShape, SceneSymbol, row_inside};
+use super::{Scene, SceneInput, SceneShape, SceneSymbol, is_audit_reader, row_inside};
 use crate::pen::to_single_line;
 use crate::theme::ColorRole;
 use kafkarium_faults::{CLIENTS, FaultKind};
@@ -42,6 +42,9 @@ pub(super) fn route(
     message: &NetworkMessageRow,
 ) -> Option<(BrokerId, BrokerId, RecordTrafficKind)> {
     let (traffic, name) = (message.traffic.as_ref()?, &partition.name);
+    if matches!(&message.to, CapturedMessageEndpoint::Client(client) if is_audit_reader(client)) {
+        return None;
+    }
     let mut listed = traffic.partitions.iter();
     let is_listed = listed
         .any(|(topic, id, number)| *number == name.partition && (*id == input.topic.id || **topic == *name.topic));
@@ -86,8 +89,7 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
         }
     }
     for kind in [RecordTrafficKind::Fetch, RecordTrafficKind::Acknowledgement, RecordTrafficKind::Records] {
-        // A load checks its records with a consumer that is no application.
-        for link in links.iter().filter(|link| is_open(link) && (link.to != CLIENTS || !consumers.is_empty())) {
+        for link in links.iter().filter(|link| is_open(link)) {
             add_dots(scene, input, link, kind);
         }
     }

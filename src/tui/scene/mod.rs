@@ -28,7 +28,7 @@ use crate::theme::ColorRole;
 use geometry::SceneGeometry;
 use kafkarium_view::{
     BrokerCard, BrokerId, ClusterView, NetworkMessagesRequest, PartitionDetailRequest, PartitionDetailView,
-    PartitionName, RecordTrafficKind, SceneLayer, SceneTopicView, ViewRequest,
+    PartitionName, RecordTrafficKind, SceneLayer, SceneTopicView, ViewRequest, short_client_id,
 };
 use ratatui::layout::{Position, Rect};
 use std::ops::Range;
@@ -172,6 +172,11 @@ impl Scene {
     fn add_symbol(&mut self, at: Position, symbol: SceneSymbol, role: ColorRole) {
         self.shapes.push(SceneShape::Symbol { at, symbol, role, log: None });
     }
+}
+
+/// Whether a client only counts the records of the program's own workload. Pictures leave it out.
+pub(crate) fn is_audit_reader(client_id: &str) -> bool {
+    short_client_id(client_id) != client_id && client_id.ends_with("-reader")
 }
 
 /// An area without its first columns.

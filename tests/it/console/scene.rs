@@ -1,5 +1,6 @@
 //! The scene: it agrees with the simulator, and its screens at several sizes.
 
+use super::learn::LessonConsole;
 use super::topics::SimulatedConsole;
 use crate::support::on_all_cores;
 use kafkarium_command::parse_line;
@@ -12,8 +13,11 @@ use kafkarium_sim::world::World;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::scene::{Scene, SceneLogRange, SceneOptions, SceneShape, SceneSymbol};
+use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::{Theme, ThemeName};
-use kafkarium_view::{BrokerId, ConsoleBackend, PartitionName, RecordTrafficKind, SceneLayer, ViewRequest};
+use kafkarium_view::{
+    BrokerId, ConsoleBackend, LessonState, PartitionName, RecordTrafficKind, SceneLayer, ViewRequest,
+};
 use ratatui::layout::{Position, Rect};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -247,4 +251,25 @@ fn keys_and_clicks_act_on_the_scene() {
     (0..2).for_each(|_| console.press(KeyCode::Esc));
     let request = console.model.view_request();
     assert!(request.scene.is_none() && request.wire.is_none() && request.pipelines.is_none(), "{request:?}");
+}
+
+#[test]
+fn the_slow_motion_of_the_first_lesson_shows_each_step_of_a_record_and_ends_soon() {
+    let mut reader = LessonConsole::new("what-kafka-is-for", ThemeName::Dark, 80, 24);
+    let (mut screens, mut real_ms) = (String::new(), 0);
+    while reader.state() != LessonState::Finished {
+        if matches!(reader.state(), LessonState::Running(_)) {
+            reader.stage.advance(Duration::from_millis(40));
+            real_ms += 40;
+        } else {
+            reader.press(KeyCode::Enter);
+        }
+        screens += &screenshot::to_text(&reader.buffer());
+        assert!(real_ms < 12_000, "a reader waits too long: {:?}", reader.state());
+    }
+    let steps =
+        ["The producer sends", "The leader has a new record", "The leader acknowledges", "the controller waits"];
+    let positions = steps.map(|step| screens.find(step));
+    assert!(positions[0].is_some() && positions.is_sorted(), "{positions:?}");
+    assert!(!screens.contains("The consumer fetches"), "the load's own reader is no consumer");
 }

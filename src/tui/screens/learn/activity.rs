@@ -6,6 +6,7 @@
 use crate::glyphs;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
+use crate::scene::is_audit_reader;
 use crate::theme::ColorRole;
 use crate::widgets::mark;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
@@ -23,8 +24,6 @@ fn name_width(area: Rect) -> u16 {
 
 /// The client for the lesson's own commands in a simulated cluster.
 const ADMIN_CLIENT: &str = "admin";
-/// The suffix of consumers that only count the records of the program's own workload.
-const AUDIT_READER_SUFFIX: &str = "-reader";
 /// The most clients in the panel.
 const CLIENTS_MAX: usize = 3;
 
@@ -136,7 +135,7 @@ impl LessonClientStatus {
 }
 
 fn is_lesson_client(client: &str) -> bool {
-    client != ADMIN_CLIENT && (short_client_id(client) == client || !client.ends_with(AUDIT_READER_SUFFIX))
+    client != ADMIN_CLIENT && !is_audit_reader(client)
 }
 
 /// The clients by name, those with errors first.
