@@ -98,7 +98,7 @@ fn the_button_that_confirms_a_kill_stays_until_it_is_pressed() {
         assert!(has_button(&page), "{:?}", page.state.keys);
     }
     page.send(json!({ "type": "text", "text": "K" }));
-    page.run_until(|page| page.screen().contains("died") || page.screen().contains("is down"));
+    page.run_until(|page| page.state.status == "BROKER 1 DOWN");
 }
 
 #[test]

@@ -134,7 +134,7 @@ mod tests {
         ] {
             let refused = insert(rest).expect_err(rest).to_string();
             assert!(refused.starts_with(what) || rest.contains("over"), "{rest}: {refused}");
-            assert!(refused.ends_with("in Flink SQL"), "{refused}");
+            assert!(refused.ends_with("for Flink SQL"), "{refused}");
         }
         for rest in [
             "key, upper(value) from o where value ->> 'a' in ('limit', 'x', 'y', 'z') -- limit",
