@@ -26,7 +26,7 @@ test("a broker is killed by clicks, in the light theme of the system", async ({ 
     return label?.getBoundingClientRect().toJSON();
   });
   await page.mouse.click(card.x + 20, card.y + 5);
-  await button(page, "kill").click();
+  // Selecting a broker shows the effect of its kill, so the next click confirms.
   await button(page, "confirm: kill 3").click();
   await expect(screen(page)).toContainText(/Broker 3 (died|is down)/);
   await expect(screen(page).locator("span").last()).toHaveCSS("background-color", "rgb(238, 241, 245)");
