@@ -114,6 +114,8 @@ pub struct TerminalFrame {
 #[derive(Debug, Clone, PartialEq, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PageState {
+    /// The title of the open lesson or incident, for the browser's tab and history.
+    pub title: Option<String>,
     pub lesson: Option<LessonText>,
     /// The keys of the visible screen or dialog.
     pub keys: Vec<KeyButton>,

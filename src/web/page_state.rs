@@ -31,6 +31,7 @@ pub(crate) fn page_state(model: &Model, last_key: &str) -> PageState {
         None => cluster_headline(&model.view).chip,
     };
     PageState {
+        title: model.view.lesson.as_ref().map(|open| open.lesson.title.clone()),
         lesson: model.view.lesson.as_ref().map(|lesson| lesson_text(model, lesson)),
         keys: screen_buttons(model, last_key),
         screens: Screen::ALL.map(tab).into(),

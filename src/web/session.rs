@@ -30,6 +30,8 @@ use std::time::Duration;
 const CATCH_UP_MAX: Duration = Duration::from_millis(200);
 /// The largest lesson of a user, in bytes. The page sends one byte more of a larger file.
 const FILE_BYTES_MAX: usize = 256 << 10;
+/// The partition whose leader the first button kills.
+const DEMO_PARTITION: &str = "orders-0";
 /// Commands of the program that start or reach real brokers.
 const REAL_BROKER_COMMANDS: [&str; 4] = ["kafkarium", "attach", "serve", "up"];
 
@@ -123,11 +125,7 @@ impl BrowserSession {
             // A phone has no other keyboard for the fields of a dialog.
             PageInput::Line { line } if has_form(&self.driver.model) => self.send(Msg::Paste(line)),
             PageInput::Line { line } => self.send(Msg::Line(line)),
-            PageInput::Start { choice } => self.send(Msg::Line(match choice {
-                StartChoice::KillBroker => "kill leader of orders-0".to_owned(),
-                StartChoice::FirstLesson => format!("learn {}", kafkarium_lessons::lessons()[0].name),
-                StartChoice::FirstIncident => format!("learn {}", kafkarium_lessons::incidents()[0].name),
-            })),
+            PageInput::Start { choice } => self.start(choice),
             PageInput::File { name, bytes } => match read_lesson(&name, &bytes) {
                 Ok(lesson) => {
                     panic_link::set(None);
@@ -138,6 +136,21 @@ impl BrowserSession {
                 Err(text) => self.effects.push(PageEffect::Warning { text }),
             },
         }
+    }
+
+    fn start(&mut self, choice: StartChoice) {
+        let line = match choice {
+            StartChoice::KillBroker => {
+                // The buttons of the screen then act on the dead broker.
+                let model = &mut self.driver.model;
+                let row = model.view.rows.rows.iter().find(|row| row.name.to_string() == DEMO_PARTITION);
+                model.cluster.broker = row.and_then(|row| row.leader).or(model.cluster.broker);
+                format!("kill leader of {DEMO_PARTITION}")
+            }
+            StartChoice::FirstLesson => format!("learn {}", kafkarium_lessons::lessons()[0].name),
+            StartChoice::FirstIncident => format!("learn {}", kafkarium_lessons::incidents()[0].name),
+        };
+        self.send(Msg::Line(line));
     }
 
     /// Without a link, or with an invalid one, the page shows the demo workload.

@@ -87,6 +87,21 @@ fn the_page_opens_on_a_running_cluster_and_its_address_follows_the_commands() {
 }
 
 #[test]
+fn the_broker_that_the_first_button_kills_is_selected() {
+    let mut dead_brokers = Vec::new();
+    for seed in 1..=3 {
+        let mut page = TestPage::open(&format!("seed={seed}&do=0+demo&do=3+heal"), false);
+        page.run_until(|page| page.screen().contains("orders-0") && page.state.status == "HEALTHY");
+        page.send(json!({ "type": "start", "choice": "killBroker" }));
+        page.run_until(|page| page.screen().contains("✕ broker"));
+        let screen = page.screen();
+        let (_, selected) = screen.split_once("[✕ broker ").unwrap_or_else(|| panic!("{screen}"));
+        dead_brokers.extend(selected.chars().next());
+    }
+    assert!(dead_brokers.iter().any(|id| *id != '1'), "broker 1 is selected from the start");
+}
+
+#[test]
 fn the_button_that_confirms_a_kill_stays_until_it_is_pressed() {
     let mut page = TestPage::open("seed=1", false);
     let has_button = |page: &TestPage| page.state.keys.iter().any(|button| button.label.starts_with("confirm: kill"));

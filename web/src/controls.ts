@@ -18,6 +18,7 @@ export function keyInput(name: string): PageInput {
 }
 
 export class PageControls {
+  private readonly defaultTitle = document.title;
   private shownTitle = "";
 
   constructor(send: (input: PageInput) => void) {
@@ -35,6 +36,7 @@ export class PageControls {
   }
 
   show(state: PageState): void {
+    document.title = state.title === null ? this.defaultTitle : `${state.title} · kafkarium`;
     document.body.classList.toggle("in-lesson", state.lesson !== null);
     showButtons(byId("keys"), state.keys);
     showButtons(byId("lesson-keys"), state.lesson?.keys ?? []);

@@ -8,7 +8,7 @@ const SCORES_KEY = "kafkarium.lessons";
 export function applyEffect(effect: PageEffect): void {
   switch (effect.type) {
     case "address":
-      ignoreRefusal(() => history.replaceState(null, "", addressOf(effect.fragment)));
+      ignoreRefusal(() => setAddress(effect.fragment));
       break;
     case "shareLink":
       showLink(addressOf(effect.fragment));
@@ -35,6 +35,14 @@ export function applyEffect(effect: PageEffect): void {
 
 function addressOf(fragment: string): string {
   return Object.assign(new URL(location.href), { hash: fragment }).href;
+}
+
+/** Each lesson and incident gets an entry in the history. A frame adds none, because its host shares the history. */
+function setAddress(fragment: string): void {
+  const lessonOf = (query: string) => /(?:^|[#&])((?:lesson|incident)=[^&]*)/.exec(query)?.[1];
+  const isNavigation = window === window.top && lessonOf(fragment) !== lessonOf(location.hash);
+  if (isNavigation) history.pushState(null, "", addressOf(fragment));
+  else history.replaceState(null, "", addressOf(fragment));
 }
 
 /** A sandboxed frame refuses storage and history, and the page works without them. */

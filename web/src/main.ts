@@ -27,12 +27,13 @@ async function start(): Promise<void> {
   const controls = new PageControls(send);
   const onResponse = ({ frame, state, effects }: PageResponse) => {
     if (!byId("busy").hidden) showBusy("");
+    // The address changes before the title, so that the earlier entry of the history keeps its title.
+    effects.forEach(applyEffect);
     if (frame !== null) terminal.show(frame);
     if (state !== null) {
       controls.show(state);
       saveScores(state.scores);
     }
-    effects.forEach(applyEffect);
   };
   const listener = { onResponse, onBusy: () => showBusy("Working …"), onPanic: showPanic };
   const connection = new WorkerConnection(WORKER_SOURCE, byId("module").textContent ?? "", listener);
@@ -49,6 +50,7 @@ async function start(): Promise<void> {
   listenToFiles(send);
   // An embedded page leaves the focus to its host.
   if (window === window.top) terminal.focus();
+  else document.body.classList.add("embedded");
 }
 
 function listenToControls(send: (input: PageInput) => void, terminal: ConsoleTerminal): void {

@@ -55,6 +55,7 @@ export interface LessonText {
 }
 
 export interface PageState {
+  title: string | null;
   lesson: LessonText | null;
   keys: KeyButton[];
   screens: KeyButton[];

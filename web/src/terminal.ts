@@ -17,8 +17,13 @@ const USUAL_SIZE = { columns: 80, rows: 24 };
 /** For this long after an input every frame is drawn, and then one in `IDLE_FRAME_MS`. */
 const ACTIVE_MS = 8_000;
 const IDLE_FRAME_MS = 250;
-/** No cursor, no wrapping, mouse reports with drags, and bracketed paste. */
-const MODES = "\x1b[?25l\x1b[?7l\x1b[?1002h\x1b[?1006h\x1b[?2004h";
+/**
+ * The alternate screen, whose rows stay in place in a resize; no cursor, no wrapping, mouse reports with drags, and
+ * bracketed paste.
+ */
+const MODES = "\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?1002h\x1b[?1006h\x1b[?2004h";
+/** The buttons of the wheel in a mouse report. */
+const [WHEEL_UP, WHEEL_DOWN] = [64, 65];
 const [CSI, PASTE_START, PASTE_END] = ["\x1b[", "\x1b[200~", "\x1b[201~"];
 
 /** The console's names of keys, by the browser's. */
@@ -52,6 +57,7 @@ export class ConsoleTerminal {
     this.terminal.write(MODES);
     this.terminal.attachCustomKeyEventHandler((event) => this.onKey(event));
     this.terminal.onData((data) => this.onData(data));
+    this.listenToScrolling();
     // A tap must not open the keyboard of a phone: the page has a field for commands.
     this.terminal.textarea?.setAttribute("inputmode", "none");
     this.terminal.textarea?.setAttribute("aria-label", "Console. F6 goes to the buttons.");
@@ -105,6 +111,27 @@ export class ConsoleTerminal {
 
   focus(): void {
     this.terminal.focus();
+  }
+
+  /** The style sheet decides with `touch-action` whether the wheel and swipes scroll the page or the console. */
+  private listenToScrolling(): void {
+    const scrollsPage = () => getComputedStyle(this.element).touchAction === "auto";
+    const onWheel = (event: WheelEvent) => (event.ctrlKey || scrollsPage()) && event.stopPropagation();
+    this.element.addEventListener("wheel", onWheel, { capture: true, passive: true });
+    let lastY = 0;
+    this.element.addEventListener("pointerdown", (event) => {
+      lastY = event.clientY;
+    });
+    this.element.addEventListener("pointermove", ({ pointerType, clientX, clientY }) => {
+      if (pointerType !== "touch" || scrollsPage()) return;
+      const { left, top, width, height } = this.element.getBoundingClientRect();
+      const rowHeight = height / this.terminal.rows;
+      if (Math.abs(clientY - lastY) < rowHeight) return;
+      const column = Math.max(0, Math.floor(((clientX - left) / width) * this.terminal.cols));
+      const row = Math.max(0, Math.floor((clientY - top) / rowHeight));
+      this.send({ type: "mouse", button: clientY < lastY ? WHEEL_DOWN : WHEEL_UP, column, row });
+      lastY = clientY;
+    });
   }
 
   /** Returns whether xterm.js has to handle the key: it composes text, also from dead keys. */

@@ -1,0 +1,60 @@
+/** What a user expects of any web page: the history, the title, scrolling and zoom. */
+
+import { copyFile, writeFile } from "node:fs/promises";
+import { pathToFileURL } from "node:url";
+import { expect } from "@playwright/test";
+import { button, open, PAGE_FILE, PHONE, screen, test } from "./page";
+
+test("Back leaves a lesson, Forward returns to it, and the title names it", async ({ page }) => {
+  await open(page);
+  await button(page, "Take the first lesson").click();
+  await expect(page).toHaveTitle(/^What Kafka is for.* · kafkarium$/);
+  await expect(page).toHaveURL(/lesson=what-kafka-is-for/);
+  await page.evaluate(() => history.back());
+  await expect(screen(page)).toContainText("orders-0");
+  await expect(page).toHaveTitle(/^kafkarium: /);
+  await page.evaluate(() => history.forward());
+  await expect(page).toHaveTitle(/^What Kafka is for/);
+});
+
+test("the wheel over a frame that was not clicked scrolls its host", async ({ page }, info) => {
+  await copyFile(PAGE_FILE, info.outputPath("kafkarium.html"));
+  const frame = `<iframe src="kafkarium.html#lesson=leader-failover" width="100%" height="640"></iframe>`;
+  await writeFile(info.outputPath("course.html"), `${frame}<p style="height: 3000px">`);
+  await page.goto(pathToFileURL(info.outputPath("course.html")).href);
+  await expect(page.frameLocator("iframe").locator(".xterm-rows")).toContainText("1 / 9");
+  await page.mouse.move(400, 300);
+  await page.mouse.wheel(0, 200);
+  await expect.poll(() => page.evaluate(() => scrollY)).toBeGreaterThan(0);
+});
+
+test("in a low window the text has room, and the picture covers no button", async ({ page }) => {
+  await page.setViewportSize({ width: 600, height: 640 });
+  await open(page, "incident=checkout-times-out&seed=7");
+  await expect(screen(page)).toContainText("orders");
+  expect((await page.locator("#reading").boundingBox())?.height).toBeGreaterThan(150);
+  // 1280x650 at a zoom of 200 %.
+  await page.setViewportSize({ width: 640, height: 325 });
+  await button(page, "hint").click();
+  await expect(page.getByRole("article")).toContainText("Hint 1 of");
+});
+
+test.describe("on a phone", () => {
+  test.use(PHONE);
+
+  test("the header is the first row, and swipes scroll the list of lessons", async ({ page, context }) => {
+    await open(page, "seed=1");
+    await expect(screen(page).locator("> div").first()).toContainText(/T\s\d/);
+    await page.getByLabel("Screen", { exact: true }).selectOption("Learn");
+    await expect(screen(page)).toContainText("Follow one record");
+    const touchscreen = await context.newCDPSession(page);
+    await expect(async () => {
+      await touchscreen.send("Input.dispatchTouchEvent", { type: "touchStart", touchPoints: [{ x: 100, y: 400 }] });
+      for (let y = 380; y > 200; y -= 20) {
+        await touchscreen.send("Input.dispatchTouchEvent", { type: "touchMove", touchPoints: [{ x: 100, y }] });
+      }
+      await touchscreen.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
+      await expect(screen(page)).not.toContainText("Follow one record", { timeout: 1_000 });
+    }).toPass();
+  });
+});
