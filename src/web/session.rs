@@ -22,7 +22,7 @@ use kafkarium_tui::saved_lesson::lesson_text_and_message;
 use kafkarium_tui::screen::Screen;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_view::lesson_model::Lesson;
-use kafkarium_view::{ConsoleBackend, LessonView};
+use kafkarium_view::{ConsoleBackend, LessonView, PartitionDetailRequest, PartitionName, ViewRequest};
 use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,8 +30,8 @@ use std::time::Duration;
 const CATCH_UP_MAX: Duration = Duration::from_millis(200);
 /// The largest lesson of a user, in bytes. The page sends one byte more of a larger file.
 const FILE_BYTES_MAX: usize = 256 << 10;
-/// The partition whose leader the first button kills.
-const DEMO_PARTITION: &str = "orders-0";
+/// The first button kills the leader of its first partition.
+const DEMO_TOPIC: &str = "orders";
 /// Commands of the program that start or reach real brokers.
 const REAL_BROKER_COMMANDS: [&str; 4] = ["kafkarium", "attach", "serve", "up"];
 
@@ -142,10 +142,13 @@ impl BrowserSession {
         let line = match choice {
             StartChoice::KillBroker => {
                 // The buttons of the screen then act on the dead broker.
-                let model = &mut self.driver.model;
-                let row = model.view.rows.rows.iter().find(|row| row.name.to_string() == DEMO_PARTITION);
-                model.cluster.broker = row.and_then(|row| row.leader).or(model.cluster.broker);
-                format!("kill leader of {DEMO_PARTITION}")
+                let partition = PartitionName::new(DEMO_TOPIC, 0);
+                let line = format!("kill leader of {partition}");
+                let partition_detail = Some(PartitionDetailRequest { partition, from: 0, to: 0 });
+                let view = self.backend.view(&ViewRequest { partition_detail, ..ViewRequest::default() });
+                let selected = &mut self.driver.model.cluster.broker;
+                *selected = view.partition_detail.as_ref().and_then(|detail| detail.leader).or(*selected);
+                line
             }
             StartChoice::FirstLesson => format!("learn {}", kafkarium_lessons::lessons()[0].name),
             StartChoice::FirstIncident => format!("learn {}", kafkarium_lessons::incidents()[0].name),

@@ -78,7 +78,7 @@ impl TestPage {
 #[test]
 fn the_page_opens_on_a_running_cluster_and_its_address_follows_the_commands() {
     let mut page = TestPage::open("", false);
-    page.run_until(|page| page.screen().contains("orders-0") && page.state.status == "HEALTHY");
+    page.run_until(|page| page.screen().contains("orders") && page.state.status == "HEALTHY");
     assert!(!page.effects.iter().any(|effect| matches!(effect, PageEffect::Address { .. })));
     page.send(json!({ "type": "start", "choice": "killBroker" }));
     let Some(PageEffect::Address { fragment }) = page.effects.last() else { panic!("{:?}", page.effects) };
@@ -91,7 +91,7 @@ fn the_broker_that_the_first_button_kills_is_selected() {
     let mut dead_brokers = Vec::new();
     for seed in 1..=3 {
         let mut page = TestPage::open(&format!("seed={seed}&do=0+demo&do=3+heal"), false);
-        page.run_until(|page| page.screen().contains("orders-0") && page.state.status == "HEALTHY");
+        page.run_until(|page| page.screen().contains("orders") && page.state.status == "HEALTHY");
         page.send(json!({ "type": "start", "choice": "killBroker" }));
         page.run_until(|page| page.screen().contains("✕ broker"));
         let screen = page.screen();
