@@ -99,6 +99,7 @@ impl SimReplayArgs {
             self.socket.as_deref(),
             None,
             &format!("kafkarium replay {which}{}", self.world.to_flags()),
+            None,
         )
     }
 
@@ -108,7 +109,7 @@ impl SimReplayArgs {
         }
         let link: RunLink = text.parse().map_err(CliError::usage)?;
         let (warning, is_lesson) = (link.version_warning(), link.origin.is_lesson());
-        let repro_command = format!("kafkarium replay '{link}'");
+        let (repro_command, screen_name) = (format!("kafkarium replay '{link}'"), link.screen.clone());
         let mut sim = RunLinkReplay::new(link).finish();
         if let Some(warning) = warning {
             output::print_notice(&format!("kafkarium: {warning}"));
@@ -117,7 +118,7 @@ impl SimReplayArgs {
             }
         }
         if !is_lesson || self.console.is_line_mode() {
-            return run_sim_console(sim, &self.console, self.socket.as_deref(), None, &repro_command);
+            return run_sim_console(sim, &self.console, self.socket.as_deref(), None, &repro_command, screen_name);
         }
         let home = SimConsoleBackend::open(RunLinkReplay::new(RunLink::demo(random_seed())).finish())?;
         let api = home.api();
@@ -125,7 +126,7 @@ impl SimReplayArgs {
         let api = backend.install_forwarding_api(api);
         let _control = self.socket.as_deref().map(|path| bind_control_socket(path, api)).transpose()?;
         backend.open_lesson_sim(sim)?;
-        let console = ConsoleOptions { starts_in_lesson: true, ..self.console.options() };
+        let console = ConsoleOptions { starts_in_lesson: true, screen_name, ..self.console.options() };
         run::run_console(backend, console).map(|_| ()).map_err(CliError::from)
     }
 }
@@ -142,6 +143,7 @@ pub(super) fn run_sim_console(
     socket: Option<&Path>,
     http: Option<HttpListener>,
     repro_command: &str,
+    screen_name: Option<String>,
 ) -> CliResult {
     let shutdown = if console.is_line_mode() { Some(register_shutdown_flag()?) } else { None };
     let is_paused = sim.time_to_next_event().is_none();
@@ -154,7 +156,10 @@ pub(super) fn run_sim_console(
     let panic_slot = backend.panic_handle();
     let result = match shutdown {
         Some(shutdown) => console.run_line_mode(&mut backend, &shutdown, is_paused),
-        None => run::run_console(LessonBackend::new(backend), console.options()).map(|_| ()).map_err(CliError::from),
+        None => {
+            let options = ConsoleOptions { screen_name, ..console.options() };
+            run::run_console(LessonBackend::new(backend), options).map(|_| ()).map_err(CliError::from)
+        }
     };
     match panic_slot.message() {
         None => result,

@@ -208,7 +208,7 @@ impl UpArgs {
         let log_dirs = self.host.log_dirs.map(|count| format!(" --log-dirs {count}")).unwrap_or_default();
         let repro_command = format!("kafkarium up --sim --seed {seed} --brokers {brokers}{racks}{log_dirs}");
         let http = self.host.http.bind()?;
-        replay::run_sim_console(sim, &self.console, self.host.socket.as_deref(), http, &repro_command)
+        replay::run_sim_console(sim, &self.console, self.host.socket.as_deref(), http, &repro_command, None)
     }
 
     /// Opens the page for a port in use, with its process and free ports.

@@ -56,10 +56,12 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
     {
         return learn::presenter::draw_presenter_mode(pen, model, view, lesson, frame.area);
     }
-    header::draw(pen, model, view, frame);
-    match lesson {
-        Some(lesson) => learn::draw_headline(pen, lesson, frame),
-        None => draw_headline(pen, view, frame),
+    if !model.shows_only_lesson_picture() {
+        header::draw(pen, model, view, frame);
+        match lesson {
+            Some(lesson) => learn::draw_headline(pen, lesson, frame),
+            None => draw_headline(pen, view, frame),
+        }
     }
     if let Some(y) = frame.ledger {
         draw_ledger_row(pen, view, frame, y);

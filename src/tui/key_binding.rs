@@ -4,6 +4,7 @@
 //!
 //! Not here: the tables (`keymap`, and each screen's `keys`).
 
+use super::keymap::key_for_name;
 use super::model::Model;
 use super::msg::Cmd;
 use kafkarium_view::{ClusterHostView, ClusterView, ViewTimeMode};
@@ -215,14 +216,23 @@ impl ScreenKeymap {
         self.0.iter().filter(is_listed).map(|row| (&row.requirement, row.keys, row.help))
     }
 
-    /// The present hint row: keys and their words, in order.
+    /// The present hint row: keys and their words, in order. A page has buttons for the single keys.
     pub fn hints(self, model: &Model) -> Vec<(&'static str, &'static str)> {
+        self.all_hints(model).filter(|(keys, _)| !model.is_in_page || key_for_name(keys).is_none()).collect()
+    }
+
+    /// The hints that name a single key.
+    pub fn button_hints(self, model: &Model) -> Vec<(&'static str, &'static str)> {
+        self.all_hints(model).filter(|(keys, _)| key_for_name(keys).is_some()).collect()
+    }
+
+    fn all_hints(self, model: &Model) -> impl Iterator<Item = (&'static str, &'static str)> {
         let host = &model.view.host;
         let mut hints: Vec<KeyHint> =
             self.0.iter().filter(|row| row.requirement.is_available(host)).filter_map(|row| row.hint).collect();
         hints.sort_by_key(|hint| hint.position);
         let labels = hints.into_iter().map(|hint| (hint.keys, (hint.label)(model)));
-        labels.filter(|(_, label)| !label.is_empty()).collect()
+        labels.filter(|(_, label)| !label.is_empty())
     }
 }
 

@@ -9,6 +9,8 @@
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+// Only the terminal and plain mode use some functions.
+#![cfg_attr(target_family = "wasm", allow(dead_code))]
 
 mod attached;
 pub mod commands;

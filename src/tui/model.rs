@@ -21,6 +21,11 @@ use std::sync::Arc;
 pub use super::screen::Screen;
 pub use super::screens::cluster::ClusterPane;
 
+/// The name of the scene in a link.
+const SCENE_NAME: &str = "scene";
+/// The name of the page's first screen in a link. A terminal opens the scene.
+pub const START_NAME: &str = "start";
+
 /// The state of the console.
 #[derive(Debug, Clone, Default)]
 pub struct Model {
@@ -40,8 +45,9 @@ pub struct Model {
     pub mouse: bool,
     /// Whether the legend is shown.
     pub legend: bool,
-    /// Whether the front end shows `pending_confirm` as a button, which must not vanish before a click.
-    pub has_confirm_button: bool,
+    /// Whether a web page surrounds the console. It shows the text of lessons, the keys as buttons, and `pending_confirm` as a
+    /// button that must not vanish before a click.
+    pub is_in_page: bool,
     /// The open screen.
     pub screen: Screen,
     pub cluster: cluster::ClusterScreen,
@@ -143,11 +149,35 @@ impl Model {
     /// The frame for a view. Tabs and ledger have rows even at 80 × 24, but not in a lesson, which needs the rows for its text.
     pub(crate) fn layout_for_view(&self, area: Rect, view: &ClusterView) -> Option<ScreenLayout> {
         let frame = ScreenLayout::new(area, self.timeline_height())?;
-        let is_lesson = view.lesson.is_some() && self.screen == Screen::Learn;
+        if self.shows_only_lesson_picture() {
+            return Some(ScreenLayout { body: Rect { height: frame.timeline.y - area.y, ..area }, ..frame });
+        }
+        let is_lesson = view.lesson.is_some() && self.screen == Screen::Learn && !self.is_in_page;
         let has_gaps = view.host.attached.as_ref().is_some_and(|attached| !attached.missing.is_empty());
         let has_row = (view.ledger.is_some() || has_gaps) && !is_lesson;
         let frame = if is_lesson { frame } else { frame.with_tabs_row() };
         Some(if has_row { frame.with_ledger_row() } else { frame })
+    }
+
+    /// Whether the console has neither header nor headline, because the page around it shows the rest of a lesson.
+    pub fn shows_only_lesson_picture(&self) -> bool {
+        let is_lesson = self.view.lesson.as_ref().is_some_and(|lesson| lesson.incident.is_none());
+        self.is_in_page && is_lesson && self.screen == Screen::Learn
+    }
+
+    /// The name of the visible screen in a link.
+    pub fn screen_name(&self) -> String {
+        let is_scene = self.screen == Screen::Cluster && self.cluster.shows_scene;
+        if is_scene { SCENE_NAME.to_owned() } else { self.screen.spec().name.to_lowercase() }
+    }
+
+    /// Opens the screen that a link names. Returns whether there is one with this name.
+    pub fn open_named_screen(&mut self, name: &str) -> bool {
+        self.cluster.shows_scene = [SCENE_NAME, START_NAME].contains(&name);
+        let named = Screen::ALL.into_iter().find(|screen| screen.spec().name.eq_ignore_ascii_case(name));
+        let screen = named.or(self.cluster.shows_scene.then_some(Screen::Cluster));
+        self.screen = screen.unwrap_or(self.screen);
+        screen.is_some()
     }
 
     /// The screen that is drawn: in a lesson the one that it describes.
@@ -166,6 +196,9 @@ impl Model {
             Some(lesson) if self.screen == Screen::Learn && learn::presenter::is_presented(self, lesson) => {
                 Some(ScreenLayout::for_lesson_pane(self.area))
             }
+            Some(lesson) if self.screen == Screen::Learn && self.is_in_page => {
+                Some(learn::layout_below_title(learn::layout_for_lesson(self, frame, lesson).cluster_pane))
+            }
             Some(lesson) if self.screen == Screen::Learn => {
                 Some(learn::cluster_pane_layout(frame, lesson.lesson.scenes.len()))
             }
@@ -175,7 +208,11 @@ impl Model {
 
     /// The rows that the screen leaves for the timeline.
     pub(crate) fn timeline_height(&self) -> TimelineHeight {
-        if self.cluster.dense { TimelineHeight::Least } else { self.screen.spec().timeline_height }
+        if self.cluster.dense || self.shows_only_lesson_picture() {
+            TimelineHeight::Least
+        } else {
+            self.screen.spec().timeline_height
+        }
     }
 
     /// The length of the timeline. A lesson takes seconds, which would fill only a few columns of the usual length.

@@ -2,12 +2,15 @@
 //!
 //! Not here: the layout and the painters (`tui/scene`).
 
-use super::PartitionDetailView;
+use super::{BrokerId, PartitionDetailView};
 use kafkarium_protocol::ids::TopicId;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The most partitions in a scene.
 pub const SCENE_PARTITIONS_MAX: i32 = 3;
+/// The most records of a log whose values a scene shows.
+pub const SCENE_VALUES_MAX: i64 = 8;
 
 /// The requested partition and its neighbours.
 #[derive(Debug, Clone, PartialEq)]
@@ -17,6 +20,8 @@ pub struct SceneTopicView {
     pub partition_count: usize,
     /// By number, and never empty. Each has the time at which its leader took over from another broker, if that was observed.
     pub partitions: Vec<(PartitionDetailView, Option<u64>)>,
+    /// The values of records by partition, broker and offset. Only a simulated cluster has them, for short logs and short texts.
+    pub values: BTreeMap<(i32, BrokerId, i64), String>,
 }
 
 /// A term that the scene shows only on request.

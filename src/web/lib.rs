@@ -1,7 +1,7 @@
 //! The console in a browser, without the browser: a function from a request of the page to a response.
 //!
-//! `web/` has the page. It sends input and the time as JSON (`messages`), and gets terminal output and the state of its
-//! buttons. Console, simulator and lessons are those of the terminal program.
+//! `web/` has the page. It sends input and the time as JSON (`messages`), and gets terminal output, the scene as SVG, and
+//! the state of its texts and buttons. Console, simulator and lessons are those of the terminal program.
 //!
 //! Invariants: no clock, thread, file or random number is used here, and the module imports no function. So tests run natively.
 //!
@@ -11,10 +11,13 @@
 mod checks;
 #[cfg(target_family = "wasm")]
 mod exports;
+mod lesson_text;
 pub mod messages;
 mod page_state;
 pub mod panic_link;
+mod scene;
 mod screen;
 pub mod session;
+mod start;
 #[cfg(test)]
 mod tests;

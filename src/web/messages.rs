@@ -56,6 +56,10 @@ pub enum PageInput {
     Start {
         choice: StartChoice,
     },
+    /// Filters the list of lessons.
+    Search {
+        text: String,
+    },
     /// A lesson of the user.
     File {
         name: String,
@@ -69,23 +73,25 @@ pub enum PageInput {
     },
 }
 
-/// The three ways on from the running cluster.
+/// The buttons of the page's header.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum StartChoice {
     KillBroker,
     FirstLesson,
     FirstIncident,
+    /// The first screen, with the present cluster.
+    Scene,
 }
 
-/// The room for the terminal, and the preferences of the system.
+/// The room for the terminal and for the scene, in cells, and the preferences of the system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Viewport {
     pub columns: u16,
     pub rows: u16,
-    /// A phone: the page shows the text of a lesson, and the terminal only its picture.
-    pub is_compact: bool,
+    pub scene_columns: u16,
+    pub scene_rows: u16,
     pub is_light: bool,
     pub reduces_motion: bool,
 }
@@ -95,6 +101,8 @@ pub struct Viewport {
 #[serde(rename_all = "camelCase")]
 pub struct PageResponse {
     pub frame: Option<TerminalFrame>,
+    /// `None` if it has not changed.
+    pub scene: Option<SceneFrame>,
     /// `None` if it has not changed.
     pub state: Option<PageState>,
     pub effects: Vec<PageEffect>,
@@ -110,13 +118,54 @@ pub struct TerminalFrame {
     pub ansi: String,
 }
 
-/// Everything on the page outside the terminal.
+/// A scene as a drawing.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct SceneFrame {
+    pub svg: String,
+    /// What happens now.
+    pub sentence: String,
+    /// The brokers and links that offer faults. Later ones cover earlier ones.
+    pub targets: Vec<SceneTarget>,
+}
+
+/// A broker or a link of a scene.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct SceneTarget {
+    pub name: String,
+    /// Left, top, width and height, in thousandths of the drawing.
+    pub bounds: [i32; 4],
+    /// Each has its line as its key.
+    pub commands: Vec<KeyButton>,
+}
+
+/// What the main part of the page shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum PagePicture {
+    #[default]
+    Console,
+    /// The terminal, with only the part of the cluster that a lesson describes.
+    LessonCells,
+    Scene,
+    LessonList,
+}
+
+/// Everything on the page outside the terminal and the scene.
 #[derive(Debug, Clone, PartialEq, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PageState {
     /// The title of the open lesson or incident, for the browser's tab and history.
     pub title: Option<String>,
+    pub picture: PagePicture,
+    /// `Some` on the first screen.
+    pub start: Option<StartScreen>,
     pub lesson: Option<LessonText>,
+    /// The lessons that match the search, while the picture is their list.
+    pub lessons: Vec<LessonListEntry>,
+    /// Whether a dialog or a count of hands takes all keys.
+    pub is_modal: bool,
+    /// The reply to a command, while no terminal shows it.
+    pub reply: Option<String>,
     /// The keys of the visible screen or dialog.
     pub keys: Vec<KeyButton>,
     /// The tabs; the visible one is pressed.
@@ -126,13 +175,59 @@ pub struct PageState {
     pub scores: LessonScores,
 }
 
+/// The controls of the first screen.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StartScreen {
+    /// It breaks the cluster, or heals it. It has its line as its key.
+    pub button: KeyButton,
+    /// How time passes, if that is not real time.
+    pub clock_notice: String,
+}
+
+/// A lesson or an incident in the list.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LessonListEntry {
+    pub name: String,
+    pub title: String,
+    pub summary: String,
+    pub section: String,
+    /// Empty until it is finished.
+    pub result: String,
+    pub is_selected: bool,
+}
+
+/// The size of a lesson's text.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum LessonTextSize {
+    Reader,
+    Presenter,
+    SmallPresenter,
+}
+
+/// The hands of a class for an answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AnswerVotes {
+    pub count: u32,
+    /// The hands for all answers.
+    pub total: u32,
+    /// Whether the presenter types this count.
+    pub is_typed: bool,
+}
+
 /// The present step of a lesson.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct LessonText {
     pub title: String,
+    pub size: LessonTextSize,
     pub paragraphs: Vec<TextParagraph>,
     /// The answers to the open question; the chosen one is pressed.
     pub answers: Vec<KeyButton>,
+    /// For each of the answers, if the class has voted.
+    pub votes: Vec<AnswerVotes>,
     /// The commands that the hints of an incident name. Each has its line as its key.
     pub commands: Vec<KeyButton>,
     pub keys: Vec<KeyButton>,
@@ -145,6 +240,8 @@ pub struct TextParagraph {
     pub spans: Vec<TextSpan>,
     /// Whether it has columns to keep.
     pub is_monospace: bool,
+    /// `Some` for a revealed answer on which a class has voted.
+    pub votes: Option<AnswerVotes>,
 }
 
 /// A piece of a paragraph.
@@ -166,6 +263,12 @@ pub struct KeyButton {
     pub key: String,
     pub label: String,
     pub is_pressed: bool,
+}
+
+impl KeyButton {
+    pub(crate) fn new(key: impl Into<String>, label: impl Into<String>) -> KeyButton {
+        KeyButton { key: key.into(), label: label.into(), is_pressed: false }
+    }
 }
 
 /// Something that only the page can do.

@@ -3,11 +3,15 @@
 //! Invariant: virtual time passes only in requests, and at most [`CATCH_UP_MAX`] of real time counts in one. So a page that
 //! sends none is paused.
 //!
-//! Not here: the cells of the terminal (`screen`) and the buttons (`page_state`).
+//! Not here: the cells of the terminal (`screen`), the drawing (`scene`), the first screen (`start`) and the buttons (`page_state`).
 
-use crate::messages::{PageEffect, PageInput, PageRequest, PageResponse, PageState, StartChoice, Viewport};
+use crate::messages::{
+    PageEffect, PageInput, PagePicture, PageRequest, PageResponse, PageState, SceneFrame, StartChoice, Viewport,
+};
 use crate::page_state::{has_form, page_state};
-use crate::screen::{TerminalScreen, console_size};
+use crate::scene::scene_frame;
+use crate::screen::TerminalScreen;
+use crate::start::{self, SlowMotion};
 use crate::{checks, panic_link};
 use kafkarium_command::WEB_PAGE;
 use kafkarium_player::{LessonBackend, RunLinkReplay, fill_in_outputs, parse_lesson};
@@ -17,17 +21,25 @@ use kafkarium_tui::commands::palette_commands;
 use kafkarium_tui::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::keymap::key_for_name;
+use kafkarium_tui::model::START_NAME;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::saved_lesson::lesson_text_and_message;
+use kafkarium_tui::scene::SceneOptions;
 use kafkarium_tui::screen::Screen;
+use kafkarium_tui::screens::learn::lesson_scene_options;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_view::lesson_model::Lesson;
-use kafkarium_view::{ConsoleBackend, LessonView, PartitionDetailRequest, PartitionName, ViewRequest};
+use kafkarium_view::{ConsoleBackend, PartitionDetailRequest, PartitionName, ViewRequest, ViewTimeMode};
+use ratatui::layout::Rect;
 use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
 const CATCH_UP_MAX: Duration = Duration::from_millis(200);
+/// The time between two frames of a scene in which time passes. Its dots move without any change of the cluster.
+const SCENE_FRAME_TIME: Duration = Duration::from_millis(66);
+/// The most columns and rows.
+const SIZE_MAX: u16 = 500;
 /// The largest lesson of a user, in bytes. The page sends one byte more of a larger file.
 const FILE_BYTES_MAX: usize = 256 << 10;
 /// The first button kills the leader of its first partition.
@@ -41,6 +53,10 @@ pub struct BrowserSession {
     backend: LessonBackend<InteractiveSim, InteractiveSim>,
     /// The link that is being opened. Meanwhile the console takes no input.
     opening: Option<RunLinkReplay>,
+    /// The screen that it names.
+    opening_screen: Option<String>,
+    /// `Some` while the first screen is open.
+    start: Option<SlowMotion>,
     viewport: Viewport,
     screen: TerminalScreen,
     /// The time of the last request.
@@ -49,8 +65,12 @@ pub struct BrowserSession {
     last_key: String,
     /// What the page has.
     sent_state: PageState,
+    sent_scene: Option<SceneFrame>,
+    drawn_at: Duration,
     /// The address may be out of date.
     has_input: bool,
+    /// How many inputs of an incident the address has.
+    address_inputs: usize,
     effects: Vec<PageEffect>,
 }
 
@@ -61,18 +81,23 @@ impl Default for BrowserSession {
         let backend = LessonBackend::with_base(RunLinkReplay::new(empty).finish());
         let theme = Theme::new(ThemeName::Dark).with_color_depth(ColorDepth::TrueColor);
         let mut driver = ConsoleModelDriver::new(&backend, theme, 80, 24);
-        driver.model.has_confirm_button = true;
+        driver.model.is_in_page = true;
         BrowserSession {
             driver,
             backend,
             opening: None,
-            viewport: Viewport { columns: 80, rows: 24, ..Viewport::default() },
+            opening_screen: None,
+            start: None,
+            viewport: Viewport { columns: 80, rows: 24, scene_columns: 80, scene_rows: 18, ..Viewport::default() },
             screen: TerminalScreen::default(),
             now: Duration::ZERO,
             seed: 1,
             last_key: String::new(),
             sent_state: PageState::default(),
+            sent_scene: None,
+            drawn_at: Duration::ZERO,
             has_input: false,
+            address_inputs: 0,
             effects: Vec::new(),
         }
     }
@@ -91,13 +116,22 @@ impl BrowserSession {
         if self.opening.is_none() {
             self.driver.poll_cluster(&mut self.backend, now);
             self.run_page_commands();
-            if !is_tick || self.driver.is_frame_due(now) {
+            if !is_tick || self.time_until_scene_frame().map_or(self.driver.is_frame_due(now), |left| left.is_zero()) {
                 self.draw(&mut response);
             }
             self.update_links();
-            response.wait_ms = if is_behind { 0 } else { whole_millis(self.driver.input_timeout(now)) };
+            let wait = self.time_until_scene_frame().unwrap_or(self.driver.input_timeout(now));
+            response.wait_ms = if is_behind { 0 } else { whole_millis(wait) };
         }
         PageResponse { effects: std::mem::take(&mut self.effects), ..response }
+    }
+
+    /// `None` unless a scene moves.
+    fn time_until_scene_frame(&self) -> Option<Duration> {
+        let model = &self.driver.model;
+        let is_live = matches!(model.view.clock, ViewTimeMode::Live { .. });
+        let is_moving = is_live && self.sent_state.picture == PagePicture::Scene && !model.theme.reduced_motion;
+        is_moving.then(|| (self.drawn_at + SCENE_FRAME_TIME).saturating_sub(self.now))
     }
 
     fn apply_input(&mut self, input: PageInput) {
@@ -119,13 +153,14 @@ impl BrowserSession {
             PageInput::Text { text } => text.chars().for_each(|one| self.press(&one.to_string(), KeyModifiers::NONE)),
             PageInput::Paste { text } => self.send(Msg::Paste(text)),
             PageInput::Mouse { button, column, row } => {
-                let event = mouse_event(button, column, row.saturating_add(self.screen.first_row()));
+                let event = mouse_event(button, column, row);
                 event.into_iter().for_each(|event| self.send(Msg::Mouse(event)));
             }
             // A phone has no other keyboard for the fields of a dialog.
             PageInput::Line { line } if has_form(&self.driver.model) => self.send(Msg::Paste(line)),
             PageInput::Line { line } => self.send(Msg::Line(line)),
             PageInput::Start { choice } => self.start(choice),
+            PageInput::Search { text } => self.driver.model.learn.search(&text),
             PageInput::File { name, bytes } => match read_lesson(&name, &bytes) {
                 Ok(lesson) => {
                     panic_link::set(None);
@@ -152,20 +187,43 @@ impl BrowserSession {
             }
             StartChoice::FirstLesson => format!("learn {}", kafkarium_lessons::lessons()[0].name),
             StartChoice::FirstIncident => format!("learn {}", kafkarium_lessons::incidents()[0].name),
+            StartChoice::Scene => {
+                self.has_input = true;
+                return self.open_screen(START_NAME);
+            }
         };
         self.send(Msg::Line(line));
     }
 
-    /// Without a link, or with an invalid one, the page shows the demo workload.
+    /// Opens the screen that a link names.
+    fn open_screen(&mut self, name: &str) {
+        self.driver.model.overlays.clear();
+        if !self.driver.model.open_named_screen(name) {
+            self.effects.push(PageEffect::Warning { text: "The link names a screen that does not exist.".to_owned() });
+        } else if name == START_NAME && self.backend.active_sim().lesson_view().is_none() {
+            self.start.get_or_insert_default();
+        }
+    }
+
+    /// The console takes over the cluster of the first screen.
+    fn leave_start(&mut self) {
+        if let Some(mut slow_motion) = self.start.take() {
+            slow_motion.set(self.backend.base_sim(), false);
+            self.driver.model.cluster.shows_scene = false;
+        }
+    }
+
+    /// Without a link, or with an invalid one, the page shows its first screen.
     fn open_link(&mut self, fragment: &str) {
         let link = match fragment.parse::<RunLink>() {
-            _ if fragment.is_empty() => RunLink::demo(self.seed),
+            _ if fragment.is_empty() => start::link(),
             Ok(link) => link,
             Err(error) => {
                 self.effects.push(PageEffect::Warning { text: format!("The link cannot be opened: {error}.") });
-                RunLink::demo(self.seed)
+                start::link()
             }
         };
+        self.opening_screen.clone_from(&link.screen);
         self.effects.extend(link.version_warning().map(|text| PageEffect::Warning { text }));
         panic_link::set(Some(link.clone()));
         self.opening = Some(RunLinkReplay::new(link));
@@ -191,6 +249,7 @@ impl BrowserSession {
         let screen = if lesson.is_some() { Screen::Learn } else { Screen::Cluster };
         lesson.into_iter().for_each(|sim| self.backend.open_lesson_sim(sim).expect("it needs no thread"));
         self.on_cluster_switched(screen);
+        self.opening_screen.take().into_iter().for_each(|name| self.open_screen(&name));
         panic_link::follow(self.backend.active_sim());
     }
 
@@ -221,6 +280,9 @@ impl BrowserSession {
             name => key_for_name(name).or_else(|| name.strip_prefix('F')?.parse().ok().map(KeyCode::F)),
         };
         if let Some(code) = code {
+            if self.driver.model.overlays.is_empty() {
+                self.leave_start();
+            }
             name.clone_into(&mut self.last_key);
             self.send(Msg::Key(KeyEvent::new(code, modifiers)));
         }
@@ -232,19 +294,11 @@ impl BrowserSession {
         // Otherwise they would take the key.
         model.toasts.clear();
         model.overlays.clear();
-        if self.viewport.is_compact {
-            // The page shows the whole text, so ↵ has nothing to scroll to.
-            model.learn.scroll = usize::from(u16::MAX);
-        }
         self.press(name, KeyModifiers::NONE);
-        if self.is_incident_on_phone() {
+        // The page shows an incident's text beside every screen.
+        if self.backend.active_sim().lesson_view().is_some_and(|lesson| lesson.conceals_cause()) {
             self.driver.model.screen = screen;
         }
-    }
-
-    /// The page shows the incident's text, so the terminal is free for the other screens.
-    fn is_incident_on_phone(&self) -> bool {
-        self.viewport.is_compact && self.driver.model.view.lesson.as_ref().is_some_and(LessonView::conceals_cause)
     }
 
     fn send(&mut self, msg: Msg) {
@@ -269,7 +323,8 @@ impl BrowserSession {
             Cmd::Copy(text) => match text.strip_prefix(WEB_PAGE).and_then(|rest| rest.strip_prefix('#')) {
                 Some(fragment) => {
                     self.driver.model.overlays.clear();
-                    (PageEffect::ShareLink { fragment: fragment.to_owned() }, None)
+                    let link = fragment.parse().map(|link| self.with_screen(link).to_string());
+                    (PageEffect::ShareLink { fragment: link.unwrap_or_else(|_| fragment.to_owned()) }, None)
                 }
                 None => (PageEffect::Copy { text }, Some("Copied.".to_owned())),
             },
@@ -301,35 +356,83 @@ impl BrowserSession {
     }
 
     fn draw(&mut self, response: &mut PageResponse) {
-        // The size depends on the view, and the view on the size.
-        self.driver.refresh_view(&mut self.backend);
-        if self.is_incident_on_phone() && self.driver.model.screen == Screen::Learn {
-            self.driver.model.screen = Screen::Cluster;
+        let (area, size) = (self.driver.model.area, [self.viewport.columns, self.viewport.rows]);
+        let [columns, rows] = size.map(|cells| cells.clamp(1, SIZE_MAX));
+        if (columns, rows) != (area.width, area.height) {
+            self.driver.dispatch_message(&mut self.backend, Msg::Resize(columns, rows));
         }
-        let (area, size) = (self.driver.model.area, console_size(&self.driver.model, self.viewport));
-        if size != (area.width, area.height) {
-            self.driver.dispatch_message(&mut self.backend, Msg::Resize(size.0, size.1));
-            self.driver.refresh_view(&mut self.backend);
+        self.driver.refresh_view(&mut self.backend);
+        if self.driver.model.screen != Screen::Cluster {
+            self.leave_start();
         }
         self.run_page_commands();
-        response.frame = self.screen.draw(&self.driver.model, self.viewport);
-        let state = page_state(&self.driver.model, &self.last_key);
+        let (model, scene) = (&self.driver.model, self.scene_options());
+        if let Some(slow_motion) = &mut self.start {
+            slow_motion.set(self.backend.base_sim(), start::is_failover(&model.view));
+        }
+        let picture = match &scene {
+            Some(_) => PagePicture::Scene,
+            None if !model.overlays.is_empty() => PagePicture::Console,
+            None if model.shows_only_lesson_picture() => PagePicture::LessonCells,
+            None if model.screen == Screen::Learn && model.view.lesson.is_none() => PagePicture::LessonList,
+            None => PagePicture::Console,
+        };
+        if matches!(picture, PagePicture::Console | PagePicture::LessonCells) {
+            response.frame = self.screen.draw(model);
+        }
+        let [columns, rows] = [self.viewport.scene_columns, self.viewport.scene_rows].map(|cells| cells.min(SIZE_MAX));
+        let scene = scene.map(|options| scene_frame(model, &options, Rect::new(0, 0, columns, rows)));
+        if scene != self.sent_scene {
+            response.scene.clone_from(&scene);
+            self.sent_scene = scene;
+        }
+        let start = self.start.as_ref().map(|slow_motion| start::controls(&model.view, slow_motion));
+        let state = page_state(model, picture, start, &self.last_key);
         if state != self.sent_state {
             self.sent_state = state.clone();
             response.state = Some(state);
         }
         self.driver.on_frame_drawn(self.now);
+        self.drawn_at = self.now;
     }
 
-    /// After an input, the address names the run. It has the moment only while time is paused.
+    /// What the drawing shows; `None` if the page shows something else.
+    fn scene_options(&self) -> Option<SceneOptions> {
+        let model = Some(&self.driver.model).filter(|model| model.overlays.is_empty())?;
+        match self.start {
+            Some(_) => model.scene_options().map(|options| SceneOptions { selected_broker: None, ..options }),
+            None => lesson_scene_options(model).filter(|_| model.shows_only_lesson_picture()),
+        }
+    }
+
+    /// Adds the visible screen to a link, unless the link opens that anyway.
+    fn with_screen(&self, link: RunLink) -> RunLink {
+        let model = &self.driver.model;
+        let usual = if link.origin.is_lesson() { Screen::Learn } else { Screen::Cluster };
+        let is_usual = model.screen == usual && !(usual == Screen::Cluster && model.cluster.shows_scene);
+        let name = if self.start.is_some() { START_NAME.to_owned() } else { model.screen_name() };
+        RunLink { screen: (!is_usual).then_some(name), ..link }
+    }
+
+    /// After an input, the address names the run, the screen and the progress in an incident. It has the moment only
+    /// while time is paused.
     fn update_links(&mut self) {
         let sim = self.backend.active_sim();
-        if !std::mem::take(&mut self.has_input) {
+        let inputs = sim.incident_inputs();
+        let has_progress = std::mem::replace(&mut self.address_inputs, inputs.len()) != inputs.len();
+        if !std::mem::take(&mut self.has_input) && !has_progress {
             return panic_link::set_time(sim.timeline().now());
         }
         panic_link::follow(sim);
-        let link = sim.run_link().map(|link| RunLink { until: link.until.filter(|_| sim.is_paused()), ..link });
-        self.effects.push(PageEffect::Address { fragment: link.map(|link| link.to_string()).unwrap_or_default() });
+        let (is_paused, inputs) = (sim.is_paused(), inputs.to_vec());
+        let fragment = sim.run_link().map_or(String::new(), |link| {
+            let link = self.with_screen(RunLink { until: link.until.filter(|_| is_paused), ..link });
+            // Progress beyond the limits of a link is not kept.
+            let with_progress =
+                Some(&link).filter(|_| !inputs.is_empty()).map(|link| RunLink { inputs, ..link.clone() });
+            with_progress.and_then(|link| link.to_checked_string().ok()).unwrap_or_else(|| link.to_string())
+        });
+        self.effects.push(PageEffect::Address { fragment });
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests of a session through the JSON of the page. `web/tests` has the same in a browser.
 
-use crate::messages::{PageEffect, PageState};
+use crate::messages::{LessonTextSize, PageEffect, PagePicture, PageState, SceneFrame};
 use crate::panic_link;
 use crate::session::BrowserSession;
 use serde_json::{Value, json};
@@ -10,17 +10,19 @@ struct TestPage {
     session: BrowserSession,
     terminal: vt100::Parser,
     state: PageState,
+    scene: Option<SceneFrame>,
     effects: Vec<PageEffect>,
     now_ms: u64,
 }
 
 impl TestPage {
-    fn open(fragment: &str, is_compact: bool) -> TestPage {
+    fn open(fragment: &str, is_phone: bool) -> TestPage {
         let (session, terminal) = (BrowserSession::default(), vt100::Parser::default());
-        let mut page = TestPage { session, terminal, state: PageState::default(), effects: Vec::new(), now_ms: 0 };
+        let mut page =
+            TestPage { session, terminal, state: PageState::default(), scene: None, effects: Vec::new(), now_ms: 0 };
         page.send(json!({ "type": "open", "fragment": fragment, "seed": 7, "scores": "not JSON" }));
-        let columns = if is_compact { 60 } else { 120 };
-        let viewport = json!({ "type": "viewport", "columns": columns, "rows": 24, "isCompact": is_compact, "isLight": false, "reducesMotion": false });
+        let columns = if is_phone { 60 } else { 120 };
+        let viewport = json!({ "type": "viewport", "columns": columns, "rows": 24, "sceneColumns": columns * 2 / 3, "sceneRows": 18, "isLight": false, "reducesMotion": false });
         page.send(viewport);
         page.run_until(|page| !page.state.screens.is_empty());
         page
@@ -36,6 +38,7 @@ impl TestPage {
             self.terminal.process(frame.ansi.as_bytes());
         }
         self.state = response.state.unwrap_or_else(|| self.state.clone());
+        self.scene = response.scene.or(self.scene.take());
         self.effects.extend(response.effects);
     }
 
@@ -66,6 +69,29 @@ impl TestPage {
         spans.map(|span| &*span.text).collect()
     }
 
+    fn sentence(&self) -> &str {
+        self.scene.as_ref().map_or("", |scene| &scene.sentence)
+    }
+
+    /// Presses the button of the first screen, which has to have this label.
+    fn press_start_button(&mut self, label: &str) {
+        let button = self.state.start.clone().expect("the first screen").button;
+        assert_eq!(button.label, label);
+        self.run_line(&button.key);
+    }
+
+    fn is_slow(&self) -> bool {
+        self.state.start.as_ref().is_some_and(|start| start.clock_notice.starts_with("Slow motion"))
+    }
+
+    fn address(&self) -> &str {
+        let mut addresses = self.effects.iter().filter_map(|effect| match effect {
+            PageEffect::Address { fragment } => Some(fragment),
+            _ => None,
+        });
+        addresses.next_back().map_or("", String::as_str)
+    }
+
     fn last_warning(&self) -> &str {
         let mut warnings = self.effects.iter().filter_map(|effect| match effect {
             PageEffect::Warning { text } => Some(text),
@@ -76,14 +102,96 @@ impl TestPage {
 }
 
 #[test]
-fn the_page_opens_on_a_running_cluster_and_its_address_follows_the_commands() {
+fn the_first_screen_kills_the_leader_in_slow_motion_and_starts_it_again() {
     let mut page = TestPage::open("", false);
-    page.run_until(|page| page.screen().contains("orders") && page.state.status == "HEALTHY");
-    assert!(!page.effects.iter().any(|effect| matches!(effect, PageEffect::Address { .. })));
-    page.send(json!({ "type": "start", "choice": "killBroker" }));
-    let Some(PageEffect::Address { fragment }) = page.effects.last() else { panic!("{:?}", page.effects) };
-    assert!(fragment.contains("+kill+") && !fragment.contains("at="), "{fragment}");
-    assert!(panic_link::text().is_some_and(|link| link.starts_with(fragment) && link.contains("&at=")));
+    page.run_until(|page| page.sentence().starts_with("The leader takes"));
+    assert_eq!((page.state.picture, page.address(), page.is_slow()), (PagePicture::Scene, "", false));
+    page.press_start_button("Kill the leader");
+    let killed_ms = page.now_ms;
+    assert!(page.address().contains("+kill+2") && !page.address().contains("at="), "{}", page.address());
+    assert!(panic_link::text().is_some_and(|link| link.contains("+kill+2&at=")));
+    page.run_until(|page| page.sentence().starts_with("The leader is dead, and the controller waits"));
+    page.run_until(|page| page.sentence() == "The controller has made broker 3 the new leader.");
+    assert!(page.is_slow() && page.now_ms > killed_ms + 3_000, "{} ms", page.now_ms - killed_ms);
+    page.run_until(|page| page.sentence().starts_with("Broker 2 is dead and misses") && !page.is_slow());
+    assert!(TestPage::open(page.address(), false).sentence().starts_with("The leader is dead"));
+    page.press_start_button("Start broker 2 again");
+    page.run_until(|page| page.sentence().starts_with("The leader takes"));
+    page.press_start_button("Kill the leader");
+    page.run_until(TestPage::is_slow);
+    // The console runs in real time.
+    page.send(json!({ "type": "text", "text": "1" }));
+    page.run_until(|page| page.screen().contains("orders-0") && page.screen().contains("● LIVE  T"));
+    assert_eq!((page.state.picture, page.address().contains("screen=")), (PagePicture::Console, false));
+}
+
+#[test]
+fn every_fault_that_the_scene_offers_has_an_effect_and_is_healed() {
+    let mut page = TestPage::open("", true);
+    let is_healthy =
+        |page: &TestPage| page.state.start.as_ref().is_some_and(|start| start.button.key.starts_with("kill"));
+    page.run_until(|page| page.sentence().starts_with("The leader takes"));
+    let targets = page.scene.clone().expect("a scene").targets;
+    assert_eq!(targets.len(), 3 + 4, "{targets:?}");
+    for command in targets.iter().flat_map(|target| &target.commands) {
+        page.run_line(&command.key);
+        page.run_until(|page| !is_healthy(page));
+        assert_eq!(page.state.reply, None, "{}", command.key);
+        page.run_line(&page.state.start.clone().expect("the first screen").button.key);
+        page.run_until(|page| is_healthy(page) && page.sentence().starts_with("The leader takes"));
+    }
+    page.run_line("kill 9");
+    page.run_until(|page| page.state.reply.as_ref().is_some_and(|reply| reply.contains('9')));
+}
+
+#[test]
+fn a_link_restores_the_screen() {
+    for (start, keys) in
+        [("seed=1&do=0+demo", "4"), ("seed=1&do=0+demo", "v"), ("seed=1", "9"), ("lesson=leader-failover", "6")]
+    {
+        let mut page = TestPage::open(start, false);
+        page.send(json!({ "type": "text", "text": keys }));
+        page.run_line("url");
+        let shared = page.effects.iter().find_map(|effect| match effect {
+            PageEffect::ShareLink { fragment } => Some(fragment.as_str()),
+            _ => None,
+        });
+        for link in [page.address(), shared.expect("a link")] {
+            let opened = TestPage::open(link, false);
+            assert!(link.contains("&screen="), "{link}");
+            assert_eq!(
+                (&opened.state.screens, opened.state.picture),
+                (&page.state.screens, page.state.picture),
+                "{link}"
+            );
+        }
+    }
+    assert!(TestPage::open("seed=1&screen=nothing", false).last_warning().contains("does not exist"));
+}
+
+#[test]
+fn the_list_of_lessons_follows_the_search_and_the_keys() {
+    let mut page = TestPage::open("seed=1&screen=learn", false);
+    assert_eq!(page.state.lessons.len(), kafkarium_lessons::lessons_and_incidents().count());
+    page.send(json!({ "type": "search", "text": "acks" }));
+    page.send(json!({ "type": "text", "text": "j" }));
+    let second = page.state.lessons[1].clone();
+    assert!(second.is_selected && page.state.lessons.len() < 40, "{:?}", page.state.lessons);
+    page.press_lesson_key("↵");
+    assert_eq!(page.state.title, Some(second.title));
+}
+
+#[test]
+fn a_presenter_counts_hands_and_the_votes_stay_beside_the_revealed_answers() {
+    let mut page = TestPage::open("lesson=leader-failover&page=3", false);
+    ["P", "#", "2", "↵", "1", "7", "↵", "↵"].into_iter().for_each(|key| page.press_lesson_key(key));
+    let lesson = page.state.lesson.clone().expect("a lesson");
+    assert_eq!((lesson.size, lesson.answers[1].is_pressed), (LessonTextSize::Presenter, true));
+    assert_eq!(lesson.votes.iter().map(|votes| votes.count).collect::<Vec<_>>(), [2, 17, 0]);
+    assert!(!page.screen().contains(&lesson.answers[1].label), "{}", page.screen());
+    page.press_lesson_key("↵");
+    let revealed = page.state.lesson.iter().flat_map(|lesson| &lesson.paragraphs).filter_map(|row| row.votes);
+    assert_eq!(revealed.collect::<Vec<_>>(), lesson.votes);
 }
 
 #[test]
@@ -117,17 +225,16 @@ fn the_button_that_confirms_a_kill_stays_until_it_is_pressed() {
 }
 
 #[test]
-fn an_invalid_link_is_reported_and_the_demo_runs() {
+fn an_invalid_link_is_reported_and_the_first_screen_opens() {
     let mut page = TestPage::open("seed=1&do=1+quit", false);
     assert!(page.last_warning().starts_with("The link cannot be opened: `do=1 quit`"), "{}", page.last_warning());
-    page.run_until(|page| page.screen().contains("orders-0"));
+    page.run_until(|page| page.sentence().starts_with("The leader takes"));
 }
 
 #[test]
-fn on_a_phone_the_page_has_the_text_of_a_lesson_and_the_terminal_its_picture() {
+fn the_page_has_the_text_of_a_lesson_and_the_scene_is_its_picture() {
     let mut page = TestPage::open("lesson=what-kafka-is-for", true);
-    assert!(!page.lesson_text().is_empty() && page.screen().contains("paused at"), "{}", page.screen());
-    assert!(page.terminal.screen().size().0.get() <= 16);
+    assert!(page.lesson_text().starts_with("A shop") && !page.screen().contains("A shop"), "{}", page.screen());
     let mut answers = 0;
     while !page.lesson_text().contains("The end") {
         answers += page.state.lesson.as_ref().map_or(0, |lesson| lesson.answers.len());
@@ -135,10 +242,15 @@ fn on_a_phone_the_page_has_the_text_of_a_lesson_and_the_terminal_its_picture() {
         assert!(page.now_ms < 10_000, "the lesson does not end");
     }
     assert!(answers > 1 && page.state.scores.contains_key("what-kafka-is-for"));
+    let scene = page.scene.expect("a scene");
+    assert_eq!(
+        (scene.svg.matches(">lamp<").count(), scene.svg.matches(">chair<").count(), scene.targets.len()),
+        (3, 3, 0)
+    );
 }
 
 #[test]
-fn the_commands_in_the_hints_of_an_incident_are_buttons_that_repair_it() {
+fn the_commands_in_the_hints_of_an_incident_are_buttons_that_repair_it_and_a_reload_keeps_the_progress() {
     let mut page = TestPage::open("incident=checkout-times-out&seed=3", true);
     let lesson = |page: &TestPage| page.state.lesson.clone().expect("an incident");
     // The partitions are the second kind of evidence, and the first one has no leader.
@@ -150,12 +262,21 @@ fn the_commands_in_the_hints_of_an_incident_are_buttons_that_repair_it() {
         }
     }
     (0..3).for_each(|_| page.press_lesson_key("i"));
+    let reloaded = TestPage::open(page.address(), true);
+    assert_eq!(reloaded.state.lesson, page.state.lesson);
+    page = reloaded;
     assert!(page.screen().contains("1 Cluster"), "{}", page.screen());
     lesson(&page).commands.iter().for_each(|command| page.run_line(&command.key));
     let confirm = page.state.keys.iter().find(|button| button.label == "move them").expect("a dialog").key.clone();
     page.send(json!({ "type": "text", "text": confirm }));
     page.press_lesson_key("↵");
     page.run_until(|page| page.state.scores.contains_key("checkout-times-out"));
+    let mut reloaded = TestPage::open(page.address(), true);
+    assert_eq!(reloaded.lesson_text(), page.lesson_text());
+    reloaded.run_line("url");
+    let is_fresh =
+        |effect: &PageEffect| matches!(effect, PageEffect::ShareLink { fragment } if !fragment.contains("input"));
+    assert!(reloaded.effects.iter().any(is_fresh), "{:?}", reloaded.effects);
 }
 
 #[test]
@@ -166,11 +287,7 @@ fn a_file_is_read_in_any_usual_encoding_or_refused_with_its_line() {
         .flat_map(u16::to_le_bytes)
         .collect();
     page.send(json!({ "type": "file", "name": "mine.md", "bytes": utf16 }));
-    assert!(
-        page.lesson_text().contains("Café <b><script>x </script>") && page.screen().contains("Café <b>"),
-        "{}",
-        page.screen()
-    );
+    assert!(page.lesson_text().contains("Café <b><script>x </script>"), "{}", page.lesson_text());
     for (bytes, expected) in [
         (b"```kafkarium\nkil 1\n```\n".to_vec(), "wrong.md:2:"),
         (b"caf\xE9".to_vec(), "line 1 is not UTF-8"),

@@ -1,104 +1,90 @@
-/** Shows the page's state outside the terminal. Text from the module is only ever set as text, never as markup. */
+/** Shows the page's state outside the terminal and the scene. */
 
-import type { KeyButton, LessonText, PageInput, PageState, TextParagraph } from "./messages";
+import { byId, onButton, setText, showButtons } from "./dom";
+import { keyInput } from "./keyboard";
+import { LessonList, LessonPanel } from "./lessons";
+import type { KeyButton, PageInput, PageState, StartChoice } from "./messages";
 
-/** An element of `index.html`. */
-export function byId<T extends HTMLElement = HTMLElement>(id: string): T {
-  const element = document.getElementById(id);
-  if (element === null) throw new Error(`the page has no element ${id}`);
-  return element as T;
-}
+/** The keys of the screens that the header opens. */
+const [CLUSTER_KEY, LEARN_KEY] = ["1", "9"];
 
-function create<K extends keyof HTMLElementTagNameMap>(tag: K, text: string): HTMLElementTagNameMap[K] {
-  return Object.assign(document.createElement(tag), { textContent: text });
-}
+/** Buttons for keys. Those that do not fit are behind a button of their own. */
+class KeyBar {
+  private readonly more: HTMLElement;
+  private shown = "";
 
-export function keyInput(name: string): PageInput {
-  return { type: "key", name, control: false, alt: false, shift: false };
+  constructor(private readonly group: HTMLElement) {
+    this.more = group.nextElementSibling as HTMLElement;
+    this.more.onclick = () => {
+      this.more.ariaExpanded = String(this.more.ariaExpanded !== "true");
+      this.fit();
+    };
+    addEventListener("resize", () => this.fit());
+  }
+
+  /** Returns whether the keys have changed. */
+  show(keys: KeyButton[]): boolean {
+    const before = this.shown;
+    this.shown = JSON.stringify(keys);
+    if (this.shown !== before) showButtons(this.group, keys);
+    return this.shown !== before;
+  }
+
+  fit(): void {
+    const buttons = [...this.group.querySelectorAll("button")];
+    const isExpanded = this.more.ariaExpanded === "true";
+    const overflowing = () => buttons.filter(({ offsetTop }) => offsetTop >= this.group.clientHeight);
+    for (const button of buttons) button.hidden = false;
+    this.group.classList.remove("expanded");
+    this.more.hidden = true;
+    this.more.hidden = overflowing().length === 0;
+    this.more.textContent = isExpanded ? "Fewer" : "More";
+    this.group.classList.toggle("expanded", isExpanded);
+    for (const button of overflowing()) button.hidden = true;
+  }
 }
 
 export class PageControls {
   private readonly defaultTitle = document.title;
-  private shownTitle = "";
+  private readonly defaultNotice = byId("notice").textContent;
+  private readonly keys = new KeyBar(byId("keys"));
+  private readonly lessonKeys = new KeyBar(byId("lesson-keys"));
+  private readonly lesson = new LessonPanel();
+  private readonly list: LessonList;
 
   constructor(send: (input: PageInput) => void) {
-    const onKeyButton = (id: string, toInput: (name: string) => PageInput) =>
-      byId(id).addEventListener("click", ({ target }) => {
-        const name = (target as HTMLElement).closest("button")?.value;
-        if (name !== undefined) send(toInput(name));
-      });
-    onKeyButton("keys", keyInput);
-    onKeyButton("lesson-keys", (name) => ({ type: "lessonKey", name }));
-    onKeyButton("answers", (name) => ({ type: "lessonKey", name }));
-    onKeyButton("hinted", (line) => ({ type: "line", line }));
+    this.list = new LessonList(send);
+    onButton(byId("start"), (choice) => send({ type: "start", choice: choice as StartChoice }));
+    onButton(byId("keys"), (name) => send(keyInput(name)));
+    for (const id of ["lesson-keys", "answers"]) onButton(byId(id), (name) => send({ type: "lessonKey", name }));
+    for (const id of ["hinted", "actions"]) onButton(byId(id), (line) => send({ type: "line", line }));
+    byId("console").onclick = () => send(keyInput(CLUSTER_KEY));
+    byId("all-lessons").onclick = () => send(keyInput(LEARN_KEY));
     const screens = byId<HTMLSelectElement>("screens");
     screens.addEventListener("change", () => send(keyInput(screens.value)));
   }
 
   show(state: PageState): void {
-    document.title = state.title === null ? this.defaultTitle : `${state.title} · kafkarium`;
-    document.body.classList.toggle("in-lesson", state.lesson !== null);
-    showButtons(byId("keys"), state.keys);
-    showButtons(byId("lesson-keys"), state.lesson?.keys ?? []);
-    showButtons(byId("answers"), state.lesson?.answers ?? [], true);
-    showButtons(byId("hinted"), state.lesson?.commands ?? []);
+    const title = state.title ?? (state.picture === "lessonList" ? "Lessons" : null);
+    document.title = title === null ? this.defaultTitle : `${title} · kafkarium`;
+    const { classList, dataset } = document.body;
+    classList.toggle("in-lesson", state.lesson !== null);
+    classList.toggle("at-start", state.start !== null);
+    Object.assign(dataset, { picture: state.picture, text: state.lesson?.size ?? "reader" });
+    if (state.start !== null) {
+      const { button, clockNotice } = state.start;
+      setText(Object.assign(byId("action"), { value: button.key, disabled: false }), button.label);
+      setText(byId("notice"), clockNotice || this.defaultNotice);
+    }
     showScreens(state.screens);
     setText(byId("status"), state.status);
-    this.showLesson(state.lesson);
+    setText(byId("reply"), state.reply ?? "");
+    // The bars share a row.
+    const changes = [this.lessonKeys.show(state.lesson?.keys ?? []), this.keys.show(state.keys)];
+    if (changes.includes(true)) for (const bar of [this.lessonKeys, this.keys]) bar.fit();
+    this.lesson.show(state.lesson);
+    this.list.show(state.lessons);
   }
-
-  /** Replaces only the paragraphs that have changed, so that a screen reader announces only those. */
-  private showLesson(lesson: LessonText | null): void {
-    const title = lesson?.title ?? "";
-    setText(byId("lesson-title"), title);
-    const text = byId("lesson-text");
-    const paragraphs = (lesson?.paragraphs ?? []).map(createParagraph);
-    let kept = 0;
-    while (paragraphs[kept]?.isEqualNode(text.children.item(kept))) kept++;
-    while (text.children.length > kept) text.lastElementChild?.remove();
-    text.append(...paragraphs.slice(kept));
-    const reading = byId("reading");
-    const firstNew = paragraphs[kept];
-    if (title !== this.shownTitle) reading.scrollTop = 0;
-    else if (firstNew !== undefined) reading.scrollTop = firstNew.offsetTop;
-    this.shownTitle = title;
-  }
-}
-
-function setText(element: HTMLElement, text: string): void {
-  if (element.textContent !== text) element.textContent = text;
-}
-
-function createParagraph({ spans, isMonospace }: TextParagraph): HTMLParagraphElement {
-  const paragraph = document.createElement("p");
-  for (const { text, isBold, color, background } of spans) {
-    const span = create(isBold ? "strong" : "span", text);
-    span.style.color = color ?? "";
-    span.style.background = background ?? "";
-    paragraph.append(span);
-  }
-  // Code, tables, commands and their output keep their columns.
-  const isOutput = /^(\$ | {2}[^ ]+ .* {2})/.test(paragraph.textContent ?? "");
-  paragraph.classList.toggle("output", isMonospace || isOutput);
-  return paragraph;
-}
-
-/** A button stays the same element while its key is offered, so it keeps the focus. */
-function showButtons(group: HTMLElement, buttons: KeyButton[], areChoices = false): void {
-  const shown = [...group.querySelectorAll("button")];
-  for (const old of shown.filter((old) => buttons.every(({ key }) => key !== old.value))) old.remove();
-  buttons.forEach(({ key, label, isPressed }, index) => {
-    const button = shown.find((old) => old.value === key) ?? createButton(key);
-    setText(button.lastElementChild as HTMLElement, label);
-    if (areChoices) button.ariaPressed = String(isPressed);
-    if (group.children.item(index) !== button) group.insertBefore(button, group.children.item(index));
-  });
-}
-
-function createButton(key: string): HTMLButtonElement {
-  const button = Object.assign(document.createElement("button"), { type: "button", value: key });
-  button.append(Object.assign(create("kbd", key), { ariaHidden: "true" }), create("span", ""));
-  return button;
 }
 
 function showScreens(screens: KeyButton[]): void {

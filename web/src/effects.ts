@@ -1,6 +1,6 @@
 /** What the module asks of the browser: the address, downloads, the clipboard, dialogs and storage. */
 
-import { byId } from "./controls";
+import { byId } from "./dom";
 import type { PageEffect, PageState, PanicReport } from "./messages";
 
 const SCORES_KEY = "kafkarium.lessons";
@@ -37,10 +37,16 @@ function addressOf(fragment: string): string {
   return Object.assign(new URL(location.href), { hash: fragment }).href;
 }
 
-/** Each lesson and incident gets an entry in the history. A frame adds none, because its host shares the history. */
+/** The part of the page that an address opens: a lesson, an incident, the first screen, the list or the console. */
+export function placeOf(fragment: string): string {
+  const fields = new URLSearchParams(fragment);
+  const screen = fragment === "" ? "start" : fields.get("screen");
+  return fields.get("lesson") ?? fields.get("incident") ?? (screen === "start" || screen === "learn" ? screen : "");
+}
+
+/** Each place gets an entry in the history. A frame adds none, because its host shares the history. */
 function setAddress(fragment: string): void {
-  const lessonOf = (query: string) => /(?:^|[#&])((?:lesson|incident)=[^&]*)/.exec(query)?.[1];
-  const isNavigation = window === window.top && lessonOf(fragment) !== lessonOf(location.hash);
+  const isNavigation = window === window.top && placeOf(fragment) !== placeOf(location.hash.slice(1));
   if (isNavigation) history.pushState(null, "", addressOf(fragment));
   else history.replaceState(null, "", addressOf(fragment));
 }

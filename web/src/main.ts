@@ -1,9 +1,12 @@
 /** Starts the page, and connects its parts. */
 
 import { WorkerConnection } from "./connection";
-import { byId, PageControls } from "./controls";
-import { applyEffect, loadScores, saveScores, showBusy, showPanic, showWarning } from "./effects";
-import type { PageInput, PageResponse, StartChoice } from "./messages";
+import { PageControls } from "./controls";
+import { byId } from "./dom";
+import { applyEffect, loadScores, placeOf, saveScores, showBusy, showPanic, showWarning } from "./effects";
+import { Keyboard } from "./keyboard";
+import type { PageInput, PageResponse, PageState, TerminalFrame } from "./messages";
+import { SceneView } from "./scene";
 import { ConsoleTerminal } from "./terminal";
 
 /** The bundled `worker.ts`; `build.ts` defines it. */
@@ -11,81 +14,118 @@ declare const WORKER_SOURCE: string;
 
 /** One byte more than the module accepts, so that it can name the limit. */
 const FILE_BYTES_READ = 256 * 1024 + 1;
+const TERMINAL_FONTS = ["1em 'kafkarium mono'", "bold 1em 'kafkarium mono'"];
 
-// The style sheet has the same condition.
-const compact = matchMedia("(max-width: 640px)");
 const light = matchMedia("(prefers-color-scheme: light)");
 const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
+const isEmbedded = window !== window.top;
 
-async function start(): Promise<void> {
-  await Promise.all(["1em 'kafkarium mono'", "bold 1em 'kafkarium mono'"].map((font) => document.fonts.load(font)));
-  const send = (input: PageInput) => {
-    terminal.markInput();
-    connection.send(input);
+class Page {
+  private readonly send = (input: PageInput) => {
+    this.terminal?.markInput();
+    this.connection.send(input);
   };
-  const terminal = new ConsoleTerminal(byId("terminal"), send);
-  const controls = new PageControls(send);
-  const onResponse = ({ frame, state, effects }: PageResponse) => {
-    if (!byId("busy").hidden) showBusy("");
+  private readonly controls = new PageControls(this.send);
+  private readonly scene = new SceneView(this.send);
+  private readonly keyboard = new Keyboard(this.send);
+  private readonly connection = new WorkerConnection(WORKER_SOURCE, byId("module").textContent, {
+    onResponse: (response) => this.show(response),
+    onBusy: () => showBusy("Working …"),
+    onPanic: showPanic,
+  });
+  /** It costs more than the rest of the page, so it starts with its first frame. */
+  private terminal: ConsoleTerminal | undefined;
+  private terminalStart: Promise<ConsoleTerminal> | undefined;
+  private size = { columns: 80, rows: 24, sceneColumns: 80, sceneRows: 18 };
+  /** The picture and the lesson for which the focus was set. */
+  private place = "";
+
+  constructor() {
+    const seed = Math.floor(Math.random() * 2 ** 32);
+    this.send({ type: "open", fragment: location.hash.slice(1), seed, scores: loadScores() });
+    this.sendViewport();
+    const observer = new ResizeObserver(() => this.sendViewport());
+    for (const id of ["terminal", "scene"]) observer.observe(byId(id));
+    for (const query of [light, reducedMotion]) query.addEventListener("change", () => this.sendViewport());
+    this.listenToControls();
+    listenToFiles(this.send);
+  }
+
+  private show({ frame, scene, state, effects }: PageResponse): void {
+    const isOpen = state !== null || this.keyboard.state !== undefined;
+    if (isOpen && !byId("busy").hidden) showBusy("");
     // The address changes before the title, so that the earlier entry of the history keeps its title.
     effects.forEach(applyEffect);
-    if (frame !== null) terminal.show(frame);
-    if (state !== null) {
-      controls.show(state);
-      saveScores(state.scores);
-    }
-  };
-  const listener = { onResponse, onBusy: () => showBusy("Working …"), onPanic: showPanic };
-  const connection = new WorkerConnection(WORKER_SOURCE, byId("module").textContent ?? "", listener);
-  const seed = Math.floor(Math.random() * 2 ** 32);
-  const sendViewport = () => {
-    terminal.followTheme();
-    const preferences = { isCompact: compact.matches, isLight: light.matches, reducesMotion: reducedMotion.matches };
-    send({ type: "viewport", ...terminal.measure(compact.matches), ...preferences });
-  };
-  send({ type: "open", fragment: location.hash.slice(1), seed, scores: loadScores() });
-  new ResizeObserver(sendViewport).observe(byId("terminal"));
-  for (const query of [compact, light, reducedMotion]) query.addEventListener("change", sendViewport);
-  listenToControls(send, terminal);
-  listenToFiles(send);
-  // An embedded page leaves the focus to its host.
-  if (window === window.top) terminal.focus();
-  else document.body.classList.add("embedded");
-}
+    if (state !== null) this.showState(state);
+    if (scene !== null) this.scene.show(scene);
+    if (frame !== null) this.showFrame(frame);
+  }
 
-function listenToControls(send: (input: PageInput) => void, terminal: ConsoleTerminal): void {
-  for (const button of byId("start").querySelectorAll("button")) {
-    button.onclick = () => send({ type: "start", choice: button.value as StartChoice });
+  private showState(state: PageState): void {
+    this.keyboard.state = state;
+    this.controls.show(state);
+    saveScores(state.scores);
+    const place = `${state.picture} ${state.title}`;
+    // An embedded page leaves the focus to its host, and a user who tabs through the buttons keeps it.
+    const isFree = document.activeElement?.closest("header, footer, dialog, #answers") === null;
+    if (place !== this.place && isFree && (!isEmbedded || document.hasFocus())) this.focusPicture();
+    this.place = place;
   }
-  byId("share").onclick = () => send({ type: "line", line: "url" });
-  byId("about").onclick = () => byId<HTMLDialogElement>("install").showModal();
-  byId("warning-close").onclick = () => showWarning("");
-  for (const close of document.querySelectorAll<HTMLElement>(".close")) {
-    close.onclick = () => close.closest("dialog")?.close();
+
+  private showFrame(frame: TerminalFrame): void {
+    this.terminalStart ??= Promise.all(TERMINAL_FONTS.map((font) => document.fonts.load(font))).then(() => {
+      this.terminal = new ConsoleTerminal(byId("terminal"), this.send);
+      this.terminal.setReadable(byId<HTMLInputElement>("readable").checked);
+      this.sendViewport();
+      if (document.activeElement?.matches("main")) this.focusPicture();
+      return this.terminal;
+    });
+    this.terminalStart.then((terminal) => terminal.show(frame));
   }
-  const readable = byId<HTMLInputElement>("readable");
-  readable.onchange = () => terminal.setReadable(readable.checked);
-  const line = byId<HTMLInputElement>("line");
-  // Enter in the field also clicks the button. A sandboxed frame has no `submit` event.
-  byId("run").onclick = (event) => {
-    event.preventDefault();
-    if (line.value.trim() !== "") send({ type: "line", line: line.value });
-    line.value = "";
-  };
-  // After a click the keys still go to the console.
-  document.addEventListener("mousedown", (event) => {
-    if ((event.target as HTMLElement).closest(":is(header, main, footer) button:not([type=submit])") === null) return;
-    event.preventDefault();
-    terminal.focus();
-  });
-  // The console uses Tab.
-  document.addEventListener("keydown", (event) => {
-    if (event.key !== "F6") return;
-    event.preventDefault();
-    if (byId("terminal").contains(document.activeElement)) byId("screens").focus();
-    else terminal.focus();
-  });
-  addEventListener("hashchange", () => location.reload());
+
+  private focusPicture(): void {
+    if (this.keyboard.state?.picture === "console" && this.terminal !== undefined) this.terminal.focus();
+    else document.querySelector("main")?.focus({ preventScroll: true });
+  }
+
+  /** A hidden part keeps its size. */
+  private sendViewport(): void {
+    this.terminal?.followTheme();
+    if (byId("terminal").clientWidth > 0) Object.assign(this.size, this.terminal?.measure());
+    if (byId("scene").clientWidth > 0) Object.assign(this.size, this.scene.measure());
+    this.send({ type: "viewport", ...this.size, isLight: light.matches, reducesMotion: reducedMotion.matches });
+  }
+
+  private listenToControls(): void {
+    byId("share").onclick = () => this.send({ type: "line", line: "url" });
+    byId("about").onclick = () => byId<HTMLDialogElement>("install").showModal();
+    byId("warning-close").onclick = () => showWarning("");
+    for (const close of document.querySelectorAll<HTMLElement>(".close")) {
+      close.onclick = () => close.closest("dialog")?.close();
+    }
+    const readable = byId<HTMLInputElement>("readable");
+    readable.onchange = () => this.terminal?.setReadable(readable.checked);
+    const line = byId<HTMLInputElement>("line");
+    // Enter in the field also clicks the button. A sandboxed frame has no `submit` event.
+    byId("run").onclick = (event) => {
+      event.preventDefault();
+      if (line.value.trim() !== "") this.send({ type: "line", line: line.value });
+      line.value = "";
+    };
+    // After a click the keys still go to the console.
+    document.addEventListener("mousedown", (event) => {
+      if ((event.target as HTMLElement).closest(":is(header, main, footer) button:not([type=submit])") === null) return;
+      event.preventDefault();
+      this.focusPicture();
+    });
+    document.addEventListener("keydown", (event) => {
+      if (event.key !== "F6") return;
+      event.preventDefault();
+      if (document.activeElement?.closest("main")) byId("screens").focus();
+      else this.focusPicture();
+    });
+    addEventListener("hashchange", () => location.reload());
+  }
 }
 
 function listenToFiles(send: (input: PageInput) => void): void {
@@ -112,4 +152,13 @@ function listenToFiles(send: (input: PageInput) => void): void {
   });
 }
 
-start().catch((error) => showPanic({ panic: String(error), link: null }));
+// The script comes before the text and the module. The text of the first screen shows while the module loads.
+document.body.classList.toggle("at-start", placeOf(location.hash.slice(1)) === "start");
+document.body.classList.toggle("embedded", isEmbedded);
+addEventListener("DOMContentLoaded", () => {
+  try {
+    new Page();
+  } catch (error) {
+    showPanic({ panic: String(error), link: null });
+  }
+});

@@ -1,11 +1,12 @@
 /** The JSON between the page and the WebAssembly module. `src/web/messages.rs` documents the fields. */
 
-export type StartChoice = "killBroker" | "firstLesson" | "firstIncident";
+export type StartChoice = "killBroker" | "firstLesson" | "firstIncident" | "scene";
 
 export interface Viewport {
   columns: number;
   rows: number;
-  isCompact: boolean;
+  sceneColumns: number;
+  sceneRows: number;
   isLight: boolean;
   reducesMotion: boolean;
 }
@@ -16,7 +17,7 @@ export type PageInput =
   | { type: "tick" | "checkLessons" }
   | { type: "key"; name: string; control: boolean; alt: boolean; shift: boolean }
   | { type: "lessonKey"; name: string }
-  | { type: "text" | "paste"; text: string }
+  | { type: "text" | "paste" | "search"; text: string }
   | { type: "mouse"; button: number; column: number; row: number }
   | { type: "line"; line: string }
   | { type: "start"; choice: StartChoice }
@@ -44,19 +45,47 @@ export interface TextSpan {
 export interface TextParagraph {
   spans: TextSpan[];
   isMonospace: boolean;
+  votes: AnswerVotes | null;
+}
+
+export interface AnswerVotes {
+  count: number;
+  total: number;
+  isTyped: boolean;
 }
 
 export interface LessonText {
   title: string;
+  size: "reader" | "presenter" | "smallPresenter";
   paragraphs: TextParagraph[];
   answers: KeyButton[];
+  votes: AnswerVotes[];
   commands: KeyButton[];
   keys: KeyButton[];
 }
 
+export interface LessonListEntry {
+  name: string;
+  title: string;
+  summary: string;
+  section: string;
+  result: string;
+  isSelected: boolean;
+}
+
+export interface StartScreen {
+  button: KeyButton;
+  clockNotice: string;
+}
+
 export interface PageState {
   title: string | null;
+  picture: "console" | "lessonCells" | "scene" | "lessonList";
+  start: StartScreen | null;
   lesson: LessonText | null;
+  lessons: LessonListEntry[];
+  isModal: boolean;
+  reply: string | null;
   keys: KeyButton[];
   screens: KeyButton[];
   status: string;
@@ -77,8 +106,21 @@ export interface TerminalFrame {
   ansi: string;
 }
 
+export interface SceneTarget {
+  name: string;
+  bounds: [number, number, number, number];
+  commands: KeyButton[];
+}
+
+export interface SceneFrame {
+  svg: string;
+  sentence: string;
+  targets: SceneTarget[];
+}
+
 export interface PageResponse {
   frame: TerminalFrame | null;
+  scene: SceneFrame | null;
   state: PageState | null;
   effects: PageEffect[];
   waitMs: number;

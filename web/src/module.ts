@@ -10,16 +10,23 @@ interface ModuleExports {
   handle_message(): void;
 }
 
+function decodeBase64(base64: string): Uint8Array<ArrayBuffer> {
+  // Browsers have it since 2025.
+  const { fromBase64 } = Uint8Array as { fromBase64?: (text: string) => Uint8Array<ArrayBuffer> };
+  if (fromBase64 !== undefined) return fromBase64(base64);
+  const binary = atob(base64);
+  const bytes = new Uint8Array(binary.length);
+  for (let index = 0; index < binary.length; index++) bytes[index] = binary.charCodeAt(index);
+  return bytes;
+}
+
 /** An instance of the module. It must not be used after a panic. */
 export class ConsoleModule {
   private constructor(private readonly exports: ModuleExports) {}
 
   /** Compiles the module from its gzipped bytes in Base64. */
   static async load(base64: string): Promise<ConsoleModule> {
-    const binary = atob(base64);
-    const gzipped = new Uint8Array(binary.length);
-    for (let index = 0; index < binary.length; index++) gzipped[index] = binary.charCodeAt(index);
-    const stream = new Blob([gzipped]).stream().pipeThrough(new DecompressionStream("gzip"));
+    const stream = new Blob([decodeBase64(base64)]).stream().pipeThrough(new DecompressionStream("gzip"));
     const response = new Response(stream, { headers: { "content-type": "application/wasm" } });
     const { instance } = await WebAssembly.instantiateStreaming(response);
     return new ConsoleModule(instance.exports as unknown as ModuleExports);

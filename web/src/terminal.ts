@@ -1,18 +1,20 @@
-/** The terminal: shows frames with xterm.js, and converts its keys and mouse reports to input. */
+/** The terminal: shows frames with xterm.js, and converts typed text and mouse reports to input. */
 
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
+import { isTypedText } from "./keyboard";
 import type { PageInput, TerminalFrame } from "./messages";
 
 const FONT_FAMILY = '"kafkarium mono", monospace';
 const FONT_SIZE_PX = 15;
 /** The width of a character, as a share of the font size. */
 const CHARACTER_WIDTH = 0.603;
-/** The smallest console, which a phone gets. */
-const COMPACT_SIZE = { columns: 60, rows: 24 };
+/** The font is smaller only if the smallest console is wider than the window. */
+const SMALL_FONT_SIZE_PX = 13;
+const LEAST_SIZE = { columns: 60, rows: 16 };
 /** With more rows the console draws cards for brokers, which are too wide for a phone. */
-const COMPACT_ROWS_MAX = 29;
-/** Larger screens get a smaller font until this size fits. */
+const NARROW_ROWS_MAX = 29;
+/** The font shrinks until this size fits. */
 const USUAL_SIZE = { columns: 80, rows: 24 };
 /** For this long after an input every frame is drawn, and then one in `IDLE_FRAME_MS`. */
 const ACTIVE_MS = 8_000;
@@ -25,21 +27,6 @@ const MODES = "\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?1002h\x1b[?1006h\x1b[?2004h";
 /** The buttons of the wheel in a mouse report. */
 const [WHEEL_UP, WHEEL_DOWN] = [64, 65];
 const [CSI, PASTE_START, PASTE_END] = ["\x1b[", "\x1b[200~", "\x1b[201~"];
-
-/** The console's names of keys, by the browser's. */
-const KEY_NAMES: Record<string, string> = {
-  Enter: "↵",
-  Escape: "Esc",
-  ArrowUp: "↑",
-  ArrowDown: "↓",
-  ArrowLeft: "←",
-  ArrowRight: "→",
-  PageUp: "PgUp",
-  PageDown: "PgDn",
-  ...Object.fromEntries(["Tab", "Home", "End", "Backspace", "Delete", "F1", "F2"].map((name) => [name, name])),
-};
-/** With Ctrl, these keys stay the browser's: reload, address, tabs, paste and zoom. */
-const BROWSER_SHORTCUTS = "rltwv+-=0";
 
 export class ConsoleTerminal {
   private readonly terminal = new Terminal({ fontFamily: FONT_FAMILY, fontSize: FONT_SIZE_PX, scrollback: 0 });
@@ -55,25 +42,28 @@ export class ConsoleTerminal {
     this.terminal.loadAddon(this.fit);
     this.terminal.open(element);
     this.terminal.write(MODES);
-    this.terminal.attachCustomKeyEventHandler((event) => this.onKey(event));
+    // xterm.js composes text, also from dead keys. `keyboard.ts` gets the other keys.
+    this.terminal.attachCustomKeyEventHandler(isTypedText);
     this.terminal.onData((data) => this.onData(data));
     this.listenToScrolling();
     // A tap must not open the keyboard of a phone: the page has a field for commands.
     this.terminal.textarea?.setAttribute("inputmode", "none");
-    this.terminal.textarea?.setAttribute("aria-label", "Console. F6 goes to the buttons.");
+    this.terminal.textarea?.setAttribute(
+      "aria-label",
+      "Console. Tab moves through its panes, and then on. F6 goes to the buttons.",
+    );
   }
 
   /** Chooses the font size for the element's size, and returns the columns and rows that fit. */
-  measure(isCompact: boolean): { columns: number; rows: number } {
-    const least = isCompact ? COMPACT_SIZE : USUAL_SIZE;
-    const byWidth = this.element.clientWidth / least.columns / CHARACTER_WIDTH;
-    const byHeight = isCompact ? Infinity : this.element.clientHeight / least.rows / 1.25;
-    this.terminal.options.fontSize = Math.max(6, Math.floor(10 * Math.min(FONT_SIZE_PX, byWidth, byHeight)) / 10);
-    // Below the text of a lesson, the terminal's size decides that of its element.
-    const isBelowText = isCompact && document.body.classList.contains("in-lesson");
-    const fitting = isBelowText ? undefined : this.fit.proposeDimensions();
-    const rows = Math.min(fitting?.rows ?? 0, isCompact ? COMPACT_ROWS_MAX : Infinity);
-    return { columns: Math.max(least.columns, fitting?.cols ?? 0), rows: Math.max(least.rows, rows) };
+  measure(): { columns: number; rows: number } {
+    const { clientWidth, clientHeight } = this.element;
+    const usual = Math.min(clientWidth / USUAL_SIZE.columns / CHARACTER_WIDTH, clientHeight / USUAL_SIZE.rows / 1.25);
+    const widest = clientWidth / LEAST_SIZE.columns / CHARACTER_WIDTH;
+    const fontSize = Math.min(FONT_SIZE_PX, Math.max(usual, SMALL_FONT_SIZE_PX), widest);
+    this.terminal.options.fontSize = Math.max(6, Math.floor(10 * fontSize) / 10);
+    const { cols = 0, rows = 0 } = this.fit.proposeDimensions() ?? {};
+    const rowsMax = cols < USUAL_SIZE.columns ? NARROW_ROWS_MAX : Infinity;
+    return { columns: Math.max(LEAST_SIZE.columns, cols), rows: Math.max(LEAST_SIZE.rows, Math.min(rows, rowsMax)) };
   }
 
   /** While the user only watches, frames are combined: drawing one costs more than the cluster's work. */
@@ -95,8 +85,16 @@ export class ConsoleTerminal {
     this.pending = this.flushTimer = undefined;
     if (frame === undefined) return;
     // Earlier frames are parsed first, with their own size.
-    this.terminal.write("", () => this.terminal.resize(frame.columns, frame.rows));
+    this.terminal.write("", () => this.resize(frame));
     this.terminal.write(frame.ansi);
+  }
+
+  /** In a window that is too low for the smallest console, the page scrolls. */
+  private resize({ columns, rows }: TerminalFrame): void {
+    if (columns === this.terminal.cols && rows === this.terminal.rows) return;
+    this.terminal.resize(columns, rows);
+    const rowHeight = (this.element.querySelector(".xterm-screen")?.clientHeight ?? 0) / rows;
+    this.element.style.minHeight = `${Math.ceil(rowHeight * LEAST_SIZE.rows)}px`;
   }
 
   /** Takes the background of the page, which is the console's. */
@@ -132,20 +130,6 @@ export class ConsoleTerminal {
       this.send({ type: "mouse", button: clientY < lastY ? WHEEL_DOWN : WHEEL_UP, column, row });
       lastY = clientY;
     });
-  }
-
-  /** Returns whether xterm.js has to handle the key: it composes text, also from dead keys. */
-  private onKey(event: KeyboardEvent): boolean {
-    const isCharacter = [...event.key].length === 1;
-    const isShortcut = isCharacter && event.ctrlKey && !event.altKey;
-    if (event.isComposing || (isCharacter && !isShortcut && !event.metaKey) || event.key === "Dead") return true;
-    const isForConsole = isShortcut && !event.shiftKey && !BROWSER_SHORTCUTS.includes(event.key);
-    const name = isForConsole ? event.key : KEY_NAMES[event.key];
-    if (name !== undefined && !event.metaKey && event.type === "keydown") {
-      event.preventDefault();
-      this.send({ type: "key", name, control: event.ctrlKey, alt: event.altKey, shift: event.shiftKey });
-    }
-    return false;
   }
 
   private onData(data: string): void {

@@ -2,11 +2,11 @@ import { readFile, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect } from "@playwright/test";
-import { button, kafkarium, open, PAGE_FILE, runLine, screen, test } from "./page";
+import { button, DEMO, kafkarium, open, PAGE_FILE, runLine, screen, test } from "./page";
 
 test("a broker is killed by keys", async ({ page }, info) => {
-  await open(page);
-  await expect(screen(page)).toContainText(/HEALTHY.*orders-0/s);
+  await open(page, DEMO);
+  await expect(screen(page)).toContainText(/HEALTHY.*orders/s);
   await page.screenshot({ path: info.outputPath("start.png") });
   await page.keyboard.press("K");
   await expect(button(page, /^confirm: kill \d$/)).toBeVisible();
@@ -34,7 +34,7 @@ test("a broker is killed by clicks, in the light theme of the system", async ({ 
 });
 
 test("a link restores its moment, in another tab and in the terminal", async ({ page, context }) => {
-  await open(page);
+  await open(page, DEMO);
   await button(page, "Kill a broker").click();
   await expect(screen(page)).toContainText(/Broker \d (died|is down)/);
   await runLine(page, "pause");
@@ -118,7 +118,7 @@ test("a course page on a static host embeds it in a sandboxed frame", async ({ p
     await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
     const frame = page.frameLocator("iframe");
     await frame.getByRole("button", { name: "back" }).click();
-    await expect(frame.locator(".xterm-rows")).toContainText("1 / 9");
+    await expect(frame.getByRole("article")).toContainText("1 / 9");
     await frame.getByRole("textbox", { name: "Command" }).fill("url");
     await page.keyboard.press("Enter");
     await expect(frame.getByRole("textbox", { name: "Link" })).toHaveValue(/kafkarium.html#.*leader-failover&page=1$/);

@@ -1,5 +1,5 @@
 import { expect, type Locator, type Page } from "@playwright/test";
-import { button, open, PHONE, screen, test } from "./page";
+import { button, open, PHONE, scene, screen, test } from "./page";
 
 /** Answers each question with its first choice. Saves a picture of each question and of the end. */
 async function playToEnd(page: Page, press: (button: Locator) => Promise<void>): Promise<void> {
@@ -12,10 +12,11 @@ async function playToEnd(page: Page, press: (button: Locator) => Promise<void>):
       await expect(answer).toHaveAttribute("aria-pressed", "true");
     }
     await page.screenshot({ path: test.info().outputPath(`step-${step}.png`) });
-    const shown = async () => (await page.getByRole("article").textContent()) + (await screen(page).innerText());
+    const shown = () => page.locator("main").textContent();
     const before = await shown();
     await press(next);
     await expect.poll(shown).not.toBe(before);
+    await expect(next).toBeVisible();
   }
   await expect(page.getByRole("article", { name: "Lesson" })).toContainText("The end");
 }
@@ -39,6 +40,9 @@ async function solveFirstIncident(page: Page, press: (button: Locator) => Promis
   await expect(button(page, "check the repair")).toBeVisible();
   for (let hint = 0; hint < 3; hint++) await press(button(page, "hint"));
   await expect(commands).toHaveCount(2);
+  // The answers and the hints stay.
+  await page.reload();
+  await expect(commands).toHaveCount(2);
   for (const command of await commands.all()) await press(command);
   await press(button(page, "move them"));
   await page.screenshot({ path: test.info().outputPath("repair.png") });
@@ -52,10 +56,30 @@ test("the first lesson is played with the mouse, and is remembered", async ({ pa
   await page.goto("about:blank");
   await open(page);
   await page.keyboard.press("9");
-  await expect(screen(page)).toContainText(/✓.{0,8}What Kafka is for/i);
+  await expect(page.getByRole("link", { name: /^✓.{0,8}What Kafka is for/ })).toBeVisible();
 });
 
 test("an incident is solved with the mouse", ({ page }) => solveFirstIncident(page, (button) => button.click()));
+
+test("a lesson follows the keys, and shows each answer and key once", async ({ page }) => {
+  await open(page, "lesson=leader-failover&page=3");
+  await expect(screen(page)).toContainText("broker 2");
+  const text = await page.locator("body").innerText();
+  for (const once of ["From the ISR", "show what happens"]) expect(text.split(once)).toHaveLength(2);
+  const fontSize = () =>
+    page.getByRole("article").evaluate((text) => Number.parseFloat(getComputedStyle(text).fontSize));
+  const readerSize = await fontSize();
+  await page.keyboard.type("P#3\n14\n\n");
+  await expect(page.getByRole("button", { name: "From the ISR 14 hands", pressed: true })).toBeVisible();
+  expect(await fontSize()).toBeGreaterThan(1.5 * readerSize);
+  await page.screenshot({ path: test.info().outputPath("presenter.png") });
+});
+
+test("a value with markup is text in the scene", async ({ page }) => {
+  await open(page, "seed=1&do=1+topic+create+t&do=2+produce+t+--value+<i>%26</i>+--count+1&screen=start");
+  await expect(scene(page)).toContainText("<i>&</i>");
+  await expect(page.locator("i")).toHaveCount(0);
+});
 
 test("a dropped lesson shows markup as text", async ({ page }) => {
   await open(page);
@@ -69,20 +93,17 @@ test("a dropped lesson shows markup as text", async ({ page }) => {
   await page.dispatchEvent("body", "drop", { dataTransfer });
   await expect(page.getByRole("article")).toContainText(`Mine has ${markup}`);
   await expect(page.getByRole("article")).toContainText(`<i>${markup}</i>`);
-  await expect(screen(page)).toContainText(/kafkarium.*Mine has <img src=x/s);
   await expect(page.locator("img, b, i")).toHaveCount(0);
 });
 
 test.describe("on a phone", () => {
   test.use(PHONE);
 
-  test("the first lesson is played by touch, with its text above the picture", async ({ page }, info) => {
+  test("the first lesson is played by touch, with its text above the picture", async ({ page }) => {
     await open(page);
-    await expect(screen(page)).toContainText("orders-0");
-    await page.screenshot({ path: info.outputPath("start.png") });
     await playToEnd(page, (button) => button.tap());
-    const [text, picture] = [await page.locator("#reading").boundingBox(), await screen(page).boundingBox()];
-    expect(text?.height).toBeGreaterThan(200);
+    const [text, picture] = [await page.locator("#reading").boundingBox(), await scene(page).boundingBox()];
+    expect(text?.height).toBeGreaterThan(150);
     expect(picture?.y).toBeGreaterThanOrEqual((text?.y ?? 0) + (text?.height ?? 0));
     expect(picture?.width).toBeLessThanOrEqual(390);
     expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(390);

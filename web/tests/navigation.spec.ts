@@ -3,7 +3,7 @@
 import { copyFile, writeFile } from "node:fs/promises";
 import { pathToFileURL } from "node:url";
 import { expect } from "@playwright/test";
-import { button, open, PAGE_FILE, PHONE, screen, test } from "./page";
+import { button, DEMO, open, PAGE_FILE, PHONE, screen, test } from "./page";
 
 test("Back leaves a lesson, Forward returns to it, and the title names it", async ({ page }) => {
   await open(page);
@@ -11,7 +11,7 @@ test("Back leaves a lesson, Forward returns to it, and the title names it", asyn
   await expect(page).toHaveTitle(/^What Kafka is for.* · kafkarium$/);
   await expect(page).toHaveURL(/lesson=what-kafka-is-for/);
   await page.evaluate(() => history.back());
-  await expect(screen(page)).toContainText("orders-0");
+  await expect(button(page, "Kill the leader")).toBeEnabled();
   await expect(page).toHaveTitle(/^kafkarium: /);
   await page.evaluate(() => history.forward());
   await expect(page).toHaveTitle(/^What Kafka is for/);
@@ -22,7 +22,7 @@ test("the wheel over a frame that was not clicked scrolls its host", async ({ pa
   const frame = `<iframe src="kafkarium.html#lesson=leader-failover" width="100%" height="640"></iframe>`;
   await writeFile(info.outputPath("course.html"), `${frame}<p style="height: 3000px">`);
   await page.goto(pathToFileURL(info.outputPath("course.html")).href);
-  await expect(page.frameLocator("iframe").locator(".xterm-rows")).toContainText("1 / 9");
+  await expect(page.frameLocator("iframe").getByRole("article")).toContainText("1 / 9");
   await page.mouse.move(400, 300);
   await page.mouse.wheel(0, 200);
   await expect.poll(() => page.evaluate(() => scrollY)).toBeGreaterThan(0);
@@ -39,22 +39,46 @@ test("in a low window the text has room, and the picture covers no button", asyn
   await expect(page.getByRole("article")).toContainText("Hint 1 of");
 });
 
+test("Tab goes through the panes of the console, and then leaves it", async ({ page }) => {
+  await open(page, DEMO);
+  await expect(page.getByRole("textbox", { name: /^Console/ })).toBeFocused();
+  for (let press = 0; press < 4; press++) await page.keyboard.press("Tab");
+  await expect(page.getByLabel("Screen", { exact: true })).toBeFocused();
+});
+
+test("a phone that is held sideways has readable letters", async ({ page }) => {
+  await page.setViewportSize({ width: 844, height: 390 });
+  await open(page, DEMO);
+  await expect(screen(page)).toContainText("HEALTHY");
+  await expect(screen(page)).toHaveCSS("font-size", "13px");
+});
+
 test.describe("on a phone", () => {
   test.use(PHONE);
 
-  test("the header is the first row, and swipes scroll the list of lessons", async ({ page, context }) => {
-    await open(page, "seed=1");
+  test("the header is the first row, and every key has a button within the window", async ({ page }) => {
+    await open(page, DEMO);
     await expect(screen(page).locator("> div").first()).toContainText(/T\s\d/);
-    await page.getByLabel("Screen", { exact: true }).selectOption("Learn");
-    await expect(screen(page)).toContainText("Follow one record");
-    const touchscreen = await context.newCDPSession(page);
+    await expect(button(page, "actions")).toBeHidden();
+    await button(page, "More").tap();
+    await expect(button(page, "actions")).toBeInViewport({ ratio: 1 });
+  });
+
+  test("swipes scroll the list of lessons, and a search shortens it", async ({ page, context }) => {
+    await open(page, "seed=1&screen=learn");
+    const [first, touchscreen] = [page.getByRole("link").first(), await context.newCDPSession(page)];
+    await expect(first).toBeInViewport();
     await expect(async () => {
       await touchscreen.send("Input.dispatchTouchEvent", { type: "touchStart", touchPoints: [{ x: 100, y: 400 }] });
       for (let y = 380; y > 200; y -= 20) {
         await touchscreen.send("Input.dispatchTouchEvent", { type: "touchMove", touchPoints: [{ x: 100, y }] });
       }
       await touchscreen.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
-      await expect(screen(page)).not.toContainText("Follow one record", { timeout: 1_000 });
+      await expect(first).not.toBeInViewport({ timeout: 1_000 });
     }).toPass();
+    await page.getByRole("searchbox").fill("price of acks");
+    await expect(first).toContainText("The price of acks");
+    await page.keyboard.press("Enter");
+    await expect(page).toHaveTitle(/^The price of acks/);
   });
 });

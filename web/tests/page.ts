@@ -9,7 +9,7 @@ import { ConsoleModule } from "../src/module";
 
 export const PAGE_FILE = resolve("../target/packages/kafkarium.html");
 export const PAGE_URL = pathToFileURL(PAGE_FILE).href;
-export const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true, deviceScaleFactor: 2 };
+export const PHONE = { viewport: { width: 390, height: 664 }, hasTouch: true, isMobile: true, deviceScaleFactor: 2 };
 
 export const test = base.extend({
   page: async ({ page, context }, use) => {
@@ -27,7 +27,12 @@ export const test = base.extend({
 });
 
 export const screen = (page: Page) => page.locator(".xterm-rows");
+/** The drawing. Its name is its sentence. */
+export const scene = (page: Page) => page.locator("#shapes");
 export const button = (page: Page, name: string | RegExp) => page.getByRole("button", { name, exact: true });
+
+/** The console with the demo workload. */
+export const DEMO = "seed=1&do=0+demo";
 
 export async function open(page: Page, fragment = ""): Promise<void> {
   await page.goto(`${PAGE_URL}#${fragment}`);

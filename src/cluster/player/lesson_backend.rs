@@ -153,6 +153,11 @@ impl LessonBackend<InteractiveSim, InteractiveSim> {
     pub fn active_sim(&mut self) -> &mut InteractiveSim {
         self.lesson_sim.as_mut().unwrap_or(&mut self.base)
     }
+
+    /// The user's simulation, also while a lesson is open.
+    pub fn base_sim(&mut self) -> &mut InteractiveSim {
+        &mut self.base
+    }
 }
 
 impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {

@@ -19,7 +19,7 @@ const ROUND_EVENTS_MAX: u32 = 20_000;
 pub struct RunLinkReplay {
     sim: InteractiveSim,
     link: RunLink,
-    /// How many of the link's commands or pages are done.
+    /// How many of the link's commands, inputs or pages are done.
     done: usize,
 }
 
@@ -51,6 +51,13 @@ impl RunLinkReplay {
         if let SimOrigin::Lesson { page, .. } = self.link.origin {
             return self.turn_page(page);
         }
+        if let Some((moment, input)) = self.link.inputs.get(self.done) {
+            if self.sim.timeline_mut().run_towards(*moment, ROUND_EVENTS_MAX) {
+                self.sim.apply_incident_input(input);
+                self.done += 1;
+            }
+            return false;
+        }
         let Some((moment, command)) = self.link.commands.get(self.done) else {
             return self.link.until.is_none_or(|until| self.sim.timeline_mut().run_towards(until, ROUND_EVENTS_MAX));
         };
@@ -77,6 +84,7 @@ impl RunLinkReplay {
         let last = self.link.until.or(self.link.commands.last().map(|(moment, _)| *moment));
         let (done, total) = match self.link.origin {
             SimOrigin::Lesson { page, .. } => (self.done as u64, page as u64),
+            SimOrigin::Incident { .. } => (self.done as u64, self.link.inputs.len() as u64),
             _ => (self.sim.timeline().now().as_millis(), last.map_or(0, |moment| moment.at.as_millis())),
         };
         (100 * done / total.max(1)).min(100)

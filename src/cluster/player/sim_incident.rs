@@ -133,8 +133,11 @@ impl SimLessonDriver for SimIncidentSession {
         false
     }
 
-    fn has_timer(&self) -> bool {
-        self.check_timer != RepairCheckTimer::Idle
+    fn timer(&self) -> Option<Duration> {
+        match self.check_timer {
+            RepairCheckTimer::Before(left) | RepairCheckTimer::After(left) => Some(left),
+            RepairCheckTimer::Idle => None,
+        }
     }
 
     fn speed_permille(&self, _now: Instant) -> u32 {

@@ -5,11 +5,12 @@
 use super::{Scene, SceneInput, SceneLogRange, SceneShape, SceneSymbol, row_inside, skip_columns};
 use crate::glyphs;
 use crate::numbers::format_count;
-use crate::pen::{truncate_partition_name, width};
+use crate::pen::{to_single_line, truncate_partition_name, width};
 use crate::theme::ColorRole;
 use crate::widgets::mark;
 use kafkarium_view::{
-    BrokerCard, BrokerState, PartitionDetailView, QuorumRoleView, ReplicaLogView, SceneLayer, TruncationStage,
+    BrokerCard, BrokerState, PartitionDetailView, QuorumRoleView, ReplicaLogView, SCENE_VALUES_MAX, SceneLayer,
+    TruncationStage,
 };
 use ratatui::layout::{Position, Rect};
 use std::ops::Range;
@@ -135,6 +136,8 @@ struct OffsetAxis {
     count: u16,
     /// The columns of a cell, with the space after it.
     pitch: u16,
+    /// Whether each record has its value beside it.
+    has_values: bool,
 }
 
 impl OffsetAxis {
@@ -143,6 +146,8 @@ impl OffsetAxis {
         let end = ends.chain(truncated_offsets(partition).map(|offsets| offsets.end)).max().unwrap_or(0);
         let start = partition.replicas.iter().map(|replica| replica.log_start).min().unwrap_or(0);
         let pitch = 2 + if input.has_layer(SceneLayer::Offsets) { width(&end.to_string()) } else { 0 };
+        let value_pitch = value_pitch(input, partition, end - start, columns);
+        let pitch = value_pitch.unwrap_or(pitch);
         let (count, records_per_cell) = (((columns.records.width + 1) / pitch).max(1), columns.records_per_cell);
         // A long diverged log does not push the leader's records out of view.
         let end = end.min(partition.log_end().unwrap_or(end) + i64::from(count / 2) * records_per_cell);
@@ -150,8 +155,23 @@ impl OffsetAxis {
         let (first, step) = (start / records_per_cell, i64::from(count / 3).max(1));
         let excess = ((end + records_per_cell - 1) / records_per_cell - first - i64::from(count)).max(0);
         let first = (first + (excess + step - 1) / step * step) * records_per_cell;
-        OffsetAxis { first, records_per_cell, count, pitch }
+        OffsetAxis { first, records_per_cell, count, pitch, has_values: value_pitch.is_some() }
     }
+}
+
+/// The columns of a cell with its value, if the whole log fits in that way. A stream of records has no values, since
+/// they would vanish at once.
+fn value_pitch(
+    input: &SceneInput<'_>,
+    partition: &PartitionDetailView,
+    records: i64,
+    columns: &LogColumns,
+) -> Option<u16> {
+    let values = input.topic.values.iter().filter(|((number, ..), _)| *number == partition.name.partition);
+    let pitch = 3 + values.map(|(_, value)| width(&to_single_line(value))).max()?;
+    let fits = records <= SCENE_VALUES_MAX.min(i64::from((columns.records.width + 1) / pitch));
+    let is_stream = columns.records_per_cell > 1 || partition.records_per_s.is_some_and(|rate| rate > 2);
+    (fits && !is_stream && !input.has_layer(SceneLayer::Offsets)).then_some(pitch)
 }
 
 /// The offsets that a replica has just truncated.
@@ -248,6 +268,12 @@ fn add_records(
         let role = if is_dead && symbol != SceneSymbol::Diverged { ColorRole::Faint } else { symbol.role() };
         if input.has_layer(SceneLayer::Offsets) && symbol != SceneSymbol::Missing {
             scene.add_text(skip_columns(row, index * axis.pitch + 1), &first.to_string(), role, false);
+        }
+        let value = input.topic.values.get(&(partition.name.partition, replica.broker, first));
+        if let Some(value) =
+            value.filter(|_| axis.has_values && !matches!(symbol, SceneSymbol::Missing | SceneSymbol::Cross))
+        {
+            scene.add_text(skip_columns(row, index * axis.pitch + 2), &to_single_line(value), role, false);
         }
         let log = Some(SceneLogRange { broker: replica.broker, partition: partition.name.partition, offsets });
         scene.shapes.push(SceneShape::Symbol { at, symbol, role, log });

@@ -48,7 +48,9 @@ impl Scene {
                 SceneShape::Frame { area, role, is_dashed, .. } => {
                     pen.draw_border(*area, theme.fg(*role), *is_dashed, &[], &[]);
                 }
-                SceneShape::Link { cells, role, is_dashed } => draw_link(pen, &mut joints, cells, *role, *is_dashed),
+                SceneShape::Link { cells, role, is_dashed, .. } => {
+                    draw_link(pen, &mut joints, cells, *role, *is_dashed)
+                }
                 SceneShape::Text { at, text, role, is_bold } => {
                     let style = if *is_bold { theme.bold(*role) } else { theme.fg(*role) };
                     pen.draw_text(at.x, at.y, width(text), text, style);

@@ -10,6 +10,10 @@ use ratatui::layout::Rect;
 const WIDTH_MAX: u16 = 132;
 /// From this width on, clients have boxes and brokers have several partitions.
 pub(super) const ROOMY_WIDTH: u16 = 70;
+/// Below this width the scene runs from top to bottom, if it has the rows.
+const HORIZONTAL_WIDTH_MIN: u16 = 56;
+/// The columns for links at the left and at the right of a vertical scene.
+const VERTICAL_LANES: (u16, u16) = (3, 5);
 
 /// How much of the brokers is drawn.
 #[derive(Debug, Clone, Copy)]
@@ -47,7 +51,7 @@ pub(super) struct SceneGeometry<'a> {
     pub area: Rect,
     pub sentence: Rect,
     pub legend: Rect,
-    /// The columns of the producers, in the rows of the brokers.
+    /// The room for the producers.
     pub producers: Rect,
     /// The same for the consumers.
     pub consumers: Rect,
@@ -60,6 +64,8 @@ pub(super) struct SceneGeometry<'a> {
     /// Whether brokers are boxes, or single rows.
     pub has_boxes: bool,
     pub has_client_boxes: bool,
+    /// Whether the clients are above and below the brokers.
+    pub is_vertical: bool,
 }
 
 impl<'a> SceneGeometry<'a> {
@@ -83,9 +89,13 @@ impl<'a> SceneGeometry<'a> {
             spare -= if fits { rows } else { 0 };
             u16::from(fits)
         };
+        let is_vertical = width < HORIZONTAL_WIDTH_MIN && density.has_boxes && take(2) > 0;
+        // A narrow sentence needs its second row first.
+        let early_sentence_row = if is_vertical { take(1) } else { 0 };
         let mut legend = 1 + if density.partitions > 1 { 1 } else { take(1) };
-        let sentence = 1 + take(1);
+        let sentence = 1 + if is_vertical { early_sentence_row } else { take(1) };
         legend += if width < ROOMY_WIDTH || !options.layers.is_empty() { take(1) + take(1) } else { 0 };
+        let client_rows = if is_vertical { 1 + 2 * take(4) } else { 0 };
         let (above_legend, gap) = (take(1), take(brokers.saturating_sub(1)));
         legend += take(1);
         let (above_brokers, padding) = (take(1), if density.has_boxes { 2 * take(2 * brokers) } else { 0 });
@@ -106,10 +116,20 @@ impl<'a> SceneGeometry<'a> {
             racks: Vec::new(),
             has_boxes: density.has_boxes,
             has_client_boxes,
+            is_vertical,
         };
+        let broker_height = density.broker_height() + padding;
+        if is_vertical {
+            let (left, right) = VERTICAL_LANES;
+            let row = Rect::new(body.x + left, top, width - left - right, client_rows);
+            (geometry.producers, geometry.consumers) = (row, Rect { y: body.bottom() - client_rows, ..row });
+            let first = Rect { y: row.bottom(), height: broker_height, ..row };
+            geometry.stack_brokers(&cards, first, gap, density.rack_frames > 0);
+            return geometry;
+        }
         // The links of followers run at the right of the brokers.
         let broker_width = width - 2 * (client + lane) - 3;
-        let first = Rect::new(body.x + client + lane, top, broker_width, density.broker_height() + padding);
+        let first = Rect::new(body.x + client + lane, top, broker_width, broker_height);
         geometry.stack_brokers(&cards, first, gap, density.rack_frames > 0);
         geometry
     }

@@ -4,7 +4,7 @@
 //! [`DOT_MS`]; in a pause and in the past every dot is where its message is.
 
 use super::geometry::ROOMY_WIDTH;
-use super::{Scene, SceneInput, SceneShape, SceneSymbol, is_audit_reader, row_inside};
+use super::{Scene, SceneInput, SceneShape, SceneSymbol, is_audit_reader, row_inside, skip_columns};
 use crate::pen::to_single_line;
 use crate::theme::ColorRole;
 use kafkarium_faults::{CLIENTS, FaultKind};
@@ -75,7 +75,12 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
     for is_dashed in [true, false] {
         for link in links.iter().filter(|link| is_open(link) != is_dashed) {
             let role = if is_dashed { ColorRole::Line } else { ColorRole::Faint };
-            scene.shapes.push(SceneShape::Link { cells: link.cells.clone(), role, is_dashed });
+            scene.shapes.push(SceneShape::Link {
+                cells: link.cells.clone(),
+                ends: (link.from, link.to),
+                role,
+                is_dashed,
+            });
         }
     }
     for link in &links {
@@ -83,8 +88,8 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
         if is_cut(input.view, link.from, link.to) {
             scene.add_symbol(link.cells[last - 1], SceneSymbol::Cross, ColorRole::Dead);
         } else if is_open(link) {
-            let is_to_follower = link.from != CLIENTS && link.to != CLIENTS;
-            let arrow = if is_to_follower { SceneSymbol::ArrowLeft } else { SceneSymbol::ArrowRight };
+            let points_left = link.cells[last].x < link.cells[last - 1].x;
+            let arrow = if points_left { SceneSymbol::ArrowLeft } else { SceneSymbol::ArrowRight };
             scene.add_symbol(link.cells[last], arrow, ColorRole::Faint);
         }
     }
@@ -120,6 +125,9 @@ fn add_clients(
     clients: &[String],
     column: Rect,
 ) -> Rect {
+    if input.geometry.is_vertical {
+        return add_client_row(scene, (kind, verb), clients, column);
+    }
     let has_box = input.geometry.has_client_boxes;
     let border = 1 + u16::from(has_box);
     let room = usize::from(column.height.saturating_sub(border).min(CLIENT_LINES_MAX));
@@ -152,6 +160,22 @@ fn add_clients(
     Rect::new(area.x.saturating_sub(gap), area.y + u16::from(height > 1), area.width + gap, 1)
 }
 
+/// Adds the producers or the consumers of a vertical scene. Returns the row at which links end.
+fn add_client_row(scene: &mut Scene, (kind, verb): (&str, &str), clients: &[String], area: Rect) -> Rect {
+    scene.shapes.push(SceneShape::Frame { area, role: ColorRole::Dim, is_dashed: false, broker: None });
+    let middle = Rect { y: area.y + area.height / 2, height: 1, ..area };
+    let rest = scene.add_text(row_inside(area, area.y, 0), &format!(" {kind} "), ColorRole::Text, true);
+    let row = if area.height == 1 { rest } else { row_inside(area, middle.y, 1) };
+    let last = match clients.len() {
+        0 => "none".to_owned(),
+        1 => format!("{verb}s"),
+        count => format!("+{} more", count - 1),
+    };
+    let rest = scene.add_text(row, clients.first().map_or("", String::as_str), ColorRole::Client, false);
+    scene.add_text(skip_columns(rest, u16::from(!clients.is_empty())), &last, ColorRole::Dim, false);
+    middle
+}
+
 /// The links of the partition with this index: none without a leader. Only the selected partition has those of its followers, which would
 /// otherwise cross each other.
 fn links_of<'a>(
@@ -174,7 +198,11 @@ fn links_of<'a>(
         SceneLink { partition, from, to, cells }
     };
     let (left, right) = (of_leader.x, of_leader.right());
-    let mut links = vec![link(CLIENTS, leader, (source.right(), source.y), left - 3, (left - 1, of_leader.y))];
+    let (source_x, sink_turn_x, sink_x) = match input.geometry.is_vertical {
+        true => (source.x - 1, right + 4, sink.right()),
+        false => (source.right(), sink.x - 2, sink.x - 1),
+    };
+    let mut links = vec![link(CLIENTS, leader, (source_x, source.y), left - 3, (left - 1, of_leader.y))];
     let replicas = partition.replicas.iter().map(|replica| replica.broker);
     let followers = replicas.filter(|broker| *broker != leader && partition.name == input.options.partition);
     for (follower, of_follower) in followers.filter(|broker| input.is_responsive(*broker)).filter_map(row) {
@@ -182,7 +210,7 @@ fn links_of<'a>(
     }
     let near = partition.follower_readers.iter().filter_map(|reader| row(reader.broker));
     for (broker, of_broker) in near.chain([(leader, of_leader)]) {
-        links.push(link(broker, CLIENTS, (right, of_broker.y), sink.x - 2, (sink.x - 1, sink.y)));
+        links.push(link(broker, CLIENTS, (right, of_broker.y), sink_turn_x, (sink_x, sink.y)));
     }
     links
 }

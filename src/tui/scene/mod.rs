@@ -8,6 +8,8 @@
 //! ╰───────────╯       │    ■ ■ ■                  │◄──╯     ╰───────────╯
 //!                     ╰───────────────────────────╯
 //! ```
+//! On a phone the producers are above the brokers, and the consumers below them.
+//!
 //! [`Scene::new`] lays out shapes on a grid of cells. `cells` paints them in a terminal, and `svg` as a drawing.
 //!
 //! Invariants: the layout is a pure function of a view, and has no rule of Kafka: it shows what the observer reports. Its only clock is that of
@@ -101,6 +103,8 @@ pub enum SceneShape {
     /// A line through adjacent cells. It is dashed if nothing can pass.
     Link {
         cells: Vec<Position>,
+        /// Its brokers, or `CLIENTS` at one end.
+        ends: (BrokerId, BrokerId),
         role: ColorRole,
         is_dashed: bool,
     },
@@ -128,6 +132,8 @@ pub enum SceneShape {
 pub struct Scene {
     /// The cells that it uses.
     pub area: Rect,
+    /// What happens now. The shapes may have it shortened.
+    pub sentence: String,
     pub shapes: Vec<SceneShape>,
 }
 
@@ -135,13 +141,14 @@ impl Scene {
     /// Lays out a view within an area. The view is the response to [`SceneOptions::add_to_request`].
     pub fn new(view: &ClusterView, options: &SceneOptions, area: Rect) -> Scene {
         let Some(topic) = view.scene.as_ref().filter(|_| area.height >= 3 && area.width >= 40) else {
-            let mut scene = Scene { area: Rect { height: area.height.min(1), ..area }, shapes: Vec::new() };
             let text = if view.scene.is_some() { "The scene needs more space." } else { "There is no topic to show." };
+            let area = Rect { height: area.height.min(1), ..area };
+            let mut scene = Scene { area, sentence: text.to_owned(), shapes: Vec::new() };
             scene.add_text(scene.area, text, ColorRole::Dim, false);
             return scene;
         };
         let geometry = SceneGeometry::new(view, topic, options, area);
-        let mut scene = Scene { area: geometry.area, shapes: Vec::new() };
+        let mut scene = Scene { area: geometry.area, sentence: String::new(), shapes: Vec::new() };
         let input = SceneInput { view, topic, options, geometry };
         let records_per_cell = brokers::add_brokers(&mut scene, &input);
         links::add_clients_and_links(&mut scene, &input);

@@ -48,6 +48,7 @@ pub(super) fn add_sentence(scene: &mut Scene, input: &SceneInput<'_>) {
     for (line, y) in lines.iter().zip(area.y..) {
         rest = scene.add_text(Rect { y, ..area }, line, role, true);
     }
+    scene.sentence = text;
     if !input.geometry.has_boxes {
         add_timer(scene, input, skip_columns(rest, 1));
     }

@@ -7,7 +7,7 @@ use crate::pen::width;
 use crate::screenshot::{color_to_hex, escape_xml};
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use kafkarium_view::RecordTrafficKind;
-use ratatui::layout::Position;
+use ratatui::layout::{Position, Rect};
 
 /// Width and height of a cell in the drawing.
 const CELL_SIZE: (i32, i32) = (9, 22);
@@ -40,6 +40,20 @@ impl SceneSymbol {
 }
 
 impl Scene {
+    /// The place of some cells in the drawing: left, top, width and height in thousandths of its size.
+    pub fn svg_bounds_permille(&self, cells: Rect) -> [i32; 4] {
+        let share = |cells: i32, margin: i32, all: u16, size: i32| {
+            1_000 * (cells * size + margin) / (i32::from(all) * size + 2 * MARGIN)
+        };
+        let (left, top) = (i32::from(cells.x) - i32::from(self.area.x), i32::from(cells.y) - i32::from(self.area.y));
+        [
+            share(left, MARGIN, self.area.width, CELL_SIZE.0),
+            share(top, MARGIN, self.area.height, CELL_SIZE.1),
+            share(i32::from(cells.width), 0, self.area.width, CELL_SIZE.0),
+            share(i32::from(cells.height), 0, self.area.height, CELL_SIZE.1),
+        ]
+    }
+
     /// The scene as an `svg` element, in the colours of a theme.
     pub fn to_svg(&self, theme: &Theme) -> String {
         let canvas = color_to_hex(theme.bg(ThemeBackgroundRole::Canvas).bg.unwrap_or_default(), true);
@@ -71,9 +85,12 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
             let paint = format!("fill=\"none\" {}", stroke(*role, *is_dashed));
             rect((x, y), i32::from(area.width - 1) * CELL_SIZE.0, high, &paint)
         }
-        SceneShape::Link { cells, role, is_dashed } => {
-            // It begins at the border of the box at its left.
-            let start = cells.first().map(|first| Position { x: first.x.saturating_sub(1), ..*first });
+        SceneShape::Link { cells, role, is_dashed, .. } => {
+            // It begins at the border of the box beside its first cell.
+            let start = cells.first().map(|first| match cells.get(1) {
+                Some(second) if second.x < first.x => Position { x: first.x + 1, ..*first },
+                _ => Position { x: first.x.saturating_sub(1), ..*first },
+            });
             let points = start.iter().chain(cells).map(|at| centre(*at)).map(|(x, y)| format!("{x},{y}"));
             let points = points.collect::<Vec<_>>().join(" ");
             format!("<polyline points=\"{points}\" fill=\"none\" {}/>", stroke(*role, *is_dashed))

@@ -60,6 +60,8 @@ pub struct ConsoleOptions {
     pub record: Option<PathBuf>,
     /// Begin with the open lesson, or with the list of lessons.
     pub starts_in_lesson: bool,
+    /// Begin with the screen that has this name in a link.
+    pub screen_name: Option<String>,
     /// Begin at this time of a recording, in milliseconds.
     pub starts_at_ms: Option<u64>,
     /// The console quits when this becomes true.
@@ -84,6 +86,7 @@ impl Default for ConsoleOptions {
             replay: |_, _| Err("no simulator is here".to_owned()),
             record: None,
             starts_in_lesson: false,
+            screen_name: None,
             starts_at_ms: None,
             quit_flag: Arc::default(),
             is_presenting: false,
@@ -267,6 +270,9 @@ impl ConsoleApp {
         }
         if options.starts_in_lesson {
             model.screen = crate::screen::Screen::Learn;
+        }
+        if let Some(name) = &options.screen_name {
+            model.open_named_screen(name);
         }
         model.learn.scores = options.lessons_file.as_deref().map(scores::load).unwrap_or_default();
         model.history = options.history_file.as_deref().map(read_command_history).unwrap_or_default();

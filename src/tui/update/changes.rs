@@ -23,7 +23,7 @@ const PREVIEW_REFRESH_MS: u64 = 1_000;
 pub(crate) fn expire_pending_confirm(model: &mut Model) -> Option<Cmd> {
     let now_ms = model.now_ms;
     let expired = model.pending_confirm.take_if(|pending| now_ms.saturating_sub(pending.since_ms) >= PREVIEW_TTL_MS)?;
-    model.has_confirm_button.then(|| {
+    model.is_in_page.then(|| {
         let request = Cmd::RequestForecast(expired.forecast.line.clone());
         model.pending_confirm = Some(PendingKeyConfirm { since_ms: now_ms, ..expired });
         request

@@ -5,7 +5,7 @@
 //!
 //! Not here: the text of a lesson (`lessons`).
 
-use super::{InteractiveSim, NORMAL_SPEED, SimOrigin};
+use super::{IncidentInput, InteractiveSim, NORMAL_SPEED, SimOrigin};
 use crate::run::SimRun;
 use crate::run::timeline::SimTimeline;
 use kafkarium_cluster::execute::without_fault_count;
@@ -43,9 +43,9 @@ pub trait SimLessonDriver: Send {
     fn on_real_time(&mut self, _real: Duration, _timeline: &mut SimTimeline) -> bool {
         false
     }
-    /// Whether it waits for real time to pass.
-    fn has_timer(&self) -> bool {
-        false
+    /// The real time that it still waits for, if it does.
+    fn timer(&self) -> Option<Duration> {
+        None
     }
     /// How fast time should pass now, in thousandths of real time.
     fn speed_permille(&self, now: Instant) -> u32;
@@ -88,6 +88,7 @@ impl InteractiveSim {
 
     /// Handles an action of the lesson's reader.
     pub fn handle_lesson_action(&mut self, action: &LessonReaderAction) {
+        self.record_incident_input(|| IncidentInput::Action(action.clone()));
         let Some(lesson) = &mut self.lesson else { return };
         lesson.handle_action(action, &mut self.timeline);
         self.follow_lesson();
@@ -95,6 +96,9 @@ impl InteractiveSim {
 
     /// Reports real time to the lesson.
     pub(super) fn advance_lesson_timer(&mut self, real: Duration) {
+        if self.lesson.as_ref().and_then(|lesson| lesson.timer()).is_some_and(|left| left <= real) {
+            self.record_incident_input(|| IncidentInput::Timer);
+        }
         if self.lesson.as_mut().is_some_and(|lesson| lesson.on_real_time(real, &mut self.timeline)) {
             self.follow_lesson();
         }
@@ -102,7 +106,7 @@ impl InteractiveSim {
 
     /// Whether the lesson needs calls of `advance`, even if the cluster is paused.
     pub fn has_lesson_timer(&self) -> bool {
-        self.lesson.as_ref().is_some_and(|lesson| lesson.has_timer())
+        self.lesson.as_ref().is_some_and(|lesson| lesson.timer().is_some())
     }
 
     /// Sets the clock as the lesson needs it after a change.

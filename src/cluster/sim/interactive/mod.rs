@@ -6,13 +6,16 @@
 //!
 //! Not here: threads and real clocks (`backend`), and the effects of commands (`execute`).
 
+mod incident_input;
 mod lesson;
 #[cfg(test)]
 mod memory_tests;
 mod run_link;
+mod scene_values;
 #[cfg(test)]
 mod tests;
 
+pub use incident_input::IncidentInput;
 pub use lesson::SimLessonDriver;
 pub use run_link::{RunLink, RunLinkError, SimOrigin};
 
@@ -80,6 +83,8 @@ pub struct InteractiveSim {
     breakpoints: BTreeSet<&'static str>,
     /// The lesson of this cluster.
     lesson: Option<Box<dyn SimLessonDriver>>,
+    /// What the learner has done in its incident.
+    incident_inputs: Vec<(SimMoment, IncidentInput)>,
     /// The address of the HTTP API.
     http_url: Option<String>,
     /// What the run started from; `None` if a link cannot name it.
@@ -137,6 +142,7 @@ impl InteractiveSim {
             prediction: None,
             breakpoints: BTreeSet::new(),
             lesson: None,
+            incident_inputs: Vec::new(),
             http_url: None,
             origin: None,
             before_command: |_, _| {},
@@ -258,6 +264,9 @@ impl InteractiveSim {
             return error;
         }
         (self.before_command)(self, &command);
+        if !(command.needs_running_clock() && self.is_paused) {
+            self.record_incident_input(|| IncidentInput::Command(Box::new(command.clone())));
+        }
         match command {
             Command::Url { page } => match self.run_link().and_then(|link| link.to_checked_string()) {
                 Ok(link) => Reply::success(format!("{page}#{link}")),
@@ -551,6 +560,9 @@ impl ConsoleBackend for InteractiveSim {
             (view.link_faults.as_mut().and_then(|faults| faults.link.as_mut()), &self.timeline.world().wire)
         {
             link.traffic = Some(ring.link_traffic(link.ends, self.timeline.now()));
+        }
+        if let Some(topic) = &mut view.scene {
+            scene_values::add_scene_values(topic, self.timeline.world());
         }
         view.host.world = Some(SimulationInfo {
             seed: self.seed,

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! v=0.1.0&lesson=leader-failover&page=4
-//! v=0.1.0&incident=checkout-timeouts&seed=7
+//! v=0.1.0&incident=checkout-timeouts&seed=7&input=12.5_20113+hint&input=20_31007+%3Astart+2&screen=groups
 //! v=0.1.0&seed=7&brokers=3&do=0+demo&do=5.25_9114+kill+2&at=8_14302
 //! ```
 //! A time is in virtual seconds. The number after `_` is the step, which orders the events of one instant.
@@ -12,6 +12,7 @@
 //!
 //! Not here: running it (`player`).
 
+use super::IncidentInput;
 use crate::run::timeline::{SimMoment, SimTimeline};
 use kafkarium_command::racks::Racks;
 use kafkarium_command::{Command, ProduceOrStopCommand, parse_line};
@@ -65,6 +66,10 @@ pub struct RunLink {
     pub commands: Vec<(SimMoment, Command)>,
     /// Where the run pauses; `None`: it continues after the last command.
     pub until: Option<SimMoment>,
+    /// What the learner of an incident has done.
+    pub inputs: Vec<(SimMoment, IncidentInput)>,
+    /// The name of the screen that the front end opens; `None`: its usual one.
+    pub screen: Option<String>,
 }
 
 /// Why a text is not a link, or a run has none.
@@ -89,7 +94,14 @@ pub enum RunLinkError {
 impl RunLink {
     /// The start of a run.
     pub fn new(origin: SimOrigin) -> RunLink {
-        RunLink { version: Some(VERSION.to_owned()), origin, commands: Vec::new(), until: None }
+        RunLink {
+            version: Some(VERSION.to_owned()),
+            origin,
+            commands: Vec::new(),
+            until: None,
+            inputs: Vec::new(),
+            screen: None,
+        }
     }
 
     /// A cluster of three brokers with the demo workload.
@@ -115,18 +127,24 @@ impl RunLink {
     ///
     /// # Errors
     /// If it exceeds a limit.
-    pub(crate) fn to_checked_string(&self) -> Result<String, RunLinkError> {
+    pub fn to_checked_string(&self) -> Result<String, RunLinkError> {
         let text = self.to_string();
         text.parse::<RunLink>().map(|_| text)
     }
 
     fn check_limits(&self) -> Result<(), RunLinkError> {
-        let end = self.commands.iter().map(|(moment, _)| moment).chain(&self.until).map(|moment| moment.at).max();
-        let end = end.unwrap_or(Instant::ZERO);
+        let moments =
+            self.commands.iter().map(|(moment, _)| moment).chain(self.inputs.iter().map(|(moment, _)| moment));
+        let end = moments.chain(&self.until).map(|moment| moment.at).max().unwrap_or(Instant::ZERO);
         if end > Instant::ZERO + TIME_MAX {
             return Err(RunLinkError::TooLate);
         }
-        let produced = self.commands.iter().map(|(moment, command)| {
+        let of_inputs = self.inputs.iter().filter_map(|(moment, input)| match input {
+            IncidentInput::Command(command) => Some((moment, &**command)),
+            IncidentInput::Action(_) | IncidentInput::Timer => None,
+        });
+        let commands = self.commands.iter().map(|(moment, command)| (moment, command)).chain(of_inputs);
+        let produced = commands.map(|(moment, command)| {
             let Command::Produce(ProduceOrStopCommand::Records(produce)) = command else { return 0 };
             let (options, time) = (&produce.records, end.duration_since(moment.at) + Duration::from_secs(60));
             let at_rate = options.rate.map_or(1, |rate| time.as_nanos() / rate.interval().as_nanos().max(1));
@@ -176,7 +194,11 @@ impl fmt::Display for RunLink {
         for (moment, command) in &self.commands {
             add("do", &format_args!("{} {command}", format_moment(*moment)));
         }
+        for (moment, input) in &self.inputs {
+            add("input", &format_args!("{} {input}", format_moment(*moment)));
+        }
         self.until.iter().for_each(|moment| add("at", &format_moment(*moment)));
+        self.screen.iter().for_each(|screen| add("screen", screen));
         f.write_str(&text.finish())
     }
 }
@@ -199,6 +221,12 @@ impl FromStr for RunLink {
             }
             link.until = fields.take("at", parse_moment)?;
         }
+        if matches!(link.origin, SimOrigin::Incident { .. }) {
+            while let Some(input) = fields.take("input", parse_timed_input)? {
+                link.inputs.push(input);
+            }
+        }
+        link.screen = fields.take("screen", |name| Ok(name.to_owned()))?;
         link.check_limits()?;
         match fields.0.into_iter().next() {
             // A later version may have more fields.
@@ -271,6 +299,20 @@ fn parse_lesson_name(name: &str, is_incident: bool) -> Result<String, String> {
 
 fn parse_timed_command(text: &str) -> Result<(SimMoment, Command), String> {
     let (moment, line) = text.split_once(' ').ok_or("write a time and a command, such as 5+kill+2")?;
+    Ok((parse_moment(moment)?, parse_command(line)?))
+}
+
+fn parse_timed_input(text: &str) -> Result<(SimMoment, IncidentInput), String> {
+    const EXAMPLE: &str = "write a time and an input, such as 5+hint or 5+:start+2";
+    let (moment, name) = text.split_once(' ').ok_or(EXAMPLE)?;
+    let input = match name.strip_prefix(':') {
+        Some(line) => IncidentInput::Command(Box::new(parse_command(line)?)),
+        None => IncidentInput::from_name(name).ok_or(EXAMPLE)?,
+    };
+    Ok((parse_moment(moment)?, input))
+}
+
+fn parse_command(line: &str) -> Result<Command, String> {
     let command = parse_line(line).map_err(|error| error.to_string())?;
     match &command {
         Command::Wait { within: time, .. } | Command::Chaos { lasts: time, .. } if *time > TIME_MAX => {
@@ -279,7 +321,7 @@ fn parse_timed_command(text: &str) -> Result<(SimMoment, Command), String> {
         command if matches!(command, Command::Console(_)) || command.is_for_sim_viewer() => {
             Err("a link has only commands that change the simulated cluster".to_owned())
         }
-        _ => Ok((parse_moment(moment)?, command.redacted())),
+        _ => Ok(command.redacted()),
     }
 }
 
@@ -311,7 +353,8 @@ mod tests {
     fn a_link_keeps_its_text() {
         for text in [
             "lesson=leader-failover&page=4",
-            "faults=12&at=10",
+            "faults=12&at=10&screen=groups",
+            "incident=checkout-times-out&seed=7&input=5_9+choose+1&input=6_9+%3Astart+2&input=7+next&input=8+timer",
             "seed=7&brokers=5&racks=a%2Cb&log-dirs=2&do=0_0+demo&do=5.25_9114+produce+t+--value+a%26&at=8.000000001_14302",
         ] {
             let link: RunLink = format!("https://example.org/kafkarium.html#{text}").parse().expect(text);
@@ -337,6 +380,10 @@ mod tests {
             ("lesson=leader-falover", "did you mean leader-failover?"),
             ("incident=leader-failover", "write lesson=leader-failover"),
             ("lesson=leader-failover&do=1+kill+1", "`do` does not belong"),
+            ("seed=1&input=1+hint", "`input` does not belong"),
+            ("incident=checkout-times-out&input=1+leave", "write a time and an input"),
+            ("incident=checkout-times-out&input=3601+hint", "one hour"),
+            ("incident=checkout-times-out&input=1+:produce+t+--size+1GB", "at most 128 MiB"),
             ("seed=1&do=heal", "write a time and a command"),
             ("seed=1&at=-1", "write a time"),
             ("seed=1&at=1.0000000001", "write a time"),

@@ -293,7 +293,7 @@ impl Observer {
             Some((*self.partition_detail_view(&PartitionDetailRequest { partition, from: 0, to: 0 })?, changed_ms))
         });
         let partition_count = self.partitions.names_in_topic(&name.topic).count();
-        Some(SceneTopicView { id, partition_count, partitions: partitions.collect() })
+        Some(SceneTopicView { id, partition_count, partitions: partitions.collect(), values: BTreeMap::new() })
     }
 
     /// The offset where a replica's log diverges from the leader's, if it has records beyond.

@@ -13,7 +13,7 @@ use ratatui::layout::Margin;
 
 impl Model {
     /// What the scene shows; `None` while the console shows something else.
-    pub(crate) fn scene_options(&self) -> Option<SceneOptions> {
+    pub fn scene_options(&self) -> Option<SceneOptions> {
         let (partition, layers, selected_broker) = match self.view.lesson.as_ref().map(|lesson| &lesson.focus) {
             Some(LessonFocus::Scene(topic, layers)) if self.screen == Screen::Learn => {
                 (PartitionName::new(topic, 0), layers.clone(), None)

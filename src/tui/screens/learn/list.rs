@@ -96,10 +96,22 @@ pub(super) fn draw_lesson_list(pen: &mut Pen<'_>, screen: &LearnScreen, frame: S
 }
 
 /// The label beside the first lesson of a level, and beside the first incident.
-fn section_label(lesson: &Lesson) -> String {
+pub fn section_label(lesson: &Lesson) -> String {
     match (&lesson.incident, lesson.level) {
         (Some(_), _) => "incidents".to_owned(),
         (None, level) => level.map_or_else(String::new, |level| format!("for {}", level.name())),
+    }
+}
+
+/// What a lesson teaches, to whom, and how long it takes.
+pub fn lesson_summary(lesson: &Lesson) -> String {
+    let audience = lesson.level.map_or_else(String::new, |level| format!("For {}, ", level.name()));
+    match lesson.incident {
+        Some(_) => format!(
+            "An incident for {}: you find its hidden cause, and repair it.",
+            lesson.level.map_or("everyone", |level| level.name())
+        ),
+        None => format!("You learn {}. {audience}{} min.", lesson.teaches, kafkarium_lessons::duration_minutes(lesson)),
     }
 }
 
@@ -119,15 +131,7 @@ fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bo
             }
         }
     };
-    let audience = lesson.level.map_or_else(String::new, |level| format!("For {}, ", level.name()));
-    let summary = match lesson.incident {
-        Some(_) => format!(
-            "An incident for {}: you find its hidden cause, and repair it.",
-            lesson.level.map_or("everyone", |level| level.name())
-        ),
-        None => format!("You learn {}. {audience}{} min.", lesson.teaches, kafkarium_lessons::duration_minutes(lesson)),
-    };
-    line(pen, &summary, ColorRole::Text);
+    line(pen, &lesson_summary(lesson), ColorRole::Text);
     if !is_short {
         line(pen, "", ColorRole::Text);
         for (at, scene) in lesson.scenes.iter().enumerate().filter(|_| lesson.incident.is_none()) {

@@ -3,7 +3,7 @@
 mod activity;
 mod help;
 mod keys;
-mod list;
+pub mod list;
 pub(crate) mod presenter;
 mod state;
 pub mod text;
@@ -12,10 +12,10 @@ mod view;
 pub mod votes;
 
 pub use state::{LearnScreen, LessonScores};
-pub use view::{cluster_pane_layout, lesson_picture_svg, screen_for_focus, visible_picture_area};
+pub use view::{cluster_pane_layout, lesson_picture_svg, lesson_scene_options, replay_rows, screen_for_focus};
 
 pub(crate) use update::open_lesson;
-pub(crate) use view::draw_headline;
+pub(crate) use view::{draw_headline, layout_below_title, layout_for_lesson};
 
 use super::{ScreenSpec, wire};
 use crate::key_binding::{ScreenKeymap, key_binding};

@@ -32,7 +32,9 @@ pub(crate) fn is_presented(model: &Model, lesson: &LessonView) -> bool {
     let question = parts.next_if(|part| matches!(part, ShownLessonPart::Question(_)));
     let has_lines = matches!(question, Some(ShownLessonPart::Question(question)) if question.text.contains('\n'));
     let mut texts = parts.map_while(|part| if let ShownLessonPart::Text(text) = part { Some(text) } else { None });
-    model.is_presenting && (model.learn.votes.counts(lesson).is_some() || !has_lines && texts.all(can_be_shortened))
+    model.is_presenting
+        && !model.is_in_page
+        && (model.learn.votes.counts(lesson).is_some() || !has_lines && texts.all(can_be_shortened))
 }
 
 fn can_be_shortened(paragraph: &Paragraph) -> bool {

@@ -37,7 +37,7 @@ pub struct LearnScreen {
 
 impl LearnScreen {
     /// The lessons that match the filter.
-    pub(crate) fn matching_lessons(&self) -> Vec<&'static Lesson> {
+    pub fn matching_lessons(&self) -> Vec<&'static Lesson> {
         let filter = self.list.active_filter();
         lessons_and_incidents()
             .map(|lesson| &**lesson)
@@ -45,8 +45,13 @@ impl LearnScreen {
             .collect()
     }
 
+    /// Filters the list of lessons.
+    pub fn search(&mut self, text: &str) {
+        self.list.set_filter(text);
+    }
+
     /// The selected lesson; `None` if none matches the filter.
-    pub(crate) fn selected_lesson(&self) -> Option<&'static Lesson> {
+    pub fn selected_lesson(&self) -> Option<&'static Lesson> {
         let listed = self.matching_lessons();
         listed.get(self.list.index.min(listed.len().saturating_sub(1))).copied()
     }

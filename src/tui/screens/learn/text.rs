@@ -24,7 +24,7 @@ const OUTPUT_ROWS: usize = 12;
 pub(crate) const MAX_WIDTH: u16 = 60;
 const INCIDENT_MAX_WIDTH: u16 = 78;
 /// The width for a front end that wraps text itself.
-const UNWRAPPED_WIDTH: u16 = u16::MAX / 2;
+pub const UNWRAPPED_WIDTH: u16 = u16::MAX / 2;
 /// The width of its tables and rules, which it cannot wrap: that of a phone.
 const UNWRAPPED_TABLE_WIDTH: u16 = 42;
 

@@ -203,9 +203,9 @@ fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// The text as it is drawn, and the number of visible rows.
+/// The text as it is drawn, and the number of visible rows; `None` if the console does not draw it.
 fn render_lesson(model: &Model, lesson: &LessonView) -> Option<(RenderedLesson, usize)> {
-    let area = look::layout_for_lesson(model.layout()?, lesson).text;
+    let area = look::layout_for_lesson(model, model.layout().filter(|_| !model.is_in_page)?, lesson).text;
     Some((RenderedLesson::new(lesson, &model.theme, area.width), usize::from(area.height)))
 }
 
@@ -305,7 +305,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
         model.learn.list.index = list::lesson_index_at(&model.learn, frame, click.at)?;
         return Some(if click.is_double { open_or_advance_lesson(model) } else { Vec::new() });
     };
-    let area = look::layout_for_lesson(frame, lesson).text;
+    let area = look::layout_for_lesson(model, frame, lesson).text;
     if !awaits_answer(lesson) || !area.contains(click.at.into()) {
         return Some(Vec::new());
     }

@@ -23,11 +23,13 @@ use crate::model::Model;
 use crate::numbers::{format_cluster_time, pluralize};
 use crate::overlays::explain;
 use crate::pen::{Pen, StyledText, styled, styled_width};
+use crate::scene::SceneOptions;
 use crate::screen::Screen;
 use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::screenshot::{to_svg, without_blank_last_rows};
-use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
+use crate::widgets::styled_text::StyledLine;
 use kafkarium_view::lesson_model::{LessonFocus, ShownLessonPart};
 use kafkarium_view::{ClusterView, ExplanationSubject, LessonState, LessonView};
 use ratatui::buffer::Buffer;
@@ -35,7 +37,7 @@ use ratatui::layout::Rect;
 
 /// The areas of a lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct LessonLayout {
+pub(crate) struct LessonLayout {
     /// The text with its border, if it has one.
     pub panel: Rect,
     /// The steps of the lesson; no height if there is no room.
@@ -71,11 +73,7 @@ pub(super) fn layout(frame: ScreenLayout, steps: usize) -> LessonLayout {
     let steps = Rect { height: if has_steps { rows } else { 0 }, ..inside };
     let text = Rect { y: steps.bottom(), height: inside.height - steps.height, ..inside };
     let right = Rect { x: panel.right() + 1, width: body.width.saturating_sub(wide + 1), ..body };
-    let below = match frame.height {
-        HeightBreakpoint::Short => 0,
-        HeightBreakpoint::Middle => 7,
-        HeightBreakpoint::Tall => 10,
-    };
+    let below = activity_rows(frame);
     let cluster_pane = Rect { height: right.height.saturating_sub(below), ..right };
     LessonLayout {
         panel,
@@ -86,8 +84,24 @@ pub(super) fn layout(frame: ScreenLayout, steps: usize) -> LessonLayout {
     }
 }
 
+fn activity_rows(frame: ScreenLayout) -> u16 {
+    match frame.height {
+        HeightBreakpoint::Short => 0,
+        HeightBreakpoint::Middle => 7,
+        HeightBreakpoint::Tall => 10,
+    }
+}
+
 /// The areas of an open lesson. An incident has no steps, and on a narrow terminal its text needs all rows until the replay.
-pub(super) fn layout_for_lesson(frame: ScreenLayout, lesson: &LessonView) -> LessonLayout {
+pub(crate) fn layout_for_lesson(model: &Model, frame: ScreenLayout, lesson: &LessonView) -> LessonLayout {
+    if model.is_in_page {
+        let (body, none) = (frame.body, Rect { height: 0, ..frame.body });
+        let is_scene = matches!(lesson.focus, LessonFocus::Scene(..));
+        let below = if is_scene { 0 } else { activity_rows(frame) };
+        let cluster_pane = Rect { x: body.x + 1, y: body.y, width: body.width - 1, height: body.height - below };
+        let activity = Rect { y: cluster_pane.bottom(), height: below, ..cluster_pane };
+        return LessonLayout { panel: none, steps: none, text: none, cluster_pane, activity };
+    }
     if lesson.incident.is_none() {
         let areas = layout(frame, lesson.lesson.scenes.len());
         if !matches!(lesson.focus, LessonFocus::Scene(..)) {
@@ -111,14 +125,14 @@ pub fn cluster_pane_layout(frame: ScreenLayout, steps: usize) -> ScreenLayout {
     layout_below_title(layout(frame, steps).cluster_pane)
 }
 
-fn layout_below_title(stage: Rect) -> ScreenLayout {
+pub(crate) fn layout_below_title(stage: Rect) -> ScreenLayout {
     ScreenLayout::for_lesson_pane(Rect { y: stage.y + 1, height: stage.height.saturating_sub(1), ..stage })
 }
 
-/// The rows with the picture of the open lesson and its title, while the console shows one and no dialog covers it.
-pub fn visible_picture_area(model: &Model) -> Option<Rect> {
-    let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn && model.overlays.is_empty())?;
-    Some(layout_for_lesson(model.layout()?, lesson).cluster_pane).filter(|_| !model.is_presenting)
+/// What the scene of the open lesson shows; `None` if its picture is something else.
+pub fn lesson_scene_options(model: &Model) -> Option<SceneOptions> {
+    let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn)?;
+    model.scene_options().filter(|_| has_picture(&model.view, lesson))
 }
 
 /// The screen that a lesson shows.
@@ -139,15 +153,15 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         list::draw_lesson_list(pen, &model.learn, frame);
         return;
     };
-    let layout = layout_for_lesson(frame, lesson);
-    if frame.width > WidthBreakpoint::Narrow {
+    let layout = layout_for_lesson(model, frame, lesson);
+    if frame.width > WidthBreakpoint::Narrow && !model.is_in_page {
         pen.draw_pane_border(layout.panel, &lesson.lesson.title, &[], true);
         draw_steps(pen, lesson, layout.steps);
     }
-    if lesson.is_in_replay() {
-        draw_replay_text(pen, view, lesson, layout.text);
-    } else {
-        draw_text(pen, lesson, model.learn.scroll, layout.text);
+    match (model.is_in_page, lesson.is_in_replay()) {
+        (true, _) => {}
+        (false, true) => draw_replay_text(pen, view, lesson, layout.text),
+        (false, false) => draw_text(pen, lesson, model.learn.scroll, layout.text),
     }
     if layout.cluster_pane.height > 0 {
         draw_cluster_pane(pen, model, view, lesson, layout.cluster_pane);
@@ -173,17 +187,23 @@ fn draw_steps(pen: &mut Pen<'_>, lesson: &LessonView, area: Rect) {
     }
 }
 
-/// What `w` shows at this moment of an incident's replay, and below it the sentence to remember.
-fn draw_replay_text(pen: &mut Pen<'_>, view: &ClusterView, lesson: &LessonView, area: Rect) {
-    let (theme, subject) = (pen.theme, ExplanationSubject::for_focus(&lesson.focus));
-    let takeaway = RenderedLesson::new(lesson, theme, area.width).rows;
+/// What `w` shows at this moment of an incident's replay, in rows of a width.
+pub fn replay_rows(theme: &Theme, view: &ClusterView, lesson: &LessonView, cells: u16) -> Vec<StyledLine> {
+    let subject = ExplanationSubject::for_focus(&lesson.focus);
     let question = view.explanation.as_ref().map_or("", |explanation| &explanation.question);
     let mut rows = vec![vec![
         styled(" Why? ", theme.badge_style(ColorRole::Focus)),
         styled(format!(" {question}"), theme.bold(ColorRole::Text)),
     ]];
     // Without a border, the lines have its columns too.
-    rows.extend(explain::build_lines(theme, &subject, view, area.width + 4));
+    rows.extend(explain::build_lines(theme, &subject, view, cells.saturating_add(4)));
+    rows
+}
+
+/// The explanation of the replay, and below it the sentence to remember.
+fn draw_replay_text(pen: &mut Pen<'_>, view: &ClusterView, lesson: &LessonView, area: Rect) {
+    let takeaway = RenderedLesson::new(lesson, pen.theme, area.width).rows;
+    let mut rows = replay_rows(pen.theme, view, lesson, area.width);
     rows.truncate(usize::from(area.height).saturating_sub(takeaway.len() + 1));
     rows.push(Vec::new());
     for (row, y) in rows.iter().chain(&takeaway).zip(area.y..area.bottom()) {
@@ -231,6 +251,16 @@ fn draw_cluster_pane(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesso
     draw_embedded_screen(pen, model, view, lesson, layout_below_title(area));
 }
 
+/// Whether the lesson has begun, so that there is something to show.
+fn has_picture(view: &ClusterView, lesson: &LessonView) -> bool {
+    let awaits_topic =
+        view.health.no_topics && matches!(lesson.focus, LessonFocus::Partition(_) | LessonFocus::Scene(..));
+    lesson.scene > 0 && !awaits_topic
+        || lesson.incident.is_some()
+        || lesson.is_away
+        || lesson.pages.iter().any(|page| matches!(page.part, ShownLessonPart::Command { .. }))
+}
+
 /// The described part.
 pub(super) fn draw_embedded_screen(
     pen: &mut Pen<'_>,
@@ -240,12 +270,7 @@ pub(super) fn draw_embedded_screen(
     inner: ScreenLayout,
 ) {
     let theme = pen.theme;
-    let awaits_topic =
-        view.health.no_topics && matches!(lesson.focus, LessonFocus::Partition(_) | LessonFocus::Scene(..));
-    let has_begun = lesson.scene > 0 && !awaits_topic
-        || lesson.incident.is_some()
-        || lesson.pages.iter().any(|page| matches!(page.part, ShownLessonPart::Command { .. }));
-    if !has_begun && !lesson.is_away {
+    if !has_picture(view, lesson) {
         let brokers = view.brokers.len() as u64;
         let are = if brokers == 1 { "is" } else { "are" };
         let text = format!("{} {are} about to start.", pluralize(brokers, "broker"));
@@ -328,7 +353,7 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, f
     let asking = view.lesson.as_ref().filter(|lesson| lesson.state == LessonState::Asking && !lesson.is_away);
     let letters = asking.map(|lesson| text::choice_letter(model.learn.choice_count(lesson).saturating_sub(1)));
     let letters = letters.map(|last| format!("a–{last}"));
-    if let Some(letters) = &letters {
+    if let Some(letters) = letters.as_ref().filter(|_| !model.is_in_page) {
         hints.insert(0, (letters, if asking.is_some_and(LessonView::conceals_cause) { "choose" } else { "predict" }));
     }
     row.draw_keys(pen, &hints);

@@ -44,7 +44,7 @@ impl QuizVotes {
     }
 
     /// The choice that is being counted.
-    pub(crate) fn choice_being_counted(&self, lesson: &LessonView) -> Option<usize> {
+    pub fn choice_being_counted(&self, lesson: &LessonView) -> Option<usize> {
         self.counting.filter(|counting| counting.question == question_id(lesson)).map(|counting| counting.choice)
     }
 

@@ -1,0 +1,134 @@
+//! The text of a lesson and the list of lessons, for the page's HTML. They come from the rows that a terminal shows.
+
+use crate::messages::{AnswerVotes, KeyButton, LessonListEntry, LessonText, LessonTextSize, TextParagraph, TextSpan};
+use crate::page_state::hint_buttons;
+use kafkarium_command::parse_line;
+use kafkarium_tui::model::Model;
+use kafkarium_tui::pen::StyledText;
+use kafkarium_tui::screen::Screen;
+use kafkarium_tui::screens::learn::list::{lesson_summary, section_label};
+use kafkarium_tui::screens::learn::replay_rows;
+use kafkarium_tui::screens::learn::text::{RenderedLesson, UNWRAPPED_WIDTH, choice_letter};
+use kafkarium_view::lesson_model::{Lesson, LessonTextSpan, Paragraph, ShownLessonPart};
+use kafkarium_view::{LessonState, LessonView};
+use ratatui::style::{Color, Modifier};
+
+/// The lessons that match the search.
+pub(crate) fn lesson_list(model: &Model) -> Vec<LessonListEntry> {
+    let selected = model.learn.selected_lesson().map(|lesson| &lesson.name);
+    let entry = |lesson: &Lesson| LessonListEntry {
+        name: lesson.name.clone(),
+        title: lesson.title.clone(),
+        summary: lesson_summary(lesson),
+        section: section_label(lesson),
+        result: match model.learn.scores.get(lesson.name.as_str()) {
+            None => String::new(),
+            Some((_, 0)) => "✓".to_owned(),
+            Some((right, answered)) => format!("✓ {right} of {answered}"),
+        },
+        is_selected: selected == Some(&lesson.name),
+    };
+    model.learn.matching_lessons().into_iter().map(entry).collect()
+}
+
+pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
+    let mut text = RenderedLesson::unwrapped(lesson, &model.theme);
+    let (mut answers, votes) = (Vec::new(), answer_votes(model, lesson));
+    let page = lesson.pages.last().filter(|_| lesson.state == LessonState::Asking && !lesson.is_away);
+    if let Some(ShownLessonPart::Question(question)) = page.map(|page| &page.part) {
+        // The buttons replace their rows.
+        text.rows.truncate(text.choices.first().map_or(text.rows.len(), |(first_row, _)| *first_row));
+        answers.extend(question.choices.iter().enumerate().map(|(index, choice)| KeyButton {
+            is_pressed: text.chosen == Some(index),
+            ..KeyButton::new(choice_letter(index), &choice.text)
+        }));
+    }
+    let scenes = &lesson.lesson.scenes;
+    let title = match scenes.get(lesson.scene).filter(|_| lesson.incident.is_none()) {
+        Some(scene) => format!("{} / {}  {}", lesson.scene + 1, scenes.len(), scene.title),
+        None => lesson.lesson.title.clone(),
+    };
+    let size = match (model.is_presenting, model.learn.small_letters) {
+        (false, _) => LessonTextSize::Reader,
+        (true, false) => LessonTextSize::Presenter,
+        (true, true) => LessonTextSize::SmallPresenter,
+    };
+    let mut paragraphs = paragraphs(&text, &votes);
+    if lesson.is_in_replay() && model.screen == Screen::Learn {
+        let rows = replay_rows(&model.theme, &model.view, lesson, UNWRAPPED_WIDTH);
+        paragraphs.extend(rows.iter().map(|row| TextParagraph {
+            spans: join_spans(row),
+            is_monospace: false,
+            votes: None,
+        }));
+    }
+    let mut keys = if model.overlays.is_empty() { hint_buttons(model, Screen::Learn.spec().keys) } else { Vec::new() };
+    if model.is_presenting && !answers.is_empty() && model.overlays.is_empty() {
+        keys.insert(keys.len().min(1), KeyButton::new("#", "count hands"));
+    }
+    LessonText { title, size, paragraphs, answers, votes, commands: hinted_commands(lesson), keys }
+}
+
+fn paragraphs(text: &RenderedLesson, votes: &[AnswerVotes]) -> Vec<TextParagraph> {
+    let rows = text.rows.iter().enumerate().filter(|(_, row)| !row.is_empty());
+    rows.map(|(index, row)| TextParagraph {
+        spans: join_spans(row),
+        is_monospace: text.monospace.iter().any(|rows| rows.contains(&index)),
+        votes: text.choices.iter().zip(votes).find(|((first_row, _), _)| *first_row == index).map(|(_, votes)| *votes),
+    })
+    .collect()
+}
+
+/// The hands for each answer of the last question; empty if they were not counted.
+fn answer_votes(model: &Model, lesson: &LessonView) -> Vec<AnswerVotes> {
+    let (counts, typed) =
+        (model.learn.votes.counts(lesson).unwrap_or_default(), model.learn.votes.choice_being_counted(lesson));
+    let total = counts.iter().sum();
+    counts
+        .iter()
+        .enumerate()
+        .map(|(index, &count)| AnswerVotes { count, total, is_typed: typed == Some(index) })
+        .collect()
+}
+
+/// The commands in the hints that are shown. With them a mouse is enough for a repair.
+fn hinted_commands(lesson: &LessonView) -> Vec<KeyButton> {
+    let Some(incident) = lesson.lesson.incident.as_ref().filter(|_| lesson.conceals_cause()) else { return Vec::new() };
+    // An early hint names only the start of a command, such as `:produce stop`.
+    let is_start = |line: &str| {
+        incident.repair_hints.iter().flat_map(commands_of).any(|whole| whole != line && whole.starts_with(line))
+    };
+    let shown = lesson
+        .pages
+        .iter()
+        .filter_map(|page| if let ShownLessonPart::Text(text) = &page.part { Some(text) } else { None });
+    let mut commands = Vec::new();
+    for line in shown.flat_map(commands_of).filter(|line| !is_start(line) && parse_line(line).is_ok()) {
+        commands.extend(Some(KeyButton::new(line, line)).filter(|command| !commands.contains(command)));
+    }
+    commands
+}
+
+/// A hint writes a command as `:start 2`.
+fn commands_of(hint: &Paragraph) -> impl Iterator<Item = &str> {
+    hint.spans
+        .iter()
+        .filter_map(|span| if let LessonTextSpan::Code(code) = span { code.strip_prefix(':') } else { None })
+}
+
+/// The pieces of a row, with neighbours of one style joined.
+fn join_spans(row: &[StyledText<'_>]) -> Vec<TextSpan> {
+    let css = |color| {
+        if let Some(Color::Rgb(red, green, blue)) = color { Some(format!("rgb({red} {green} {blue})")) } else { None }
+    };
+    let spans = row.chunk_by(|(_, one), (_, next)| one == next).map(|pieces| {
+        let style = pieces[0].1;
+        TextSpan {
+            text: pieces.iter().map(|(text, _)| &**text).collect(),
+            is_bold: style.add_modifier.contains(Modifier::BOLD),
+            color: css(style.fg),
+            background: css(style.bg),
+        }
+    });
+    spans.collect()
+}

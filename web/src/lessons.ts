@@ -1,0 +1,100 @@
+/** The text of the open lesson, and the list of lessons. */
+
+import { byId, create, setText, showButtons } from "./dom";
+import type { AnswerVotes, LessonListEntry, LessonText, PageInput, TextParagraph } from "./messages";
+
+export class LessonPanel {
+  private shownTitle = "";
+  private hadAnswers = false;
+
+  /** Replaces only the paragraphs that have changed, so that a screen reader announces only those. */
+  show(lesson: LessonText | null): void {
+    const title = lesson?.title ?? "";
+    setText(byId("lesson-title"), title);
+    const text = byId("lesson-text");
+    const paragraphs = (lesson?.paragraphs ?? []).map(createParagraph);
+    let kept = 0;
+    while (paragraphs[kept]?.isEqualNode(text.children.item(kept))) kept++;
+    while (text.children.length > kept) text.lastElementChild?.remove();
+    text.append(...paragraphs.slice(kept));
+    showButtons(byId("hinted"), lesson?.commands ?? []);
+    const answers = lesson?.answers ?? [];
+    showButtons(byId("answers"), answers).forEach((button, index) => {
+      button.ariaPressed = String(answers[index]?.isPressed);
+      button.querySelector(".votes")?.remove();
+      button.append(...createVotes(lesson?.votes[index]));
+    });
+    const reading = byId("reading");
+    const firstNew = paragraphs[kept] ?? (answers.length > 0 && !this.hadAnswers ? text.lastElementChild : null);
+    const isNewStep = title !== this.shownTitle;
+    if (isNewStep) reading.scrollTop = 0;
+    else if (firstNew instanceof HTMLElement) reading.scrollTop = firstNew.offsetTop;
+    // In a small window, the text scrolls together with the picture.
+    if (isNewStep && lesson !== null) reading.parentElement?.scrollTo(0, 0);
+    const shownFirst = isNewStep ? byId("lesson-title") : firstNew;
+    if (window === window.top) shownFirst?.scrollIntoView({ block: "nearest" });
+    [this.shownTitle, this.hadAnswers] = [title, answers.length > 0];
+  }
+}
+
+function createParagraph({ spans, isMonospace, votes }: TextParagraph): HTMLParagraphElement {
+  const paragraph = create("p");
+  for (const { text, isBold, color, background } of spans) {
+    const span = create(isBold ? "strong" : "span", text);
+    span.style.color = color ?? "";
+    span.style.background = background ?? "";
+    paragraph.append(span);
+  }
+  // Code, tables, commands and their output keep their columns.
+  const text = paragraph.textContent;
+  paragraph.classList.toggle("command", text.startsWith("$ "));
+  paragraph.classList.toggle("output", isMonospace || /^(\$ | {2}[^ ]{2,} .* {2})/.test(text));
+  paragraph.append(...createVotes(votes));
+  return paragraph;
+}
+
+function createVotes(votes: AnswerVotes | null | undefined): HTMLElement[] {
+  if (!votes) return [];
+  const { count, total, isTyped } = votes;
+  const hands = isTyped && count === 0 ? "how many hands?" : `${count} ${count === 1 ? "hand" : "hands"}`;
+  const row = Object.assign(create(isTyped ? "strong" : "span", ` ${hands}`), { className: "votes" });
+  row.prepend(Object.assign(create("meter"), { max: Math.max(total, 1), value: count, ariaHidden: "true" }));
+  return [row];
+}
+
+export class LessonList {
+  private shown = "[]";
+
+  constructor(private readonly send: (input: PageInput) => void) {
+    const search = byId<HTMLInputElement>("search");
+    search.oninput = () => send({ type: "search", text: search.value });
+    search.onkeydown = ({ key }) => key === "Enter" && byId("lesson-list").querySelector("a")?.click();
+  }
+
+  show(entries: LessonListEntry[]): void {
+    const json = JSON.stringify(entries);
+    const list = byId("lesson-list");
+    if (json === this.shown) return;
+    this.shown = json;
+    list.replaceChildren(...(entries.length === 0 ? [create("p", "No lesson matches the search.")] : []));
+    entries.forEach((entry, index) => {
+      if (entry.section !== entries[index - 1]?.section) list.append(create("h3", entry.section), create("ul"));
+      list.lastElementChild?.appendChild(create("li")).append(this.createLink(entry));
+    });
+    if (document.activeElement?.id !== "search")
+      list.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest" });
+  }
+
+  /** The address is for a new tab. A plain click keeps the user's cluster. */
+  private createLink({ name, title, summary, section, result, isSelected }: LessonListEntry): HTMLAnchorElement {
+    const href = `#${section === "incidents" ? "incident" : "lesson"}=${name}`;
+    const link = Object.assign(create("a"), { href, ariaCurrent: isSelected ? "true" : null });
+    link.append(create("strong", `${result} ${title}`.trim()), create("small", summary));
+    link.onclick = (event) => {
+      if (event.ctrlKey || event.metaKey || event.shiftKey) return;
+      event.preventDefault();
+      this.send({ type: "line", line: `learn ${name}` });
+    };
+    return link;
+  }
+}

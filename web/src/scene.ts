@@ -1,0 +1,79 @@
+/** Shows the scene, and the faults of the broker or link that the user clicks. */
+
+import { byId, create, onButton, showButtons } from "./dom";
+import type { PageInput, SceneFrame, SceneTarget } from "./messages";
+
+/** The width and height of a cell, and the margin on both sides, in the units of `src/tui/scene/svg.rs`. */
+const [CELL_WIDTH, CELL_HEIGHT, MARGINS] = [9, 22, 24];
+/** The drawing grows until it has this size, up to `SCALE_MAX`. */
+const USUAL_SIZE = { columns: 84, rows: 17 };
+const [SCALE_MIN, SCALE_MAX] = [0.9, 1.8];
+const LEAST_SIZE = { columns: 40, rows: 12 };
+
+export class SceneView {
+  private targets: SceneTarget[] = [];
+  private readonly template = create("template");
+
+  constructor(send: (input: PageInput) => void) {
+    const dialog = byId<HTMLDialogElement>("faults");
+    onButton(byId("targets"), (name) => {
+      byId("faults-title").textContent = name;
+      showButtons(byId("fault-commands"), this.targets.find((target) => target.name === name)?.commands ?? []);
+      dialog.showModal();
+    });
+    onButton(byId("fault-commands"), (line) => {
+      dialog.close();
+      send({ type: "line", line });
+    });
+  }
+
+  /** The columns and rows that fit the element with readable letters. */
+  measure(): { sceneColumns: number; sceneRows: number } {
+    const { clientWidth, clientHeight } = byId("scene");
+    const byWidth = clientWidth / (USUAL_SIZE.columns * CELL_WIDTH + MARGINS);
+    const byHeight = clientHeight / (USUAL_SIZE.rows * CELL_HEIGHT + MARGINS);
+    const scale = Math.max(SCALE_MIN, Math.min(SCALE_MAX, byWidth, byHeight));
+    byId("drawing").style.setProperty("--scale", String(scale));
+    return {
+      sceneColumns: Math.max(LEAST_SIZE.columns, Math.floor((clientWidth / scale - MARGINS) / CELL_WIDTH)),
+      sceneRows: Math.max(LEAST_SIZE.rows, Math.floor((clientHeight / scale - MARGINS) / CELL_HEIGHT)),
+    };
+  }
+
+  show({ svg, sentence, targets }: SceneFrame): void {
+    const shapes = byId("shapes");
+    this.template.innerHTML = svg;
+    const [next, shown] = [this.template.content.firstElementChild as Element, shapes.firstElementChild];
+    if (shown?.getAttribute("viewBox") === next.getAttribute("viewBox")) {
+      replaceChangedChildren(shown, next);
+    } else {
+      byId("drawing").style.setProperty("--width", `${next.getAttribute("width")}px`);
+      shapes.replaceChildren(next);
+    }
+    if (shapes.ariaLabel !== sentence) shapes.ariaLabel = sentence;
+    if (JSON.stringify(targets) !== JSON.stringify(this.targets)) this.showTargets(targets);
+  }
+
+  /** A button stays the same element, so it keeps the focus. */
+  private showTargets(targets: SceneTarget[]): void {
+    this.targets = targets;
+    const keys = targets.map(({ name }) => ({ key: name, label: name, isPressed: false }));
+    showButtons(byId("targets"), keys).forEach(({ style }, index) => {
+      const [left, top, width, height] = (targets[index]?.bounds ?? []).map((permille) => `${permille / 10}%`);
+      Object.assign(style, { left, top, width, height });
+    });
+  }
+}
+
+/** Keeps the equal children at both ends, so that the browser lays out and paints only the moving dots. */
+function replaceChangedChildren(shown: Element, next: Element): void {
+  const [old, added] = [[...shown.children], [...next.children]];
+  let end: Element | null = null;
+  while (added.length > 0 && old.at(-1)?.isEqualNode(added.at(-1) ?? null)) [end] = [old.pop() ?? null, added.pop()];
+  added.forEach((child, index) => {
+    const before = old[index];
+    if (before === undefined) shown.insertBefore(child, end);
+    else if (!before.isEqualNode(child)) before.replaceWith(child);
+  });
+  for (const child of old.slice(added.length)) child.remove();
+}
