@@ -213,7 +213,7 @@ pub(crate) fn key_help(spec: &ScreenSpec, name: &str) -> Option<(&'static str, &
 }
 
 /// The key for a command. The palette shows it, so that users learn the shortcut.
-pub(crate) fn key_for_command(name: &str) -> Option<&'static str> {
+pub fn key_for_command(name: &str) -> Option<&'static str> {
     let own = Screen::ALL.iter().flat_map(|screen| screen.spec().keys.0);
     KEYMAP.iter().chain(own).find(|row| row.commands.contains(&name)).map(|row| row.keys)
 }

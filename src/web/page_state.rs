@@ -5,6 +5,7 @@ use crate::messages::{KeyButton, PagePicture, PageState, StartScreen};
 use kafkarium_tui::headline::cluster_headline;
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::key_binding::{ScreenKeymap, pause_key_hint};
+use kafkarium_tui::keymap::key_for_command;
 use kafkarium_tui::model::Model;
 use kafkarium_tui::overlays::Dialog;
 use kafkarium_tui::overlays::toast::Toast;
@@ -16,8 +17,8 @@ const FORM_KEYS: [(&str, &str); 4] = [("Tab", "next field"), ("←", "left"), ("
 /// The keys that every screen of a cluster has, after its own.
 const SELECTION_KEYS: [(&str, &str); 5] = [("←", "left"), ("→", "right"), ("↑", "up"), ("↓", "down"), ("x", "actions")];
 
-/// The state of the page. `last_key` is the name of the key that the user has pressed last.
-pub(crate) fn page_state(model: &Model, picture: PagePicture, start: Option<StartScreen>, last_key: &str) -> PageState {
+/// The state of the page.
+pub(crate) fn page_state(model: &Model, picture: PagePicture, start: Option<StartScreen>) -> PageState {
     let tab = |screen: Screen| KeyButton {
         is_pressed: screen == model.screen,
         ..KeyButton::new(screen.tab_key(), screen.spec().name)
@@ -30,8 +31,7 @@ pub(crate) fn page_state(model: &Model, picture: PagePicture, start: Option<Star
     let is_counting =
         model.view.lesson.as_ref().is_some_and(|open| model.learn.votes.choice_being_counted(open).is_some());
     let lesson = model.view.lesson.as_ref().map(|lesson| lesson_text(model, lesson));
-    let mut keys =
-        if start.is_some() && model.overlays.is_empty() { Vec::new() } else { screen_buttons(model, last_key) };
+    let mut keys = if start.is_some() && model.overlays.is_empty() { Vec::new() } else { screen_buttons(model) };
     // Both would pause.
     keys.retain(|button| {
         button.key != "Space" || lesson.iter().flat_map(|text| &text.keys).all(|key| key.key != "Space")
@@ -61,12 +61,12 @@ pub(crate) fn hint_buttons(model: &Model, keymap: ScreenKeymap) -> Vec<KeyButton
     keymap.button_hints(model).into_iter().map(|(key, label)| KeyButton::new(key, label)).collect()
 }
 
-fn screen_buttons(model: &Model, last_key: &str) -> Vec<KeyButton> {
+fn screen_buttons(model: &Model) -> Vec<KeyButton> {
     if let Some(pending) = &model.pending_confirm {
-        return vec![
-            KeyButton::new("Esc", "cancel"),
-            KeyButton::new(last_key, format!("confirm: {}", pending.forecast.line)),
-        ];
+        let line = &pending.forecast.line;
+        let confirm =
+            line.split(' ').next().and_then(key_for_command).map(|key| KeyButton::new(key, format!("confirm: {line}")));
+        return [KeyButton::new("Esc", "cancel")].into_iter().chain(confirm).collect();
     }
     let fixed = |keys: &[(&str, &str)]| keys.iter().map(|&(key, label)| KeyButton::new(key, label)).collect::<Vec<_>>();
     if let Some(Dialog::Confirm(dialog)) = model.overlays.last() {

@@ -62,7 +62,6 @@ pub struct BrowserSession {
     /// The time of the last request.
     now: Duration,
     seed: u64,
-    last_key: String,
     /// What the page has.
     sent_state: PageState,
     sent_scene: Option<SceneFrame>,
@@ -92,7 +91,6 @@ impl Default for BrowserSession {
             screen: TerminalScreen::default(),
             now: Duration::ZERO,
             seed: 1,
-            last_key: String::new(),
             sent_state: PageState::default(),
             sent_scene: None,
             drawn_at: Duration::ZERO,
@@ -283,7 +281,6 @@ impl BrowserSession {
             if self.driver.model.overlays.is_empty() {
                 self.leave_start();
             }
-            name.clone_into(&mut self.last_key);
             self.send(Msg::Key(KeyEvent::new(code, modifiers)));
         }
     }
@@ -387,7 +384,7 @@ impl BrowserSession {
             self.sent_scene = scene;
         }
         let start = self.start.as_ref().map(|slow_motion| start::controls(&model.view, slow_motion));
-        let state = page_state(model, picture, start, &self.last_key);
+        let state = page_state(model, picture, start);
         if state != self.sent_state {
             self.sent_state = state.clone();
             response.state = Some(state);

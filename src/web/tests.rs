@@ -210,18 +210,23 @@ fn the_broker_that_the_first_button_kills_is_selected() {
 }
 
 #[test]
-fn the_button_that_confirms_a_kill_stays_until_it_is_pressed() {
-    let mut page = TestPage::open("seed=1", false);
-    let has_button = |page: &TestPage| page.state.keys.iter().any(|button| button.label.starts_with("confirm: kill"));
-    page.send(json!({ "type": "text", "text": "K" }));
-    page.run_until(has_button);
+fn the_button_that_confirms_the_kill_of_a_clicked_broker_stays_until_it_is_pressed() {
+    let mut page = TestPage::open("seed=1&do=1+topic+create+orders", false);
+    let confirm = |page: &TestPage| page.state.keys.iter().find(|button| button.label == "confirm: kill 3").cloned();
+    let screen = page.screen();
+    let (row, before) = screen
+        .lines()
+        .enumerate()
+        .find_map(|(row, line)| Some((row, line.split_once("broker 3")?.0)))
+        .expect("a broker");
+    page.send(json!({ "type": "mouse", "button": 0, "column": before.chars().count(), "row": row }));
     for _ in 0..3 {
         page.now_ms += 11_000;
         page.send(json!({ "type": "tick" }));
-        assert!(has_button(&page), "{:?}", page.state.keys);
+        assert!(confirm(&page).is_some(), "{:?}", page.state.keys);
     }
-    page.send(json!({ "type": "text", "text": "K" }));
-    page.run_until(|page| page.state.status == "BROKER 1 DOWN");
+    page.send(json!({ "type": "text", "text": confirm(&page).expect("a button").key }));
+    page.run_until(|page| page.screen().contains("✕ broker 3"));
 }
 
 #[test]
