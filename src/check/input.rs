@@ -1,11 +1,17 @@
 //! The values of input records, and how an output names its input.
 
+use bytes::Bytes;
+use kafkarium_protocol::records::Record;
 use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_schemas::{Json, SchemaSerializer};
+use serde::de::IgnoredAny;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Stands for the record's key in a template.
 const KEY_PLACEHOLDER: &str = "{key}";
+/// The most values of a topic. The run without faults needs two records of each.
+const TEMPLATES_MAX: usize = 50;
 
 /// The values of input records, which are used in turn.
 pub struct InputTemplates {
@@ -28,12 +34,17 @@ impl InputTemplates {
         if templates.is_empty() {
             templates.push(if key_field.is_some() { "{}" } else { r#"{"id":"{key}"}"# }.to_owned());
         }
+        templates.truncate(TEMPLATES_MAX);
         let input = InputTemplates { templates, key_field, serializer };
         (0..input.templates.len()).try_for_each(|index| input.value(index, "1").map(drop))?;
         Ok(input)
     }
 
-    /// The value of the record with an index and a key.
+    pub(crate) fn count(&self) -> usize {
+        self.templates.len()
+    }
+
+    /// The value from the template with an index.
     pub(crate) fn value(&self, index: usize, key: &str) -> Result<Vec<u8>, String> {
         let index = index % self.templates.len();
         let (template, failed) = (&self.templates[index], |reason| format!("input record {}: {reason}", index + 1));
@@ -68,29 +79,104 @@ fn set_field(json: &mut Json, path: &str, key: &str) -> Option<()> {
     Some(())
 }
 
-/// Finds the key of its input in an output record.
+/// Splits the text of a file into values: a line each, or JSON values that are indented over several lines.
+///
+/// # Errors
+/// If it starts like indented JSON, and is none.
+pub fn split_templates(text: &str) -> Result<Vec<String>, String> {
+    let lines = || text.lines().filter(|line| !line.trim().is_empty());
+    // A number of the same length keeps the positions, and is valid with and without quotes.
+    let json = text.replace(KEY_PLACEHOLDER, &"1".repeat(KEY_PLACEHOLDER.len()));
+    let mut values = serde_json::Deserializer::from_str(&json).into_iter::<IgnoredAny>();
+    let (mut templates, mut start) = (Vec::new(), 0);
+    while let Some(value) = values.next() {
+        match value {
+            Err(error) if lines().next().is_some_and(|line| ["{", "["].contains(&line.trim())) => {
+                return Err(format!("it is not valid JSON: {error}"));
+            }
+            Err(_) => return Ok(lines().map(str::to_owned).collect()),
+            Ok(_) => templates.push(text[std::mem::replace(&mut start, values.byte_offset())..start].trim()),
+        }
+    }
+    let is_indented = templates.iter().any(|template| template.contains('\n'));
+    let to_line = |template: &&str| template.lines().map(str::trim).collect();
+    Ok(if is_indented { templates.iter().map(to_line).collect() } else { lines().map(str::to_owned).collect() })
+}
+
+/// The values and headers of all input records.
+pub struct InputValues {
+    /// For the topics that have none of their own, and for the input command.
+    pub common: InputTemplates,
+    pub by_topic: BTreeMap<String, InputTemplates>,
+    /// Names and values, which may have the placeholder for the key.
+    pub headers: Vec<(String, String)>,
+}
+
+impl InputValues {
+    pub(crate) fn of_topic(&self, topic: &str) -> &InputTemplates {
+        self.by_topic.get(topic).unwrap_or(&self.common)
+    }
+
+    pub(crate) fn headers(&self, key: &str) -> Vec<(String, Option<Bytes>)> {
+        let fill = |value: &str| Some(value.replace(KEY_PLACEHOLDER, key).into());
+        self.headers.iter().map(|(name, value)| (name.clone(), fill(value))).collect()
+    }
+}
+
+/// Turns an output record into texts, in which the keys of inputs are searched.
 pub struct OutputMatcher {
-    /// The path of a JSON field in the value, with dots; `None`: the record's key.
+    /// The path of the only JSON field that names the input, with dots; `None`: any part of a record does.
     pub field: Option<String>,
     /// Decodes keys and values that have a schema.
     pub schemas: Arc<SchemaCache>,
 }
 
+/// An output record as text.
+#[derive(Debug, Default)]
+pub(crate) struct OutputText {
+    /// The field of `--match`, or else the record's key. If it names an input, the rest does not count.
+    pub id: String,
+    /// The key, the headers and the value.
+    pub all: String,
+}
+
 impl OutputMatcher {
-    pub(crate) fn input_key(&self, key: Option<&[u8]>, value: Option<&[u8]>) -> Option<String> {
-        let bytes = if self.field.is_some() { value? } else { key? };
-        let decoded = self.schemas.decode(bytes).and_then(Result::ok);
-        let text = decoded.unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned());
-        let Some(path) = &self.field else { return Some(text.trim_matches('"').to_owned()) };
-        let json = Json::parse(&text).ok()?;
-        let found = path.split('.').try_fold(&json, |json, name| json.get(name))?;
-        Some(found.as_str().map_or_else(|| found.to_string(), str::to_owned))
+    pub(crate) fn to_text(&self, record: &Record) -> OutputText {
+        let decode = |bytes: &Option<Bytes>| {
+            let bytes = bytes.as_deref().unwrap_or_default();
+            match (self.schemas.decode(bytes), bytes) {
+                (Some(Ok(text)), _) => text,
+                // The format of Kafka's serializers for integers.
+                (_, [0, 0, 0, 0, a, b, c, d] | [a, b, c, d]) if !bytes.iter().all(u8::is_ascii_graphic) => {
+                    u32::from_be_bytes([*a, *b, *c, *d]).to_string()
+                }
+                _ => String::from_utf8_lossy(bytes).into_owned(),
+            }
+        };
+        let (key, value) = (decode(&record.key), decode(&record.value));
+        let field = self.field.as_ref().and_then(|path| {
+            let json = Json::parse(&value).ok()?;
+            path.split('.').try_fold(&json, |json, name| json.get(name)).map(Json::to_string)
+        });
+        let headers = record.headers.iter().map(|(name, value)| format!("{name} {} ", decode(value)));
+        OutputText { all: format!("{key} {}{value}", headers.collect::<String>()), id: field.unwrap_or(key) }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_has_a_value_in_each_line_or_indented_json() {
+        let split = |text| split_templates(text).map(|templates| templates.join("|"));
+        assert_eq!(split("2 coffee\r\n\r\n1 2\n").as_deref(), Ok("2 coffee|1 2"));
+        assert_eq!(split("1 2\n3\n").as_deref(), Ok("1 2|3"));
+        assert_eq!(split("{\"a\": 1}\n{broken\n").as_deref(), Ok(r#"{"a": 1}|{broken"#));
+        let indented = "{\r\n  \"id\": {key},\r\n  \"city\": \"Tromsø\"\r\n}\r\n{\"id\": \"{key}\"}";
+        assert_eq!(split(indented).as_deref(), Ok(r#"{"id": {key},"city": "Tromsø"}|{"id": "{key}"}"#));
+        assert!(split("{\n  \"id\": 1,\n}").is_err_and(|reason| reason.contains("line 3")));
+    }
 
     #[test]
     fn a_value_gets_the_key_at_its_placeholder_or_in_its_field() {

@@ -1,20 +1,54 @@
 //! The input records of a check, and the outputs of each.
 
+use crate::input::OutputText;
 use crate::options::Scenario;
-use std::collections::BTreeMap;
+use crate::specification::{OutputWords, Specification};
+use crate::traffic::{Commit, Traffic};
+use kafkarium_client::metadata::TopicPartition;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The partitions of each topic.
+/// The partitions of each topic that the check creates.
 pub(crate) const PARTITIONS: i32 = 3;
+/// The name of the topic for the input command, and for outputs in a database.
+pub(crate) const NO_TOPIC: &str = "";
 /// The keys of one check are among this many consecutive numbers.
 const KEYS_MAX: u64 = 100_000;
+/// The most outputs of one input that are kept.
+const OUTPUTS_MAX: usize = 1_000;
 
 /// An output of the service.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Output {
     /// When the check saw it, in milliseconds of cluster time.
     pub at_ms: u64,
+    pub topic: String,
     /// Its partition and offset; `None` in a database.
     pub position: Option<(i32, i64)>,
+    pub words: OutputWords,
+}
+
+/// How far an input record has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Delivery {
+    InFlight,
+    /// It is in its partition, at this offset.
+    Written(i64),
+    /// The input command has succeeded, which promises as much as a commit.
+    Accepted(Commit),
+    /// The input command has failed, so it needs no output.
+    Refused,
+}
+
+/// What a scenario has done with an input record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum InputKind {
+    Plain,
+    /// It belongs to an aborted transaction, so it must have no output.
+    Aborted,
+    /// It is written twice.
+    Repeated,
+    /// It cannot be parsed, so it needs no output.
+    Malformed,
 }
 
 /// A record that the check has written.
@@ -22,19 +56,34 @@ pub(crate) struct Output {
 pub(crate) struct InputRecord {
     pub key: String,
     pub scenario: Scenario,
-    pub partition: i32,
-    /// `None` until it is acknowledged.
-    pub offset: Option<i64>,
-    /// It belongs to an aborted transaction, so it must have no output.
-    pub is_aborted: bool,
-    /// After a final error, the service has written it to a topic for dead letters.
-    pub is_dead_letter: bool,
+    pub source: TopicPartition,
+    /// The index of its value among those of its topic.
+    pub template: usize,
+    pub kind: InputKind,
+    pub delivery: Delivery,
+    /// In all topics.
     pub outputs: Vec<Output>,
+    /// It has every expected output, or is a dead letter.
+    pub is_finished: bool,
 }
 
 impl InputRecord {
     pub(crate) fn lacks_output(&self) -> bool {
-        self.outputs.is_empty() && !self.is_aborted && !self.is_dead_letter
+        let is_owed = matches!(self.kind, InputKind::Plain | InputKind::Repeated) && self.delivery != Delivery::Refused;
+        is_owed && !self.is_finished
+    }
+
+    /// The first commit that has passed it.
+    pub(crate) fn commit(&self, traffic: &Traffic) -> Option<Commit> {
+        match self.delivery {
+            Delivery::Written(offset) => traffic.commit_past(&self.source, offset),
+            Delivery::Accepted(commit) => Some(commit),
+            Delivery::InFlight | Delivery::Refused => None,
+        }
+    }
+
+    pub(crate) fn outputs_in<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a Output> {
+        self.outputs.iter().filter(move |output| output.topic == topic)
     }
 }
 
@@ -43,8 +92,12 @@ impl InputRecord {
 pub(crate) struct RecordLedger {
     first_key: u64,
     pub records: Vec<InputRecord>,
-    /// The number of outputs that name no input, and the key of the first one.
-    pub unmatched: Option<(u64, Option<String>)>,
+    /// `None` until the run without faults has ended. Until then, any output finishes a record.
+    pub specification: Option<Specification>,
+    /// The text of the first output that names no input, by topic.
+    pub unmatched: BTreeMap<String, String>,
+    /// The number of outputs that name an input.
+    pub output_count: usize,
 }
 
 impl RecordLedger {
@@ -55,59 +108,97 @@ impl RecordLedger {
     }
 
     /// Adds a record, and returns its index.
-    pub(crate) fn add(&mut self, scenario: Scenario, partition: i32) -> usize {
-        let key = (self.first_key + self.records.len() as u64).to_string();
-        let outputs = Vec::new();
-        (self.records).push(InputRecord {
-            key,
-            scenario,
-            partition,
-            offset: None,
-            is_aborted: false,
-            is_dead_letter: false,
-            outputs,
-        });
-        self.records.len() - 1
+    pub(crate) fn add(
+        &mut self,
+        scenario: Scenario,
+        source: TopicPartition,
+        template: usize,
+        kind: InputKind,
+    ) -> usize {
+        let (index, delivery) = (self.records.len(), Delivery::InFlight);
+        let (key, outputs) = ((self.first_key + index as u64).to_string(), Vec::new());
+        self.records.push(InputRecord { key, scenario, source, template, kind, delivery, outputs, is_finished: false });
+        self.update(index);
+        index
     }
 
-    pub(crate) fn index_of(&self, key: &str) -> Option<usize> {
+    fn index_of(&self, key: &str) -> Option<usize> {
         let index = usize::try_from(key.parse::<u64>().ok()?.checked_sub(self.first_key)?).ok()?;
         (index < self.records.len()).then_some(index)
     }
 
-    pub(crate) fn add_output(&mut self, key: Option<String>, output: Output) {
-        match key.as_deref().and_then(|key| self.index_of(key)) {
-            Some(index) => self.records[index].outputs.push(output),
-            None => self.unmatched.get_or_insert((0, key)).0 += 1,
+    /// The inputs whose keys stand in an output. Binary formats put other digits beside a key, so it need not be a word.
+    pub(crate) fn inputs_of(&self, text: &OutputText) -> BTreeSet<usize> {
+        let length = self.first_key.to_string().len();
+        let search = |text: &str| -> BTreeSet<usize> {
+            let numbers = text.split(|letter: char| !letter.is_ascii_digit()).filter(|digits| digits.len() >= length);
+            let keys = numbers.flat_map(|digits| (0..=digits.len() - length).map(move |at| &digits[at..at + length]));
+            keys.filter_map(|key| self.index_of(key)).collect()
+        };
+        Some(search(&text.id)).filter(|inputs| !inputs.is_empty()).unwrap_or_else(|| search(&text.all))
+    }
+
+    pub(crate) fn add_output(&mut self, text: &OutputText, output: &Output) {
+        let inputs = self.inputs_of(text);
+        if inputs.is_empty() {
+            self.unmatched.entry(output.topic.clone()).or_insert_with(|| text.all.trim().chars().take(60).collect());
+        }
+        for index in inputs {
+            if self.records[index].outputs.len() < OUTPUTS_MAX {
+                let words = OutputWords::new(&text.all, &self.records[index].key);
+                self.records[index].outputs.push(Output { words, ..output.clone() });
+                self.output_count += 1;
+                self.update(index);
+            }
+        }
+        let baseline = || self.records.iter().take_while(|record| record.scenario == Scenario::NoFaults);
+        if self.specification.as_mut().is_some_and(|known| known.note_late_topic(&output.topic, baseline())) {
+            (0..self.records.len()).for_each(|index| self.update(index));
         }
     }
 
-    /// Adds a list of finished keys. It may repeat earlier lists; a key that stands twice in one is a duplicate.
+    /// Adds a list of finished keys. It may repeat earlier lists; a key that stands twice in one has two outputs.
     pub(crate) fn add_finished_keys(&mut self, lines: &str, at_ms: u64) {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for line in lines.lines().map(|line| line.trim().trim_matches('"')).filter(|line| !line.is_empty()) {
             *counts.entry(line).or_default() += 1;
         }
         for (key, count) in counts {
-            match self.index_of(key).map(|index| &mut self.records[index].outputs) {
-                Some(outputs) => outputs.resize(count.max(outputs.len()), Output { at_ms, position: None }),
-                None => _ = self.unmatched.get_or_insert((1, Some(key.to_owned()))),
+            let known = self.index_of(key).map_or(0, |index| self.records[index].outputs_in(NO_TOPIC).count());
+            let text = OutputText { id: key.to_owned(), all: key.to_owned() };
+            if self.index_of(key).is_none() {
+                self.unmatched.entry(NO_TOPIC.to_owned()).or_insert_with(|| key.chars().take(60).collect());
+                continue;
             }
+            (known..count).for_each(|_| self.add_output(&text, &Output { at_ms, ..Output::default() }));
         }
+    }
+
+    pub(crate) fn set_specification(&mut self, specification: Specification) {
+        self.specification = Some(specification);
+        (0..self.records.len()).for_each(|index| self.update(index));
+    }
+
+    fn update(&mut self, index: usize) {
+        let record = &mut self.records[index];
+        record.is_finished = match &self.specification {
+            Some(specification) => specification.is_finished(record),
+            None => !record.outputs.is_empty(),
+        };
     }
 
     pub(crate) fn of_scenario(&self, scenario: Scenario) -> impl Iterator<Item = &InputRecord> {
         self.records.iter().filter(move |record| record.scenario == scenario)
     }
 
-    /// The records of a scenario that have no output.
+    /// The records of a scenario that lack an output.
     pub(crate) fn missing(&self, scenario: Scenario) -> impl Iterator<Item = &InputRecord> {
         self.of_scenario(scenario).filter(|record| record.lacks_output())
     }
 
-    /// The number of records that have an output.
+    /// The number of records that outputs have finished.
     pub(crate) fn finished_count(&self) -> usize {
-        self.records.iter().filter(|record| !record.outputs.is_empty()).count()
+        self.records.iter().filter(|record| record.is_finished && !record.outputs.is_empty()).count()
     }
 }
 
@@ -115,14 +206,30 @@ impl RecordLedger {
 mod tests {
     use super::*;
 
+    fn ledger_with_keys() -> (RecordLedger, [String; 3]) {
+        let mut ledger = RecordLedger::new(0);
+        let indexes =
+            [0, 1, 2].map(|it| ledger.add(Scenario::NoFaults, TopicPartition::new("orders", it), 0, InputKind::Plain));
+        let keys = indexes.map(|index| ledger.records[index].key.clone());
+        (ledger, keys)
+    }
+
     #[test]
     fn a_repeated_list_of_keys_is_no_duplicate_and_a_repeated_key_is() {
-        let mut ledger = RecordLedger::new(0);
-        let [one, two, _] = [0, 1, 2].map(|partition| ledger.add(Scenario::NoFaults, partition));
-        let [one, two] = [one, two].map(|index| ledger.records[index].key.clone());
+        let (mut ledger, [one, two, _]) = ledger_with_keys();
         ledger.add_finished_keys(&format!("{one}\r\n7\n"), 1);
         ledger.add_finished_keys(&format!("{one}\n {two}\n\"{two}\"\n"), 2);
         assert_eq!(ledger.records.iter().map(|record| record.outputs.len()).collect::<Vec<_>>(), [1, 2, 0]);
-        assert_eq!(ledger.unmatched, Some((1, Some("7".to_owned()))));
+        assert_eq!(ledger.unmatched[NO_TOPIC], "7");
+    }
+
+    #[test]
+    fn an_output_names_its_input_in_its_key_or_anywhere_else() {
+        let (ledger, [one, two, three]) = ledger_with_keys();
+        let inputs = |id: String, all: String| Vec::from_iter(ledger.inputs_of(&OutputText { id, all }));
+        assert_eq!(inputs(format!("invoice-{two}"), format!("after {one}")), [1]);
+        assert_eq!(inputs("alice".into(), format!("[{one},\"{three}\"]")), [0, 2]);
+        assert_eq!(inputs(String::new(), format!("\n{two}8\u{1}")), [1]);
+        assert_eq!(inputs("alice".into(), "total 1798350862000".into()), [0; 0]);
     }
 }

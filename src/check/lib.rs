@@ -6,17 +6,20 @@
 //!
 //! | file | content |
 //! |---|---|
-//! | `scenarios.rs` | the steps of each scenario |
-//! | `run.rs` | the loop below them: writes input, reads output, supervises the service |
+//! | `scenarios/` | the steps of each scenario. `baseline.rs` is the run without faults |
+//! | `run/` | the loop below them: writes input, reads output, supervises the service |
+//! | `specification.rs` | learns from the run without faults which outputs each input has |
 //! | `traffic.rs` | records the service's requests, and holds or fails them |
-//! | `process.rs`, `input.rs`, `ledger.rs` | the service's processes, the input records, and their outputs |
-//! | `diagnosis.rs`, `remedy.rs`, `report.rs` | causes, what to change, and the result |
+//! | `process.rs`, `service_log.rs`, `shell.rs` | the service's processes, what they print, and placeholders in shell commands |
+//! | `input.rs`, `ledger.rs` | the input records, and their outputs |
+//! | `diagnosis/`, `client.rs`, `remedy.rs`, `report.rs` | causes, the service's library, what to change, and the result |
 //!
 //! Not here: the command line, and the formats of the report (`cli/check`).
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod client;
 mod diagnosis;
 mod input;
 mod ledger;
@@ -26,9 +29,13 @@ mod remedy;
 mod report;
 mod run;
 mod scenarios;
+mod service_log;
+mod shell;
+mod specification;
 mod traffic;
 
-pub use input::{InputTemplates, OutputMatcher};
-pub use options::{CheckError, CheckOptions, Guarantee, OutputSource, Scenario};
+pub use client::ClientLibrary;
+pub use input::{InputTemplates, InputValues, OutputMatcher, split_templates};
+pub use options::{CheckError, CheckOptions, Guarantee, InputSource, OutputSource, Scenario};
 pub use report::{Cause, CheckReport, Finding, ScenarioResult, Verdict};
 pub use scenarios::run_check;

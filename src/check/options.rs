@@ -1,7 +1,9 @@
 //! What a check runs and expects, and why it can end early.
 
-use crate::input::{InputTemplates, OutputMatcher};
+use crate::client::ClientLibrary;
+use crate::input::{InputValues, OutputMatcher};
 use serde::{Serialize, Serializer};
+use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,10 +16,22 @@ pub enum Guarantee {
     ExactlyOnce,
 }
 
+/// How a service gets its input.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum InputSource {
+    /// The topics that it reads; empty: the check finds them in its requests.
+    Topics(Vec<String>),
+    /// A shell command passes one record to the service, and ends with 0 if the service has accepted it.
+    Command(String),
+    /// It only produces.
+    None,
+}
+
 /// Where the results of a service are.
 #[derive(Debug, Clone)]
 pub enum OutputSource {
-    Topic(String),
+    /// Empty: every topic that it writes in the run without faults.
+    Topics(Vec<String>),
     /// A shell command prints the keys that the service has finished.
     Command(String),
 }
@@ -37,18 +51,22 @@ pub enum Scenario {
     Zombie,
     CoordinatorDies,
     RollingRestart,
+    Outage,
     AbortedInput,
+    RepeatedInput,
+    NewPartitions,
+    BadRecord,
 }
 
 impl Scenario {
     /// Each scenario with its name and its fault. Those that lose records run first, so that the wait for late outputs
-    /// overlaps with the others.
-    pub const ALL: [(Scenario, &'static str, &'static str); 13] = [
+    /// overlaps with the others. Those from which a service may not recover run last.
+    pub const ALL: [(Scenario, &'static str, &'static str); 17] = [
         (Scenario::NoFaults, "no-faults", "a run without faults"),
         (Scenario::LeaderDies, "leader-dies", "a leader dies while its followers lag"),
         (Scenario::LostResponse, "lost-response", "the response to a Produce is lost"),
-        (Scenario::RetriableError, "retriable-error", "a Produce fails with a retriable error"),
-        (Scenario::FinalError, "final-error", "a Produce fails with a final error"),
+        (Scenario::RetriableError, "retriable-error", "Produce requests fail with a retriable error"),
+        (Scenario::FinalError, "final-error", "Produce requests fail with a final error"),
         (Scenario::KillAfterCommit, "kill-after-commit", "a kill with the output held back"),
         (Scenario::Sigterm, "sigterm", "SIGTERM under load"),
         (Scenario::KillBeforeCommit, "kill-before-commit", "a kill between output and commit"),
@@ -56,12 +74,21 @@ impl Scenario {
         (Scenario::Zombie, "zombie", "an instance is suspended and returns"),
         (Scenario::CoordinatorDies, "coordinator-dies", "the coordinators die"),
         (Scenario::RollingRestart, "rolling-restart", "the brokers restart in turn"),
+        (Scenario::Outage, "outage", "all brokers are down for some seconds"),
         (Scenario::AbortedInput, "aborted-input", "the input has an aborted transaction"),
+        (Scenario::RepeatedInput, "repeated-input", "the same input arrives twice"),
+        (Scenario::NewPartitions, "new-partitions", "the input topic gets another partition"),
+        (Scenario::BadRecord, "bad-record", "the input has a record that cannot be parsed"),
     ];
 
     /// Its name for `--scenario`.
     pub fn name(self) -> &'static str {
         Scenario::ALL[self as usize].1
+    }
+
+    /// Whether its findings are warnings, unless the user asks for a failure.
+    pub fn only_warns(self) -> bool {
+        self >= Scenario::RepeatedInput
     }
 
     pub fn description(self) -> &'static str {
@@ -79,31 +106,40 @@ impl Serialize for Scenario {
 pub struct CheckOptions {
     /// The program and its arguments, with the placeholders `{bootstrap}`, `{registry}`, `{instance}` and `{dir}`.
     pub command: Vec<String>,
-    /// The input topic; `None` for a service that only produces.
-    pub reads: Option<String>,
+    pub source: InputSource,
     pub output: OutputSource,
     /// Further topics that the service needs.
     pub other_topics: Vec<String>,
     pub guarantee: Guarantee,
     /// The scenarios after the run without faults; empty for all.
     pub scenarios: Vec<Scenario>,
+    /// The scenarios that do not run.
+    pub skipped: Vec<Scenario>,
+    /// The scenarios that fail although they [only warn](Scenario::only_warns).
+    pub strict: Vec<Scenario>,
+    /// The service's library or framework; `None`: the check recognises it.
+    pub client: Option<ClientLibrary>,
     /// The time without progress after which a service is stuck, and an output is missing.
     pub stuck_after: Duration,
-    pub input: InputTemplates,
+    pub input: InputValues,
     pub matcher: OutputMatcher,
     /// The address of the schema registry.
     pub registry_url: String,
     /// An empty folder for the service's files.
     pub dir: PathBuf,
+    /// The file that gets everything that the service prints.
+    pub log: File,
 }
 
 impl CheckOptions {
-    /// The output topic, if there is one.
-    pub(crate) fn writes(&self) -> Option<&str> {
-        match &self.output {
-            OutputSource::Topic(topic) => Some(topic),
-            OutputSource::Command(_) => None,
-        }
+    /// The input topics that the user has named.
+    pub(crate) fn named_inputs(&self) -> &[String] {
+        if let InputSource::Topics(topics) = &self.source { topics } else { &[] }
+    }
+
+    /// The output topics that the user has named.
+    pub(crate) fn named_outputs(&self) -> &[String] {
+        if let OutputSource::Topics(topics) = &self.output { topics } else { &[] }
     }
 }
 

@@ -1,22 +1,24 @@
-//! The processes of a check: instances of the service, and the command that prints finished keys.
+//! The processes of a check: instances of the service, and the user's shell commands.
 //!
-//! Invariant: each runs in a process group of its own, which is killed when its value is dropped or this process dies.
+//! Invariant: each runs in a process group of its own, which is killed when its value is dropped or this process dies. A
+//! process that leaves the group, as `timeout` does, is found by a variable in its environment. Without Linux's `/proc`,
+//! only a group that the program itself leads is found.
 
 use crate::options::CheckError;
-use rustix::process::{Pid, Signal, kill_process_group};
-use std::collections::VecDeque;
+use crate::service_log::ServiceLog;
+use kafkarium_net::wall_ms;
+use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
 use std::fs;
-use std::io::{self, BufRead, BufReader, Read, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::LazyLock;
 use std::thread::{self, JoinHandle};
 
-/// How many lines of a service's output are kept, and the length at which a line is split, in bytes.
-const LINES_KEPT: usize = 20;
-const LINE_BYTES_MAX: u64 = 500;
-/// The most bytes that are read from the command for finished keys.
-const KEYS_BYTES_MAX: u64 = 16 << 20;
+/// The variable whose value is the same for a program and all processes that it starts, and for no other.
+const MARKER: &str = "KAFKARIUM_CHECK_PROCESS";
+/// The most bytes that are read from a shell command.
+const OUTPUT_BYTES_MAX: u64 = 16 << 20;
 
 /// The most by which an overloaded machine stretches a timeout.
 const OVERLOAD_FACTOR_MAX: f64 = 5.0;
@@ -32,51 +34,35 @@ pub(crate) fn overload_factor() -> f64 {
     (load.unwrap_or(0.0) / *PROCESSORS as f64).clamp(1.0, OVERLOAD_FACTOR_MAX)
 }
 
-/// The last lines that processes have printed.
-#[derive(Clone, Default)]
-pub(crate) struct OutputTail(Arc<Mutex<VecDeque<String>>>);
-
-impl OutputTail {
-    pub(crate) fn lines(&self) -> Vec<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
-    }
-
-    fn read_to_end(&self, output: impl Read) {
-        let (mut output, mut line) = (BufReader::new(output), Vec::new());
-        while (&mut output).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).is_ok_and(|length| length > 0) {
-            let mut lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            if lines.len() == LINES_KEPT {
-                lines.pop_front();
-            }
-            lines.push_back(String::from_utf8_lossy(&line).trim_end().to_owned());
-            line.clear();
-        }
-    }
-}
-
 /// A program with all processes that it starts.
 pub(crate) struct ProcessGroup {
     id: Pid,
     child: Child,
+    /// `NAME=VALUE` in the environment of its processes; `None` for a shell command, which is too short to search for.
+    marker: Option<String>,
     /// Kills the group when its standard input closes, which also happens if this process is killed.
     watchdog: Child,
     /// Ends when no process of the group has its output open.
-    tail_reader: JoinHandle<()>,
+    log_reader: JoinHandle<()>,
 }
 
 impl ProcessGroup {
-    /// Starts a program. Its errors go to the tail, and so does its output unless `is_piped`.
-    pub(crate) fn spawn(mut command: Command, tail: &OutputTail, is_piped: bool) -> Result<ProcessGroup, CheckError> {
+    /// Starts a program. Its errors go to the log, and so does its output unless `is_piped`.
+    pub(crate) fn spawn(mut command: Command, log: &ServiceLog, is_piped: bool) -> Result<ProcessGroup, CheckError> {
         let (output, writer) = io::pipe()?;
         let stdout = if is_piped { Stdio::piped() } else { writer.try_clone()?.into() };
         // An open input, because some services end with theirs.
         command.stdin(Stdio::piped()).stdout(stdout).stderr(writer);
-        let tail = tail.clone();
-        let tail_reader = thread::Builder::new().name("output".to_owned()).spawn(move || tail.read_to_end(output))?;
+        let log = log.clone();
+        let log_reader = thread::Builder::new().name("output".to_owned()).spawn(move || log.read_to_end(output))?;
         // The group and its watchdog exist before the program, because this process may be killed at any moment.
         let mut leader = spawn_shell("read rest")?;
         let id = Pid::from_child(&leader);
-        let mut watchdog = spawn_shell(&format!("read rest; kill -s KILL -- -{}", leader.id()))?;
+        let value = format!("{}-{}-{}", std::process::id(), leader.id(), wall_ms());
+        let marked = format!("grep -lsxz {MARKER}={value} /proc/[0-9]*/environ | cut -d/ -f3");
+        let script = format!("read child; read rest; kill -s KILL -- -{} ${{child:+-$child}} $({marked})", leader.id());
+        let mut watchdog = spawn_shell(&script)?;
+        command.env(MARKER, &value);
         let spawned = command.process_group(id.as_raw_nonzero().get()).spawn();
         // Both end with their input. The group lasts as long as it has a process.
         let _ = leader.wait();
@@ -84,12 +70,19 @@ impl ProcessGroup {
             let _ = watchdog.wait();
             CheckError::Spawn { program: command.get_program().to_string_lossy().into_owned(), error }
         })?;
-        Ok(ProcessGroup { id, child, watchdog, tail_reader })
+        // If the watchdog has ended, only a kill of this process leaves the program behind.
+        let _ = writeln!(watchdog.stdin.as_ref().expect("a pipe"), "{}", child.id());
+        let marker = (!is_piped).then(|| format!("{MARKER}={value}"));
+        Ok(ProcessGroup { id, child, marker, watchdog, log_reader })
     }
 
     pub(crate) fn signal(&self, signal: Signal) {
-        // The group may have ended.
-        let _ = kill_process_group(self.id, signal);
+        // Errors mean that a process has ended, or that the program leads no group.
+        let groups = [self.id, Pid::from_child(&self.child)];
+        groups.iter().for_each(|group| _ = kill_process_group(*group, signal));
+        let marked = self.marker.iter().flat_map(|marker| processes_with_variable(marker));
+        let others = marked.filter(|pid| getpgid(Some(*pid)).is_ok_and(|group| !groups.contains(&group)));
+        others.for_each(|pid| _ = kill_process(pid, signal));
     }
 
     /// The status of the program, if it has ended.
@@ -99,7 +92,7 @@ impl ProcessGroup {
 
     /// Whether the processes that the program has started have ended too.
     pub(crate) fn has_ended(&mut self) -> bool {
-        self.exit_status().is_some() && self.tail_reader.is_finished()
+        self.exit_status().is_some() && self.log_reader.is_finished()
     }
 }
 
@@ -107,8 +100,19 @@ impl Drop for ProcessGroup {
     fn drop(&mut self) {
         self.signal(Signal::KILL);
         // Errors mean that they have ended.
-        let _ = (self.watchdog.kill(), self.watchdog.wait(), self.child.wait());
+        let _ = (self.watchdog.kill(), self.watchdog.wait(), self.child.kill(), self.child.wait());
     }
+}
+
+/// The processes whose environment had `NAME=VALUE` at their start.
+fn processes_with_variable(variable: &str) -> Vec<Pid> {
+    let folders = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let marked = folders.filter_map(|folder| {
+        let pid = Pid::from_raw(folder.file_name().to_str()?.parse().ok()?)?;
+        let environment = fs::read(folder.path().join("environ")).ok()?;
+        environment.split(|byte| *byte == 0).any(|entry| entry == variable.as_bytes()).then_some(pid)
+    });
+    marked.collect()
 }
 
 /// Starts a script in a new process group, with a pipe as its input.
@@ -131,31 +135,33 @@ pub(crate) fn describe_exit(status: ExitStatus) -> String {
     }
 }
 
-/// One run of the command that prints finished keys.
-pub(crate) struct FinishedKeysQuery {
-    _process: ProcessGroup,
+/// One run of a user's shell command: it prints finished keys, or passes a record to the service.
+pub(crate) struct ShellJob {
+    process: ProcessGroup,
     reader: JoinHandle<String>,
 }
 
-impl FinishedKeysQuery {
-    /// Starts the command, with the unfinished keys on its standard input.
-    pub(crate) fn spawn(
-        command: Command,
-        tail: &OutputTail,
-        unfinished: String,
-    ) -> Result<FinishedKeysQuery, CheckError> {
-        let mut process = ProcessGroup::spawn(command, tail, true)?;
-        let (input, output) = (process.child.stdin.take(), process.child.stdout.take());
-        let reader = thread::Builder::new().name("finished keys".to_owned()).spawn(move || {
-            let mut keys = Vec::new();
-            // The keys fit into the pipe. The command need not read them, and what it has printed counts.
-            let _ = input.expect("a pipe").write_all(unfinished.as_bytes());
-            let _ = output.expect("a pipe").take(KEYS_BYTES_MAX).read_to_end(&mut keys);
-            String::from_utf8_lossy(&keys).into_owned()
+impl ShellJob {
+    /// Starts the command with its standard input.
+    pub(crate) fn spawn(command: Command, log: &ServiceLog, input: Vec<u8>) -> Result<ShellJob, CheckError> {
+        let mut process = ProcessGroup::spawn(command, log, true)?;
+        let (stdin, stdout) = (process.child.stdin.take(), process.child.stdout.take());
+        // The command need not read its input, and what it has printed counts.
+        let writer = thread::Builder::new().name("shell input".to_owned());
+        writer.spawn(move || drop(stdin.expect("a pipe").write_all(&input)))?;
+        let reader = thread::Builder::new().name("shell output".to_owned()).spawn(move || {
+            let mut output = Vec::new();
+            let _ = stdout.expect("a pipe").take(OUTPUT_BYTES_MAX).read_to_end(&mut output);
+            String::from_utf8_lossy(&output).into_owned()
         })?;
-        Ok(FinishedKeysQuery { _process: process, reader })
+        Ok(ShellJob { process, reader })
     }
 
+    pub(crate) fn exit_status(&mut self) -> Option<ExitStatus> {
+        self.process.exit_status()
+    }
+
+    /// Whether its output is complete.
     pub(crate) fn is_done(&self) -> bool {
         self.reader.is_finished()
     }

@@ -1,58 +1,7 @@
-//! What to change for each cause, with the settings of the service's client library.
+//! What to change for each cause, with the settings of the service's library or framework. `tests/services` applies them.
 
+use crate::client::ClientLibrary;
 use crate::report::Cause;
-
-/// A client library that is recognised by its requests. A later variant is the more specific one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ClientLibrary {
-    Librdkafka,
-    Java,
-    Streams,
-    FranzGo,
-    Sarama,
-    KafkaJs,
-    KafkaPython,
-}
-
-impl ClientLibrary {
-    /// From the name in ApiVersions.
-    pub(crate) fn from_software(name: &str) -> Option<ClientLibrary> {
-        Some(match name {
-            "apache-kafka-java" => ClientLibrary::Java,
-            "kgo" => ClientLibrary::FranzGo,
-            "sarama" => ClientLibrary::Sarama,
-            "kafka-python" => ClientLibrary::KafkaPython,
-            _ if name.contains("rdkafka") || name.starts_with("confluent-kafka") => ClientLibrary::Librdkafka,
-            _ => return None,
-        })
-    }
-
-    /// From the name of an assignor in JoinGroup.
-    pub(crate) fn from_assignor(name: &str) -> Option<ClientLibrary> {
-        match name {
-            "stream" => Some(ClientLibrary::Streams),
-            "RoundRobinAssigner" => Some(ClientLibrary::KafkaJs),
-            _ => None,
-        }
-    }
-
-    /// From the default client id of a library that does not report its name.
-    pub(crate) fn from_client_id(id: &str) -> Option<ClientLibrary> {
-        (id == "kafkajs").then_some(ClientLibrary::KafkaJs)
-    }
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            ClientLibrary::Librdkafka => "librdkafka",
-            ClientLibrary::Java => "the Java client",
-            ClientLibrary::Streams => "Kafka Streams",
-            ClientLibrary::FranzGo => "franz-go",
-            ClientLibrary::Sarama => "Sarama",
-            ClientLibrary::KafkaJs => "KafkaJS",
-            ClientLibrary::KafkaPython => "kafka-python",
-        }
-    }
-}
 
 /// What to change, whatever the library.
 fn general_remedy(cause: Cause) -> &'static str {
@@ -66,6 +15,7 @@ fn general_remedy(cause: Cause) -> &'static str {
         Cause::SkippedInput => {
             "Continue from the last offset whose output is stored, and from the earliest one without any."
         }
+        Cause::ReusedSequence => "Give each record a key, so that its retry goes to the same partition.",
         Cause::Stuck => "Keep retrying, or exit so that the supervisor starts the service again.",
         Cause::NoIdempotence | Cause::Reordered => "Make the producer idempotent.",
         Cause::NoCommitOnRevocation => "Commit when partitions are revoked.",
@@ -75,25 +25,43 @@ fn general_remedy(cause: Cause) -> &'static str {
         Cause::WrittenTwice => "Leave retries to an idempotent producer, and write each output once.",
         Cause::ReadUncommitted => "Read committed records only.",
         Cause::NoCommits => "Commit offsets, unless the service stores them with its results.",
+        Cause::RepeatedInput => {
+            "Store the ids of processed inputs, unless the readers of the output ignore duplicates."
+        }
+        Cause::UnreadPartition => {
+            "Subscribe to the topic, and read a partition without a committed offset from its start."
+        }
+        Cause::BlockedByRecord => "Write such a record to a topic for dead letters, and continue.",
     }
 }
 
 fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> {
-    use ClientLibrary::{FranzGo, Java, KafkaJs, KafkaPython, Librdkafka, Sarama, Streams};
+    use ClientLibrary::{Aiokafka, FranzGo, Java, KafkaGo, KafkaJs, KafkaPython, Librdkafka, Sarama, Streams};
     Some(match (cause, library) {
         (Cause::WeakAcks, Librdkafka | Java) => "set acks=all and enable.idempotence=true",
         (Cause::WeakAcks, Streams) => "set producer.acks=all",
         (Cause::WeakAcks, FranzGo) => "use kgo.RequiredAcks(kgo.AllISRAcks())",
         (Cause::WeakAcks, Sarama) => "set Producer.RequiredAcks = sarama.WaitForAll",
         (Cause::WeakAcks, KafkaJs) => "call send() with acks: -1",
-        (Cause::WeakAcks, KafkaPython) => "set acks=\"all\"",
+        (Cause::WeakAcks, KafkaPython | Aiokafka) => "set acks=\"all\"",
+        (Cause::WeakAcks, KafkaGo) => "set RequiredAcks: kafka.RequireAll in the Writer: its default is none",
+        (Cause::IgnoredError, Aiokafka) => "use send_and_wait(), and set enable_auto_commit=False",
+        (Cause::IgnoredError, KafkaGo) => {
+            "use FetchMessage, and check the error of WriteMessages before CommitMessages"
+        }
+        (Cause::CommitBeforeOutput | Cause::ShutdownWithoutFlush, Aiokafka) => {
+            "set enable_auto_commit=False, and call commit() after send_and_wait()"
+        }
+        (Cause::CommitBeforeOutput, KafkaGo) => {
+            "use FetchMessage, and CommitMessages after the write: ReadMessage commits at once"
+        }
         (Cause::IgnoredError, Librdkafka) => "check the error in the delivery callback; flush() does not report it",
         (Cause::IgnoredError, Java | KafkaPython) => {
             "call get() on the future of send(); flush() does not report errors"
         }
         (Cause::IgnoredError, Streams) => "return FAIL from the production.exception.handler",
         (Cause::IgnoredError, FranzGo) => "check ProduceSync(…).FirstErr(), or the error in the promise of Produce",
-        (Cause::IgnoredError, Sarama) => "check the error of SendMessage, or read Errors()",
+        (Cause::IgnoredError, Sarama) => "return the error of SendMessage before MarkMessage, or read Errors()",
         (Cause::IgnoredError, KafkaJs) => {
             "await send(), and let its error leave the handler. Give each send() the records of one partition: \
              its retry omits those whose new leader has answered for others"
@@ -108,16 +76,23 @@ fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> 
             "call producer.flush() before consumer.close()"
         }
         (Cause::ShutdownWithoutFlush, FranzGo) => "call Flush before the commit and Close",
-        (Cause::SkippedInput, Librdkafka | Java | Streams) => "set auto.offset.reset=earliest",
-        (Cause::SkippedInput, KafkaJs) => "subscribe with fromBeginning: true",
+        (Cause::SkippedInput | Cause::UnreadPartition, Librdkafka | Java | Streams) => "set auto.offset.reset=earliest",
+        (Cause::SkippedInput | Cause::UnreadPartition, KafkaJs) => "subscribe with fromBeginning: true",
+        (Cause::SkippedInput | Cause::UnreadPartition, KafkaPython | Aiokafka) => "set auto_offset_reset=\"earliest\"",
+        (Cause::SkippedInput | Cause::UnreadPartition, Sarama) => "set Consumer.Offsets.Initial = sarama.OffsetOldest",
+        (Cause::BlockedByRecord, Streams) => "set deserialization.exception.handler and processing.exception.handler",
         (Cause::Stuck, Streams) => "return REPLACE_THREAD from setUncaughtExceptionHandler, or exit in the state ERROR",
         (Cause::Stuck, KafkaJs) => "exit on the CRASH event unless its payload has restart",
         (Cause::NoIdempotence | Cause::Reordered, Librdkafka | Java) => "set enable.idempotence=true",
         (Cause::NoIdempotence | Cause::Reordered, Streams) => "set producer.enable.idempotence=true",
         (Cause::NoIdempotence | Cause::Reordered, FranzGo) => "remove kgo.DisableIdempotentWrite()",
-        (Cause::NoIdempotence | Cause::Reordered, Sarama) => "set Producer.Idempotent = true",
-        (Cause::NoIdempotence | Cause::Reordered, KafkaJs) => "use kafka.producer({ idempotent: true })",
-        (Cause::NoIdempotence | Cause::Reordered, KafkaPython) => "set enable_idempotence=True",
+        (Cause::NoIdempotence | Cause::Reordered, Sarama) => {
+            "set Producer.Idempotent = true, Producer.RequiredAcks = sarama.WaitForAll and Net.MaxOpenRequests = 1"
+        }
+        (Cause::NoIdempotence | Cause::Reordered, KafkaJs) => {
+            "use kafka.producer({ idempotent: true }), and give each record a key"
+        }
+        (Cause::NoIdempotence | Cause::Reordered, KafkaPython | Aiokafka) => "set enable_idempotence=True",
         (Cause::NoCommitOnRevocation, Librdkafka) => "commit in the rebalance callback (on_revoke)",
         (Cause::NoCommitOnRevocation, Java) => "commit in ConsumerRebalanceListener.onPartitionsRevoked",
         (Cause::NoCommitOnRevocation, FranzGo) => {
@@ -139,15 +114,76 @@ fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> 
         (Cause::ReadUncommitted, FranzGo) => "use kgo.FetchIsolationLevel(kgo.ReadCommitted())",
         (Cause::ReadUncommitted, Sarama) => "set Consumer.IsolationLevel = sarama.ReadCommitted",
         (Cause::ReadUncommitted, KafkaJs) => "set readUncommitted: false",
-        (Cause::ReadUncommitted, KafkaPython) => "set isolation_level=\"read_committed\"",
+        (Cause::ReadUncommitted, KafkaGo) => "set IsolationLevel: kafka.ReadCommitted",
+        (Cause::ReadUncommitted, KafkaPython | Aiokafka) => "set isolation_level=\"read_committed\"",
         _ => return None,
     })
 }
 
-pub(crate) fn remedy(cause: Cause, library: Option<ClientLibrary>) -> String {
-    let general = general_remedy(cause);
-    match library.and_then(|library| Some((library.name(), library_remedy(cause, library)?))) {
-        Some((name, specific)) => format!("{general} With {name}, {specific}."),
-        None => general.to_owned(),
-    }
+/// For a framework, whose users call neither `poll` nor `commit`.
+fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static str> {
+    use Cause::{BlockedByRecord, CommitBeforeOutput, IgnoredError, NoIdempotence, ReadUncommitted, Reordered};
+    use Cause::{ShutdownWithoutFlush, SkippedInput, Stuck, UnreadPartition, WeakAcks};
+    use ClientLibrary::{FastStream, Faust, NestJs, Quarkus, Quix, Spring};
+    Some(match (framework, cause) {
+        (Spring, WeakAcks) => "set spring.kafka.producer.acks=all",
+        (Spring, IgnoredError) => {
+            "call join() on the future of send(), and declare a DefaultErrorHandler with unlimited attempts or a \
+             DeadLetterPublishingRecoverer: the default one logs a record after ten attempts, and commits it"
+        }
+        (Spring, CommitBeforeOutput | ShutdownWithoutFlush) => "call join() on the future of send() in the listener",
+        (Spring, SkippedInput | UnreadPartition) => "set spring.kafka.consumer.auto-offset-reset=earliest",
+        (Spring, BlockedByRecord) => "use the ErrorHandlingDeserializer, and a DeadLetterPublishingRecoverer",
+        (Spring, Cause::NoTransaction) => "set spring.kafka.producer.transaction-id-prefix",
+        (Spring, ReadUncommitted) => "set spring.kafka.consumer.isolation-level=read_committed",
+        (Quarkus, WeakAcks) => "set mp.messaging.outgoing.CHANNEL.acks=all: its default is 1",
+        (Quarkus, NoIdempotence | Reordered) => "set acks=all and enable.idempotence=true for the outgoing channel",
+        (Quarkus, Stuck | BlockedByRecord | IgnoredError) => {
+            "set mp.messaging.incoming.CHANNEL.failure-strategy=dead-letter-queue: the default stops the channel"
+        }
+        (Quarkus, CommitBeforeOutput | ShutdownWithoutFlush) => {
+            "return the output from an @Outgoing method, or wait for the result of Emitter.send()"
+        }
+        (Quarkus, SkippedInput | UnreadPartition) => "set mp.messaging.incoming.CHANNEL.auto.offset.reset=earliest",
+        (NestJs, IgnoredError | CommitBeforeOutput | ShutdownWithoutFlush) => {
+            "await lastValueFrom(client.emit(…)) in the handler"
+        }
+        (NestJs, NoIdempotence | Reordered) => {
+            "set producer: { idempotent: true } in the options of the client, and give each record a key"
+        }
+        (NestJs, SkippedInput | UnreadPartition) => "set subscribe: { fromBeginning: true }",
+        (Quix, NoIdempotence | Reordered) => "set producer_extra_config={\"enable.idempotence\": True}",
+        (Quix, SkippedInput | UnreadPartition) => "set auto_offset_reset=\"earliest\"",
+        (Quix, Cause::NoTransaction) => "set processing_guarantee=\"exactly-once\"",
+        (Quix, BlockedByRecord) => "return True from on_consumer_error for such a record",
+        (FastStream, WeakAcks) => "use KafkaBroker(acks=\"all\")",
+        (FastStream, NoIdempotence | Reordered) => {
+            "use KafkaBroker(enable_idempotence=True), and exit after an error of publish()"
+        }
+        (FastStream, Stuck) => {
+            "exit after an error of publish(): an idempotent producer of aiokafka does not recover from one"
+        }
+        (FastStream, IgnoredError | CommitBeforeOutput | ShutdownWithoutFlush) => {
+            "give the subscriber ack_policy=AckPolicy.NACK_ON_ERROR, and await broker.publish() in the handler"
+        }
+        (FastStream, SkippedInput | UnreadPartition) => "give the subscriber auto_offset_reset=\"earliest\"",
+        (Faust, IgnoredError | CommitBeforeOutput | ShutdownWithoutFlush) => {
+            "await the future that send() returns, and repeat the send until it succeeds: an agent that raises skips its event"
+        }
+        _ => return None,
+    })
+}
+
+/// `commits` is false for a service without an input topic.
+pub(crate) fn remedy(cause: Cause, library: Option<ClientLibrary>, commits: bool) -> String {
+    let general = match cause {
+        Cause::CommitBeforeOutput | Cause::ShutdownWithoutFlush | Cause::SkippedInput if !commits => {
+            return "Accept an input only after its output is acknowledged, or store it first.".to_owned();
+        }
+        Cause::IgnoredError if !commits => "Read the result of each send. Retry it, or report the failure.",
+        _ => general_remedy(cause),
+    };
+    let specific =
+        library.and_then(|it| Some((it.name(), framework_remedy(cause, it).or_else(|| library_remedy(cause, it))?)));
+    specific.map_or_else(|| general.to_owned(), |(name, specific)| format!("{general} With {name}, {specific}."))
 }

@@ -33,6 +33,9 @@ pub enum Cause {
     ShutdownWithoutFlush,
     /// Records are skipped for another reason.
     SkippedInput,
+    /// An idempotent producer gives another record a sequence number that it has used, so the broker drops it.
+    ReusedSequence,
+    /// It makes no progress. Its records are not lost, unless another finding has them.
     Stuck,
     NoIdempotence,
     NoCommitOnRevocation,
@@ -44,6 +47,23 @@ pub enum Cause {
     Reordered,
     ReadUncommitted,
     NoCommits,
+    /// An input that arrives twice has two outputs.
+    RepeatedInput,
+    UnreadPartition,
+    /// A record that cannot be parsed stops it.
+    BlockedByRecord,
+}
+
+impl Cause {
+    /// Whether records are lost.
+    pub fn is_loss(self) -> bool {
+        self < Cause::Stuck || self == Cause::UnreadPartition
+    }
+
+    /// Whether the service makes no progress.
+    pub fn is_stall(self) -> bool {
+        matches!(self, Cause::Stuck | Cause::BlockedByRecord)
+    }
 }
 
 /// Records that went wrong in one scenario for one cause.
@@ -60,6 +80,8 @@ pub struct Finding {
     /// What is wrong with the output, and what the service did.
     pub evidence: String,
     pub remedy: String,
+    /// The last exception that the service has printed in the scenario.
+    pub exception: Option<String>,
     /// When it happened, in milliseconds of the recording.
     pub at_ms: u64,
 }
@@ -75,6 +97,8 @@ pub struct ScenarioResult {
     pub records: u64,
     pub missing: u64,
     pub duplicates: u64,
+    /// Whether the service made no progress until the check restarted it.
+    pub stalled: bool,
     pub duration_ms: u64,
 }
 
@@ -88,6 +112,8 @@ pub struct CheckReport {
     pub expect: Guarantee,
     /// The time without progress after which it counts as stuck, its start included.
     pub stuck_after_ms: u64,
+    /// What the run without faults has shown of the service's outputs, in a few sentences.
+    pub learned: Vec<String>,
     pub scenarios: Vec<ScenarioResult>,
     pub findings: Vec<Finding>,
     /// The last lines that the service has printed.

@@ -2,8 +2,9 @@
 //!
 //! Invariant: the brokers' threads do no more here than to copy references; records are decoded later.
 
-use crate::remedy::ClientLibrary;
+use crate::client::ClientLibrary;
 use bytes::Bytes;
+use kafkarium_client::metadata::TopicPartition;
 use kafkarium_engine::injection::{InjectedError, coordinated_transaction, group_and_member, resolve_topic_name};
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::telemetry::client_software;
@@ -13,6 +14,8 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::messages::ProduceResponse;
+use kafkarium_protocol::records::{self, Record};
+use kafkarium_protocol::topic_names::validate_name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use uuid::Uuid;
@@ -22,15 +25,18 @@ pub(crate) const OWN_CLIENT_PREFIX: &str = "kafkarium";
 /// The most bytes of the service's batches that are kept; further writes are recorded without their records.
 const BATCH_BYTES_MAX: usize = 256 << 20;
 
+/// The most topics that the check creates because the service asks for them.
+const CREATED_TOPICS_MAX: usize = 100;
+
 const INSTANCE_ID: &str = "group.instance.id";
 const TRANSACTIONAL_ID: &str = "transactional.id";
 
 /// The role of a request in a scenario.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum RequestKind {
-    /// A Produce to the output topic, with its first partition.
+    /// A Produce to output topics, with the number of records for each of their partitions.
     Output {
-        partition: i32,
+        partitions: Vec<(TopicPartition, usize)>,
         acks: i16,
         is_transactional: bool,
     },
@@ -43,7 +49,7 @@ pub(crate) enum RequestKind {
     Join,
     /// A new member or producer has the id of an earlier one, which it would fence: the setting, and its value.
     ReusesId(&'static str, String),
-    /// A Fetch that names the input topic.
+    /// A Fetch that names an input topic.
     FetchInput,
     Other,
 }
@@ -58,12 +64,12 @@ pub(crate) struct ServiceRequest {
 }
 
 /// What a rule does with a request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Action {
     Execute,
     Hold,
-    /// The output topic gets an error.
-    Fail(ErrorCode),
+    /// This topic gets an error.
+    Fail(ErrorCode, String),
     /// It is executed, and its connection closes in place of the response.
     LoseResponse,
 }
@@ -99,14 +105,33 @@ pub(crate) struct WriteAttempt {
     pub outcome: WriteOutcome,
 }
 
-/// An offset of the input topic that a coordinator has accepted.
-#[derive(Debug, Clone, Copy)]
+impl WriteAttempt {
+    /// The number of its records; 1 if its batch was not kept.
+    pub(crate) fn record_count(&self) -> usize {
+        self.batch.as_ref().map_or(1, |batch| batch.header.record_count.unsigned_abs() as usize)
+    }
+
+    /// Its records; none if its batch was not kept.
+    pub(crate) fn decode(&self) -> Vec<Record> {
+        self.batch.as_ref().and_then(|batch| records::decode(batch).ok()).unwrap_or_default()
+    }
+}
+
+/// Whether a framework keeps its own state in a topic.
+pub(crate) fn is_internal_topic(name: &str) -> bool {
+    let is_of_streams = ["-changelog", "-repartition"].iter().any(|suffix| name.ends_with(suffix));
+    let is_of_quix = ["changelog__", "repartition__"].iter().any(|prefix| name.starts_with(prefix));
+    is_of_streams || is_of_quix || name.starts_with('_') || name.ends_with("-__assignor-__leader")
+}
+
+/// An offset that a coordinator has accepted, or was accepting when the service ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Commit {
+    /// When the request arrived.
     pub at_ms: u64,
-    pub partition: i32,
     pub offset: i64,
     /// How many writes had arrived by then.
-    writes_before: usize,
+    pub writes_before: usize,
 }
 
 impl Commit {
@@ -125,24 +150,28 @@ pub(crate) struct LastRequest {
 
 /// What a response completes.
 enum PendingRequest {
-    /// The attempts with these indexes, in the order of the request.
+    /// The attempts with these indexes, each with the id of its topic.
     Produce {
-        attempts: Vec<usize>,
+        attempts: Vec<(usize, Uuid)>,
         loses_response: bool,
     },
-    Commit(Vec<(i32, i64)>),
+    Commit(Vec<(TopicPartition, Commit)>),
     /// The offsets that the transaction commits.
     EndTransaction {
         id: String,
-        offsets: Vec<(i32, i64)>,
+        offsets: Vec<(TopicPartition, Commit)>,
     },
 }
 
 /// Everything that is known of the service's requests.
 #[derive(Default)]
 pub(crate) struct Traffic {
-    reads: Option<String>,
-    output_topic: Option<String>,
+    pub input_topics: BTreeSet<String>,
+    pub output_topics: BTreeSet<String>,
+    /// Whether a request for the metadata of a missing topic waits until the check has created it.
+    pub creates_topics: bool,
+    /// Those topics, each with whether the check has tried to create it.
+    pub wanted_topics: BTreeMap<String, bool>,
     rule: Option<Rule>,
     /// The first request that the rule did not let pass.
     pub trigger: Option<ServiceRequest>,
@@ -164,7 +193,7 @@ pub(crate) struct Traffic {
     /// The connections that have fetched the input.
     pub input_readers: BTreeSet<ConnectionId>,
     pub writes: Vec<WriteAttempt>,
-    pub commits: Vec<Commit>,
+    pub commits: BTreeMap<TopicPartition, Vec<Commit>>,
     /// It has committed offsets outside a transaction, or has tried to.
     pub has_plain_commits: bool,
     /// It acknowledges records in a share group, and so has no offsets.
@@ -179,7 +208,7 @@ pub(crate) struct Traffic {
     pub transactional_ids: BTreeMap<String, LastRequest>,
     /// The transactional ids of processes that have ended.
     pub orphaned_ids: BTreeSet<String>,
-    transaction_offsets: BTreeMap<String, Vec<(i32, i64)>>,
+    transaction_offsets: BTreeMap<String, Vec<(TopicPartition, i64)>>,
 }
 
 impl Traffic {
@@ -188,9 +217,16 @@ impl Traffic {
         (self.rule, self.trigger) = (rule, None);
     }
 
-    /// Loses the requests that are still in flight on all connections so far.
+    /// Loses the requests that are still in flight on all connections so far. A commit that a coordinator has begun
+    /// takes effect without its response.
     pub(crate) fn abandon_connections(&mut self) {
         self.abandoned.extend(&self.connections);
+        let offsets = self.pending.values_mut().flat_map(|pending| match pending {
+            PendingRequest::Commit(offsets) | PendingRequest::EndTransaction { offsets, .. } => std::mem::take(offsets),
+            PendingRequest::Produce { .. } => Vec::new(),
+        });
+        let offsets = offsets.collect();
+        self.record_commits(offsets);
     }
 
     /// Whether the process of a connection has closed it, or has ended.
@@ -203,13 +239,36 @@ impl Traffic {
     }
 
     /// The first commit that has passed a record.
-    pub(crate) fn commit_past(&self, partition: i32, offset: Option<i64>) -> Option<&Commit> {
-        let offset = offset?;
-        self.commits.iter().find(|commit| commit.partition == partition && commit.offset > offset)
+    pub(crate) fn commit_past(&self, partition: &TopicPartition, offset: i64) -> Option<Commit> {
+        self.commits.get(partition)?.iter().find(|commit| commit.offset > offset).copied()
+    }
+
+    pub(crate) fn output_writes(&self) -> impl DoubleEndedIterator<Item = &WriteAttempt> {
+        self.writes.iter().filter(|write| self.output_topics.contains(&write.topic))
+    }
+
+    /// Notes the missing topics that a request names. Returns whether it has to wait for one of them.
+    fn wants_topics(&mut self, intercepted: &InterceptedRequest) -> bool {
+        let names: Vec<&str> = match intercepted.request {
+            _ if !self.creates_topics => return false,
+            Request::Metadata(request) => {
+                request.topics.iter().flatten().filter_map(|topic| Some(topic.name.as_ref()?.as_str())).collect()
+            }
+            Request::ConsumerGroupHeartbeat(request) => {
+                request.subscribed_topic_names.iter().flatten().map(|name| name.as_str()).collect()
+            }
+            _ => return false,
+        };
+        let mut waits = false;
+        for name in names.into_iter().filter(|name| !is_internal_topic(name) && validate_name(name).is_ok()) {
+            if !intercepted.image.topic_ids.contains_key(name) && self.wanted_topics.len() < CREATED_TOPICS_MAX {
+                waits |= !*self.wanted_topics.entry(name.to_owned()).or_default();
+            }
+        }
+        waits
     }
 
     fn classify(&self, intercepted: &InterceptedRequest) -> RequestKind {
-        let image = intercepted.image;
         let reused = |setting, id: Option<&str>| {
             let known = self.fencing_ids.get(&(setting, id?.to_owned()))?;
             Some(RequestKind::ReusesId(setting, known.1.clone()))
@@ -217,15 +276,20 @@ impl Traffic {
         let join = |instance| reused(INSTANCE_ID, instance).unwrap_or(RequestKind::Join);
         match intercepted.request {
             Request::Produce(produce) => {
-                let is_output = |name, id| self.output_topic.as_deref() == Some(resolve_topic_name(image, name, id));
-                let topic = produce.topic_data.iter().find(|topic| is_output(&topic.name, topic.topic_id));
+                let Some(PendingRequest::Produce { attempts, .. }) = self.pending.get(&intercepted.token) else {
+                    return RequestKind::Other;
+                };
+                let writes = attempts.iter().map(|(index, _)| &self.writes[*index]);
+                let partitions: Vec<_> = writes
+                    .filter(|write| self.output_topics.contains(&write.topic))
+                    .map(|write| (TopicPartition::new(&write.topic, write.partition), write.record_count()))
+                    .collect();
                 let (acks, is_transactional) = (produce.acks, produce.transactional_id.is_some());
-                let first = topic.and_then(|topic| topic.partition_data.first());
-                first.map_or(RequestKind::Other, |it| RequestKind::Output {
-                    partition: it.index,
-                    acks,
-                    is_transactional,
-                })
+                if partitions.is_empty() {
+                    RequestKind::Other
+                } else {
+                    RequestKind::Output { partitions, acks, is_transactional }
+                }
             }
             Request::AddPartitionsToTxn(_) | Request::AddOffsetsToTxn(_) | Request::TxnOffsetCommit(_) => {
                 RequestKind::AddToTransaction
@@ -246,7 +310,7 @@ impl Traffic {
                 reused(TRANSACTIONAL_ID, request.transactional_id.as_ref().map(|id| id.as_str()))
                     .unwrap_or(RequestKind::Other)
             }
-            _ if fetched_partitions(intercepted).iter().any(|(topic, _)| Some(*topic) == self.reads.as_deref()) => {
+            _ if fetched_partitions(intercepted).iter().any(|(topic, _)| self.input_topics.contains(*topic)) => {
                 RequestKind::FetchInput
             }
             _ => RequestKind::Other,
@@ -256,9 +320,12 @@ impl Traffic {
     /// Records the batches of a Produce request when it is first seen.
     fn record_writes(&mut self, intercepted: &InterceptedRequest) {
         let Request::Produce(produce) = intercepted.request else { return };
-        let first = self.writes.len();
+        let mut attempts = Vec::new();
         for topic in &produce.topic_data {
+            let name = resolve_topic_name(intercepted.image, &topic.name, topic.topic_id);
+            let id = intercepted.image.topic_ids.get(name).map_or(topic.topic_id, |id| id.0);
             for data in &topic.partition_data {
+                attempts.push((self.writes.len(), id));
                 let batch = data.records.as_ref().and_then(|records| Batch::parse_single(records).ok());
                 self.batch_bytes += data.records.as_ref().map_or(0, Bytes::len);
                 self.writes.push(WriteAttempt {
@@ -266,7 +333,7 @@ impl Traffic {
                     at_ms: intercepted.at_ms,
                     broker: intercepted.broker,
                     connection: intercepted.connection,
-                    topic: resolve_topic_name(intercepted.image, &topic.name, topic.topic_id).to_owned(),
+                    topic: name.to_owned(),
                     partition: data.index,
                     acks: produce.acks,
                     is_idempotent: batch.as_ref().is_some_and(|batch| batch.header.has_producer_id()),
@@ -276,12 +343,11 @@ impl Traffic {
                 });
             }
         }
-        let attempts = (first..self.writes.len()).collect();
         self.pending.insert(intercepted.token, PendingRequest::Produce { attempts, loses_response: false });
     }
 
     /// Records a request that a broker executes.
-    fn record_execution(&mut self, intercepted: &InterceptedRequest, kind: &RequestKind, action: Action) {
+    fn record_execution(&mut self, intercepted: &InterceptedRequest, kind: &RequestKind, action: &Action) {
         let InterceptedRequest { at_ms, connection, token, request, .. } = *intercepted;
         let last = LastRequest { at_ms, connection };
         if let Some((group, member)) = group_and_member(request).filter(|(_, member)| !member.is_empty()) {
@@ -298,8 +364,8 @@ impl Traffic {
             self.fetched.entry(topic.to_owned()).or_default().insert(partition);
         }
         if let Some(PendingRequest::Produce { attempts, loses_response }) = self.pending.get_mut(&token) {
-            *loses_response = action == Action::LoseResponse;
-            attempts.iter().for_each(|index| self.writes[*index].outcome = WriteOutcome::Unanswered);
+            *loses_response = *action == Action::LoseResponse;
+            attempts.iter().for_each(|(index, _)| self.writes[*index].outcome = WriteOutcome::Unanswered);
         }
         if let Some(id) = transactional_id(request) {
             self.transactional_ids.insert(id.to_owned(), last);
@@ -310,23 +376,29 @@ impl Traffic {
     }
 
     fn record_ids_and_offsets(&mut self, intercepted: &InterceptedRequest) {
-        let is_input =
-            |name: &str| self.reads.as_deref() == Some(resolve_topic_name(intercepted.image, name, Uuid::nil()));
+        let partition =
+            |name: &str, index| TopicPartition::new(resolve_topic_name(intercepted.image, name, Uuid::nil()), index);
+        let writes_before = self.writes.len();
+        let to_commit = |(partition, offset)| (partition, Commit { at_ms: intercepted.at_ms, offset, writes_before });
         match intercepted.request {
             Request::OffsetCommit(request) => {
-                let partitions = request.topics.iter().filter(|it| is_input(&it.name)).flat_map(|it| &it.partitions);
-                let offsets = partitions.map(|it| (it.partition_index, it.committed_offset)).collect();
-                self.pending.insert(intercepted.token, PendingRequest::Commit(offsets));
+                let partitions =
+                    request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
+                let offsets =
+                    partitions.map(|(topic, it)| (partition(&topic.name, it.partition_index), it.committed_offset));
+                self.pending.insert(intercepted.token, PendingRequest::Commit(offsets.map(to_commit).collect()));
             }
             Request::TxnOffsetCommit(request) => {
-                let partitions = request.topics.iter().filter(|it| is_input(&it.name)).flat_map(|it| &it.partitions);
-                let offsets: Vec<_> = partitions.map(|it| (it.partition_index, it.committed_offset)).collect();
+                let partitions =
+                    request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
+                let offsets =
+                    partitions.map(|(topic, it)| (partition(&topic.name, it.partition_index), it.committed_offset));
                 self.transaction_offsets.entry(request.transactional_id.to_string()).or_default().extend(offsets);
             }
             Request::EndTxn(request) => {
                 let id = request.transactional_id.to_string();
-                let offsets =
-                    self.transaction_offsets.get(&id).filter(|_| request.committed).cloned().unwrap_or_default();
+                let offsets = self.transaction_offsets.get(&id).filter(|_| request.committed);
+                let offsets = offsets.into_iter().flatten().cloned().map(to_commit).collect();
                 self.pending.insert(intercepted.token, PendingRequest::EndTransaction { id, offsets });
             }
             Request::InitProducerId(request) => {
@@ -353,31 +425,34 @@ impl Traffic {
                 request.protocols.iter().find_map(|it| ClientLibrary::from_assignor(&it.name))
             }
             Request::StreamsGroupHeartbeat(_) => Some(ClientLibrary::Streams),
-            _ => intercepted.header.client_id.as_deref().and_then(ClientLibrary::from_client_id),
+            _ => None,
         };
+        let by_id = intercepted.header.client_id.as_deref().and_then(ClientLibrary::from_client_id);
         // Kafka Streams also reports the Java client.
-        self.library = self.library.max(detected);
+        self.library = self.library.max(detected).max(by_id);
     }
 
-    fn record_produce_response(&mut self, attempts: &[usize], response: Option<&ProduceResponse>) {
-        let topics = response.into_iter().flat_map(|response| &response.responses);
-        let results: Vec<_> = topics.flat_map(|topic| &topic.partition_responses).collect();
-        let mut errors = results.iter().filter(|result| result.error_code != ErrorCode::None.code()).peekable();
-        if errors.peek().is_none() {
-            return attempts.iter().for_each(|index| self.writes[*index].outcome = WriteOutcome::Acknowledged);
-        }
-        // Newer responses have no names of topics. An error of a partition counts for that partition of each topic.
-        let errors: BTreeMap<i32, i16> = errors.map(|result| (result.index, result.error_code)).collect();
-        for index in attempts {
-            let error = errors.get(&self.writes[*index].partition).map(|code| ErrorCode::from_code(*code));
-            self.writes[*index].outcome = error.map_or(WriteOutcome::Acknowledged, WriteOutcome::Failed);
+    fn record_produce_response(&mut self, attempts: &[(usize, Uuid)], response: Option<&ProduceResponse>) {
+        for (index, id) in attempts {
+            let write = &mut self.writes[*index];
+            // Newer responses have no names of topics.
+            let topics = response.iter().flat_map(|response| &response.responses);
+            let of_topic =
+                topics.filter(|topic| topic.name.as_str() == write.topic || !id.is_nil() && topic.topic_id == *id);
+            let result = of_topic.flat_map(|topic| &topic.partition_responses).find(|it| it.index == write.partition);
+            write.outcome = match result.map(|result| ErrorCode::from_code(result.error_code)) {
+                None | Some(ErrorCode::None) => WriteOutcome::Acknowledged,
+                Some(error) => WriteOutcome::Failed(error),
+            };
         }
     }
 
-    fn record_commits(&mut self, at_ms: u64, offsets: Vec<(i32, i64)>) {
-        let writes_before = self.writes.len();
-        let commit = |(partition, offset)| Commit { at_ms, partition, offset, writes_before };
-        self.commits.extend(offsets.into_iter().map(commit));
+    fn record_commits(&mut self, offsets: Vec<(TopicPartition, Commit)>) {
+        for (partition, commit) in offsets {
+            let commits = self.commits.entry(partition).or_default();
+            // Only the first commit past a record counts.
+            commits.extend(Some(commit).filter(|_| commits.last().is_none_or(|last| last.offset < commit.offset)));
+        }
     }
 }
 
@@ -412,14 +487,10 @@ fn fetched_partitions<'a>(intercepted: &InterceptedRequest<'a>) -> Vec<(&'a str,
 }
 
 /// The [`Traffic`] that the brokers and the check share.
+#[derive(Default)]
 pub(crate) struct SharedTraffic(Mutex<Traffic>);
 
 impl SharedTraffic {
-    pub(crate) fn new(reads: Option<&str>, writes: Option<&str>) -> SharedTraffic {
-        let (reads, output_topic) = (reads.map(str::to_owned), writes.map(str::to_owned));
-        SharedTraffic(Mutex::new(Traffic { reads, output_topic, ..Traffic::default() }))
-    }
-
     pub(crate) fn lock(&self) -> MutexGuard<'_, Traffic> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -445,6 +516,10 @@ impl RequestInterceptor for SharedTraffic {
         }
         let request = ServiceRequest { kind: traffic.classify(intercepted), at_ms, broker, connection };
         traffic.has_plain_commits |= request.kind == RequestKind::Commit;
+        if traffic.wants_topics(intercepted) {
+            traffic.held.insert(token);
+            return RequestAction::Hold;
+        }
         let action = traffic.rule.as_mut().map_or(Action::Execute, |rule| rule(&request));
         if action != Action::Execute {
             traffic.trigger.get_or_insert_with(|| request.clone());
@@ -453,14 +528,14 @@ impl RequestInterceptor for SharedTraffic {
             traffic.held.insert(token);
             return RequestAction::Hold;
         }
-        traffic.record_execution(intercepted, &request.kind, action);
+        traffic.record_execution(intercepted, &request.kind, &action);
         match action {
-            Action::Fail(error) => RequestAction::Fail(InjectedError { error, topic: traffic.output_topic.clone() }),
+            Action::Fail(error, topic) => RequestAction::Fail(InjectedError { error, topic: Some(topic) }),
             _ => RequestAction::Execute,
         }
     }
 
-    fn on_response(&self, at_ms: u64, token: RequestToken, response: Option<&Response>) -> bool {
+    fn on_response(&self, _at_ms: u64, token: RequestToken, response: Option<&Response>) -> bool {
         let mut traffic = self.lock();
         match (traffic.pending.remove(&token), response) {
             (Some(PendingRequest::Produce { loses_response: true, .. }), _) => return false,
@@ -471,13 +546,13 @@ impl RequestInterceptor for SharedTraffic {
             (Some(PendingRequest::Commit(offsets)), Some(Response::OffsetCommit(response)))
                 if response.topics.iter().flat_map(|topic| &topic.partitions).all(|it| it.error_code == 0) =>
             {
-                traffic.record_commits(at_ms, offsets);
+                traffic.record_commits(offsets);
             }
             (Some(PendingRequest::EndTransaction { id, offsets }), Some(Response::EndTxn(response)))
                 if response.error_code == 0 =>
             {
                 traffic.transaction_offsets.remove(&id);
-                traffic.record_commits(at_ms, offsets);
+                traffic.record_commits(offsets);
             }
             _ => {}
         }
@@ -494,27 +569,37 @@ mod tests {
     use super::*;
     use kafkarium_protocol::api::ApiKey;
     use kafkarium_protocol::codec::RequestHeader;
-    use kafkarium_protocol::messages::ProduceRequest;
+    use kafkarium_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
     use kafkarium_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+    use kafkarium_protocol::messages::{OffsetCommitRequest, ProduceRequest};
 
-    #[test]
-    fn a_commit_keeps_its_order_among_writes_of_the_same_millisecond() {
-        let topic = TopicProduceData::default().with_partition_data(vec![PartitionProduceData::default()]);
-        let (api, version) = (ApiKey::Produce, 9);
-        let write = InterceptedRequest {
+    fn send(traffic: &SharedTraffic, token: u64, api: ApiKey, request: &Request) {
+        traffic.on_request(&InterceptedRequest {
             at_ms: 7,
             broker: BrokerId(1),
             connection: ConnectionId(1),
-            token: RequestToken(1),
-            header: &RequestHeader { api, version, correlation_id: 1, client_id: None, client_host: None },
-            request: &Request::Produce(ProduceRequest::default().with_topic_data(vec![topic])),
+            token: RequestToken(token),
+            header: &RequestHeader { api, version: 9, correlation_id: 1, client_id: None, client_host: None },
+            request,
             image: &Default::default(),
-        };
-        let mut traffic = Traffic::default();
-        traffic.record_writes(&write);
-        traffic.record_commits(write.at_ms, vec![(0, 1)]);
-        traffic.record_writes(&write);
-        let follows: Vec<_> = traffic.writes.iter().map(|write| traffic.commits[0].follows(write)).collect();
-        assert_eq!(follows, [true, false]);
+        });
+    }
+
+    #[test]
+    fn a_commit_in_flight_at_a_kill_counts_and_keeps_its_order_among_writes_of_the_same_millisecond() {
+        let topic = TopicProduceData::default().with_partition_data(vec![PartitionProduceData::default()]);
+        let write = Request::Produce(ProduceRequest::default().with_topic_data(vec![topic]));
+        let offset = OffsetCommitRequestPartition::default().with_committed_offset(1);
+        let topic = OffsetCommitRequestTopic::default().with_partitions(vec![offset]);
+        let commit = Request::OffsetCommit(OffsetCommitRequest::default().with_topics(vec![topic]));
+        let shared = SharedTraffic::default();
+        send(&shared, 1, ApiKey::Produce, &write);
+        send(&shared, 2, ApiKey::OffsetCommit, &commit);
+        send(&shared, 3, ApiKey::Produce, &write);
+        let (mut traffic, partition) = (shared.lock(), TopicPartition::new("", 0));
+        assert_eq!(traffic.commit_past(&partition, 0), None);
+        traffic.abandon_connections();
+        let commit = traffic.commit_past(&partition, 0).expect("a commit");
+        assert_eq!(traffic.writes.iter().map(|write| commit.follows(write)).collect::<Vec<_>>(), [true, false]);
     }
 }

@@ -54,7 +54,7 @@ fn parse_schema_file(text: &str) -> Result<SchemaFileArg, String> {
     Ok(SchemaFileArg { topics: topics.to_owned(), path: in_home.unwrap_or_else(|| path.into()), message })
 }
 
-fn to_cli_error(error: &SchemaFileError) -> CliError {
+pub(super) fn to_cli_error(error: &SchemaFileError) -> CliError {
     let status = match error {
         SchemaFileError::Unreadable { error, .. } if error.kind() == ErrorKind::NotFound => ExitStatus::NoInput,
         SchemaFileError::Unreadable { .. } => ExitStatus::Io,

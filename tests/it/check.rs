@@ -3,6 +3,7 @@
 use crate::child_process::ChildProcess;
 use crate::support::{eventually, kafkarium_command};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
+use rdkafka::message::Headers;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::util::Timeout;
 use rdkafka::{ClientConfig, Message};
@@ -26,14 +27,16 @@ fn run_service_if_started() {
     consuming.set("group.id", "billing").set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
     let consumer: BaseConsumer = consuming.create().expect("a consumer");
     let producer: BaseProducer = config().set("enable.idempotence", "true").create().expect("a producer");
-    consumer.subscribe(&["orders"]).expect("subscribed");
-    for order in consumer.iter().flatten() {
+    let topics: &[&str] = if variant == "looks-up" { &["orders", "prices"] } else { &["orders"] };
+    consumer.subscribe(topics).expect("subscribed");
+    for order in consumer.iter().flatten().filter(|record| record.topic() == "orders") {
         // The next commit makes up for one that fails.
         let commit = || drop(consumer.commit_message(&order, CommitMode::Sync));
         if variant == "commits-first" {
             commit();
         }
-        let invoice = BaseRecord::<(), [u8]>::to("invoices").payload(order.payload().expect("a value"));
+        let header = order.headers().map(|headers| headers.get(0).value.expect("a value"));
+        let invoice = BaseRecord::<(), [u8]>::to("invoices").payload(header.or(order.payload()).expect("a value"));
         producer.send(invoice).expect("queued");
         producer.flush(Timeout::Never).expect("sent");
         commit();
@@ -43,14 +46,16 @@ fn run_service_if_started() {
 fn check(home: &Path, options: &str) -> Command {
     let mut command = kafkarium_command(home);
     command.current_dir(home).env("KAFKARIUM_RECORDINGS", home);
-    command.args(["check", "--reads=orders", "--writes=invoices"]).args(options.split_whitespace()).arg("--");
+    let topics: &[&str] = if options.contains("--init") { &[] } else { &["--reads=orders", "--writes=invoices"] };
+    command.arg("check").args(topics).args(options.split_whitespace()).arg("--");
     command
 }
 
 /// The exit code and the report for a variant of the service.
 fn check_service(home: &Path, variant: &str, options: &str) -> (Option<i32>, String) {
     let mut command = check(home, options);
-    command.env(VARIANT, variant).arg(std::env::current_exe().expect("this program"));
+    // `timeout` leaves the process group.
+    command.env(VARIANT, variant).args(["timeout", "600"]).arg(std::env::current_exe().expect("this program"));
     let output = command
         .args(["--exact", "check::a_correct_service_passes_with_input_from_a_schema"])
         .output()
@@ -72,6 +77,22 @@ fn a_correct_service_passes_with_input_from_a_schema() {
     let verdicts: Vec<_> = report["scenarios"].as_array().expect("a list").iter().map(|it| &it["verdict"]).collect();
     assert_eq!(verdicts, ["passed"; 3], "{report}");
     assert_eq!((&report["client"], &report["findings"]), (&"librdkafka".into(), &Value::Array(Vec::new())));
+}
+
+#[test]
+fn the_topics_of_a_service_are_found_and_a_table_gets_no_input() {
+    let home = tempfile::tempdir().expect("a folder");
+    fs::write(home.path().join("init"), "topic create prices\nproduce prices --value 3\n").expect("written");
+    let options = "--init=init --value=coffee --header=order={key} --scenario=new-partitions --scenario=repeated-input \
+        --scenario=outage --scenario=zombie --skip=zombie --fail-on=repeated-input --client=sarama --output=json";
+    let (code, report) = check_service(home.path(), "looks-up", options);
+    let report: Value = serde_json::Deserializer::from_str(&report).into_iter().flatten().next().expect(&report);
+    assert_eq!(report["learned"], serde_json::json!(["Each record of orders has 1 output in invoices."]), "{report}");
+    let verdicts: Vec<_> = report["scenarios"].as_array().expect("a list").iter().map(|it| &it["verdict"]).collect();
+    assert_eq!(verdicts, ["passed", "passed", "failed", "passed"], "{report}");
+    assert_eq!((code, &report["client"]), (Some(1), &"Sarama".into()));
+    let log = fs::read_to_string(report["log"].as_str().expect("a path")).expect("the service's output");
+    assert!(log.contains("running 1 test") && log.contains("instance 1 is killed"), "{log}");
 }
 
 #[test]
@@ -106,7 +127,9 @@ fn a_service_that_does_not_work_is_not_checked() {
     assert!(["no client connected", "exit code 3", "database 1>"].iter().all(|text| report.contains(text)), "{report}");
     let junit = fs::read_to_string(home.path().join("report.xml")).expect("written");
     assert!(junit.contains("&lt;no ") && !junit.contains('\x1b'), "{junit}");
-    assert_eq!(check(home.path(), "").arg("./missing").output().expect("it runs").status.code(), Some(66));
+    let missing = check(home.path(), "--junit=report.xml").arg("./missing").output().expect("it runs");
+    let junit = fs::read_to_string(home.path().join("report.xml")).expect("written");
+    assert!(missing.status.code() == Some(66) && junit.contains("<error message=\"cannot start ./missing"), "{junit}");
 }
 
 #[test]
@@ -119,7 +142,7 @@ fn no_process_remains_after_an_interrupt_or_a_kill() {
         command.env("TMPDIR", home.path()).args([
             "sh",
             "-c",
-            "trap '' INT TERM; echo {bootstrap} >brokers; sleep 3600 >pipe & wait",
+            "trap '' INT TERM; echo {bootstrap} >brokers; timeout 3600 sleep 3600 >pipe & wait",
         ]);
         let mut process = ChildProcess::spawn(command.stderr(Stdio::null()));
         let mut pipe = fs::File::open(home.path().join("pipe")).expect("the service opens it");

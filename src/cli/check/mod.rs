@@ -1,19 +1,23 @@
 //! `kafkarium check`: runs a service under faults, and reports lost records with their causes.
 //!
-//! Not here: the scenarios and the diagnosis (`kafkarium_check`), and the formats of the report (`print.rs`).
+//! Not here: the scenarios and the diagnosis (`kafkarium_check`), the input records (`input.rs`), and the formats of the
+//! report (`print.rs`).
 
+mod input;
 mod print;
 
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
+use super::init_file::{InitFile, InitTarget};
 use super::output::{self, OutputFormat};
+use super::serve::{self, bind_control_socket};
 use super::signals::register_shutdown_flag;
-use super::{input, serve};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use clap::{ArgGroup, Args, ValueEnum};
+use clap::{Args, ValueEnum};
+use input::CheckInputArgs;
 use kafkarium_check::{
-    CheckError, CheckOptions, CheckReport, Guarantee, InputTemplates, OutputMatcher, OutputSource, Scenario, Verdict,
-    run_check,
+    CheckError, CheckOptions, CheckReport, ClientLibrary, Guarantee, InputSource, InputValues, OutputMatcher,
+    OutputSource, Scenario, Verdict, run_check,
 };
 use kafkarium_command::values::{KeyValueArg, parse_duration};
 use kafkarium_config::data_dir::DataDir;
@@ -22,16 +26,13 @@ use kafkarium_http::HttpServer;
 use kafkarium_live::{LiveBackend, LiveCluster};
 use kafkarium_net::config::SchemaRegistryClientConfig;
 use kafkarium_player::LessonBackend;
-use kafkarium_schemas::Json;
 use kafkarium_schemas::cache::SchemaCache;
-use kafkarium_schemas::registry::{RegisterSchemaRequest, SchemaRegistry};
-use kafkarium_schemas::{ParsedSchema, SchemaType};
 use kafkarium_sql::repeating_query::RepeatingQuery;
-use kafkarium_text::FileSizeLimit;
 use kafkarium_tui::terminal::run;
 use kafkarium_view::cluster_api::ClusterApi;
+use print::SavedFiles;
 use std::fs::{self, File};
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal, Read, Seek};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -44,7 +45,7 @@ const BROKER_SETTINGS: [(&str, &str); 3] =
     [("min.insync.replicas", "2"), ("broker.session.timeout.ms", "2000"), ("replica.lag.time.max.ms", "5000")];
 
 const LONG_HELP: &str = "\
-The service gets these values as variables, and in place of the placeholders in its arguments and in --finished:
+The service gets these values as variables, and in place of the placeholders in its arguments, in --send and in --finished:
 
 - KAFKA_BOOTSTRAP_SERVERS, {bootstrap}: the brokers
 - SCHEMA_REGISTRY_URL, {registry}: the schema registry
@@ -53,7 +54,7 @@ The service gets these values as variables, and in place of the placeholders in 
 
 The exit code is 0 if the service passes, 1 if it fails, and 5 if it could not be checked.
 
-Example: kafkarium check --reads orders --writes invoices -- python billing.py";
+Example: kafkarium check -- python billing.py";
 
 /// `--expect`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -66,40 +67,46 @@ enum GuaranteeArg {
 
 /// Arguments of `check`.
 #[derive(Debug, Args)]
-#[command(after_long_help = LONG_HELP, group = ArgGroup::new("results").args(["writes", "finished"]).required(true))]
+#[command(after_long_help = LONG_HELP)]
 pub(crate) struct CheckArgs {
-    /// The topic that the service reads; without it, the service only produces
+    /// A topic that the service reads; repeat the option for more [default: those that it subscribes to]
     #[arg(long, value_name = "TOPIC", help_heading = "Service")]
-    reads: Option<String>,
-    /// The topic that gets an output with the same key for each input
+    reads: Vec<String>,
+    /// A topic whose outputs are checked; repeat the option for more. Alone, it names a service that only produces
+    /// [default: those that it writes]
     #[arg(long, value_name = "TOPIC", help_heading = "Service")]
-    writes: Option<String>,
+    writes: Vec<String>,
+    /// For a service that takes requests: a shell command that passes it one {key} and {value}, and fails unless the service
+    /// accepts them. Its standard input has the value
+    #[arg(long, value_name = "COMMAND", conflicts_with = "reads", help_heading = "Service")]
+    send: Option<String>,
     /// For a service that writes to a database: a shell command that prints the finished keys, one per line. Its standard
     /// input has the unfinished ones
-    #[arg(long, value_name = "COMMAND", requires = "reads", help_heading = "Service")]
+    #[arg(long, value_name = "COMMAND", conflicts_with = "writes", help_heading = "Service")]
     finished: Option<String>,
-    /// Find the input's key in this JSON field of the output, such as order.id. An input without {key} gets it in the
-    /// same field
-    #[arg(long = "match", value_name = "FIELD", requires = "reads", help_heading = "Service")]
-    field: Option<String>,
     /// Another topic that the service needs; repeat the option for more
     #[arg(long = "topic", value_name = "TOPIC", help_heading = "Service")]
     topics: Vec<String>,
-    /// The value of the input records; {key} is the record's key [default: {"id":"{key}"}]
-    #[arg(long, value_name = "TEXT", requires = "reads", help_heading = "Input")]
-    value: Option<String>,
-    /// A file with one such value per line, which are used in turn
-    #[arg(long, value_name = "FILE", requires = "reads", conflicts_with = "value", help_heading = "Input")]
-    input: Option<PathBuf>,
-    /// Encode the input with this schema: .avsc, .proto, or .json for JSON Schema. Without values, they are made from it
-    #[arg(long, value_name = "FILE", requires = "reads", help_heading = "Input")]
-    schema: Option<PathBuf>,
+    /// Run the commands of this file first, as `serve --init` does: for tables that the service looks up
+    #[arg(long, value_name = "FILE", help_heading = "Service")]
+    init: Option<PathBuf>,
+    /// The service's library or framework, whose settings the report names [default: from its requests and its output]
+    #[arg(long, value_name = "NAME", value_parser = client_parser(), help_heading = "Service")]
+    client: Option<ClientLibrary>,
+    #[command(flatten)]
+    input: CheckInputArgs,
     /// The guarantee that the service has to give
     #[arg(long, value_enum, value_name = "GUARANTEE", default_value_t = GuaranteeArg::AtLeastOnce, help_heading = "Check")]
     expect: GuaranteeArg,
     /// Run only this scenario, after the run without faults; repeat the option for more
-    #[arg(long = "scenario", value_name = "NAME", value_parser = scenario_parser(), help_heading = "Check")]
+    #[arg(long = "scenario", value_name = "NAME", value_parser = scenario_parser(|_| true), help_heading = "Check")]
     scenarios: Vec<Scenario>,
+    /// Leave this scenario out; repeat the option for more
+    #[arg(long = "skip", value_name = "NAME", value_parser = scenario_parser(|_| true), hide_possible_values = true, help_heading = "Check")]
+    skipped: Vec<Scenario>,
+    /// Fail for a finding of this scenario, which otherwise only warns; repeat the option for more
+    #[arg(long, value_name = "NAME", value_parser = scenario_parser(Scenario::only_warns), help_heading = "Check")]
+    fail_on: Vec<Scenario>,
     /// The time without progress after which the service is stuck and an output is missing. The time of its start is added
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_stuck_after, help_heading = "Check")]
     stuck_after: Duration,
@@ -126,8 +133,14 @@ pub(crate) struct CheckArgs {
     command: Vec<String>,
 }
 
-fn scenario_parser() -> impl TypedValueParser<Value = Scenario> {
-    let names = Scenario::ALL.map(|(_, name, description)| PossibleValue::new(name).help(description));
+fn client_parser() -> impl TypedValueParser<Value = ClientLibrary> {
+    PossibleValuesParser::new(ClientLibrary::ALL.map(|(_, name, _)| name))
+        .map(|name| ClientLibrary::ALL.iter().find(|it| it.1 == name).expect("a possible value").0)
+}
+
+fn scenario_parser(is_offered: fn(Scenario) -> bool) -> impl TypedValueParser<Value = Scenario> {
+    let offered = Scenario::ALL.into_iter().filter(|(scenario, ..)| is_offered(*scenario));
+    let names = offered.map(|(_, name, description)| PossibleValue::new(name).help(description));
     PossibleValuesParser::new(names)
         .map(|name| Scenario::ALL.iter().find(|it| it.1 == name).expect("a possible value").0)
 }
@@ -149,40 +162,40 @@ impl From<CheckError> for CliError {
     }
 }
 
-/// Registers the schema of a file. Returns an example value, or why there is none.
-fn register_schema(path: &Path, subject: &str, registry: &SchemaRegistry) -> Result<Result<String, String>, CliError> {
-    let invalid = |reason: String| CliError::at_path(ExitStatus::Usage, path, reason);
-    let kind =
-        match path.extension().map(|extension| extension.to_ascii_lowercase()).as_ref().and_then(|it| it.to_str()) {
-            Some("avsc") => SchemaType::Avro,
-            Some("proto") => SchemaType::Protobuf,
-            Some("json") => SchemaType::Json,
-            _ => return Err(invalid("a schema's file ends with .avsc, .proto or .json".to_owned())),
-        };
-    let text = input::read_text_file(path, FileSizeLimit::SCHEMA)?.text;
-    let body = Json::from_fields([("schemaType", kind.name().into()), ("schema", text.as_str().into())]);
-    let request = RegisterSchemaRequest::from_json(&body, false).map_err(|error| invalid(error.message))?;
-    let schema = ParsedSchema::parse(&mut request.source.clone(), &[], false).map_err(invalid)?;
-    registry.update(|state| state.plan_register(subject, request)).map_err(|error| invalid(error.message))?;
-    Ok(schema.sample(&text).map(|sample| sample.to_string()).map_err(|error| error.to_string()))
-}
-
-/// Writes the cluster's recording where the test kits write theirs.
-fn save_recording(api: &dyn ClusterApi) -> Result<PathBuf, String> {
+/// Creates a file where the test kits write their recordings, and returns its path.
+fn save_file(extension: &str, mut content: impl Read) -> Result<PathBuf, String> {
     let named = std::env::var_os("KAFKARIUM_RECORDINGS").filter(|folder| !folder.is_empty());
     let folder = named.map_or_else(|| std::env::temp_dir().join("kafkarium"), PathBuf::from);
-    let path = folder.join(format!("check-{}-{}.krec", kafkarium_net::wall_ms() / 1_000, std::process::id()));
-    let recording = api.recording_file_bytes()?;
-    let written = fs::create_dir_all(&folder).and_then(|()| File::create_new(&path)?.write_all(&recording));
+    let path = folder.join(format!("check-{}-{}.{extension}", kafkarium_net::wall_ms() / 1_000, std::process::id()));
+    let written = fs::create_dir_all(&folder).and_then(|()| io::copy(&mut content, &mut File::create_new(&path)?));
     written.map_err(|error| format!("{}: {error}", path.display()))?;
     Ok(path)
+}
+
+/// Saves the recording for the findings of a report, and the service's output unless it has passed without any.
+fn save_files(report: &CheckReport, api: &dyn ClusterApi, mut log: &File) -> SavedFiles {
+    let keep = |what: &str, saved: Result<PathBuf, String>| {
+        saved.inspect_err(|reason| output::print_notice(&format!("kafkarium: no {what}: {reason}"))).ok()
+    };
+    let mut files = SavedFiles::default();
+    if !report.findings.is_empty() {
+        files.recording = keep("recording", api.recording_file_bytes().and_then(|bytes| save_file("krec", &*bytes)));
+    }
+    if !report.findings.is_empty() || report.verdict != Verdict::Passed {
+        let rewound = log.rewind().map_err(|error| error.to_string());
+        files.log = keep("output of the service", rewound.and_then(|()| save_file("log", log)));
+    }
+    files
 }
 
 impl CheckArgs {
     /// Runs the check, and prints its report.
     pub(crate) fn run(&self) -> CliResult {
-        if self.reads.is_some() && self.reads == self.writes {
+        if self.reads.iter().any(|topic| self.writes.contains(topic)) {
             return Err(CliError::usage("--reads and --writes name the same topic"));
+        }
+        if self.skipped.contains(&Scenario::NoFaults) {
+            return Err(CliError::usage("--skip no-faults: that run shows which outputs the others have to have"));
         }
         if self.watch && !(io::stdout().is_terminal() && io::stdin().is_terminal()) {
             return Err(CliError::usage("--watch needs a terminal"));
@@ -190,36 +203,61 @@ impl CheckArgs {
         for topic in self.reads.iter().chain(&self.writes).chain(&self.topics) {
             kafkarium_protocol::topic_names::validate_name(topic).map_err(CliError::usage)?;
         }
-        // Before the check, so that a wrong path costs no time.
-        let junit = self
-            .junit
-            .as_deref()
-            .map(|path| File::create(path).map_err(|error| CliError::at_path(ExitStatus::Io, path, error)));
-        let junit = junit.transpose()?;
-        let cancel = register_shutdown_flag()?;
-        let cluster = self.start_cluster()?;
-        let api = cluster.api_with_recording();
-        let result = self.check_on(&cluster, &*api, &cancel);
-        output::clear_progress();
-        let has_findings = result.as_ref().is_ok_and(|report| !report.findings.is_empty());
-        let recording = has_findings.then(|| save_recording(&*api)).transpose().unwrap_or_else(|reason| {
-            output::print_notice(&format!("kafkarium: no recording: {reason}"));
-            None
-        });
-        cluster.shut_down();
-        let (report, recording) = (result?, recording.as_deref());
-        if let Some(file) = junit {
-            print::write_junit(&report, recording, file)?;
-        }
+        // Before the check, so that a wrong path costs no time. A check that ends early leaves this report.
+        let write_junit = |write: &dyn Fn(File) -> io::Result<()>| match self.junit.as_deref() {
+            Some(path) => {
+                File::create(path).and_then(write).map_err(|error| CliError::at_path(ExitStatus::Io, path, error))
+            }
+            None => Ok(()),
+        };
+        write_junit(&|file| print::write_junit_error("the check has not ended", file))?;
+        let (report, files) = self.check().or_else(|error| {
+            write_junit(&|file| print::write_junit_error(&error.reason, file))?;
+            Err(error)
+        })?;
+        write_junit(&|file| print::write_junit(&report, &files, file))?;
         let printed = match self.output {
-            OutputFormat::Text => output::print_text(&print::format_report(&report, recording)),
-            OutputFormat::Json => output::print_json(&print::JsonReport { report: &report, recording }),
+            OutputFormat::Text => output::print_text(&print::format_report(&report, &files)),
+            OutputFormat::Json => output::print_json(&print::JsonReport { report: &report, files: &files }),
         };
         match report.verdict {
             Verdict::Passed => printed,
             Verdict::Failed => Err(CliError::failed("")),
             Verdict::NotChecked => Err(CliError::new(ExitStatus::NotChecked, "")),
         }
+    }
+
+    fn check(&self) -> Result<(CheckReport, SavedFiles), CliError> {
+        let (cancel, log) = (register_shutdown_flag()?, tempfile::tempfile()?);
+        let cluster = self.start_cluster()?;
+        let api = cluster.api_with_recording();
+        let result = self.check_on(&cluster, &api, &log, &cancel);
+        output::clear_progress();
+        let result = result.map(|report| (save_files(&report, &*api, &log), report));
+        cluster.shut_down();
+        result.map(|(files, report)| (report, files))
+    }
+
+    /// Runs the commands of `--init`.
+    fn initialize(
+        &self,
+        cluster: &LiveCluster,
+        api: &Arc<dyn ClusterApi>,
+        registry_url: String,
+        cancel: &AtomicBool,
+    ) -> CliResult {
+        let Some(path) = &self.init else { return Ok(()) };
+        let (file, folder) = (InitFile::read(path)?, tempfile::tempdir()?);
+        let target = InitTarget {
+            bootstrap_servers: cluster.bootstrap_servers(),
+            socket: folder.path().join("socket"),
+            registry_url: Some(registry_url),
+            registry_token: None,
+            data_folder: folder.path().to_owned(),
+            keeps_data: false,
+        };
+        let _control = bind_control_socket(&target.socket, Arc::clone(api))?;
+        file.run(&target, cancel)
     }
 
     fn start_cluster(&self) -> Result<LiveCluster, CliError> {
@@ -242,17 +280,22 @@ impl CheckArgs {
     fn check_on(
         &self,
         cluster: &LiveCluster,
-        api: &dyn ClusterApi,
+        api: &Arc<dyn ClusterApi>,
+        log: &File,
         cancel: &AtomicBool,
     ) -> Result<CheckReport, CliError> {
         let port = self.registry_port;
         let listener = kafkarium_live::bind_port((Ipv4Addr::LOCALHOST, port).into());
         let listener = listener
             .map_err(|error| CliError::new(ExitStatus::PortInUse, format!("--registry-port {port}: {error}")))?;
-        let registry = cluster.open_schema_registry()?;
-        let server = HttpServer::start_registry(listener, None, None, Arc::clone(&registry))?;
+        let server = HttpServer::start_registry(listener, None, None, cluster.open_schema_registry()?)?;
         let dir = tempfile::Builder::new().prefix("kafkarium-check-").tempdir()?;
-        let options = self.build_options(&registry, server.url(), dir.path())?;
+        self.initialize(cluster, api, server.url(), cancel)?;
+        let config = SchemaRegistryClientConfig::from_url(&server.url()).map_err(CliError::internal)?;
+        let schemas = SchemaCache::new(Arc::new(config)).map_err(CliError::internal)?;
+        let input = self.input.load(&self.reads, &schemas)?;
+        let matcher = OutputMatcher { field: self.input.field.clone(), schemas };
+        let (options, api) = (self.build_options(input, matcher, server.url(), dir.path(), log.try_clone()?), &**api);
         if !self.watch {
             let on_progress = |scenario: Option<Scenario>| {
                 let step = scenario.map_or("waiting for the missing outputs", Scenario::description);
@@ -281,46 +324,39 @@ impl CheckArgs {
 
     fn build_options(
         &self,
-        registry: &SchemaRegistry,
+        input: InputValues,
+        matcher: OutputMatcher,
         registry_url: String,
         dir: &Path,
-    ) -> Result<CheckOptions, CliError> {
-        let config = SchemaRegistryClientConfig::from_url(&registry_url).map_err(CliError::internal)?;
-        let schemas = SchemaCache::new(Arc::new(config)).map_err(CliError::internal)?;
-        let mut templates: Vec<String> = self.value.iter().cloned().collect();
-        if let Some(path) = &self.input {
-            let text = input::read_text_file(path, FileSizeLimit::RECORD_VALUES)?.text;
-            templates = text.lines().filter(|line| !line.trim().is_empty()).map(str::to_owned).collect();
-            if templates.is_empty() {
-                return Err(CliError::at_path(ExitStatus::Usage, path, "it has no records"));
-            }
-        }
-        let mut serializer = None;
-        if let (Some(path), Some(topic)) = (&self.schema, &self.reads) {
-            let subject = format!("{topic}-value");
-            let sample = register_schema(path, &subject, registry)?;
-            if templates.is_empty() {
-                let no_sample = |reason| format!("no value can be made from it ({reason}): use --value or --input");
-                templates.push(sample.map_err(|reason| CliError::at_path(ExitStatus::Usage, path, no_sample(reason)))?);
-            }
-            serializer = Some(schemas.fetch_serializer(&subject).map_err(CliError::internal)?);
-        }
-        let topic = self.writes.clone().map(OutputSource::Topic);
-        Ok(CheckOptions {
+        log: File,
+    ) -> CheckOptions {
+        let only_produces = self.reads.is_empty() && !self.writes.is_empty() && !self.input.is_given();
+        CheckOptions {
             command: self.command.clone(),
-            reads: self.reads.clone(),
-            output: topic.or(self.finished.clone().map(OutputSource::Command)).expect("clap requires one"),
+            source: match &self.send {
+                Some(line) => InputSource::Command(line.clone()),
+                None if only_produces => InputSource::None,
+                None => InputSource::Topics(self.reads.clone()),
+            },
+            output: self
+                .finished
+                .clone()
+                .map_or_else(|| OutputSource::Topics(self.writes.clone()), OutputSource::Command),
             other_topics: self.topics.clone(),
             guarantee: match self.expect {
                 GuaranteeArg::AtLeastOnce => Guarantee::AtLeastOnce,
                 GuaranteeArg::ExactlyOnce => Guarantee::ExactlyOnce,
             },
             scenarios: self.scenarios.clone(),
+            skipped: self.skipped.clone(),
+            strict: self.fail_on.clone(),
+            client: self.client,
             stuck_after: self.stuck_after,
-            input: InputTemplates::new(templates, self.field.clone(), serializer).map_err(CliError::usage)?,
-            matcher: OutputMatcher { field: self.field.clone(), schemas },
+            input,
+            matcher,
             registry_url,
             dir: dir.to_owned(),
-        })
+            log,
+        }
     }
 }

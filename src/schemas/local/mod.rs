@@ -154,6 +154,23 @@ impl LocalSchema {
     }
 }
 
+/// Reads a `.proto`, an `.avsc` or a JSON schema (`.json`) for a registry. It is the last of the result. The others are the
+/// files that it imports, each with its subject and after those that it needs.
+///
+/// # Errors
+/// If a file cannot be read, or has another extension.
+pub fn load_for_registry(path: &Path) -> Result<Vec<(String, RawSchema)>, SchemaFileError> {
+    let kind = match path.extension().unwrap_or_default().to_ascii_lowercase().to_str() {
+        Some("proto") => return protobuf::load_for_registry(path),
+        Some("avsc") => SchemaType::Avro,
+        Some("json") => SchemaType::Json,
+        _ => return Err(SchemaFileError::invalid(path, "a schema's file ends with .avsc, .proto or .json")),
+    };
+    let schema =
+        RawSchema { kind, schema: read_schema_text(path)?, references: Vec::new(), metadata: None, rule_set: None };
+    Ok(vec![(path.display().to_string(), schema)])
+}
+
 /// Parses Avro or JSON Schema. `type_name` selects one of the named types of Avro.
 fn parse_text(kind: SchemaType, text: String, type_name: Option<&str>) -> Result<ParsedSchema, String> {
     let raw = |schema| RawSchema { kind, schema, references: Vec::new(), metadata: None, rule_set: None };

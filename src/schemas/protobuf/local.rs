@@ -4,8 +4,8 @@
 
 use super::message::ProtobufMessageType;
 use super::{ProtobufSchema, builtin, parser};
-use crate::limits;
 use crate::local::{SchemaFileError, format_choices, read_schema_text};
+use crate::{RawSchema, SchemaReference, SchemaType, limits};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use prost_reflect::prost::Message;
@@ -21,13 +21,43 @@ struct ProtoFile {
     imports: Vec<String>,
 }
 
-/// The message type in a `.proto` file. Imports are searched in `import_paths`, in the file's folder and those above
-/// it, and in the working directory.
+/// The message type in a `.proto` file.
 pub(crate) fn load_source(
     path: &Path,
     message: Option<&str>,
     import_paths: &[PathBuf],
 ) -> Result<ProtobufMessageType, SchemaFileError> {
+    let (root, files) = read_source_files(path, import_paths)?;
+    select_message(&files, &[root.as_str()], message)
+        .map_err(|reason| SchemaFileError::invalid(path, reason.strip_prefix(&format!("{root}: ")).unwrap_or(&reason)))
+}
+
+/// A `.proto` file as a registry takes it: its imports by name, each after those that it needs, and then the file itself.
+/// Each refers to version 1 of the subjects that have the names of its imports.
+pub(crate) fn load_for_registry(path: &Path) -> Result<Vec<(String, RawSchema)>, SchemaFileError> {
+    let (_, mut files) = read_source_files(path, &[])?;
+    let names: BTreeSet<String> = files.keys().cloned().collect();
+    let mut ordered = Vec::new();
+    while !files.is_empty() {
+        let next = files.iter().find(|(_, file)| file.imports.iter().all(|import| !files.contains_key(import)));
+        let name = next.ok_or_else(|| SchemaFileError::invalid(path, "its imports form a cycle"))?.0.clone();
+        let ProtoFile { text, imports } = files.remove(&name).expect("it was found");
+        let reference = |name: String| SchemaReference { subject: name.clone(), name, version: 1 };
+        let references = imports.into_iter().filter(|name| names.contains(name)).map(reference).collect();
+        ordered.push((
+            name,
+            RawSchema { kind: SchemaType::Protobuf, schema: text, references, metadata: None, rule_set: None },
+        ));
+    }
+    Ok(ordered)
+}
+
+/// The name of a `.proto` file, and the file with its imports. They are searched in `import_paths`, in the file's folder
+/// and those above it, and in the working directory.
+fn read_source_files(
+    path: &Path,
+    import_paths: &[PathBuf],
+) -> Result<(String, BTreeMap<String, ProtoFile>), SchemaFileError> {
     let absolute = std::path::absolute(path).map_err(|error| SchemaFileError::unreadable(path, error))?;
     let folders = import_paths.iter().map(PathBuf::as_path).chain(absolute.ancestors().skip(1)).chain([Path::new(".")]);
     let folders: Vec<&Path> = folders.collect();
@@ -50,8 +80,7 @@ pub(crate) fn load_source(
         }
         files.insert(name, ProtoFile { text, imports });
     }
-    select_message(&files, &[root.as_str()], message)
-        .map_err(|reason| SchemaFileError::invalid(path, reason.strip_prefix(&format!("{root}: ")).unwrap_or(&reason)))
+    Ok((root, files))
 }
 
 fn is_google_protobuf_file(name: &str) -> bool {

@@ -21,7 +21,7 @@ mod to_json;
 mod validate;
 mod work;
 
-pub(crate) use local::{load_descriptor_set, load_source};
+pub(crate) use local::{load_descriptor_set, load_for_registry, load_source};
 pub(crate) use message::ProtobufMessageType;
 
 use super::{Json, SchemaMismatchError};

@@ -1,0 +1,259 @@
+//! Explains missing outputs, and a service that makes no progress.
+
+use super::{Diagnosis, Explanation, ScenarioRecord, Stall};
+use crate::ledger::Delivery;
+use crate::options::Scenario;
+use crate::report::Cause;
+use crate::run::Interruption;
+use crate::traffic::{Traffic, WriteAttempt, WriteOutcome};
+use kafkarium_client::producer::is_retriable;
+use kafkarium_command::values::format_counted_noun;
+use kafkarium_protocol::error::ErrorCode;
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+/// The records of output topics that were refused within a time, and that no later write has stored: a write for each.
+///
+/// A retry of the application may have a new value, so a key that was never acknowledged before identifies a record too.
+pub(crate) fn dropped_records(traffic: &Traffic, times_ms: Range<u64>) -> Vec<&WriteAttempt> {
+    let is_refused = |write: &&WriteAttempt| {
+        times_ms.contains(&write.at_ms) && write.outcome == WriteOutcome::Failed(ErrorCode::NotEnoughReplicas)
+    };
+    let (mut earlier_keys, mut later_keys, mut stored) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    for write in traffic.writes.iter().filter(|write| super::may_be_stored(write)) {
+        for record in write.decode() {
+            let keys = if write.at_ms < times_ms.start { &mut earlier_keys } else { &mut later_keys };
+            keys.extend(record.key.clone());
+            stored.extend((write.at_ms >= times_ms.start).then_some((record.key, record.value)));
+        }
+    }
+    let mut dropped = Vec::new();
+    for write in traffic.output_writes().filter(is_refused) {
+        for record in write.decode() {
+            let has_key =
+                record.key.as_ref().is_some_and(|key| later_keys.contains(key) && !earlier_keys.contains(key));
+            // A record that is refused again counts once.
+            dropped.extend((!has_key && stored.insert((record.key, record.value))).then_some(write));
+        }
+    }
+    dropped
+}
+
+impl<'a> Diagnosis<'a> {
+    /// The last write that could have been the missing output of a record.
+    fn last_attempt(&self, index: usize) -> Option<&'a WriteAttempt> {
+        let (record, known) = (&self.evidence.ledger.records[index], self.evidence.ledger.specification.as_ref()?);
+        let topic = *known.missing_topics(record).first()?;
+        let writes = || self.attempts(index, topic).map(|(write, _)| write);
+        // Of several outputs, the others have succeeded.
+        let is_failed =
+            |write: &&WriteAttempt| known.most_outputs(topic) > 1 && write.outcome != WriteOutcome::Acknowledged;
+        let has_other_output = record.outputs_in(topic).next().is_some();
+        writes().filter(is_failed).last().or(writes().last().filter(|write| !has_other_output || write.acks >= 0))
+    }
+
+    /// Whether an acknowledged write has the sequence number that an earlier write had for another input.
+    fn has_reused_sequence(&self, index: usize, write: &WriteAttempt) -> bool {
+        let (attempts, writes) = (&self.evidence.attempts, &self.evidence.traffic.writes);
+        let sequence = attempts[&index].iter().find(|it| it.write == write.index).and_then(|it| it.sequence);
+        let mut others = attempts.iter().filter(|(other, _)| **other != index).flat_map(|(_, attempts)| attempts);
+        write.outcome == WriteOutcome::Acknowledged
+            && sequence.is_some()
+            && others
+                .any(|it| it.write < write.index && it.sequence == sequence && writes[it.write].topic == write.topic)
+    }
+
+    fn weak_acks(&self, write: &WriteAttempt) -> Explanation {
+        let (service, broker) = (&self.evidence.service, write.broker);
+        let detail = match write.acks {
+            0 => format!("{service} writes with acks=0, so it does not learn that broker {broker} lost them."),
+            _ => format!(
+                "{service} writes with acks=1. Broker {broker} acknowledged them, and went down before a follower had them."
+            ),
+        };
+        Explanation { cause: Cause::WeakAcks, at_ms: write.at_ms, detail }
+    }
+
+    fn explain_missing(&self, index: usize, scenario: &ScenarioRecord) -> Explanation {
+        let (record, service) = (&self.evidence.ledger.records[index], &self.evidence.service);
+        let (last, commit) = (self.last_attempt(index), record.commit(&self.evidence.traffic));
+        let partition = format!("{}-{}", record.source.topic, record.source.partition);
+        if scenario.scenario == Scenario::NewPartitions && last.is_none() {
+            let detail = match self.evidence.traffic.fetched.get(&*record.source.topic) {
+                Some(fetched) if fetched.contains(&record.source.partition) => "starts to read it at its end",
+                _ => "does not read it, also after a restart",
+            };
+            let detail = format!("{partition} is new, and {service} {detail}.");
+            return Explanation { cause: Cause::UnreadPartition, at_ms: scenario.start_ms, detail };
+        }
+        // An idempotent producer still retries such a write when a later scenario ends its process.
+        let is_transient = |error| is_retriable(error) || error == ErrorCode::OutOfOrderSequenceNumber;
+        let is_retried = last.is_some_and(|write| {
+            write.is_idempotent && matches!(write.outcome, WriteOutcome::Failed(error) if is_transient(error))
+        });
+        let end_ms = if is_retried { u64::MAX } else { scenario.end_ms };
+        let interruptions =
+            || self.evidence.interruptions.iter().filter(|(at_ms, _)| (scenario.start_ms..=end_ms).contains(at_ms));
+        let end = commit.and_then(|commit| {
+            interruptions().find(|(at_ms, how)| *at_ms >= commit.at_ms && *how != Interruption::Suspended)
+        });
+        let is_weak =
+            |write: &&WriteAttempt| write.acks == 0 || write.acks == 1 && write.outcome == WriteOutcome::Acknowledged;
+        if let Some(write) = last.filter(is_weak).filter(|write| write.outcome != WriteOutcome::Held) {
+            return self.weak_acks(write);
+        }
+        if let Some(write) = last.filter(|write| self.has_reused_sequence(index, write)) {
+            let detail = format!(
+                "After a lost response, the idempotent producer of {service} gave them the sequence numbers of other \
+                 records, so broker {} took them for a retry.",
+                write.broker
+            );
+            return Explanation { cause: Cause::ReusedSequence, at_ms: write.at_ms, detail };
+        }
+        let failure = last.and_then(|write| match write.outcome {
+            WriteOutcome::Failed(error) => Some((write.at_ms, error)),
+            _ => None,
+        });
+        let ignored = |(at_ms, error)| self.ignored_error(at_ms, error);
+        let was_sent = commit.zip(last).is_some_and(|(commit, write)| commit.follows(write));
+        match (commit.zip(end), failure) {
+            (Some(_), Some(failure)) if was_sent && !is_retried => ignored(failure),
+            (Some((commit, (_, how))), _) => {
+                let committed = match record.delivery {
+                    Delivery::Accepted(_) => "accepted them".to_owned(),
+                    _ => format!("committed offset {} of {partition}", commit.offset),
+                };
+                if interruptions().any(|(at_ms, how)| *how == Interruption::Terminated && *at_ms <= commit.at_ms) {
+                    let detail = format!(
+                        "After SIGTERM, {service} {committed}, and ended before their outputs were acknowledged."
+                    );
+                    return Explanation { cause: Cause::ShutdownWithoutFlush, at_ms: commit.at_ms, detail };
+                }
+                let before =
+                    if was_sent { "before their outputs were acknowledged" } else { "before it wrote their outputs" };
+                let then = match how {
+                    Interruption::Exited(status) => format!("then ended with {status}"),
+                    Interruption::Terminated => "then got SIGTERM".to_owned(),
+                    Interruption::Killed | Interruption::Suspended => "was then killed".to_owned(),
+                };
+                let detail = format!("{service} {committed} {before}, and {then}.");
+                Explanation { cause: Cause::CommitBeforeOutput, at_ms: commit.at_ms, detail }
+            }
+            (None, Some(failure)) => ignored(failure),
+            (None, None) if scenario.scenario == Scenario::Outage && commit.is_some() => {
+                let detail = format!("{service} gave up on them while the brokers were down, and continued.");
+                Explanation { cause: Cause::IgnoredError, at_ms: scenario.start_ms, detail }
+            }
+            (None, None) => {
+                let skipped = match record.delivery {
+                    Delivery::Written(offset) => format!("offset {offset} of {partition}"),
+                    _ => "them".to_owned(),
+                };
+                let restart = interruptions().next().map(|(at_ms, _)| *at_ms);
+                let when = if restart.is_some() { " after its restart" } else { "" };
+                let detail = format!("{service} skipped {skipped}{when}, and processed later records.");
+                Explanation { cause: Cause::SkippedInput, at_ms: restart.unwrap_or(scenario.start_ms), detail }
+            }
+        }
+    }
+
+    /// Reports a stall, and the records that are still missing after the restart.
+    pub(super) fn find_missing(&mut self) {
+        for scenario in &self.evidence.scenarios[1..] {
+            let records = self.evidence.ledger.records.iter().enumerate();
+            let missing: Vec<_> =
+                records.filter(|(_, it)| it.scenario == scenario.scenario && it.lacks_output()).collect();
+            if let Some(stall) =
+                scenario.stall.as_ref().filter(|it| scenario.scenario != Scenario::NewPartitions || !it.has_recovered)
+            {
+                let explanation = self.explain_stall(scenario, stall);
+                self.add(
+                    scenario.scenario,
+                    explanation,
+                    stall.keys.first().map(String::as_str),
+                    stall.keys.len() as u64,
+                );
+            }
+            if scenario.is_stuck() {
+                continue;
+            }
+            let explained: Vec<_> =
+                missing.iter().map(|(index, record)| (self.explain_missing(*index, scenario), record)).collect();
+            // An error also fails the batches that waited behind its own, which no broker has seen.
+            let has_error = explained.iter().any(|(explanation, _)| explanation.cause == Cause::IgnoredError);
+            let (skipped, others): (Vec<_>, Vec<_>) =
+                explained.into_iter().partition(|(it, _)| it.cause == Cause::SkippedInput);
+            for (mut explanation, record) in others.into_iter().chain(skipped) {
+                if has_error && explanation.cause == Cause::SkippedInput {
+                    explanation.cause = Cause::IgnoredError;
+                }
+                self.add(scenario.scenario, explanation, Some(&record.key), 1);
+            }
+        }
+    }
+
+    fn explain_stall(&self, scenario: &ScenarioRecord, stall: &Stall) -> Explanation {
+        let times_ms = scenario.start_ms..=stall.at_ms;
+        let interruptions = self.evidence.interruptions.iter();
+        let exits =
+            interruptions.filter(|(at_ms, how)| times_ms.contains(at_ms) && matches!(how, Interruption::Exited(_)));
+        let state = match exits.count() {
+            0 => "it does not exit".to_owned(),
+            count => format!("it has exited {}", format_counted_noun(count, "time")),
+        };
+        let (service, seconds) = (&self.evidence.service, self.evidence.stuck_ms / 1_000);
+        let after = if stall.has_recovered { "It continues after a restart." } else { "A restart does not help." };
+        let (cause, detail) = match scenario.scenario {
+            Scenario::BadRecord => (
+                Cause::BlockedByRecord,
+                format!("{service} does not get past a record that it cannot parse, and {state}."),
+            ),
+            Scenario::NewPartitions => {
+                (Cause::Stuck, format!("{service} makes no progress with the new partition, and {state}."))
+            }
+            _ => (
+                Cause::Stuck,
+                format!("The cluster is healthy. {service} has made no progress for {seconds} s, and {state}. {after}"),
+            ),
+        };
+        Explanation { cause, at_ms: scenario.start_ms, detail }
+    }
+
+    /// For a service that only produces: the cluster's ledger has its losses, and its requests show what it has dropped.
+    pub(super) fn find_producer_losses(&mut self) {
+        let mut lost_before = 0;
+        for scenario in &self.evidence.scenarios {
+            let mut writes = self.evidence.traffic.output_writes().filter(|write| write.at_ms >= scenario.start_ms);
+            let lost = scenario.lost_so_far.saturating_sub(lost_before);
+            lost_before += lost;
+            // The ledger knows nothing of writes without an acknowledgement, and this leader had no follower.
+            let is_unacknowledged =
+                |write: &&WriteAttempt| write.acks == 0 && scenario.scenario == Scenario::LeaderDies;
+            if let Some(write) =
+                writes.next().filter(|write| scenario.skipped.is_none() && (lost > 0 || is_unacknowledged(write)))
+            {
+                self.add(
+                    scenario.scenario,
+                    self.weak_acks(write),
+                    None,
+                    lost.max(write.record_count() as u64 * u64::from(write.acks == 0)),
+                );
+            }
+            // A service that exits has not ignored the error.
+            let times_ms = scenario.start_ms..scenario.end_ms;
+            if scenario.scenario == Scenario::RetriableError
+                && !self.evidence.interruptions.iter().any(|(at_ms, _)| times_ms.contains(at_ms))
+            {
+                for write in dropped_records(&self.evidence.traffic, times_ms) {
+                    self.add(scenario.scenario, self.ignored_error(write.at_ms, ErrorCode::NotEnoughReplicas), None, 1);
+                }
+            }
+        }
+    }
+
+    fn ignored_error(&self, at_ms: u64, error: ErrorCode) -> Explanation {
+        let service = &self.evidence.service;
+        let detail = format!("Their Produce failed with {error}. {service} gave up on them, and continued.");
+        Explanation { cause: Cause::IgnoredError, at_ms, detail }
+    }
+}

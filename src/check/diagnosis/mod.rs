@@ -1,0 +1,360 @@
+//! Finds the cause of each missing, repeated and reordered output in the service's requests.
+//!
+//! Invariants: the report is a pure function of the [`Evidence`]. A missing output belongs to the scenario that wrote its
+//! input, and a duplicate to the scenario in which the service wrote it.
+
+mod duplicates;
+mod losses;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use losses::dropped_records;
+
+use crate::client::ClientLibrary;
+use crate::ledger::{InputRecord, NO_TOPIC, RecordLedger};
+use crate::options::{Guarantee, Scenario};
+use crate::remedy::remedy;
+use crate::report::{Cause, CheckReport, Finding, ScenarioResult, Verdict};
+use crate::run::{CheckRun, Interruption};
+use crate::traffic::{Traffic, WriteAttempt, WriteOutcome};
+use kafkarium_command::values::format_counted_noun;
+use kafkarium_protocol::error::ErrorCode;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How many keys a finding names.
+const KEYS_SHOWN: usize = 5;
+/// Clients commit every 5 s by default, and Kafka Streams every 30 s: a shorter run without a commit shows nothing.
+const COMMIT_INTERVAL_MS: u64 = 6_000;
+const STREAMS_COMMIT_INTERVAL_MS: u64 = 35_000;
+
+/// A service that has made no progress.
+#[derive(Debug, Clone)]
+pub(crate) struct Stall {
+    /// When the check gave up waiting.
+    pub at_ms: u64,
+    /// The inputs without an output at that time.
+    pub keys: Vec<String>,
+    /// Whether it works after a restart.
+    pub has_recovered: bool,
+}
+
+/// What happened in a scenario.
+#[derive(Debug, Clone)]
+pub(crate) struct ScenarioRecord {
+    pub scenario: Scenario,
+    pub start_ms: u64,
+    pub end_ms: u64,
+    /// Why it does not apply.
+    pub skipped: Option<String>,
+    pub stall: Option<Stall>,
+    /// The last exception that the service has printed in it.
+    pub exception: Option<String>,
+    /// For a service that only produces: its lost records at the end of the scenario.
+    pub lost_so_far: u64,
+}
+
+impl ScenarioRecord {
+    pub(crate) fn new(scenario: Scenario, start_ms: u64) -> ScenarioRecord {
+        ScenarioRecord {
+            scenario,
+            start_ms,
+            end_ms: start_ms,
+            skipped: None,
+            stall: None,
+            exception: None,
+            lost_so_far: 0,
+        }
+    }
+
+    /// Whether the service does not work at its end.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.stall.as_ref().is_some_and(|stall| !stall.has_recovered)
+    }
+}
+
+/// The id and epoch of an idempotent producer, and a partition with the sequence number of a record.
+type RecordSequence = (i64, i16, i32, i64);
+
+/// A record in a write of the service.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct OutputAttempt {
+    /// Its index in [`Traffic::writes`].
+    pub write: usize,
+    pub sequence: Option<RecordSequence>,
+}
+
+/// Everything that a check has seen, as plain data. Times are milliseconds of cluster time.
+pub(crate) struct Evidence {
+    /// The service's group, client id or program.
+    pub service: String,
+    pub library: Option<ClientLibrary>,
+    pub guarantee: Guarantee,
+    /// The scenarios that fail although they only warn.
+    pub strict: Vec<Scenario>,
+    /// False for a service that only produces.
+    pub has_input: bool,
+    /// The first is the run without faults.
+    pub scenarios: Vec<ScenarioRecord>,
+    pub ledger: RecordLedger,
+    pub traffic: Traffic,
+    /// The attempts to write the outputs of each input, by its index.
+    pub attempts: BTreeMap<usize, Vec<OutputAttempt>>,
+    pub interruptions: Vec<(u64, Interruption)>,
+    pub stuck_ms: u64,
+    pub startup_ms: u64,
+    pub last_output: Vec<String>,
+}
+
+impl Evidence {
+    /// Ends a run, and takes what it has seen.
+    pub(crate) fn collect(mut run: CheckRun, scenarios: Vec<ScenarioRecord>) -> Evidence {
+        // Decoding can ask the schema registry, which needs the brokers: they must not wait for this lock meanwhile.
+        let (traffic, options) = (run.take_traffic(), run.options);
+        let mut attempts: BTreeMap<usize, Vec<OutputAttempt>> = BTreeMap::new();
+        for write in traffic.output_writes().filter(|_| !run.sources.is_empty()) {
+            let header = write.batch.as_ref().map(|batch| &batch.header).filter(|_| write.is_idempotent);
+            for (number, record) in (0..).zip(write.decode()) {
+                let sequence = header.map(|it| {
+                    (it.producer_id, it.producer_epoch, write.partition, i64::from(it.base_sequence) + number)
+                });
+                for index in run.ledger.inputs_of(&options.matcher.to_text(&record)) {
+                    attempts.entry(index).or_default().push(OutputAttempt { write: write.index, sequence });
+                }
+            }
+        }
+        let of_command = options.command.iter().find_map(|word| ClientLibrary::from_command(word));
+        Evidence {
+            service: traffic.group.as_ref().or(traffic.client_id.as_ref()).unwrap_or(&options.command[0]).clone(),
+            library: options.client.or(traffic.library.max(run.log.framework()).max(of_command)),
+            guarantee: options.guarantee,
+            strict: options.strict.clone(),
+            has_input: !run.sources.is_empty(),
+            scenarios,
+            traffic,
+            attempts,
+            stuck_ms: run.stuck_ms(),
+            startup_ms: run.startup_ms,
+            last_output: [run.log.last_lines(), run.command_errors.last_lines()].concat(),
+            ledger: std::mem::take(&mut run.ledger),
+            interruptions: std::mem::take(&mut run.interruptions),
+        }
+    }
+
+    fn is_checked(&self, topic: &str) -> bool {
+        self.ledger.specification.as_ref().is_some_and(|known| known.checked.contains(topic))
+    }
+}
+
+/// The cause for one record: when it happened, and what the service did.
+struct Explanation {
+    cause: Cause,
+    at_ms: u64,
+    detail: String,
+}
+
+struct Diagnosis<'a> {
+    evidence: &'a Evidence,
+    /// The records of each finding, with the explanation of the first one.
+    findings: BTreeMap<(Scenario, Cause), (Explanation, u64, Vec<String>)>,
+    duplicates: BTreeMap<Scenario, u64>,
+}
+
+/// Whether the log may have the records of a write.
+fn may_be_stored(write: &WriteAttempt) -> bool {
+    use ErrorCode::{NotEnoughReplicasAfterAppend, NotLeaderOrFollower, RequestTimedOut};
+    matches!(
+        write.outcome,
+        WriteOutcome::Acknowledged
+            | WriteOutcome::Unanswered
+            | WriteOutcome::Failed(NotEnoughReplicasAfterAppend | NotLeaderOrFollower | RequestTimedOut)
+    )
+}
+
+impl<'a> Diagnosis<'a> {
+    /// The attempts to write the outputs of an input to a topic, in their order.
+    fn attempts(
+        &self,
+        index: usize,
+        topic: &'a str,
+    ) -> impl Iterator<Item = (&'a WriteAttempt, Option<RecordSequence>)> + use<'a> {
+        let evidence = self.evidence;
+        let attempts = evidence.attempts.get(&index).into_iter().flatten();
+        attempts
+            .map(|it| (&evidence.traffic.writes[it.write], it.sequence))
+            .filter(move |(write, _)| write.topic == topic)
+    }
+
+    fn scenario_at(&self, at_ms: u64) -> Scenario {
+        let has_run = |record: &&ScenarioRecord| record.start_ms <= at_ms && record.end_ms > record.start_ms;
+        self.evidence.scenarios.iter().rev().find(has_run).map_or(Scenario::NoFaults, |record| record.scenario)
+    }
+
+    fn add(&mut self, scenario: Scenario, explanation: Explanation, key: Option<&str>, count: u64) {
+        let (_, records, keys) =
+            self.findings.entry((scenario, explanation.cause)).or_insert((explanation, 0, Vec::new()));
+        *records += count;
+        keys.extend(key.filter(|_| keys.len() < KEYS_SHOWN).map(str::to_owned));
+    }
+
+    /// The longest time between two interruptions of the service.
+    fn longest_uptime_ms(&self) -> u64 {
+        let interruptions = self.evidence.interruptions.iter().map(|(at_ms, _)| *at_ms);
+        let times: Vec<u64> = [self.evidence.scenarios[0].start_ms]
+            .into_iter()
+            .chain(interruptions)
+            .chain(self.evidence.scenarios.last().map(|it| it.end_ms))
+            .collect();
+        times.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0)
+    }
+
+    fn find_missing_commits(&mut self) {
+        let has_none = !self.evidence.traffic.has_plain_commits
+            && !self.evidence.traffic.is_share_consumer
+            && self.evidence.traffic.commits.is_empty()
+            && !self.evidence.traffic.output_topics.is_empty()
+            && !self.evidence.traffic.input_topics.is_empty();
+        let is_streams = self.evidence.traffic.library == Some(ClientLibrary::Streams);
+        let interval_ms = if is_streams { STREAMS_COMMIT_INTERVAL_MS } else { COMMIT_INTERVAL_MS };
+        if has_none
+            && !self.evidence.scenarios.iter().any(|scenario| scenario.stall.is_some())
+            && self.longest_uptime_ms() > self.evidence.startup_ms + interval_ms
+        {
+            let detail =
+                format!("{} reads but commits nothing, so each start repeats or skips records.", self.evidence.service);
+            self.add(Scenario::NoFaults, Explanation { cause: Cause::NoCommits, at_ms: 0, detail }, None, 0);
+        }
+    }
+
+    /// What is wrong with the output, as a sentence. `first` is the first of the records.
+    fn describe_symptom(&self, cause: Cause, count: u64, first: Option<&InputRecord>) -> String {
+        let records = format_counted_noun(count as usize, "record");
+        let (has, is) = if count == 1 { ("has", "is") } else { ("have", "are") };
+        let known = self.evidence.ledger.specification.as_ref().zip(first);
+        let mut topics: BTreeSet<&str> = known.iter().flat_map(|(known, first)| known.missing_topics(first)).collect();
+        let is_partial = first.is_some_and(|first| topics.iter().any(|topic| first.outputs_in(topic).next().is_some()));
+        if topics.is_empty() {
+            topics.extend(self.evidence.traffic.output_topics.iter().map(String::as_str));
+        }
+        topics.remove(NO_TOPIC);
+        let place =
+            if topics.is_empty() { String::new() } else { format!(" in {}", Vec::from_iter(topics).join(" or ")) };
+        if !self.evidence.has_input {
+            return match cause {
+                Cause::Stuck => format!("No new record arrives{place}. "),
+                Cause::NoIdempotence => format!("{records} {is} twice{place}. "),
+                _ => format!("{records} {is} lost{place}. "),
+            };
+        }
+        let input = first.map(|first| &*first.source.topic).filter(|topic| *topic != NO_TOPIC).unwrap_or("the input");
+        match cause {
+            Cause::NoCommits => String::new(),
+            Cause::Reordered => format!("{records} of {input} {is} out of order{place}. "),
+            Cause::ReadUncommitted => format!("{records} of an aborted transaction {has} an output{place}. "),
+            _ if cause.is_stall() => format!("{records} of {input} {is} not processed. "),
+            _ if cause.is_loss() && is_partial => format!("{records} of {input} {has} too few outputs{place}. "),
+            _ if cause.is_loss() => format!("{records} of {input} {has} no output{place}. "),
+            _ => format!("{records} of {input} {has} a second output{place}. "),
+        }
+    }
+
+    fn is_failure(&self, scenario: Scenario, cause: Cause) -> bool {
+        let is_strict = self.evidence.guarantee == Guarantee::ExactlyOnce;
+        match scenario.only_warns() {
+            true if !self.evidence.strict.contains(&scenario) => false,
+            _ => {
+                cause.is_loss()
+                    || cause.is_stall()
+                    || cause == Cause::RepeatedInput
+                    || is_strict && cause != Cause::NoCommits
+            }
+        }
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        let evidence = self.evidence;
+        let findings = self.findings.iter().map(|(&(scenario, cause), (explanation, records, keys))| {
+            let first = evidence.ledger.records.iter().find(|record| keys.first() == Some(&record.key));
+            let exception =
+                evidence.scenarios.iter().find(|it| it.scenario == scenario).and_then(|it| it.exception.clone());
+            Finding {
+                scenario,
+                cause,
+                is_failure: self.is_failure(scenario, cause),
+                records: *records,
+                keys: keys.clone(),
+                evidence: self.describe_symptom(cause, *records, first) + &explanation.detail,
+                remedy: remedy(cause, evidence.library, !evidence.traffic.input_topics.is_empty()),
+                exception: exception.filter(|_| cause.is_loss() || cause.is_stall()),
+                at_ms: explanation.at_ms,
+            }
+        });
+        findings.collect()
+    }
+
+    fn scenario_result(&self, record: &ScenarioRecord, findings: &[Finding]) -> ScenarioResult {
+        let own = || findings.iter().filter(|finding| finding.scenario == record.scenario);
+        let verdict = match &record.skipped {
+            _ if own().any(|finding| finding.is_failure) => Verdict::Failed,
+            Some(_) => Verdict::NotChecked,
+            None => Verdict::Passed,
+        };
+        let written = self
+            .evidence
+            .traffic
+            .output_writes()
+            .filter(|it| it.outcome == WriteOutcome::Acknowledged && self.scenario_at(it.at_ms) == record.scenario);
+        let records = match self.evidence.has_input {
+            true => self.evidence.ledger.of_scenario(record.scenario).count() as u64,
+            false => written.map(|write| write.record_count() as u64).sum(),
+        };
+        ScenarioResult {
+            name: record.scenario,
+            description: record.scenario.description(),
+            verdict,
+            reason: record.skipped.clone(),
+            records,
+            missing: own()
+                .filter(|finding| finding.cause.is_loss() || finding.cause.is_stall() && record.is_stuck())
+                .map(|finding| finding.records)
+                .sum(),
+            duplicates: self.duplicates.get(&record.scenario).copied().unwrap_or(0),
+            stalled: own().any(|finding| finding.cause.is_stall()),
+            duration_ms: record.end_ms - record.start_ms,
+        }
+    }
+}
+
+pub(crate) fn build_report(evidence: &Evidence) -> CheckReport {
+    let mut diagnosis = Diagnosis { evidence, findings: BTreeMap::new(), duplicates: BTreeMap::new() };
+    if evidence.scenarios[0].skipped.is_none() {
+        if !evidence.has_input {
+            diagnosis.find_producer_losses();
+            diagnosis.find_producer_duplicates();
+        }
+        diagnosis.find_missing_commits();
+        diagnosis.find_missing();
+        diagnosis.find_duplicates();
+        diagnosis.find_reordered();
+        diagnosis.find_aborted_inputs();
+    }
+    let findings = diagnosis.findings();
+    let results: Vec<_> =
+        evidence.scenarios.iter().map(|record| diagnosis.scenario_result(record, &findings)).collect();
+    let has_checked_a_fault = results[1..].iter().any(|result| result.verdict == Verdict::Passed);
+    let verdict = match results[0].verdict {
+        _ if findings.iter().any(|finding| finding.is_failure) => Verdict::Failed,
+        Verdict::Passed if has_checked_a_fault || results.len() == 1 => Verdict::Passed,
+        _ => Verdict::NotChecked,
+    };
+    CheckReport {
+        verdict,
+        service: evidence.service.clone(),
+        client: evidence.library.map(ClientLibrary::name),
+        expect: evidence.guarantee,
+        stuck_after_ms: evidence.stuck_ms,
+        learned: evidence.ledger.specification.iter().flat_map(|known| known.describe()).collect(),
+        scenarios: results,
+        findings,
+        last_output: evidence.last_output.clone(),
+    }
+}

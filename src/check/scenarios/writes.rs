@@ -1,0 +1,105 @@
+//! The scenarios in which Produce requests fail or lose their response.
+
+use super::{DELAY_MS, OutputTarget, StepResult, has_all_outputs, hold_if, hold_under_load, is_output, no_trigger};
+use crate::diagnosis::dropped_records;
+use crate::options::CheckError;
+use crate::run::CheckRun;
+use crate::traffic::{Action, RequestKind, ServiceRequest};
+use kafkarium_protocol::error::ErrorCode;
+
+/// How long a retriable error lasts. That is longer than a few retries with a client's default backoff.
+const RETRIABLE_ERROR_MS: u64 = 4_000;
+/// How long a final error lasts. Spring's default handler tries a record ten times, with a fetch of 500 ms between them.
+const FINAL_ERROR_MS: u64 = 8_000;
+
+pub(super) fn lose_response(run: &mut CheckRun) -> StepResult {
+    let Some(first) = hold_under_load(run, is_output, run.stuck_ms())? else { return no_trigger() };
+    if matches!(first.kind, RequestKind::Output { acks: 0, .. }) {
+        return Ok(Err("with acks=0 there is no response".to_owned()));
+    }
+    apply_once(run, is_output, Action::LoseResponse)
+}
+
+/// Applies a fault to one held request. It waits for a moment first, so that a later request can overtake its retry.
+fn apply_once(
+    run: &mut CheckRun,
+    mut is_target: impl FnMut(&ServiceRequest) -> bool + Send + 'static,
+    fault: Action,
+) -> StepResult {
+    run.run_for(DELAY_MS)?;
+    let mut fault = Some(fault);
+    run.set_rule(move |request| fault.take_if(|_| is_target(request)).unwrap_or(Action::Execute));
+    if run.wait_for_trigger(run.stuck_ms())?.is_none() {
+        return no_trigger();
+    }
+    // Further records lead to a commit, and so to the loss of a record whose error was ignored.
+    run.run_for(DELAY_MS).map(Ok)
+}
+
+/// Fails one request, which shows a changed order, and then all for a while.
+pub(super) fn fail_with_retriable_error(run: &mut CheckRun, target: OutputTarget) -> StepResult {
+    const ERROR: ErrorCode = ErrorCode::NotEnoughReplicas;
+    let started_ms = run.now_ms();
+    if let Err(reason) = fail_once(run, &target, ERROR)? {
+        return Ok(Err(reason));
+    }
+    fail_for(run, target, ERROR, RETRIABLE_ERROR_MS)?;
+    run.clear_rule();
+    if run.sources.is_empty() {
+        let has_exited = run.interruptions.iter().any(|(at_ms, _)| *at_ms >= started_ms);
+        let until = run.now_ms() + run.stuck_ms();
+        while !has_exited && run.now_ms() < until && !dropped_records(&run.traffic(), started_ms..u64::MAX).is_empty() {
+            run.run_for(DELAY_MS)?;
+        }
+    }
+    Ok(Ok(()))
+}
+
+/// Fails one request, which a service may overlook, and then all for a while. Only a first output gets a refused
+/// authorization: librdkafka remembers that, and fails the application's next sends before a broker sees them.
+pub(super) fn fail_with_final_error(run: &mut CheckRun, target: OutputTarget) -> StepResult {
+    let error = if target.passes == 0 { ErrorCode::TopicAuthorizationFailed } else { ErrorCode::UnknownServerError };
+    if let Err(reason) = fail_once(run, &target, error)? {
+        return Ok(Err(reason));
+    }
+    run.clear_rule();
+    if run.settle_unless(|run, idle_ms| idle_ms >= FINAL_ERROR_MS + run.startup_ms)? && has_all_outputs(run) {
+        fail_for(run, target, ErrorCode::UnknownServerError, FINAL_ERROR_MS)?;
+    }
+    Ok(Ok(()))
+}
+
+fn fail_once(run: &mut CheckRun, target: &OutputTarget, error: ErrorCode) -> StepResult {
+    let (mut held, mut failed) = (target.clone(), OutputTarget { passes: 0, ..target.clone() });
+    run.set_rule(move |request| hold_if(held.partition_in(request).is_some()));
+    run.start_load();
+    if run.wait_for_trigger(run.stuck_ms())?.is_none() {
+        return no_trigger();
+    }
+    apply_once(run, move |request| failed.partition_in(request).is_some(), Action::Fail(error, target.topic.clone()))
+}
+
+/// Fails every request to a topic for a time, or until the service exits or has committed past a failed record. A service
+/// that has stalled sends none.
+fn fail_for(
+    run: &mut CheckRun,
+    mut target: OutputTarget,
+    error: ErrorCode,
+    duration_ms: u64,
+) -> Result<(), CheckError> {
+    let interruptions = run.interruptions.len();
+    run.set_rule(move |request| match target.partition_in(request) {
+        Some(_) => Action::Fail(error, target.topic.clone()),
+        None => Action::Execute,
+    });
+    run.start_load();
+    if run.wait_for_trigger(run.stuck_ms().min(duration_ms + run.startup_ms))?.is_none() {
+        return Ok(());
+    }
+    run.wait(duration_ms, |run| {
+        let (traffic, now_ms) = (run.traffic(), run.now_ms());
+        let mut commits = run.ledger.missing(run.scenario).filter_map(|record| record.commit(&traffic));
+        run.interruptions.len() > interruptions || commits.any(|commit| commit.at_ms + duration_ms / 4 <= now_ms)
+    })
+    .map(drop)
+}

@@ -1,0 +1,38 @@
+//! Fills placeholders into a user's shell command. Libraries quote whole words, but a placeholder can stand within quotes.
+
+/// Replaces each placeholder, so that the shell reads its value as literal text.
+pub(crate) fn fill_placeholders(line: &str, values: &[(&str, String)]) -> String {
+    let (mut filled, mut rest, mut quote) = (String::new(), line, None);
+    while let Some(next) = rest.chars().next() {
+        if let Some((place, value)) = values.iter().find(|(place, _)| rest.starts_with(place)) {
+            let close = quote.map(String::from).unwrap_or_default();
+            filled += &format!("{close}'{}'{close}", value.replace('\'', r"'\''"));
+            rest = &rest[place.len()..];
+            continue;
+        }
+        let escaped = rest.chars().nth(1).filter(|_| next == '\\' && quote != Some('\''));
+        match (next, quote) {
+            ('\'' | '"', None) => quote = Some(next),
+            _ if quote == Some(next) => quote = None,
+            _ => {}
+        }
+        let (copied, later) = rest.split_at(next.len_utf8() + escaped.map_or(0, char::len_utf8));
+        (filled, rest) = (filled + copied, later);
+    }
+    filled
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::process::Command;
+
+    #[test]
+    fn a_value_stays_text_inside_and_outside_of_quotes() {
+        let value = r#"a  b'c"d $HOME \ {key}"#;
+        let line = r#"printf '%s|' {dir}/x "<{dir}>" '<{dir}>' \"{dir} "it's {key}""#;
+        let filled = fill_placeholders(line, &[("{dir}", value.to_owned()), ("{key}", "7".to_owned())]);
+        let output = Command::new("/bin/sh").args(["-c", &filled]).output().expect("a shell").stdout;
+        assert_eq!(String::from_utf8_lossy(&output), format!("{value}/x|<{value}>|<{value}>|\"{value}|it's 7|"));
+    }
+}
