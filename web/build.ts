@@ -7,6 +7,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
+import zopfli from "@gfx/zopfli";
 import { buildSync, transformSync } from "esbuild";
 import subsetFont from "subset-font";
 
@@ -36,6 +37,12 @@ async function fontFace(file: string, weight: string): Promise<string> {
   return `@font-face{font-family:"kafkarium mono";font-weight:${weight};src:${source}}`;
 }
 
+/** Zopfli takes half a minute, and saves a twentieth. An unoptimised module does not need that. */
+async function compress(module: Buffer): Promise<Buffer> {
+  if (process.env.WEB_PROFILE === "dev") return gzipSync(module);
+  return Buffer.from(await zopfli.gzipAsync(module, { numiterations: 1 }));
+}
+
 function licence(name: string): string {
   const { version } = JSON.parse(read(`node_modules/${name}/package.json`));
   return `${name} ${version}\n\n${read(`node_modules/${name}/LICENSE`)}`;
@@ -53,7 +60,7 @@ const parts: Record<string, string> = {
   script,
   scriptHash: `sha256-${createHash("sha256").update(script).digest("base64")}`,
   style: fonts + transformSync(css, { loader: "css", minify: true }).code,
-  module: gzipSync(readFileSync(modulePath), { level: 9 }).toString("base64"),
+  module: (await compress(readFileSync(modulePath))).toString("base64"),
   licences: escapeHtml(licences.join(`\n${"-".repeat(80)}\n`)),
   version: escapeHtml(VERSION),
 };
