@@ -35,6 +35,7 @@ fn general_remedy(cause: Cause) -> &'static str {
     }
 }
 
+/// For the causes of lost records and of stalls.
 fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> {
     use ClientLibrary::{Aiokafka, FranzGo, Java, KafkaGo, KafkaJs, KafkaPython, Librdkafka, Sarama, Streams};
     Some(match (cause, library) {
@@ -83,6 +84,13 @@ fn library_remedy(cause: Cause, library: ClientLibrary) -> Option<&'static str> 
         (Cause::BlockedByRecord, Streams) => "set deserialization.exception.handler and processing.exception.handler",
         (Cause::Stuck, Streams) => "return REPLACE_THREAD from setUncaughtExceptionHandler, or exit in the state ERROR",
         (Cause::Stuck, KafkaJs) => "exit on the CRASH event unless its payload has restart",
+        _ => return library_remedy_for_duplicates(cause, library),
+    })
+}
+
+fn library_remedy_for_duplicates(cause: Cause, library: ClientLibrary) -> Option<&'static str> {
+    use ClientLibrary::{Aiokafka, FranzGo, Java, KafkaGo, KafkaJs, KafkaPython, Librdkafka, Sarama, Streams};
+    Some(match (cause, library) {
         (Cause::NoIdempotence | Cause::Reordered, Librdkafka | Java) => "set enable.idempotence=true",
         (Cause::NoIdempotence | Cause::Reordered, Streams) => "set producer.enable.idempotence=true",
         (Cause::NoIdempotence | Cause::Reordered, FranzGo) => "remove kgo.DisableIdempotentWrite()",

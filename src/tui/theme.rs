@@ -151,7 +151,7 @@ const DARK: RgbPalette = RgbPalette {
 const LIGHT: RgbPalette = RgbPalette {
     backgrounds: [0xFBFCFD, 0xEEF1F5, 0xD9E8F8],
     roles: [
-        0x1B2430, 0x51607A, 0x66748A, 0xC4CDD9, 0x0069B5, 0x8E1F6A, 0x007F60, 0x8F6B00, 0x9C1C00, 0x9E5900, 0xD59CC2,
+        0x1B2430, 0x51607A, 0x66748A, 0xC4CDD9, 0x0069B5, 0x8E1F6A, 0x007558, 0x826100, 0x9C1C00, 0x965400, 0xD59CC2,
         0x8CCBB8, 0xD9C26A, 0xE8A488,
     ],
     chip_text: 0xFFFFFF,
@@ -510,9 +510,12 @@ mod tests {
                 ColorRole::Sync,
                 ColorRole::Lag,
                 ColorRole::Dead,
+                ColorRole::Client,
             ] {
                 let ratio = contrast(palette.roles[role as usize], palette.backgrounds[0]);
                 assert!(ratio >= least, "{role:?} has {ratio:.2}");
+                let selected = contrast(palette.roles[role as usize], palette.backgrounds[2]);
+                assert!(selected >= 4.5 || role == ColorRole::Faint, "{role:?} has {selected:.2} in a selected row");
             }
         }
     }

@@ -22,7 +22,10 @@ impl TestPage {
             TestPage { session, terminal, state: PageState::default(), scene: None, effects: Vec::new(), now_ms: 0 };
         page.send(json!({ "type": "open", "fragment": fragment, "seed": 7, "scores": "not JSON" }));
         let columns = if is_phone { 60 } else { 120 };
-        let viewport = json!({ "type": "viewport", "columns": columns, "rows": 24, "sceneColumns": columns * 2 / 3, "sceneRows": 18, "isLight": false, "reducesMotion": false });
+        let viewport = json!({
+            "type": "viewport", "columns": columns, "rows": 24, "sceneColumns": columns * 2 / 3, "sceneRows": 18,
+            "isLight": false, "reducesMotion": false,
+        });
         page.send(viewport);
         page.run_until(|page| !page.state.screens.is_empty());
         page

@@ -38,7 +38,7 @@ class KeyBar {
     this.group.classList.remove("expanded");
     this.more.hidden = true;
     this.more.hidden = overflowing().length === 0;
-    this.more.textContent = isExpanded ? "Fewer" : "More";
+    this.more.textContent = (isExpanded ? "Fewer" : "More") + (this.group.id === "keys" ? " keys" : "");
     this.group.classList.toggle("expanded", isExpanded);
     for (const button of overflowing()) button.hidden = true;
   }

@@ -1,6 +1,6 @@
 /** Shows the scene, and the faults of the broker or link that the user clicks. */
 
-import { byId, create, onButton, showButtons } from "./dom";
+import { byId, onButton, showButtons } from "./dom";
 import type { PageInput, SceneFrame, SceneTarget } from "./messages";
 
 /** The width and height of a cell, and the margin on both sides, in the units of `src/tui/scene/svg.rs`. */
@@ -12,7 +12,9 @@ const LEAST_SIZE = { columns: 40, rows: 12 };
 
 export class SceneView {
   private targets: SceneTarget[] = [];
-  private readonly template = create("template");
+  private startTag = "";
+  /** Each line of the drawing has one shape. */
+  private shown: { line: string; group: Element }[] = [];
 
   constructor(send: (input: PageInput) => void) {
     const dialog = byId<HTMLDialogElement>("faults");
@@ -42,16 +44,27 @@ export class SceneView {
 
   show({ svg, sentence, targets }: SceneFrame): void {
     const shapes = byId("shapes");
-    this.template.innerHTML = svg;
-    const [next, shown] = [this.template.content.firstElementChild as Element, shapes.firstElementChild];
-    if (shown?.getAttribute("viewBox") === next.getAttribute("viewBox")) {
-      replaceChangedChildren(shown, next);
-    } else {
-      byId("drawing").style.setProperty("--width", `${next.getAttribute("width")}px`);
-      shapes.replaceChildren(next);
+    const [start = "", ...lines] = svg.split("\n").slice(0, -2);
+    if (start !== this.startTag) {
+      [this.startTag, this.shown, shapes.innerHTML] = [start, [], start];
+      byId("drawing").style.setProperty("--width", `${shapes.firstElementChild?.getAttribute("width")}px`);
     }
+    this.showShapes(shapes.firstElementChild as Element, lines);
     if (shapes.ariaLabel !== sentence) shapes.ariaLabel = sentence;
     if (JSON.stringify(targets) !== JSON.stringify(this.targets)) this.showTargets(targets);
+  }
+
+  /** Keeps the shapes that stay, so that the browser parses, lays out and paints only the moving dots. */
+  private showShapes(svg: Element, lines: string[]): void {
+    const wanted = new Set(lines);
+    for (const { line, group } of this.shown) if (!wanted.has(line)) group.remove();
+    const kept = this.shown.filter(({ line }) => wanted.has(line));
+    this.shown = lines.map((line) => {
+      if (kept[0]?.line === line) return kept.shift() as (typeof kept)[number];
+      const group = Object.assign(document.createElementNS(svg.namespaceURI, "g"), { innerHTML: line });
+      return { line, group: svg.insertBefore(group, kept[0]?.group ?? null) };
+    });
+    for (const { group } of kept) group.remove();
   }
 
   /** A button stays the same element, so it keeps the focus. */
@@ -63,17 +76,4 @@ export class SceneView {
       Object.assign(style, { left, top, width, height });
     });
   }
-}
-
-/** Keeps the equal children at both ends, so that the browser lays out and paints only the moving dots. */
-function replaceChangedChildren(shown: Element, next: Element): void {
-  const [old, added] = [[...shown.children], [...next.children]];
-  let end: Element | null = null;
-  while (added.length > 0 && old.at(-1)?.isEqualNode(added.at(-1) ?? null)) [end] = [old.pop() ?? null, added.pop()];
-  added.forEach((child, index) => {
-    const before = old[index];
-    if (before === undefined) shown.insertBefore(child, end);
-    else if (!before.isEqualNode(child)) before.replaceWith(child);
-  });
-  for (const child of old.slice(added.length)) child.remove();
 }

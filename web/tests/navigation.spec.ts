@@ -60,7 +60,7 @@ test.describe("on a phone", () => {
     await open(page, DEMO);
     await expect(screen(page).locator("> div").first()).toContainText(/T\s\d/);
     await expect(button(page, "actions")).toBeHidden();
-    await button(page, "More").tap();
+    await button(page, "More keys").tap();
     await expect(button(page, "actions")).toBeInViewport({ ratio: 1 });
   });
 

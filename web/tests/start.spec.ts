@@ -58,7 +58,9 @@ for (const colorScheme of ["dark", "light"] as const) {
       await open(page, fragment);
       await expect(page.locator(picture).first()).toBeVisible();
       await page.evaluate(axe.source);
-      const { violations } = await page.evaluate<axe.AxeResults>("axe.run()");
+      // The rows of a running console change while they are checked.
+      const context = { exclude: fragment.startsWith("incident") ? [".xterm-rows"] : [] };
+      const { violations } = await page.evaluate<axe.AxeResults>(`axe.run(${JSON.stringify(context)})`);
       const found = violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
       expect.soft(found, fragment).toEqual([]);
     }

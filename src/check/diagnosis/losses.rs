@@ -74,9 +74,14 @@ impl<'a> Diagnosis<'a> {
         Explanation { cause: Cause::WeakAcks, at_ms: write.at_ms, detail }
     }
 
-    fn explain_missing(&self, index: usize, scenario: &ScenarioRecord) -> Explanation {
+    /// The causes that do not depend on commits and restarts.
+    fn explain_by_last_attempt(
+        &self,
+        index: usize,
+        scenario: &ScenarioRecord,
+        last: Option<&WriteAttempt>,
+    ) -> Option<Explanation> {
         let (record, service) = (&self.evidence.ledger.records[index], &self.evidence.service);
-        let (last, commit) = (self.last_attempt(index), record.commit(&self.evidence.traffic));
         let partition = format!("{}-{}", record.source.topic, record.source.partition);
         if scenario.scenario == Scenario::NewPartitions && last.is_none() {
             let detail = match self.evidence.traffic.fetched.get(&*record.source.topic) {
@@ -84,7 +89,30 @@ impl<'a> Diagnosis<'a> {
                 _ => "does not read it, also after a restart",
             };
             let detail = format!("{partition} is new, and {service} {detail}.");
-            return Explanation { cause: Cause::UnreadPartition, at_ms: scenario.start_ms, detail };
+            return Some(Explanation { cause: Cause::UnreadPartition, at_ms: scenario.start_ms, detail });
+        }
+        let is_weak =
+            |write: &&WriteAttempt| write.acks == 0 || write.acks == 1 && write.outcome == WriteOutcome::Acknowledged;
+        if let Some(write) = last.filter(is_weak).filter(|write| write.outcome != WriteOutcome::Held) {
+            return Some(self.weak_acks(write));
+        }
+        if let Some(write) = last.filter(|write| self.has_reused_sequence(index, write)) {
+            let detail = format!(
+                "After a lost response, the idempotent producer of {service} gave them the sequence numbers of other \
+                 records, so broker {} took them for a retry.",
+                write.broker
+            );
+            return Some(Explanation { cause: Cause::ReusedSequence, at_ms: write.at_ms, detail });
+        }
+        None
+    }
+
+    fn explain_missing(&self, index: usize, scenario: &ScenarioRecord) -> Explanation {
+        let (record, service) = (&self.evidence.ledger.records[index], &self.evidence.service);
+        let (last, commit) = (self.last_attempt(index), record.commit(&self.evidence.traffic));
+        let partition = format!("{}-{}", record.source.topic, record.source.partition);
+        if let Some(explanation) = self.explain_by_last_attempt(index, scenario, last) {
+            return explanation;
         }
         // An idempotent producer still retries such a write when a later scenario ends its process.
         let is_transient = |error| is_retriable(error) || error == ErrorCode::OutOfOrderSequenceNumber;
@@ -97,19 +125,6 @@ impl<'a> Diagnosis<'a> {
         let end = commit.and_then(|commit| {
             interruptions().find(|(at_ms, how)| *at_ms >= commit.at_ms && *how != Interruption::Suspended)
         });
-        let is_weak =
-            |write: &&WriteAttempt| write.acks == 0 || write.acks == 1 && write.outcome == WriteOutcome::Acknowledged;
-        if let Some(write) = last.filter(is_weak).filter(|write| write.outcome != WriteOutcome::Held) {
-            return self.weak_acks(write);
-        }
-        if let Some(write) = last.filter(|write| self.has_reused_sequence(index, write)) {
-            let detail = format!(
-                "After a lost response, the idempotent producer of {service} gave them the sequence numbers of other \
-                 records, so broker {} took them for a retry.",
-                write.broker
-            );
-            return Explanation { cause: Cause::ReusedSequence, at_ms: write.at_ms, detail };
-        }
         let failure = last.and_then(|write| match write.outcome {
             WriteOutcome::Failed(error) => Some((write.at_ms, error)),
             _ => None,
