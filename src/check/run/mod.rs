@@ -79,6 +79,8 @@ pub(crate) struct CheckRun<'a> {
     pub interruptions: Vec<(u64, Interruption)>,
     /// When the sessions of processes that have ended are ended.
     cleanup_at_ms: Option<u64>,
+    /// When a process has last ended.
+    ended_at_ms: Option<u64>,
     /// No broker runs, so no session can be ended and no instance is started.
     pub is_cluster_down: bool,
     /// How long the service takes from its start until it works.
@@ -125,6 +127,7 @@ impl<'a> CheckRun<'a> {
             command_errors: ServiceLog::default(),
             interruptions: Vec::new(),
             cleanup_at_ms: None,
+            ended_at_ms: None,
             is_cluster_down: false,
             startup_ms: 0,
         };

@@ -14,6 +14,8 @@ use std::process::Command;
 
 /// How long the brokers get to notice the closed connections of a process that has ended.
 const CLOSE_DELAY_MS: u64 = 150;
+/// How long after the end of a process a closed connection is still taken for one of its own.
+const LATE_CLOSE_MS: u64 = 3_000;
 /// A member that has closed its connection and blocks a rebalance for this long is evicted.
 const SILENT_MEMBER_MS: u64 = 5_000;
 /// How long a service may take to end after SIGTERM; then it is killed.
@@ -135,7 +137,7 @@ impl CheckRun<'_> {
         if self.instances.iter().all(|instance| instance.process.is_none()) {
             self.traffic().abandon_connections();
         }
-        self.cleanup_at_ms = Some(self.now_ms() + CLOSE_DELAY_MS);
+        (self.ended_at_ms, self.cleanup_at_ms) = (Some(self.now_ms()), Some(self.now_ms() + CLOSE_DELAY_MS));
     }
 
     pub(super) fn supervise(&mut self, now_ms: u64) -> Result<(), CheckError> {
@@ -158,6 +160,12 @@ impl CheckRun<'_> {
                     && last.at_ms < last_join_ms
                     && last.at_ms + SILENT_MEMBER_MS < now_ms
             });
+            // On a busy machine, a broker notices a closed connection only after the cleanup.
+            if let Some(ended_ms) = self.ended_at_ms.filter(|ended_ms| now_ms < ended_ms + LATE_CLOSE_MS) {
+                self.evict_members(|traffic, last| {
+                    traffic.is_closed(last.connection) && last.at_ms <= ended_ms + CLOSE_DELAY_MS
+                });
+            }
             return Ok(());
         }
         self.evict_members(|traffic, last| traffic.is_closed(last.connection));
