@@ -81,6 +81,8 @@ fn screen_buttons(model: &Model) -> Vec<KeyButton> {
     let mut buttons = Vec::new();
     if !is_learn {
         let pause = KeyButton::new("Space", pause_key_hint(&model.view));
+        let heal = key_for_command("heal").filter(|_| !model.view.faults.is_empty());
+        buttons.extend(heal.map(|key| KeyButton::new(key, "heal")));
         let own = hint_buttons(model, model.screen_spec().keys);
         for next in [KeyButton::new("w", "why?"), pause].into_iter().chain(own).chain(fixed(&SELECTION_KEYS)) {
             if buttons.iter().all(|known: &KeyButton| known.key != next.key) {

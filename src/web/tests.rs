@@ -208,6 +208,9 @@ fn the_broker_that_the_first_button_kills_is_selected() {
         let screen = page.screen();
         let (_, selected) = screen.split_once("[✕ broker ").unwrap_or_else(|| panic!("{screen}"));
         dead_brokers.extend(selected.chars().next());
+        assert_eq!(page.state.keys[0].label, "heal");
+        page.send(json!({ "type": "text", "text": page.state.keys[0].key }));
+        page.run_until(|page| !page.screen().contains("✕ broker") && page.state.keys[0].label != "heal");
     }
     assert!(dead_brokers.iter().any(|id| *id != '1'), "broker 1 is selected from the start");
 }

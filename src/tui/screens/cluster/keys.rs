@@ -23,7 +23,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("h l ← →", "broker").with_hint(0, "h l", |_| "broker"),
     key_binding("↵", "open the row", update::open_selected).with_hint(6, "↵", |_| "details"),
     KILL.with_hint(1, "K", |_| "kill"),
-    RESTART.with_hint(2, "R", |model| if is_broker_dead(model) { "start it" } else { "" }),
+    RESTART.with_hint(2, "R", |model| if is_broker_dead(model) { "start" } else { "" }),
     hint_only_binding("R", 6, |model| if is_broker_dead(model) { "" } else { "restart" })
         .with_requirement(KeyBindingRequirement::Faults),
     SUSPEND.with_hint(9, "S", |_| "suspend"),
