@@ -69,6 +69,8 @@ pub fn run_check(
         records.push(record);
     }
     wait_for_late_outputs(&mut run, &records, on_progress)?;
+    // A duplicate in another partition can become readable after the last record.
+    run.run_for(FAULT_MS)?;
     // An input command that still runs has promised nothing.
     let in_flight = run.ledger.records.iter_mut().filter(|record| record.delivery == Delivery::InFlight);
     in_flight.for_each(|record| record.delivery = Delivery::Refused);

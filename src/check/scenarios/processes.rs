@@ -108,7 +108,7 @@ fn start_second_instance(run: &mut CheckRun, keeps: impl Fn(&ServiceRequest) -> 
     });
     run.start_instance(false)?;
     let mut request = None;
-    run.wait(run.startup_ms * 2 + TAKEOVER_MS, |run| {
+    run.wait(run.startup_ms + run.stuck_ms().max(run.startup_ms + TAKEOVER_MS), |run| {
         request = requests.try_recv().ok();
         request.is_some() || run.instances[1].process.is_none()
     })?;
