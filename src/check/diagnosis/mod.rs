@@ -245,7 +245,8 @@ impl<'a> Diagnosis<'a> {
                 _ => format!("{records} {is} lost{place}. "),
             };
         }
-        let input = first.map(|first| &*first.source.topic).filter(|topic| *topic != NO_TOPIC).unwrap_or("the input");
+        let inputs = Vec::from_iter(self.evidence.traffic.input_topics.iter().map(String::as_str)).join(" or ");
+        let input = if inputs.is_empty() { "the input" } else { &inputs };
         match cause {
             Cause::NoCommits => String::new(),
             Cause::Reordered => format!("{records} of {input} {is} out of order{place}. "),
