@@ -54,7 +54,7 @@ impl ProcessGroup {
         // An open input, because some services end with theirs.
         command.stdin(Stdio::piped()).stdout(stdout).stderr(writer);
         let log = log.clone();
-        let log_reader = thread::Builder::new().name("output".to_owned()).spawn(move || log.read_to_end(output))?;
+        let log_reader = thread::Builder::new().name("output".to_owned()).spawn(move || log.read_lines(output))?;
         // The group and its watchdog exist before the program, because this process may be killed at any moment.
         let mut leader = spawn_shell("read rest")?;
         let id = Pid::from_child(&leader);

@@ -55,7 +55,7 @@ impl ServiceLog {
         self.lock().write(format!("--- kafkarium check: {text}\n").as_bytes());
     }
 
-    pub(crate) fn read_to_end(&self, output: impl Read) {
+    pub(crate) fn read_lines(&self, output: impl Read) {
         let (mut output, mut line) = (BufReader::new(output), Vec::new());
         while (&mut output).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).is_ok_and(|length| length > 0) {
             let (mut state, text) = (self.lock(), String::from_utf8_lossy(&line).trim_end().to_owned());
@@ -111,7 +111,7 @@ mod tests {
             ("started without an error\n", None),
         ] {
             let log = ServiceLog::default();
-            log.read_to_end(output.as_bytes());
+            log.read_lines(output.as_bytes());
             assert_eq!((log.take_exception().as_deref(), log.take_exception()), (expected, None));
         }
     }
