@@ -17,24 +17,24 @@ import org.junit.platform.testkit.engine.EngineTestKit;
 
 /** Who gets which cluster, and what a failed test tells. */
 class WithKafkaTest {
-    /** The clusters that tests have had, by their addresses. */
-    private static final List<String> SEEN = new ArrayList<>();
+    /** The clusters that tests have had. A later cluster can get the port of an earlier one. */
+    private static final List<Cluster> SEEN = new ArrayList<>();
 
     /** Two tests, neither of which a runner finds by itself. */
     abstract static class Two {
         @BeforeEach
         void before(Cluster kafka) {
-            SEEN.add(kafka.bootstrap());
+            SEEN.add(kafka);
         }
 
         @Test
         void one(Cluster kafka) {
-            SEEN.add(kafka.bootstrap());
+            SEEN.add(kafka);
         }
 
         @Test
         void another(Cluster kafka) {
-            SEEN.add(kafka.bootstrap());
+            SEEN.add(kafka);
         }
     }
 
