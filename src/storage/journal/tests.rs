@@ -239,7 +239,13 @@ proptest! {
         bytes[range.clone()].fill(with);
         let touches = |record: &[usize]| before[record[0]..record[1]] != bytes[record[0]..record[1]];
         let touched: Vec<bool> = bounds.windows(2).map(touches).collect();
-        let replay = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
+        let parsed = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone()));
+        if let Err(JournalReadError::UnknownFormat(_)) = parsed {
+            // Other digits in the mark, and a wrong checksum: a newer format looks the same.
+            prop_assert!(with.is_ascii_digit() && (6..8).contains(&range.start), "{:?} with {}", range, with);
+            return Ok(());
+        }
+        let replay = parsed.expect("readable").expect("a segment");
         let expected: Vec<String> = debug_texts(&ops()).into_iter().zip(&touched).filter(|(_, touched)| !**touched).map(|(op, _)| op).collect();
         prop_assert_eq!(read_ops(&replay), expected);
         let is_reported = |number: WriteSeq| replay.damage.iter().any(|damage| damage.missing.contains(&number));
