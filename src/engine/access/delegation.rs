@@ -49,7 +49,7 @@ impl DelegationToken {
 
     /// Whether a principal may renew it, and see it (`TokenInformation.ownerOrRenewer`).
     pub(crate) fn is_owner_or_renewer(&self, principal: &str) -> bool {
-        self.owner == principal || self.renewers.iter().any(|renewer| renewer == principal)
+        self.owner == principal || self.requester == principal || self.renewers.iter().any(|one| one == principal)
     }
 
     /// The owner's name, without its type.

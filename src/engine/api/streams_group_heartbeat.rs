@@ -1,10 +1,11 @@
 //! StreamsGroupHeartbeat (key 88, version 0, KIP-1071): a member of a Kafka Streams application joins, sends
 //! heartbeats, gets its tasks, and leaves. Missing internal topics of the application are created, with the rights of
-//! the member.
+//! the member. Task offsets are ignored: only an assignor with warm-up tasks needs them.
 
 use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::controller::features::STREAMS_VERSION;
+use crate::group::consumer::image::STATIC_LEAVE_EPOCH;
 use crate::group::consumer::update::GroupCoordinatorError;
 use crate::group::responses::client_host;
 use crate::group::streams::handlers::heartbeat_error_response;
@@ -19,9 +20,6 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::{TaskIds, Topology};
 use kafkarium_protocol::messages::{StreamsGroupHeartbeatRequest, WireField};
 use std::sync::Arc;
-
-/// The epoch of a static member that leaves temporarily.
-const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// Passes a member's heartbeat to its group.
 impl BrokerWideRequestHandler for StreamsGroupHeartbeatRequest {
@@ -62,9 +60,6 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupC
     let subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
     let has_warmup_tasks = request.warmup_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty());
     for (is_used, message) in [
-        (request.instance_id.is_some(), "Static membership is not yet supported."),
-        (request.task_offsets.is_some(), "TaskOffsets are not supported yet."),
-        (request.task_end_offsets.is_some(), "TaskEndOffsets are not supported yet."),
         (has_warmup_tasks, "WarmupTasks are not supported yet."),
         (
             subtopologies.clone().any(|one| !one.source_topic_regex.is_empty()),
@@ -80,6 +75,9 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupC
     }
     if request.group_id.trim().is_empty() {
         return invalid("GroupId can't be empty.");
+    }
+    if is_blank(&request.instance_id) {
+        return invalid("InstanceId can't be empty.");
     }
     if is_blank(&request.rack_id) {
         return invalid("RackId can't be empty.");
@@ -111,8 +109,7 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupC
                 return Err(GroupCoordinatorError::new(ErrorCode::StreamsInvalidTopology, message));
             }
         }
-        // Static members, which there are not, leave for a while with it.
-        STATIC_LEAVE_EPOCH => return invalid("InstanceId can't be null."),
+        STATIC_LEAVE_EPOCH if request.instance_id.is_none() => return invalid("InstanceId can't be null."),
         epoch if epoch < STATIC_LEAVE_EPOCH => {
             return invalid(&format!("MemberEpoch is {epoch}, but must be greater than or equal to -2."));
         }
@@ -140,6 +137,7 @@ fn parse_heartbeat(header: &RequestHeader, request: &StreamsGroupHeartbeatReques
     StreamsHeartbeat {
         member: arc(&request.member_id),
         epoch: request.member_epoch,
+        instance: request.instance_id.as_ref().map(arc),
         rack: request.rack_id.as_ref().map(arc),
         rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|timeout_ms| *timeout_ms >= 0),
         topology: request.topology.as_ref().map(normalized_topology),

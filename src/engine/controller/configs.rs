@@ -10,6 +10,7 @@ use crate::config::{ClusterConfig, GroupTimeoutBounds, LeaderThrottle, Timestamp
 use crate::controller::config_def::{BrokerConfigFallback, ConfigDef, ConfigScope};
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
+use crate::controller::timeouts::{KAFKA_GROUP_SESSION_MS, timeout_for_interval};
 use crate::controller::{config_table, static_config};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -31,6 +32,19 @@ pub struct GroupHeartbeatTimeouts {
     pub heartbeat_interval_ms: u64,
     /// How long a silent member stays in the group, in milliseconds.
     pub session_timeout_ms: u64,
+}
+
+impl GroupHeartbeatTimeouts {
+    /// A group's heartbeat interval and session timeout, from its own values and those of the brokers. A timeout that
+    /// the group does not set follows its interval.
+    pub(crate) fn resolve(own_ms: [Option<u64>; 2], [heartbeat_ms, session_ms]: [u64; 2]) -> GroupHeartbeatTimeouts {
+        let following =
+            own_ms[0].map(|interval_ms| timeout_for_interval(interval_ms, session_ms, KAFKA_GROUP_SESSION_MS));
+        GroupHeartbeatTimeouts {
+            heartbeat_interval_ms: own_ms[0].unwrap_or(heartbeat_ms),
+            session_timeout_ms: own_ms[1].or(following).unwrap_or(session_ms),
+        }
+    }
 }
 
 /// Where a value comes from, with its number in DescribeConfigs.
@@ -203,10 +217,8 @@ pub(crate) fn consumer_group_timeouts(
 ) -> GroupHeartbeatTimeouts {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse().ok());
-    GroupHeartbeatTimeouts {
-        heartbeat_interval_ms: value(GROUP_HEARTBEAT).unwrap_or(cluster.group_consumer_heartbeat_interval_ms),
-        session_timeout_ms: value(GROUP_SESSION).unwrap_or(cluster.group_consumer_session_timeout_ms),
-    }
+    let of_brokers = [cluster.group_consumer_heartbeat_interval_ms, cluster.group_consumer_session_timeout_ms];
+    GroupHeartbeatTimeouts::resolve([GROUP_HEARTBEAT, GROUP_SESSION].map(value), of_brokers)
 }
 
 /// The settings of a Streams group.
@@ -228,10 +240,8 @@ pub(crate) fn streams_group_settings(
 ) -> ResolvedStreamsConfig {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse::<u64>().ok());
-    let timeouts = GroupHeartbeatTimeouts {
-        heartbeat_interval_ms: value(STREAMS_HEARTBEAT).unwrap_or(cluster.streams.heartbeat_interval_ms),
-        session_timeout_ms: value(STREAMS_SESSION).unwrap_or(cluster.streams.session_timeout_ms),
-    };
+    let of_brokers = [cluster.streams.heartbeat_interval_ms, cluster.streams.session_timeout_ms];
+    let timeouts = GroupHeartbeatTimeouts::resolve([STREAMS_HEARTBEAT, STREAMS_SESSION].map(value), of_brokers);
     let standbys = value(STREAMS_STANDBYS).and_then(|count| usize::try_from(count).ok());
     ResolvedStreamsConfig {
         timeouts,
@@ -298,7 +308,8 @@ fn validate_timeouts(
             return Err(format!("{kind}.{what} must be less than or equal to group.{kind}.max.{what}"));
         }
     }
-    if own(session).unwrap_or(session_ms) <= own(heartbeat).unwrap_or(heartbeat_ms) {
+    let resolved = GroupHeartbeatTimeouts::resolve([heartbeat, session].map(own), [heartbeat_ms, session_ms]);
+    if resolved.session_timeout_ms <= resolved.heartbeat_interval_ms {
         return Err(format!("{kind}.{session} must be greater than {kind}.{heartbeat}"));
     }
     Ok(())

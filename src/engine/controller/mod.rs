@@ -26,6 +26,7 @@ pub mod placement;
 pub mod record;
 pub mod secrets;
 pub mod static_config;
+pub mod timeouts;
 pub(crate) mod topics;
 
 mod alter_configs;

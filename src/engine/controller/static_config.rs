@@ -322,18 +322,14 @@ pub fn static_value(config: &ClusterConfig, name: &str) -> Option<String> {
     Some(value).filter(|value| Some(value.as_str()) != def.default)
 }
 
-/// Whether a cluster's timeouts fit together.
-///
-/// # Errors
-/// If a healthy broker would be fenced repeatedly.
-pub fn validate_timeouts(config: &ClusterConfig) -> Result<(), StaticConfigError> {
-    let (interval, timeout) = (config.broker_heartbeat_interval_ms, config.broker_session_timeout_ms);
-    if interval < timeout {
-        return Ok(());
-    }
-    Err(StaticConfigError::Contradiction(format!(
-        "broker.heartbeat.interval.ms ({interval}) must be less than broker.session.timeout.ms ({timeout}): a healthy broker would be fenced"
-    )))
+/// The value of a setting that has a numeric field.
+pub(super) fn get_number(config: &ClusterConfig, name: &str) -> u64 {
+    (find_number_field(name).expect("a numeric setting").get)(config).unsigned_abs()
+}
+
+/// Sets a timeout that has a numeric field.
+pub(super) fn set_number(config: &mut ClusterConfig, name: &str, value: u64) {
+    (find_number_field(name).expect("a numeric setting").set)(config, i64::try_from(value).unwrap_or(i64::MAX));
 }
 
 /// The most similar name in the table, if it is similar enough.
@@ -423,14 +419,5 @@ mod tests {
         assert_eq!(error, "kafka.metrics.polling.interval.secs is a setting of Kafka that has no effect here");
         let error = set_static_config(&mut kafka_config(), "num.partitions", "0").expect_err("too few").to_string();
         assert_eq!(error, "Invalid value 0 for configuration num.partitions: Value must be at least 1");
-    }
-
-    #[test]
-    fn contradictory_timeouts_are_reported() {
-        assert_eq!(validate_timeouts(&kafka_config()), Ok(()));
-        assert_eq!(validate_timeouts(&ClusterConfig::for_timing(Timing::Lab, "test", 3)), Ok(()));
-        let mut config = kafka_config();
-        config.broker_heartbeat_interval_ms = 9_000;
-        assert!(validate_timeouts(&config).is_err());
     }
 }

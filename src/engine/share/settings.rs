@@ -1,6 +1,7 @@
 //! The settings of a share group: its own, else the brokers' (`GroupConfigManager`, `ShareGroupConfig`).
 
 use crate::config::ClusterConfig;
+use crate::controller::configs::GroupHeartbeatTimeouts;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
 
@@ -100,9 +101,13 @@ pub(crate) fn share_group_config(image: &MetadataImage, cluster: &ClusterConfig,
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let text = |name: &str| own.and_then(|own| own.get(name)).map(|value| value.trim());
     let number = |name: &str, default: u64| text(name).and_then(|value| value.parse().ok()).unwrap_or(default);
+    let timeouts = GroupHeartbeatTimeouts::resolve(
+        [HEARTBEAT_INTERVAL_CONFIG, SESSION_TIMEOUT_CONFIG].map(|name| text(name)?.parse().ok()),
+        [cluster.share.heartbeat_interval_ms, cluster.share.session_timeout_ms],
+    );
     ShareGroupConfig {
-        heartbeat_interval_ms: number(HEARTBEAT_INTERVAL_CONFIG, cluster.share.heartbeat_interval_ms),
-        session_timeout_ms: number(SESSION_TIMEOUT_CONFIG, cluster.share.session_timeout_ms),
+        heartbeat_interval_ms: timeouts.heartbeat_interval_ms,
+        session_timeout_ms: timeouts.session_timeout_ms,
         lock_ms: number(LOCK_DURATION_CONFIG, cluster.share.record_lock_ms),
         delivery_limit: i16::try_from(number(DELIVERY_LIMIT_CONFIG, cluster.share.delivery_count_limit))
             .unwrap_or(i16::MAX),

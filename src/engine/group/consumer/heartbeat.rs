@@ -113,12 +113,7 @@ fn validate_member(
         Some(holder) if joins => {
             let is_classic = update.image().member(&holder).is_some_and(|member| member.classic.is_some());
             if !is_classic && !may_be_replaced(&update.image().current_assignment(&holder)) {
-                let message = format!(
-                    "Static member {} with instance id {instance} cannot join the group because the instance id is \
-                     owned by {holder} member.",
-                    heartbeat.member
-                );
-                return Err(GroupCoordinatorError::new(ErrorCode::UnreleasedInstanceId, message));
+                return Err(unreleased_instance_error(&holder, &heartbeat.member, instance));
             }
             update.replace_static_member(&holder, &heartbeat.member);
             Ok(())
@@ -139,11 +134,23 @@ fn unknown_member_error(member: &str) -> GroupCoordinatorError {
     GroupCoordinatorError::new(ErrorCode::UnknownMemberId, format!("Member {member} is not a member of the group."))
 }
 
-fn unknown_instance_error(instance: &str) -> GroupCoordinatorError {
+pub(in crate::group) fn unreleased_instance_error(holder: &str, member: &str, instance: &str) -> GroupCoordinatorError {
+    let message = format!(
+        "Static member {member} with instance id {instance} cannot join the group because the instance id is owned by \
+         {holder} member."
+    );
+    GroupCoordinatorError::new(ErrorCode::UnreleasedInstanceId, message)
+}
+
+pub(in crate::group) fn unknown_instance_error(instance: &str) -> GroupCoordinatorError {
     GroupCoordinatorError::new(ErrorCode::UnknownMemberId, format!("Instance id {instance} is unknown."))
 }
 
-fn check_instance_owner(holder: &Arc<str>, member: &Arc<str>, instance: &str) -> Result<(), GroupCoordinatorError> {
+pub(in crate::group) fn check_instance_owner(
+    holder: &Arc<str>,
+    member: &Arc<str>,
+    instance: &str,
+) -> Result<(), GroupCoordinatorError> {
     if holder == member {
         return Ok(());
     }

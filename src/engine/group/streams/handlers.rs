@@ -4,6 +4,7 @@
 use crate::controller::configs::{ResolvedStreamsConfig, streams_group_settings};
 use crate::coordinator::CoordinatorContext;
 use crate::group::classic::ClassicGroupState;
+use crate::group::consumer::image::STATIC_LEAVE_EPOCH;
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::consumer::update::{GroupCoordinatorError, GroupUpdateEnv};
@@ -79,7 +80,9 @@ impl GroupShard {
         token: RequestToken,
     ) -> Vec<CreatableTopic> {
         let result = match heartbeat.epoch {
-            LEAVE_EPOCH => self.on_streams_leave(cx, context, id, heartbeat, token).map(|()| Vec::new()),
+            LEAVE_EPOCH | STATIC_LEAVE_EPOCH => {
+                self.on_streams_leave(cx, context, id, heartbeat, token).map(|()| Vec::new())
+            }
             _ => self.try_streams_heartbeat(cx, context, id, heartbeat, token),
         };
         result.unwrap_or_else(|error| {
@@ -120,8 +123,11 @@ impl GroupShard {
             ));
         }
         let max_size = context.env.config.streams.max_size;
-        let is_full =
-            image.is_some_and(|image| image.members().len() >= max_size && image.member(&heartbeat.member).is_none());
+        let is_known = |image: &StreamsGroupImage| {
+            let instance = heartbeat.instance.as_ref().and_then(|instance| image.static_member_id(instance));
+            instance.is_some() || image.member(&heartbeat.member).is_some()
+        };
+        let is_full = image.is_some_and(|image| image.members().len() >= max_size && !is_known(image));
         if heartbeat.epoch == 0 && is_full {
             let message = format!("The streams group has reached its maximum capacity of {max_size} members.");
             return Err(GroupCoordinatorError::new(ErrorCode::GroupMaxSizeReached, message));
@@ -180,7 +186,7 @@ impl GroupShard {
                 group.timers.set_timer_if_absent(&heartbeat.member, MemberTimer::Revocation, until);
             }
         }
-        self.reschedule_group_timer(id);
+        self.cancel_removed_member_timers(ModernGroupKind::Streams, id, result.replaced.as_slice());
         Ok(if result.unauthorized_topics.is_empty() { result.topology.missing.clone() } else { Vec::new() })
     }
 
@@ -246,6 +252,7 @@ impl GroupShard {
                 format!("Streams group {id} not found."),
             ));
         };
+        heartbeat.check_instance(image)?;
         if image.member(&heartbeat.member).is_none() {
             let message = format!("Member {} is not a member of group {id}.", heartbeat.member);
             return Err(GroupCoordinatorError::new(ErrorCode::UnknownMemberId, message));
@@ -256,10 +263,20 @@ impl GroupShard {
         let member_id = to_str_bytes(&heartbeat.member);
         let response = StreamsGroupHeartbeatResponse {
             member_id,
-            member_epoch: LEAVE_EPOCH,
+            member_epoch: heartbeat.epoch,
             status: Some(Vec::new()),
             ..Default::default()
         };
+        if heartbeat.epoch == STATIC_LEAVE_EPOCH {
+            let mut update = self.streams_group_updater(cx, context, id);
+            update.leave_temporarily(&heartbeat.member);
+            let outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
+            self.apply_operation_result(cx, context, outcome);
+            if let Some(group) = self.streams.get_mut(id) {
+                group.timers.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
+            }
+            return Ok(());
+        }
         let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
         self.remove_streams_members(cx, context, id, &[Arc::clone(&heartbeat.member)], &cause, follow_ups);

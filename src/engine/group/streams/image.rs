@@ -88,6 +88,11 @@ impl StreamsGroupImage {
         self.members.get(member)
     }
 
+    /// The member that has a `group.instance.id`.
+    pub(crate) fn static_member_id(&self, instance: &str) -> Option<&Arc<str>> {
+        self.members.iter().find(|(_, member)| member.instance.as_deref() == Some(instance)).map(|(id, _)| id)
+    }
+
     /// A member's target tasks.
     pub fn target_assignment(&self, member: &str) -> TasksByRole {
         self.targets.get(member).map(|target| (**target).clone()).unwrap_or_default()

@@ -10,7 +10,7 @@
 //!
 //! Invariant: at any offset of the log, no task has two members with valid epochs that may both run it as the active one.
 //!
-//! Not here, as in Kafka 4.2: static members, regular expressions for source topics, updates of a topology, warm-up tasks.
+//! Not here: regular expressions for source topics, updates of a topology, warm-up tasks.
 
 pub(crate) mod assignor;
 pub(crate) mod handlers;

@@ -5,6 +5,9 @@
 use crate::access::acl::Operation::{Create, Describe};
 use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
+use crate::group::consumer::heartbeat::{check_instance_owner, unknown_instance_error, unreleased_instance_error};
+use crate::group::consumer::image::STATIC_LEAVE_EPOCH;
+use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::consumer::update::{GroupCoordinatorError, GroupUpdateEnv};
 use crate::group::record::GroupRecord;
 use crate::group::streams::assignor::{TaskAssignorMember, assign};
@@ -28,8 +31,10 @@ const NUM_STANDBY_REPLICAS: &str = "num.standby.replicas";
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StreamsHeartbeat {
     pub member: Arc<str>,
-    /// 0 to join, −1 to leave.
+    /// 0 to join, −1 to leave, −2 to leave temporarily.
     pub epoch: i32,
+    /// The `group.instance.id` of a static member.
+    pub instance: Option<Arc<str>>,
     pub rack: Option<Arc<str>>,
     pub rebalance_timeout_ms: Option<i32>,
     pub topology: Option<Topology>,
@@ -49,6 +54,15 @@ pub(crate) struct StreamsHeartbeat {
     pub creation_errors: BTreeMap<String, String>,
 }
 
+impl StreamsHeartbeat {
+    /// Checks that a static member that has joined still has its instance id.
+    pub(crate) fn check_instance(&self, image: &StreamsGroupImage) -> Result<(), GroupCoordinatorError> {
+        let Some(instance) = self.instance.as_ref().filter(|_| self.epoch != 0) else { return Ok(()) };
+        let holder = image.static_member_id(instance).ok_or_else(|| unknown_instance_error(instance))?;
+        check_instance_owner(holder, &self.member, instance)
+    }
+}
+
 /// The result of a heartbeat.
 #[derive(Debug, Clone)]
 pub(crate) struct StreamsHeartbeatResult {
@@ -66,6 +80,8 @@ pub(crate) struct StreamsHeartbeatResult {
     pub is_stale: bool,
     /// The initial rebalance delay is not over: tasks are assigned later.
     pub is_delayed: bool,
+    /// The static member whose instance id and tasks it has taken over.
+    pub replaced: Option<Arc<str>>,
 }
 
 /// A change of a Streams group that is being built: the resulting group, and the records that are not appended yet.
@@ -131,14 +147,12 @@ impl<'a> StreamsGroupUpdater<'a> {
         {
             return Err(GroupCoordinatorError::new(ErrorCode::TopicAuthorizationFailed, ""));
         }
+        heartbeat.check_instance(&self.image)?;
         self.check_member_epoch(heartbeat)?;
+        let replaced = self.replace_static_member(heartbeat)?;
         let before = self.image.current_assignment(&heartbeat.member);
         let is_new = self.image.member(&heartbeat.member).is_none();
-        let updated = self.updated_member(heartbeat);
-        let mut rises = self.image.member(&heartbeat.member).is_none_or(|member| **member != updated);
-        if rises {
-            self.push_record(StreamsGroupRecord::Member(Arc::clone(&heartbeat.member), Some(updated)));
-        }
+        let mut rises = self.update_member(heartbeat);
         let is_new_topology = self.accept_topology(heartbeat)?;
         let topology = match checked_topology.filter(|_| !is_new_topology) {
             Some(checked_topology) => checked_topology,
@@ -173,7 +187,60 @@ impl<'a> StreamsGroupUpdater<'a> {
             unauthorized_topics,
             is_stale,
             is_delayed: self.is_delayed,
+            replaced,
         })
+    }
+
+    /// Gives a member that joins the tasks of the static member with its instance id (KIP-345), and returns that one.
+    fn replace_static_member(
+        &mut self,
+        heartbeat: &StreamsHeartbeat,
+    ) -> Result<Option<Arc<str>>, GroupCoordinatorError> {
+        let (Some(instance), new) = (&heartbeat.instance, &heartbeat.member) else { return Ok(None) };
+        let Some(old) = self.image.static_member_id(instance).filter(|holder| *holder != new).cloned() else {
+            return Ok(None);
+        };
+        let (target, current) = (self.image.target_assignment(&old), self.image.current_assignment(&old));
+        // A member that is in the group already could still run the tasks that it would lose.
+        if current.epoch != STATIC_LEAVE_EPOCH || self.image.member(new).is_some() {
+            return Err(unreleased_instance_error(&old, new, instance));
+        }
+        let member = self.image.member(&old).map(|member| (**member).clone());
+        self.remove_member(&old);
+        self.push_record(StreamsGroupRecord::Member(Arc::clone(new), member));
+        self.push_record(StreamsGroupRecord::Target(Arc::clone(new), Some(target)));
+        let current = StreamsAssignment { epoch: 0, previous_epoch: 0, ..current };
+        self.push_record(StreamsGroupRecord::Current(Arc::clone(new), Some(current)));
+        Ok(Some(old))
+    }
+
+    /// A static member leaves temporarily: it keeps its tasks until its session expires.
+    pub(crate) fn leave_temporarily(&mut self, id: &Arc<str>) {
+        let mut current = StreamsAssignment {
+            epoch: STATIC_LEAVE_EPOCH,
+            state: MemberReconciliationState::Stable,
+            pending_revocation: TasksByRole::default(),
+            ..self.image.current_assignment(id)
+        };
+        current
+            .assignment_epochs
+            .retain(|(id, number), _| current.assigned.active.get(id).is_some_and(|numbers| numbers.contains(number)));
+        self.push_record(StreamsGroupRecord::Current(Arc::clone(id), Some(current)));
+    }
+
+    /// Stores what a heartbeat changes in its member. Returns whether the group needs a new assignment.
+    fn update_member(&mut self, heartbeat: &StreamsHeartbeat) -> bool {
+        let (updated, before) = (self.updated_member(heartbeat), self.image.member(&heartbeat.member));
+        if before.is_some_and(|before| **before == updated) {
+            return false;
+        }
+        // A static member returns with another client id or host, and causes no rebalance.
+        let is_same_instance = before.filter(|before| before.instance.is_some()).is_some_and(|before| {
+            let (client_id, client_host) = (Arc::clone(&before.client_id), Arc::clone(&before.client_host));
+            **before == StreamsMember { client_id, client_host, ..updated.clone() }
+        });
+        self.push_record(StreamsGroupRecord::Member(Arc::clone(&heartbeat.member), Some(updated)));
+        !is_same_instance
     }
 
     /// Checks a member's epoch. The previous epoch is valid if all owned tasks are still assigned: then the response
@@ -216,7 +283,7 @@ impl<'a> StreamsGroupUpdater<'a> {
         let before = self.image.member(&heartbeat.member).map(|member| (**member).clone());
         let before = before.unwrap_or(StreamsMember { rebalance_timeout_ms: -1, ..StreamsMember::default() });
         StreamsMember {
-            instance: before.instance,
+            instance: heartbeat.instance.clone().or(before.instance),
             rack: heartbeat.rack.clone().or(before.rack),
             client_id: Arc::clone(&heartbeat.client_id),
             client_host: Arc::clone(&heartbeat.client_host),
@@ -330,13 +397,15 @@ impl<'a> StreamsGroupUpdater<'a> {
         next
     }
 
+    fn remove_member(&mut self, id: &Arc<str>) {
+        self.push_record(StreamsGroupRecord::Current(Arc::clone(id), None));
+        self.push_record(StreamsGroupRecord::Target(Arc::clone(id), None));
+        self.push_record(StreamsGroupRecord::Member(Arc::clone(id), None));
+    }
+
     /// Removes members and their assignments, and raises the group epoch.
     pub(crate) fn remove_members(&mut self, ids: &[Arc<str>]) {
-        for id in ids {
-            self.push_record(StreamsGroupRecord::Current(Arc::clone(id), None));
-            self.push_record(StreamsGroupRecord::Target(Arc::clone(id), None));
-            self.push_record(StreamsGroupRecord::Member(Arc::clone(id), None));
-        }
+        ids.iter().for_each(|id| self.remove_member(id));
         if let Some(epoch_metadata) = self.image.epoch_metadata().cloned() {
             self.push_record(StreamsGroupRecord::Epoch(Some(StreamsEpochRecord {
                 epoch: epoch_metadata.epoch + 1,

@@ -40,6 +40,7 @@ fn topology() -> Topology {
 /// A member that takes over its assignment at once.
 struct StreamsMember {
     id: &'static str,
+    instance: Option<&'static str>,
     epoch: i32,
     active: Vec<TaskIds>,
     standby: Vec<TaskIds>,
@@ -48,7 +49,7 @@ struct StreamsMember {
 
 impl StreamsMember {
     fn new(id: &'static str) -> StreamsMember {
-        StreamsMember { id, epoch: 0, active: Vec::new(), standby: Vec::new(), topology: topology() }
+        StreamsMember { id, instance: None, epoch: 0, active: Vec::new(), standby: Vec::new(), topology: topology() }
     }
 
     fn request(&self) -> StreamsGroupHeartbeatRequest {
@@ -57,12 +58,13 @@ impl StreamsMember {
             group_id: to_str_bytes(GROUP),
             member_id: to_str_bytes(self.id),
             member_epoch: self.epoch,
+            instance_id: self.instance.map(to_str_bytes),
             rebalance_timeout_ms: if joins { 10_000 } else { -1 },
             topology: joins.then(|| self.topology.clone()),
             active_tasks: Some(self.active.clone()),
             standby_tasks: Some(self.standby.clone()),
             warmup_tasks: Some(Vec::new()),
-            process_id: joins.then(|| to_str_bytes(self.id)),
+            process_id: joins.then(|| to_str_bytes(self.instance.unwrap_or(self.id))),
             ..StreamsGroupHeartbeatRequest::default()
         }
     }
@@ -153,6 +155,34 @@ fn tasks_move_to_a_new_member_when_they_are_revoked() {
     cluster.advance(11_000);
     assert_eq!(state(&mut cluster), "Empty", "it was silent for too long");
     assert_eq!(error(&first.heartbeat(&mut cluster)), ErrorCode::UnknownMemberId);
+}
+
+#[test]
+fn a_static_member_returns_to_its_tasks_without_a_rebalance() {
+    let mut cluster = cluster();
+    let mut other = start_member(&mut cluster);
+    let instance = |id| StreamsMember { instance: Some("billing-1"), ..StreamsMember::new(id) };
+    let (mut old, mut new) = (instance("old"), instance("new"));
+    for _ in 0..3 {
+        old.heartbeat(&mut cluster);
+        other.heartbeat(&mut cluster);
+    }
+    assert_eq!(error(&new.heartbeat(&mut cluster)), ErrorCode::UnreleasedInstanceId);
+    let leave = |member: &StreamsMember| StreamsGroupHeartbeatRequest { member_epoch: -2, ..member.request() };
+    assert_eq!(send_heartbeat(&mut cluster, leave(&old)).member_epoch, -2);
+    cluster.advance(6_000);
+    other.heartbeat(&mut cluster);
+    new.heartbeat(&mut cluster);
+    assert_eq!((new.tasks(), new.tasks().len(), new.epoch), (old.tasks(), 2, old.epoch));
+    assert_eq!(error(&old.heartbeat(&mut cluster)), ErrorCode::FencedInstanceId);
+    cluster.advance(6_000);
+    other.heartbeat(&mut cluster);
+    assert_eq!((other.epoch, state(&mut cluster).as_str()), (old.epoch, "Stable"), "the old session has no timer");
+    send_heartbeat(&mut cluster, leave(&new));
+    cluster.advance(6_000);
+    other.heartbeat(&mut cluster);
+    assert_eq!(other.tasks().len(), 4, "the session of the static member has expired");
+    cluster.assert_replay_equals_live();
 }
 
 #[test]
