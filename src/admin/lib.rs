@@ -123,6 +123,17 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
     Some(outcome.unwrap_or_else(|error| error.into_reply(transport)))
 }
 
+/// How an existing topic differs from a `topic create`, in what that command names: `1 partition, not 4`. `None`: it does not.
+///
+/// # Errors
+/// If there is no such topic, or it cannot be described.
+pub fn find_topic_difference(
+    create: &TopicCommand,
+    transport: &mut dyn Transport,
+) -> Result<Option<String>, AdminError> {
+    with_retries(transport, |transport| topics::find_difference(create, transport))
+}
+
 fn run_topic_command(command: &TopicCommand, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     match command {
         TopicCommand::List { internal } => topics::list(*internal, transport),

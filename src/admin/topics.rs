@@ -22,7 +22,7 @@ use kafka_protocol::messages::{
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg};
-use kafkarium_command::{ConfigResourceArg, PartitionArg, Reply};
+use kafkarium_command::{ConfigResourceArg, PartitionArg, Reply, TopicCommand};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -230,6 +230,27 @@ pub(super) fn list_offsets(
         found.extend(partitions.filter(|part| part.error_code == 0).map(|part| (part.partition_index, part.offset)));
     }
     found
+}
+
+pub(super) fn find_difference(
+    create: &TopicCommand,
+    transport: &mut dyn Transport,
+) -> Result<Option<String>, AdminError> {
+    let TopicCommand::Create { name, partitions, replicas, assignment, config } = create else {
+        return Err(AdminError::new("the command creates no topic"));
+    };
+    let topic = fetch_topic_metadata(name, transport)?;
+    let assigned = assignment.as_ref().map(|assignment| &assignment.0);
+    let partitions = partitions.and_then(|count| usize::try_from(count).ok()).or(assigned.map(Vec::len));
+    let replicas = replicas.and_then(|count| usize::try_from(count).ok()).or_else(|| assigned?.first().map(Vec::len));
+    let counts = [("partition", topic.partitions.len(), partitions), ("replica", replication_factor(&topic), replicas)];
+    for (noun, count, wanted) in counts {
+        if let Some(wanted) = wanted.filter(|wanted| *wanted != count) {
+            return Ok(Some(format!("{}, not {wanted}", format_counted_noun(count, noun))));
+        }
+    }
+    let overrides = super::configs::fetch_topic_overrides(name, transport)?;
+    Ok(config.iter().find(|setting| !overrides.contains(setting)).map(|setting| format!("no setting {setting}")))
 }
 
 pub(super) fn create(

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use kafkarium_protocol::records::Record;
 use kafkarium_schemas::cache::SchemaCache;
-use kafkarium_schemas::{Json, SchemaSerializer};
+use kafkarium_schemas::{Json, KeyOrValue, SchemaSerializer, wire};
 use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -142,9 +142,10 @@ pub(crate) struct OutputText {
 
 impl OutputMatcher {
     pub(crate) fn to_text(&self, record: &Record) -> OutputText {
-        let decode = |bytes: &Option<Bytes>| {
+        let decode = |bytes: &Option<Bytes>, part: Option<KeyOrValue>| {
+            let id_header = part.and_then(|part| wire::id_header(&record.headers, part));
             let bytes = bytes.as_deref().unwrap_or_default();
-            match (self.schemas.decode(bytes), bytes) {
+            match (self.schemas.decode(bytes, id_header.map(|header| &header[..])), bytes) {
                 (Some(Ok(text)), _) => text,
                 // The format of Kafka's serializers for integers.
                 (_, [0, 0, 0, 0, a, b, c, d] | [a, b, c, d]) if !bytes.iter().all(u8::is_ascii_graphic) => {
@@ -153,12 +154,12 @@ impl OutputMatcher {
                 _ => String::from_utf8_lossy(bytes).into_owned(),
             }
         };
-        let (key, value) = (decode(&record.key), decode(&record.value));
+        let (key, value) = (decode(&record.key, Some(KeyOrValue::Key)), decode(&record.value, Some(KeyOrValue::Value)));
         let field = self.field.as_ref().and_then(|path| {
             let json = Json::parse(&value).ok()?;
             path.split('.').try_fold(&json, |json, name| json.get(name)).map(Json::to_string)
         });
-        let headers = record.headers.iter().map(|(name, value)| format!("{name} {} ", decode(value)));
+        let headers = record.headers.iter().map(|(name, value)| format!("{name} {} ", decode(value, None)));
         OutputText { all: format!("{key} {}{value}", headers.collect::<String>()), id: field.unwrap_or(key) }
     }
 }

@@ -98,6 +98,11 @@ impl Args for ConnectionArgs {
 }
 
 impl ConnectionArgs {
+    /// Whether an option names the cluster, so that the variable does not.
+    pub(crate) fn is_named(&self) -> bool {
+        self.is_explicit || self.options.cluster.is_some() || self.options.command_config.is_some()
+    }
+
     /// The cluster that an argument names, with a configuration if there is one: `HOST:PORT`, several with commas between, or a name in clusters.toml.
     ///
     /// # Errors

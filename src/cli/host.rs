@@ -12,14 +12,18 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use kafkarium_command::racks::Racks;
 use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
+use kafkarium_compose::{ComposeCluster, ComposeError, ComposeRequest};
 use kafkarium_config::options::{
     ClusterOptions, DataDirLocation, Durability, ExtraAdvertisedListener, ExtraListenerOptions,
 };
-use kafkarium_config::server_config::{self, BrokerSettings, ImageFolders};
+use kafkarium_config::server_config::{self, BrokerSettings, ContainerFiles};
 use kafkarium_engine::config::Timing;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
+
+/// Follows the settings of a compose file that cannot work.
+const COMPOSE_REMEDY: &str = "\n--set VARIABLE=VALUE changes a variable of the brokers, and --set VARIABLE= removes it";
 
 /// `--timing`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -72,7 +76,15 @@ pub(crate) struct LiveClusterArgs {
     /// Read the broker settings of a server.properties; variables and --set override them
     #[arg(long, value_name = "FILE", help_heading = "Cluster")]
     pub config: Option<PathBuf>,
-    /// Read broker settings from the KAFKA_* variables of the Apache, Confluent and Bitnami images
+    /// Start the brokers, schema registry and topics of a Docker Compose file, without Docker; repeat the option to merge
+    /// files. --set also takes a variable of the brokers
+    #[arg(long, value_name = "FILE", help_heading = "Cluster")]
+    #[arg(conflicts_with_all = ["brokers", "config", "port", "also_advertise"])]
+    pub compose: Vec<PathBuf>,
+    /// A broker of the cluster to start, if the compose file has several clusters [default: the first with ports]
+    #[arg(long, value_name = "NAME", requires = "compose", help_heading = "Cluster")]
+    pub compose_service: Option<String>,
+    /// Read broker settings from the KAFKA_* variables of Kafka's container images
     #[arg(long, env = "KAFKARIUM_FROM_ENV", value_parser = BoolishValueParser::new(), help_heading = "Cluster")]
     pub from_env: bool,
     /// Run the commands of this file before the cluster is ready: topics, records, users, schemas. Each runs once for a
@@ -165,22 +177,67 @@ impl LiveClusterArgs {
 
     /// The settings of `--config` and `--from-env`.
     fn import_settings(&self, variables: &BTreeMap<String, String>) -> Result<BrokerSettings, CliError> {
-        let (mut settings, folders) = (BrokerSettings::default(), ImageFolders::default());
-        if let Some(path) = self.config.clone().or_else(|| folders.mounted_properties().filter(|_| self.from_env)) {
+        let (mut settings, files) = (BrokerSettings::default(), ContainerFiles::default());
+        if let Some(path) = self.config.clone().or_else(|| files.mounted_properties().filter(|_| self.from_env)) {
             // A missing file has an exit code of its own.
             input::open(&path)?;
             settings.add_file(&path).map_err(CliError::usage)?;
         }
         if self.from_env {
-            settings.add_variables(variables, &folders);
+            settings.add_variables(variables, &files);
         }
+        Ok(settings)
+    }
+
+    /// The settings of `--compose`. What else the file has goes into the options.
+    fn import_compose(
+        &self,
+        environment: BTreeMap<String, String>,
+        options: &mut ClusterOptions,
+    ) -> Result<BrokerSettings, CliError> {
+        let is_variable = |setting: &mut KeyValueArg| setting.key.starts_with(|first: char| first.is_ascii_uppercase());
+        let overrides =
+            options.settings.extract_if(.., is_variable).map(|setting| (setting.key, setting.value)).collect();
+        let request =
+            ComposeRequest { paths: &self.compose, service: self.compose_service.as_deref(), environment, overrides };
+        let cluster = kafkarium_compose::read_cluster(&request).map_err(|error| match &error {
+            // A missing file has an exit code of its own.
+            ComposeError::Io { path, .. } => input::open(path).err().unwrap_or_else(|| CliError::usage(&error)),
+            ComposeError::Invalid(_) => CliError::usage(&error),
+        })?;
+        let ComposeCluster { settings, topics, registry, taken, left_out } = cluster;
+        (options.topics, options.registry, options.notices, options.warnings) = (topics, registry, taken, left_out);
         Ok(settings)
     }
 
     /// Builds the cluster options; fails if they contradict each other.
     pub(crate) fn build_options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
-        let variables = process_variables();
-        let imported = self.import_settings(&variables)?;
+        let (variables, mut options) = (process_variables(), self.own_options(demo_load));
+        let imported = if self.compose.is_empty() {
+            options.warnings.extend(server_config::unused_variables_warning(&variables).filter(|_| !self.from_env));
+            self.import_settings(&variables)?
+        } else {
+            self.import_compose(variables, &mut options)?
+        };
+        options.brokers =
+            self.brokers.or(server_config::implied_broker_count(&imported)).unwrap_or(Self::DEFAULT_BROKERS);
+        let remedy = if self.compose.is_empty() { "" } else { COMPOSE_REMEDY };
+        let options = server_config::apply_settings(options, imported);
+        let mut options = options.map_err(|error| CliError::usage(format!("{error}{remedy}")))?;
+        if self.plaintext_loopback {
+            options.keep_plaintext_on_loopback().map_err(CliError::usage)?;
+        }
+        options.validate().map_err(CliError::usage)?;
+        Ok(options)
+    }
+
+    /// Whether a file or the variables bring the topics and records of a project.
+    pub(crate) fn has_project(&self, options: &ClusterOptions) -> bool {
+        self.init.is_some() || !self.compose.is_empty() || !options.topics.is_empty()
+    }
+
+    /// The options without Kafka's settings.
+    fn own_options(&self, demo_load: bool) -> ClusterOptions {
         // `--ephemeral` wins over a folder, which may come from the environment: it keeps nothing wherever it is.
         let data_location = match &self.data {
             _ if self.ephemeral => DataDirLocation::Ephemeral,
@@ -198,8 +255,7 @@ impl LiveClusterArgs {
             TimingArg::Lab => Timing::Lab,
             TimingArg::Kafka => Timing::Kafka,
         };
-        let options = ClusterOptions {
-            brokers: self.brokers.or(server_config::implied_broker_count(&imported)).unwrap_or(Self::DEFAULT_BROKERS),
+        ClusterOptions {
             controllers: self.controllers,
             racks: self.racks.clone(),
             log_dirs: self.log_dirs,
@@ -216,18 +272,8 @@ impl LiveClusterArgs {
             memory_limit: self.memory_limit,
             speed: self.speed,
             demo_load,
-            warnings: server_config::unused_variables_warning(&variables)
-                .filter(|_| !self.from_env)
-                .into_iter()
-                .collect(),
             ..ClusterOptions::default()
-        };
-        let mut options = server_config::apply_settings(options, imported).map_err(CliError::usage)?;
-        if self.plaintext_loopback {
-            options.keep_plaintext_on_loopback().map_err(CliError::usage)?;
         }
-        options.validate().map_err(CliError::usage)?;
-        Ok(options)
     }
 }
 

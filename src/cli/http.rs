@@ -13,6 +13,7 @@ use kafkarium_command::values::format_counted_noun;
 use kafkarium_http::HttpServer;
 use kafkarium_live::{HttpsConfig, LiveCluster};
 use kafkarium_net::config::SchemaRegistryClientConfig;
+use kafkarium_schemas::registry::SchemaRegistry;
 use kafkarium_view::cluster_api::ClusterApi;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
@@ -170,12 +171,14 @@ impl RegistryServerArgs {
         self.schema_registry.is_some()
     }
 
-    /// Takes the address; `None`: nobody wants it.
+    /// Takes the address of the option, or else the port of a compose file; `None`: nobody wants it.
     ///
     /// # Errors
     /// If it is in use, is none of this machine's, or needs a token.
-    pub(crate) fn bind(&self, http: &HttpArgs) -> Result<Option<HttpListener>, CliError> {
-        self.schema_registry.map(|address| http.bind_listener(address, "--schema-registry")).transpose()
+    pub(crate) fn bind(&self, http: &HttpArgs, imported_port: Option<u16>) -> Result<Option<HttpListener>, CliError> {
+        let imported =
+            imported_port.map(|port| ListenAddress { address: (Ipv4Addr::LOCALHOST, port).into(), is_https: false });
+        self.schema_registry.or(imported).map(|address| http.bind_listener(address, "--schema-registry")).transpose()
     }
 }
 
@@ -212,15 +215,15 @@ impl HttpListener {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub(crate) fn serve_registry(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
+    pub(crate) fn serve_registry(self, cluster: &LiveCluster) -> Result<(HttpServer, Arc<SchemaRegistry>), CliError> {
         let registry = cluster.open_schema_registry()?;
         let https = self.resolve_tls_config(Some(cluster))?;
         let (tls, trusted_cas) = https.map(|https| (https.config, vec![https.trusted])).unzip();
-        let server = HttpServer::start_registry(self.listener, tls, self.token.as_ref(), registry)?;
+        let server = HttpServer::start_registry(self.listener, tls, self.token.as_ref(), Arc::clone(&registry))?;
         let authorization = self.token.as_ref().map(SchemaRegistryClientConfig::bearer_auth_header);
         let config = SchemaRegistryClientConfig { url: server.url(), authorization, trusted_cas };
         cluster.use_schema_registry(config).map_err(CliError::internal)?;
-        Ok(server)
+        Ok((server, registry))
     }
 }
 

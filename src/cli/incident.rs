@@ -108,7 +108,7 @@ fn print_explanation(sim: &mut InteractiveSim, focus: &LessonFocus) -> CliResult
 pub(crate) struct ClassArgs {
     /// Run an incident for a class, by its name or file, on the brokers that it needs and with temporary data
     #[arg(long, value_name = "INCIDENT", help_heading = "Teaching")]
-    #[arg(conflicts_with_all = ["data", "brokers", "controllers", "racks", "timing"])]
+    #[arg(conflicts_with_all = ["data", "compose", "brokers", "controllers", "racks", "timing"])]
     incident: Option<String>,
 }
 

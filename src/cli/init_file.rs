@@ -8,9 +8,12 @@
 //! same data. No message contains a command's input, which may be a password.
 
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::{input, output};
+use super::{Cli, CliCommand, input, output};
 use kafkarium_client::secret::Secret;
+use kafkarium_command::TopicCommand;
 use kafkarium_config::security::client_files::CA_FILE;
+use kafkarium_live::LiveCluster;
+use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_storage::durable_file;
 use kafkarium_text::FileSizeLimit;
 use serde::{Deserialize, Serialize};
@@ -56,6 +59,8 @@ struct InitCommand {
     line: usize,
     args: Vec<String>,
     input: String,
+    /// Its subcommand of `topics`, if it is one for the cluster that starts.
+    topic_command: Option<TopicCommand>,
 }
 
 /// The commands of a file.
@@ -79,7 +84,7 @@ impl InitFile {
     ///
     /// # Errors
     /// The line of the command that has failed, with its exit code and its message.
-    pub(crate) fn run(&self, target: &InitTarget, shutdown: &AtomicBool) -> CliResult {
+    pub(crate) fn run(&self, target: &InitTarget, cluster: &LiveCluster, shutdown: &AtomicBool) -> CliResult {
         let done_path = target.data_folder.join(DONE_FILE);
         let failed = |error| CliError::at_path(ExitStatus::Io, &done_path, error);
         let stored =
@@ -94,7 +99,10 @@ impl InitFile {
                 continue;
             }
             let location = format!("{}, line {}", self.path.display(), command.line);
-            let ended = self.run_command(command, target, shutdown);
+            let ended = match command.topic_command.as_ref().and_then(|create| target.check_existing_topic(create)) {
+                Some(ended) => Ok(Some(ended)),
+                None => self.run_command(command, target, cluster, shutdown),
+            };
             let Some((code, printed)) = ended.map_err(|error| CliError::internal(format!("{location}: {error}")))?
             else {
                 return Ok(());
@@ -117,6 +125,7 @@ impl InitFile {
         &self,
         command: &InitCommand,
         target: &InitTarget,
+        cluster: &LiveCluster,
         shutdown: &AtomicBool,
     ) -> io::Result<Option<(ExitStatus, String)>> {
         // Files without a name, so that neither side blocks on a pipe.
@@ -128,6 +137,7 @@ impl InitFile {
         process.stdin(stdin).stdout(Stdio::from(printed.try_clone()?)).stderr(printed.try_clone()?);
         target.export(&mut process);
         let mut child = process.spawn()?;
+        cluster.admit_process(child.id());
         let status = loop {
             if shutdown.load(Ordering::Acquire) {
                 return child.kill().and_then(|()| child.wait()).map(|_| None);
@@ -151,6 +161,19 @@ fn own_program() -> io::Result<PathBuf> {
 }
 
 impl InitTarget {
+    /// The exit status and the output of a `topics create` whose topic exists. `None`: the command has to run.
+    fn check_existing_topic(&self, create: &TopicCommand) -> Option<(ExitStatus, String)> {
+        let TopicCommand::Create { name, .. } = create else { return None };
+        let mut transport = TcpTransport::new(&self.bootstrap_servers, "kafkarium").ok()?;
+        Some(match kafkarium_admin::find_topic_difference(create, &mut transport).ok()? {
+            None => (ExitStatus::Done, format!("{name} exists already")),
+            Some(difference) => {
+                let remedy = "change the line, or start without --init and alter or delete the topic";
+                (ExitStatus::Failed, format!("{name} already exists, and has {difference}: {remedy}"))
+            }
+        })
+    }
+
     /// Sets the variables by which a command finds the cluster.
     fn export(&self, process: &mut Command) {
         process.env("KAFKARIUM_BOOTSTRAP", &self.bootstrap_servers).env("KAFKARIUM_SOCKET", &self.socket);
@@ -186,8 +209,11 @@ fn parse_commands(text: &str) -> Result<Vec<InitCommand>, String> {
             }
         }
         if !args.is_empty() {
-            check_command(&args).map_err(invalid)?;
-            commands.push(InitCommand { line, args, input });
+            let topic_command = match parse_command(&args).map_err(invalid)?.verb {
+                CliCommand::Topics(topics) if !topics.cluster.is_named() => Some(topics.verb),
+                _ => None,
+            };
+            commands.push(InitCommand { line, args, input, topic_command });
         }
     }
     Ok(commands)
@@ -204,7 +230,7 @@ fn take_input_marker(args: &mut Vec<String>) -> Option<String> {
     Some(word)
 }
 
-fn check_command(args: &[String]) -> Result<(), String> {
+fn parse_command(args: &[String]) -> Result<Cli, String> {
     if !COMMANDS.contains(&args[0].as_str()) {
         // The line may be a password below a command without `<<`.
         return Err(
@@ -215,7 +241,7 @@ fn check_command(args: &[String]) -> Result<(), String> {
     }
     let line: Vec<OsString> =
         std::iter::once("kafkarium").chain(args.iter().map(String::as_str)).map(Into::into).collect();
-    super::parse(&line).map(drop).map_err(|error| {
+    super::parse(&line).map_err(|error| {
         let rendered = error.render().to_string();
         let first_paragraph = rendered.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ");
         first_paragraph.split_whitespace().collect::<Vec<_>>().join(" ")

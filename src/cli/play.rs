@@ -255,7 +255,7 @@ impl PlayLessonArgs {
             let cluster = hosted.cluster.as_ref().expect("a live cluster");
             let _http = listener.map(|listener| listener.serve_live_cluster(cluster)).transpose()?;
             let _registry =
-                self.registry.bind(&self.http)?.map(|listener| listener.serve_registry(cluster)).transpose()?;
+                self.registry.bind(&self.http, None)?.map(|listener| listener.serve_registry(cluster)).transpose()?;
             let backend = LiveBackend::open(cluster)?
                 .with_sql(RepeatingQuery::start)
                 .with_lesson(LiveLesson::open(lesson, cluster.clone())?);
@@ -283,9 +283,9 @@ impl PlayLessonArgs {
         if let Some(http) = &http {
             output::print_notice(&format!("kafkarium: HTTP at {}", http.url()));
         }
-        let for_schemas = self.registry.bind(&self.http)?.zip(hosted.cluster.as_ref());
+        let for_schemas = self.registry.bind(&self.http, None)?.zip(hosted.cluster.as_ref());
         let registry = for_schemas.map(|(listener, cluster)| listener.serve_registry(cluster)).transpose()?;
-        if let Some(registry) = &registry {
+        if let Some((registry, _)) = &registry {
             output::print_notice(&format!("kafkarium: schema registry at {}", registry.url()));
         }
         if let Some(cluster) = &hosted.cluster {

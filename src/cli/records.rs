@@ -14,7 +14,7 @@ use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::values::parse_timestamp;
 use kafkarium_protocol::batch;
-use kafkarium_schemas::{KeyOrValue, SchemaSerializer, TopicSchemas};
+use kafkarium_schemas::{KeyOrValue, SchemaSerializer, TopicSchemas, wire};
 use kafkarium_text::{OrderedJsonFields, decode_hex};
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -300,9 +300,10 @@ pub(crate) fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSche
     });
     for (part, bytes) in [(KeyOrValue::Key, &record.record.key), (KeyOrValue::Value, &record.record.value)] {
         let (name, bytes) = (part.name(), bytes.as_deref());
+        let id_header = wire::id_header(&record.record.headers, part);
         let text = match schemas
             .zip(bytes)
-            .and_then(|(schemas, bytes)| schemas.decode(&record.partition.topic, part, bytes))
+            .and_then(|(schemas, bytes)| schemas.decode(&record.partition.topic, part, bytes, id_header))
         {
             Some(Ok(text)) => Some(json!(text)),
             Some(Err(reason)) => {

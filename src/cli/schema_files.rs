@@ -23,9 +23,30 @@ pub(crate) struct SchemaFileArgs {
     /// Decode and encode keys with such a file
     #[arg(long, value_name = VALUE_NAME, value_parser = parse_schema_file, help_heading = "Schema files")]
     key_schema_file: Vec<SchemaFileArg>,
-    /// Search this folder for the imports of a .proto, before the file's folder and those above it; repeat the option for more
-    #[arg(long, value_name = "FOLDER", help_heading = "Schema files")]
+    #[command(flatten)]
+    schema_path: SchemaPathArgs,
+}
+
+/// The option that names the folders with the files that a schema file needs.
+#[derive(Debug, Clone, Args)]
+#[group(skip)]
+pub(crate) struct SchemaPathArgs {
+    /// Search this folder first for the imports, types and references of a schema file; repeat the option for more
+    #[arg(long, visible_alias = "schema-path", value_name = "FOLDER", help_heading = "Schema files")]
     proto_path: Vec<PathBuf>,
+}
+
+impl SchemaPathArgs {
+    /// The folders.
+    ///
+    /// # Errors
+    /// If one does not exist.
+    pub(crate) fn folders(&self) -> Result<&[PathBuf], CliError> {
+        match self.proto_path.iter().find(|path| !path.is_dir()) {
+            Some(path) => Err(CliError::at_path(ExitStatus::NoInput, path, "there is no such folder")),
+            None => Ok(&self.proto_path),
+        }
+    }
 }
 
 /// `--schema-file` or `--key-schema-file`.
@@ -75,17 +96,14 @@ impl SchemaFileArgs {
     /// # Errors
     /// If one cannot be used, or two are for the same records.
     pub(crate) fn load(&self) -> Result<Vec<TopicSchemaFile>, CliError> {
-        if let Some(path) = self.proto_path.iter().find(|path| !path.is_dir()) {
-            return Err(CliError::at_path(ExitStatus::NoInput, path, "there is no such folder"));
-        }
-        let mut files = Vec::new();
+        let (folders, mut files) = (self.schema_path.folders()?, Vec::new());
         for (part, args) in [(KeyOrValue::Value, &self.schema_file), (KeyOrValue::Key, &self.key_schema_file)] {
             for (index, SchemaFileArg { topics, path, message }) in args.iter().enumerate() {
                 if args[..index].iter().any(|earlier| earlier.topics == *topics) {
                     let topics = if topics == "*" { "all topics: write TOPIC=FILE" } else { topics };
                     return Err(CliError::usage(format!("two schema files are for the {}s of {topics}", part.name())));
                 }
-                let schema = LocalSchema::load(path, message.as_deref(), &self.proto_path);
+                let schema = LocalSchema::load(path, message.as_deref(), folders);
                 files.push(TopicSchemaFile::new(topics.clone(), part, schema.map_err(|error| to_cli_error(&error))?));
             }
         }

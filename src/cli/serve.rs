@@ -19,6 +19,8 @@ use kafkarium_config::options::{ClusterOptions, Durability};
 use kafkarium_http::HttpServer;
 use kafkarium_live::events::{self, JsonEventEncoder};
 use kafkarium_live::{BrokerOrHostEvent, ClusterStartError, LiveCluster};
+use kafkarium_schemas::CompatibilityLevel;
+use kafkarium_schemas::registry::SchemaRegistry;
 use kafkarium_text::escape;
 use kafkarium_view::cluster_api::ClusterApi;
 use serde_json::{Value, json};
@@ -58,23 +60,30 @@ pub(crate) struct LiveClusterWithServers {
     pub cluster: LiveCluster,
     http_server: Option<HttpServer>,
     registry: Option<HttpServer>,
+    /// The registry's state, and the compatibility level that a compose file names.
+    default_compatibility: Option<(Arc<SchemaRegistry>, CompatibilityLevel)>,
     /// The commands of `--init`, and how they reach the cluster.
     init: Option<(InitFile, InitTarget)>,
-    /// Whether [`LiveClusterWithServers::initialize`] has users or commands.
+    /// Whether [`LiveClusterWithServers::initialize`] has users, topics or commands.
     pub needs_initialization: bool,
     _control: ControlSocketServer,
 }
 
 impl LiveClusterWithServers {
-    /// Creates the users, and runs the commands of `--init` unless `shutdown` is set meanwhile. The brokers have to be ready.
+    /// Creates the users and topics, and runs the commands of `--init` unless `shutdown` is set meanwhile. The brokers have to be ready.
     ///
     /// # Errors
     /// Why a user cannot be created, or which command has failed.
     pub(crate) fn initialize(&self, shutdown: &AtomicBool) -> CliResult {
         self.cluster.wait_for_leaders();
-        self.cluster.create_users().map_err(CliError::failed)?;
+        // The console stays open after this error, so clients must not wait for ever.
+        self.cluster.create_users().map_err(CliError::failed).inspect_err(|_| self.cluster.admit_all())?;
+        self.cluster.create_initial_topics()?;
+        if let Some((registry, level)) = &self.default_compatibility {
+            registry.set_default_compatibility(*level).map_err(|error| CliError::failed(error.message))?;
+        }
         if let Some((file, target)) = &self.init {
-            file.run(target, shutdown)?;
+            file.run(target, &self.cluster, shutdown)?;
         }
         self.cluster.set_initializing(false);
         Ok(())
@@ -117,12 +126,16 @@ impl LiveClusterWithServers {
 /// If a port or the data are taken, or a setting is wrong: each with what the user can do.
 pub(crate) fn start_cluster(
     args: &LiveClusterArgs,
-    options: ClusterOptions,
+    mut options: ClusterOptions,
 ) -> Result<LiveClusterWithServers, CliError> {
     let init_file = args.init.as_deref().map(InitFile::read).transpose()?;
-    let needs_initialization = init_file.is_some() || options.is_secure || !options.users.is_empty();
-    let (listener_lines, keeps_data) = (options.listener_lines(), options.durability != Durability::Memory);
-    let (listener, registry_listener) = (args.http.bind()?, args.registry.bind(&args.http)?);
+    let needs_initialization = args.has_project(&options) || options.is_secure || !options.users.is_empty();
+    options.holds_clients = needs_initialization;
+    let notices = [options.notices.clone(), options.listener_lines()].concat();
+    let (imported, keeps_data) = (options.registry.clone(), options.durability != Durability::Memory);
+    let level = imported.as_ref().and_then(|registry| CompatibilityLevel::from_name(registry.compatibility.as_ref()?));
+    let listener = args.http.bind()?;
+    let registry_listener = args.registry.bind(&args.http, imported.map(|registry| registry.port))?;
     let mut data = DataDir::open(&options.data_location).map_err(CliError::from)?;
     let socket = args.socket.clone().unwrap_or_else(|| data.default_socket_path());
     // The file can be read in another folder.
@@ -136,8 +149,8 @@ pub(crate) fn start_cluster(
         .transpose()
         .inspect_err(|_| cluster.shut_down())?;
     let registry = registry_listener.map(|listener| listener.serve_registry(&cluster)).transpose();
-    let registry = registry.inspect_err(|_| cluster.shut_down())?;
-    listener_lines.iter().for_each(|line| output::print_notice(&format!("kafkarium: {line}")));
+    let (registry, schemas) = registry.inspect_err(|_| cluster.shut_down())?.unzip();
+    notices.iter().for_each(|line| output::print_notice(&format!("kafkarium: {line}")));
     let target = InitTarget {
         bootstrap_servers: cluster.internal_bootstrap_servers(),
         socket: std::path::absolute(&socket)?,
@@ -147,7 +160,16 @@ pub(crate) fn start_cluster(
         keeps_data,
     };
     let init = init_file.map(|file| (file, target));
-    Ok(LiveClusterWithServers { cluster, http_server, registry, init, needs_initialization, _control: control })
+    let default_compatibility = schemas.zip(level);
+    Ok(LiveClusterWithServers {
+        cluster,
+        http_server,
+        registry,
+        default_compatibility,
+        init,
+        needs_initialization,
+        _control: control,
+    })
 }
 
 /// Listens for the commands of other processes.
@@ -167,19 +189,31 @@ pub(crate) fn bind_control_socket(
 /// # Errors
 /// Why they cannot start, with what the user can do.
 pub(crate) fn start_brokers(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, CliError> {
-    let has_configured_listeners = options.has_configured_listeners;
-    LiveCluster::start(options, data).map_err(|error| to_cli_error(error, has_configured_listeners))
+    let (has_configured_listeners, is_of_compose) = (options.has_configured_listeners, !options.broker_ids.is_empty());
+    LiveCluster::start(options, data).map_err(|error| to_cli_error(error, has_configured_listeners, is_of_compose))
 }
 
-fn to_cli_error(error: ClusterStartError, has_configured_listeners: bool) -> CliError {
+fn to_cli_error(error: ClusterStartError, has_configured_listeners: bool, is_of_compose: bool) -> CliError {
+    let owner =
+        |port| ports::describe_listening_process(port).map(|process| format!(" by {process}")).unwrap_or_default();
+    let port_in_use = match &error {
+        ClusterStartError::PortInUse { address, .. } => Some(address.port()),
+        ClusterStartError::Listen { address, error } if error.kind() == io::ErrorKind::AddrInUse => {
+            Some(address.port())
+        }
+        _ => None,
+    };
+    if let Some(port) = port_in_use.filter(|_| is_of_compose) {
+        let remedy = "stop that program, or the file's own brokers with `docker compose stop`";
+        return CliError::new(ExitStatus::PortInUse, format!("port {port} is in use{}: {remedy}", owner(port)));
+    }
     match &error {
         ClusterStartError::PortInUse { address, free, port_count: needed, .. } => {
             let port = address.port();
             // The same ports that the console's page offers.
             let count = u8::try_from(*needed).unwrap_or(u8::MAX);
             let free = ports::find_free_range(address.ip(), port, count).map_or(*free, |(first, _)| first);
-            let owner =
-                ports::describe_listening_process(port).map(|process| format!(" by {process}")).unwrap_or_default();
+            let owner = owner(port);
             let remedy = match has_configured_listeners {
                 true => "change the port in listeners and advertised.listeners".to_owned(),
                 false => format!("--port {free}"),
@@ -187,9 +221,7 @@ fn to_cli_error(error: ClusterStartError, has_configured_listeners: bool) -> Cli
             let reason = format!("port {port} is in use{owner}; free ports begin at {free}: {remedy}");
             CliError::new(ExitStatus::PortInUse, reason)
         }
-        ClusterStartError::Listen { error: cause, .. } if cause.kind() == std::io::ErrorKind::AddrInUse => {
-            CliError::new(ExitStatus::PortInUse, error.to_string())
-        }
+        _ if port_in_use.is_some() => CliError::new(ExitStatus::PortInUse, error.to_string()),
         ClusterStartError::Setting { .. } | ClusterStartError::Settings(_) => CliError::usage(error),
         _ => CliError::new(ExitStatus::Io, error.to_string()),
     }

@@ -6,9 +6,11 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
 use super::input;
 use super::output::{self, OutputFormat};
+use super::schema_files::{SchemaPathArgs, to_cli_error};
 use super::schemas::RegistryUrlArgs;
 use clap::{Args, Subcommand, ValueEnum};
 use kafkarium_schemas::cache::SchemaCache;
+use kafkarium_schemas::local::{SchemaFileError, SchemaFiles, type_of_file};
 use kafkarium_schemas::{Json, RawSchema, SchemaReference, SchemaType};
 use kafkarium_text::FileSizeLimit;
 use std::path::{Path, PathBuf};
@@ -51,9 +53,12 @@ enum SchemasCommand {
         /// The schema's format [default: by the file's extension: .avsc, .json or .proto]
         #[arg(long = "type", value_enum, value_name = "TYPE")]
         kind: Option<SchemaTypeArg>,
-        /// A schema that it imports, by its name there; repeat the option for more [default version: the latest]
+        /// A schema that it imports, by its name there; repeat the option for more [default: the files that it names are
+        /// registered too; default version: the latest]
         #[arg(long = "reference", value_name = "NAME=SUBJECT[:VERSION]", value_parser = parse_reference)]
         references: Vec<ReferenceArg>,
+        #[command(flatten)]
+        schema_path: SchemaPathArgs,
     },
 }
 
@@ -114,11 +119,18 @@ impl SchemasArgs {
                 let version = registry.fetch_version(subject, *version).map_err(CliError::failed)?;
                 self.print(&version, version.get_str("schema").unwrap_or_default())
             }
-            SchemasCommand::Register { subject, file, kind, references } => {
+            SchemasCommand::Register { subject, file, kind, references, schema_path } => {
                 self.cluster.check_writable()?;
-                let schema = read_schema(file, *kind, references, &registry)?;
-                let version = registry.register(subject, &schema).map_err(CliError::failed)?;
-                self.print(&version, &describe_version(&version))
+                let files = read_schema(file, *kind, references, schema_path.folders()?, &registry)?;
+                let versions = registry.register_files(subject, &files).map_err(CliError::failed)?;
+                for import in &files.removed_imports {
+                    output::print_notice(&format!(
+                        "The import {import} is not found, so the schema has no custom options: --proto-path names its folder."
+                    ));
+                }
+                let (version, imports) = versions.split_last().expect("the schema itself is one");
+                imports.iter().for_each(|import| output::print_notice(&describe_version(import)));
+                self.print(version, &describe_version(version))
             }
         }
     }
@@ -135,14 +147,23 @@ fn read_schema(
     file: &Path,
     kind: Option<SchemaTypeArg>,
     references: &[ReferenceArg],
+    import_paths: &[PathBuf],
     registry: &SchemaCache,
-) -> Result<RawSchema, CliError> {
-    let kind = match (kind, file.extension().and_then(|extension| extension.to_str())) {
-        (Some(SchemaTypeArg::Avro), _) | (None, Some("avsc")) => SchemaType::Avro,
-        (Some(SchemaTypeArg::Json), _) | (None, Some("json")) => SchemaType::Json,
-        (Some(SchemaTypeArg::Protobuf), _) | (None, Some("proto")) => SchemaType::Protobuf,
-        (None, _) => return Err(CliError::usage("the schema's format is unknown: use --type avro, json or protobuf")),
+) -> Result<SchemaFiles, CliError> {
+    let kind = match kind {
+        Some(SchemaTypeArg::Avro) => SchemaType::Avro,
+        Some(SchemaTypeArg::Json) => SchemaType::Json,
+        Some(SchemaTypeArg::Protobuf) => SchemaType::Protobuf,
+        None => (type_of_file(file))
+            .ok_or_else(|| CliError::usage("the schema's format is unknown: use --type avro, json or protobuf"))?,
     };
+    if references.is_empty() && file.is_file() {
+        return SchemaFiles::load(file, Some(kind), import_paths).map_err(|error| match error {
+            // The exit code of a schema that the registry refuses.
+            SchemaFileError::Invalid { .. } => CliError::failed(error),
+            SchemaFileError::Unreadable { .. } => to_cli_error(&error),
+        });
+    }
     let schema = if file.as_os_str() == "-" {
         input::read_stdin_text(FileSizeLimit::SCHEMA)?
     } else {
@@ -154,5 +175,6 @@ fn read_schema(
         Ok(SchemaReference { name: name.clone(), subject: subject.clone(), version })
     };
     let references = references.iter().map(resolve).collect::<Result<_, CliError>>()?;
-    Ok(RawSchema { kind, schema, references, metadata: None, rule_set: None })
+    let root = RawSchema { references, ..RawSchema::from_text(kind, schema) };
+    Ok(SchemaFiles { imports: Vec::new(), root, removed_imports: Vec::new() })
 }

@@ -33,10 +33,11 @@ const READY_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Options without a use in a simulated cluster, which are refused.
-const SIM_CONFLICTS: [&str; 19] = [
+const SIM_CONFLICTS: [&str; 20] = [
     "incident",
     "data",
     "config",
+    "compose",
     "ready_file",
     "controllers",
     "timing",
@@ -69,7 +70,7 @@ pub(crate) struct UpArgs {
     seed: Option<u64>,
     #[command(flatten)]
     class: ClassArgs,
-    /// Start without the demo workload, as with --init
+    /// Start without the demo workload, as with --init and --compose
     #[arg(long, help_heading = "Console")]
     empty: bool,
     #[command(flatten)]
@@ -128,11 +129,11 @@ impl UpArgs {
             output::print_notice(&format!("kafkarium: {also}"));
         }
         // What keeps a broker from it, the console shows.
-        let has_commands = self.host.init.is_some();
+        let has_commands = self.host.has_project(&options);
         let timeout = if has_commands { serve::READY_TIMEOUT } else { READY_TIMEOUT };
         let unready = cluster.wait_ready(timeout).err().filter(|error| !error.has_serving_brokers());
         if let Some(error) = unready.as_ref().filter(|_| has_commands) {
-            return Err(CliError::failed(format!("the brokers did not become ready for --init: {error}")));
+            return Err(CliError::failed(format!("the brokers did not become ready: {error}")));
         }
         let is_ready = unready.is_none();
         let must_announce = ready.is_some() || hosted.needs_initialization;
@@ -142,8 +143,8 @@ impl UpArgs {
         }
         cluster.spawn_preferred_leader_restore();
         let mut backend = LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start);
-        // The demo would write into the topics of `--init`.
-        if !self.empty && self.host.init.is_none() {
+        // The demo would write into the project's topics.
+        if !self.empty && !has_commands {
             cluster.start_demo_load();
         }
         let hosted = &hosted;

@@ -13,7 +13,7 @@ use axum::http::StatusCode;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use kafkarium_command::{DisplayRecord, RawRecordFields};
 use kafkarium_view::record_access::{RecordAccessError, RecordPosition, RecordQuery, RecordToProduce};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use std::time::Duration;
 use utoipa::ToSchema;
 
@@ -38,19 +38,39 @@ struct NewRecord {
     key_base64: Option<String>,
     /// Default: a tombstone.
     value_base64: Option<String>,
-    headers: Option<Vec<RecordHeader>>,
+    headers: Option<Vec<NewRecordHeader>>,
     /// Default: by key, as Kafka's Java client chooses; without a key in turn.
     partition: Option<i32>,
     /// Milliseconds since 1970 UTC. Default: now.
     timestamp_ms: Option<i64>,
 }
 
-/// A header as text. Bytes that are not UTF-8 are read as `\xNN`, and null as an empty text.
-#[derive(Serialize, Deserialize, ToSchema)]
+/// A header to write. Without a value it is null.
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+struct NewRecordHeader {
+    key: String,
+    /// As text.
+    value: Option<String>,
+    /// As bytes, which override the text. `null` is a null header, as in a record that was read.
+    #[serde(default, deserialize_with = "deserialize_present")]
+    #[schema(value_type = Option<String>)]
+    value_base64: Option<Option<String>>,
+}
+
+/// Distinguishes a field that is `null` from a missing one.
+fn deserialize_present<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Option<String>>, D::Error> {
+    Option::deserialize(field).map(Some)
+}
+
+/// A header that was read.
+#[derive(Serialize, ToSchema)]
 struct RecordHeader {
     key: String,
+    /// As text: `\xNN` for bytes that are not UTF-8, and empty for null.
     value: String,
+    /// The bytes in the log; `None` for null.
+    value_base64: Option<String>,
 }
 
 /// Selects committed records of a topic, from its start.
@@ -94,11 +114,14 @@ impl TryFrom<NewRecord> for RecordToProduce {
             let bytes = text.map(|text| BASE64_STANDARD.decode(text)).transpose();
             bytes.map_err(|error| invalid(format!("`{name}` is not base64: {error}")))
         };
-        let headers = record.headers.into_iter().flatten();
+        let headers = record.headers.into_iter().flatten().map(|header| match header.value_base64 {
+            Some(bytes) => Ok((header.key, decode("value_base64", bytes)?)),
+            None => Ok((header.key, header.value.map(String::into_bytes))),
+        });
         let fields = RawRecordFields {
             key: decode("key_base64", record.key_base64)?,
             value: decode("value_base64", record.value_base64)?,
-            headers: headers.map(|header| (header.key, Some(header.value.into_bytes()))).collect(),
+            headers: headers.collect::<Result<_, HttpError>>()?,
         };
         Ok(RecordToProduce { fields, partition: record.partition, timestamp_ms: record.timestamp_ms })
     }
@@ -107,6 +130,11 @@ impl TryFrom<NewRecord> for RecordToProduce {
 impl From<DisplayRecord> for ConsumedRecord {
     fn from(record: DisplayRecord) -> ConsumedRecord {
         let original = record.original_bytes();
+        let to_header = |((key, value), (_, bytes)): (_, (_, Option<Vec<u8>>))| RecordHeader {
+            key,
+            value,
+            value_base64: bytes.map(|bytes| BASE64_STANDARD.encode(bytes)),
+        };
         ConsumedRecord {
             partition: record.partition,
             offset: record.offset,
@@ -115,7 +143,7 @@ impl From<DisplayRecord> for ConsumedRecord {
             value: record.value,
             key_base64: original.key.map(|bytes| BASE64_STANDARD.encode(bytes)),
             value_base64: original.value.map(|bytes| BASE64_STANDARD.encode(bytes)),
-            headers: record.headers.into_iter().map(|(key, value)| RecordHeader { key, value }).collect(),
+            headers: record.headers.into_iter().zip(original.headers).map(to_header).collect(),
         }
     }
 }

@@ -19,9 +19,9 @@ use axum::{RequestExt, Router};
 use futures_util::future::BoxFuture;
 use kafkarium_schemas::registry::{
     LENIENT, REQUEST_BYTES_MAX, RegisterSchemaRequest, RegistryError, RegistryMode, RegistryState, SchemaRegistry,
-    SchemaVersion, SoftDeleteFilter, SubjectConfig, compatibility_policy_name,
+    SchemaVersion, SoftDeleteFilter, SubjectConfig, compatibility_policy_name, without_default_context,
 };
-use kafkarium_schemas::{CompatibilityLevel, Json, SchemaType};
+use kafkarium_schemas::{CompatibilityLevel, Json, RawSchema, SchemaType};
 use serde::Deserialize;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -62,6 +62,7 @@ struct RegistryPathParams {
     subject: String,
     version: String,
     id: String,
+    guid: String,
 }
 
 /// The path parameters, the query and the body of a request.
@@ -90,6 +91,11 @@ impl SchemaRegistryRequest {
     /// The subject; empty for the settings of all.
     fn subject(&self) -> &str {
         &self.path_params.subject
+    }
+
+    /// The prefix of the subjects to list.
+    fn subject_prefix(&self) -> &str {
+        without_default_context(self.query_param("subjectPrefix").unwrap_or_default())
     }
 
     fn version(&self) -> HandlerResult<Option<i32>> {
@@ -159,11 +165,15 @@ fn parse_version(text: &str) -> HandlerResult<Option<i32>> {
     }
 }
 
-/// A version as the registry returns it.
-fn version_json(subject: &str, version: i32, entry: &SchemaVersion) -> Json {
+fn guid_field(schema: &RawSchema) -> (String, Json) {
+    ("guid".to_owned(), schema.guid().to_string().into())
+}
+
+/// A version as the registry returns it. `shown` is its schema in the requested format.
+fn version_json(subject: &str, version: i32, entry: &SchemaVersion, shown: &RawSchema) -> Json {
     let mut fields = vec![("subject".to_owned(), subject.into()), ("version".to_owned(), version.into())];
-    fields.push(("id".to_owned(), entry.id.into()));
-    fields.extend(entry.source.json_fields());
+    fields.extend([("id".to_owned(), entry.id.into()), guid_field(&entry.source)]);
+    fields.extend(shown.json_fields());
     if entry.is_deleted {
         fields.push(("deleted".to_owned(), true.into()));
     }
@@ -171,7 +181,7 @@ fn version_json(subject: &str, version: i32, entry: &SchemaVersion) -> Json {
 }
 
 fn list_subjects(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    let prefix = request.query_param("subjectPrefix").filter(|prefix| *prefix != ":*:").unwrap_or_default();
+    let prefix = request.subject_prefix();
     registry.query(|state| Ok(request.paginate(state.subjects_with_prefix(prefix, request.deleted_filter()))))
 }
 
@@ -183,7 +193,7 @@ fn lookup_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
         let sorts = registration.normalize || state.effective_config(subject).normalize;
         let find = |mut registration: RegisterSchemaRequest| {
             state.parse_and_canonicalize(&mut registration.source, sorts)?;
-            Ok(state.version_with_schema(subject, &registration.source, request.bool_param("deleted")))
+            Ok(state.version_with_schema(subject, &registration.source, request.bool_param("deleted"), sorts))
         };
         // A schema without metadata of its own has that of the version before.
         let last = state.version(subject, None, false).ok().map(|(_, entry)| &*entry.source);
@@ -192,7 +202,7 @@ fn lookup_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
             found => found,
         };
         let (version, entry) = found.ok_or_else(|| registry_error(40403, format!("Schema not found in {subject}")))?;
-        Ok(version_json(subject, version, entry))
+        Ok(version_json(subject, version, entry, &entry.source))
     })
 }
 
@@ -210,12 +220,13 @@ fn list_versions(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
 }
 
 fn register_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    if request.subject().chars().any(char::is_control) {
-        return Err(registry_error(42208, "a subject's name has no control characters"));
+    if request.subject().is_empty() || request.subject().chars().any(char::is_control) {
+        return Err(registry_error(42208, "a subject's name is not empty, and has no control characters"));
     }
     let registration = RegisterSchemaRequest::from_json(&request.json_body()?, request.bool_param("normalize"))?;
     let (version, entry) = registry.register(request.subject(), registration)?;
-    let mut fields = vec![("id".to_owned(), entry.id.into()), ("version".to_owned(), version.into())];
+    let mut fields =
+        vec![("id".to_owned(), entry.id.into()), ("version".to_owned(), version.into()), guid_field(&entry.source)];
     // Python's clients take the schema in this response for the one they sent, a descriptor and no source.
     let is_included = |(name, _): &(String, Json)| name != "schema" || entry.source.kind != SchemaType::Protobuf;
     fields.extend(entry.source.json_fields().into_iter().filter(is_included));
@@ -227,7 +238,7 @@ fn get_version(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Ha
     registry.query(|state| {
         let (version, entry) = state.version(request.subject(), version, request.bool_param("deleted"))?;
         let source = state.format_schema(&entry.source, request.query_param("format"))?;
-        Ok(version_json(request.subject(), version, &SchemaVersion { source, ..entry.clone() }))
+        Ok(version_json(request.subject(), version, entry, &source))
     })
 }
 
@@ -244,7 +255,7 @@ fn get_version_by_metadata(registry: &SchemaRegistry, request: &SchemaRegistryRe
     registry.query(|state| {
         let (version, entry) = state.version_with_metadata(request.subject(), &pairs, request.bool_param("deleted"))?;
         let source = state.format_schema(&entry.source, request.query_param("format"))?;
-        Ok(version_json(request.subject(), version, &SchemaVersion { source, ..entry.clone() }))
+        Ok(version_json(request.subject(), version, entry, &source))
     })
 }
 
@@ -266,13 +277,15 @@ fn delete_version(registry: &SchemaRegistry, request: &SchemaRegistryRequest) ->
 }
 
 fn list_schemas(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    let (deleted, prefix) = (request.deleted_filter(), request.query_param("subjectPrefix").unwrap_or_default());
+    let (deleted, prefix) = (request.deleted_filter(), request.subject_prefix());
     registry.query(|state| {
         let mut found = Vec::new();
         for subject in state.subjects_with_prefix(prefix, deleted) {
             let versions = state.versions(subject, deleted)?;
             let first = if request.bool_param("latestOnly") { versions.len().saturating_sub(1) } else { 0 };
-            found.extend(versions[first..].iter().map(|(version, entry)| version_json(subject, *version, entry)));
+            found.extend(
+                versions[first..].iter().map(|(version, entry)| version_json(subject, *version, entry, &entry.source)),
+            );
         }
         Ok(request.paginate(found.into_iter()))
     })
@@ -283,14 +296,23 @@ fn list_schema_types(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerRe
 }
 
 fn get_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    let id = request.schema_id()?;
     registry.query(|state| {
+        let id = match request.path_params.guid.as_str() {
+            "" => request.schema_id()?,
+            guid => state.ids_of_guid(guid)?[0],
+        };
         let mut fields = state.format_schema(state.schema(id)?, request.query_param("format"))?.json_fields();
+        fields.push(guid_field(state.schema(id)?));
         if request.bool_param("fetchMaxId") {
             fields.push(("maxId".to_owned(), state.max_schema_id().into()));
         }
         Ok(Json::Object(fields))
     })
+}
+
+fn list_ids_of_guid(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+    let to_json = |id: i32| Json::from_fields([("context", ".".into()), ("id", id.into())]);
+    registry.query(|state| Ok(Json::from_items(state.ids_of_guid(&request.path_params.guid)?.into_iter().map(to_json))))
 }
 
 fn get_schema_text(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult<String> {
@@ -415,7 +437,7 @@ fn set_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Han
     let is_lenient = policy.transpose()?;
     let normalize = body.get("normalize").filter(|value| **value != Json::Null).map(|value| *value == Json::Bool(true));
     let config = SubjectConfig { compatibility, is_lenient, normalize };
-    let config = registry.update(|state| Ok(state.plan_set_config(request.subject(), config)))?;
+    let config = registry.update(|state| state.plan_set_config(request.subject(), config))?;
     Ok(config_json("compatibility", config))
 }
 
@@ -483,11 +505,15 @@ type RegistryWork<T> = fn(&SchemaRegistry, &SchemaRegistryRequest) -> HandlerRes
 async fn run_blocking<T: ToString + 'static>(
     work: RegistryWork<T>,
     registry: Arc<SchemaRegistry>,
-    request: SchemaRegistryRequest,
+    mut request: SchemaRegistryRequest,
     permit: Option<OwnedSemaphorePermit>,
 ) -> Response {
     let task = tokio::task::spawn_blocking(move || {
         let _permit = permit;
+        if request.subject().starts_with(':') {
+            request.path_params.subject =
+                registry.query(|state| Ok(state.resolve_subject(request.subject()).to_owned()))?;
+        }
         work(&registry, &request).map(|body| body.to_string())
     });
     task.await.map_or_else(|_| error_response(500, "the registry has failed over this"), to_response)
@@ -554,6 +580,8 @@ pub(super) fn router(registry: Arc<SchemaRegistry>, guard: HttpAccessGuard) -> R
         .route("/subjects/{subject}/versions/{version}/referencedby", get(read_handler(list_referencing_ids)))
         .route("/schemas", get(read_handler(list_schemas)))
         .route("/schemas/types", get(read_handler(list_schema_types)))
+        .route("/schemas/guids/{guid}", get(read_handler(get_schema)))
+        .route("/schemas/guids/{guid}/ids", get(read_handler(list_ids_of_guid)))
         .route("/schemas/ids/{id}", get(read_handler(get_schema)))
         .route("/schemas/ids/{id}/schema", get(read_handler(get_schema_text)))
         .route("/schemas/ids/{id}/subjects", get(read_handler(list_schema_subjects)))

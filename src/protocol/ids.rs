@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use uuid::Uuid;
 
-/// A broker's id (`node.id`), also its id as a voter or observer of the metadata quorum. From 1 up.
+/// A broker's id (`node.id`), also its id as a voter or observer of the metadata quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct BrokerId(pub i32);

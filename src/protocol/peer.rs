@@ -24,6 +24,16 @@ pub struct CausalEventId {
 impl CausalEventId {
     /// The "broker" of events that a host adds.
     pub const HOST: BrokerId = BrokerId(0);
+
+    /// The number that a broker's events follow. Those of a broker 0 begin far above those of the host.
+    pub fn initial_seq(broker: BrokerId) -> u64 {
+        if broker == CausalEventId::HOST { 1 << 40 } else { 0 }
+    }
+
+    /// Whether a host has added the event.
+    pub fn is_of_host(self) -> bool {
+        self.seq < CausalEventId::initial_seq(self.broker)
+    }
 }
 
 /// One message between two brokers.

@@ -6,9 +6,12 @@
 //!
 //! Not here: the use of the decoded text.
 
+use super::local::SchemaFiles;
+use super::wire::SchemaId;
 use super::{Json, ParsedSchema, RawSchema, SchemaReference, SchemaSerializer, wire};
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::http;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -27,19 +30,19 @@ type CachedSchema = Result<Arc<ParsedSchema>, (String, Instant)>;
 /// Schemas by their ids, each with the number of its last lookup.
 #[derive(Debug, Default)]
 struct RecentSchemas {
-    by_id: BTreeMap<i32, (CachedSchema, u64)>,
+    by_id: BTreeMap<SchemaId, (CachedSchema, u64)>,
     lookups: u64,
 }
 
 impl RecentSchemas {
-    fn get(&mut self, id: i32) -> Option<&CachedSchema> {
+    fn get(&mut self, id: SchemaId) -> Option<&CachedSchema> {
         self.lookups += 1;
         let (schema, last_lookup) = self.by_id.get_mut(&id)?;
         *last_lookup = self.lookups;
         Some(schema)
     }
 
-    fn insert(&mut self, id: i32, schema: CachedSchema) {
+    fn insert(&mut self, id: SchemaId, schema: CachedSchema) {
         self.by_id.insert(id, (schema, self.lookups));
         if self.by_id.len() > CACHED_SCHEMAS_MAX
             && let Some((&oldest, _)) = self.by_id.iter().min_by_key(|(_, (_, last_lookup))| *last_lookup)
@@ -123,23 +126,28 @@ impl SchemaCache {
     }
 
     /// The schema with an id. Waits for the registry if it is not known yet.
-    fn get_or_fetch(&self, id: i32) -> Result<Arc<ParsedSchema>, String> {
+    fn get_or_fetch(&self, id: SchemaId) -> Result<Arc<ParsedSchema>, String> {
         match self.lock().get(id) {
             Some(Ok(schema)) => return Ok(Arc::clone(schema)),
             Some(Err((reason, since))) if since.elapsed() < RETRY_BACKOFF => return Err(reason.clone()),
             _ => {}
         }
+        let kind = if matches!(id, SchemaId::Guid(_)) { "guids" } else { "ids" };
         let found =
-            self.fetch_json(&format!("/schemas/ids/{id}")).and_then(|json| self.parse_schema(&json)).map(Arc::new);
+            self.fetch_json(&format!("/schemas/{kind}/{id}")).and_then(|json| self.parse_schema(&json)).map(Arc::new);
         self.lock().insert(id, found.clone().map_err(|reason| (reason, Instant::now())));
         found
     }
 
     /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May wait for the registry.
-    pub fn decode(&self, bytes: &[u8]) -> Option<Result<String, String>> {
-        let (id, value) = wire::split_schema_id(bytes)?;
+    /// `id_header` is that of [`wire::id_header`].
+    pub fn decode(&self, bytes: &[u8], id_header: Option<&[u8]>) -> Option<Result<String, String>> {
+        let (id, value): (_, Cow<[u8]>) = match id_header.and_then(wire::split_id_header) {
+            Some((id, indexes)) => (id, [indexes, bytes].concat().into()),
+            None => wire::split_schema_id(bytes).map(|(id, value)| (SchemaId::Number(id), value.into()))?,
+        };
         let text =
-            self.get_or_fetch(id).and_then(|schema| schema.decode_to_json(value).map_err(|error| error.to_string()));
+            self.get_or_fetch(id).and_then(|schema| schema.decode_to_json(&value).map_err(|error| error.to_string()));
         Some(text.map_err(|reason| format!("schema {id}: {reason}")))
     }
 
@@ -171,6 +179,28 @@ impl SchemaCache {
         self.send_request(&path, Some(&body))
     }
 
+    /// Registers the files that a schema needs, each under its own subject, and then the schema. Returns their versions.
+    ///
+    /// # Errors
+    /// Why the registry refuses one, or that it does not respond.
+    pub fn register_files(&self, subject: &str, files: &SchemaFiles) -> Result<Vec<Json>, String> {
+        let (mut registered, mut versions) = (Vec::new(), BTreeMap::new());
+        let imports = files.imports.iter().map(|(subject, schema)| (subject.as_str(), schema));
+        for (subject, schema) in imports.chain([(subject, &files.root)]) {
+            let mut schema = schema.clone();
+            for reference in &mut schema.references {
+                reference.version = versions.get(reference.subject.as_str()).copied().unwrap_or(reference.version);
+            }
+            let is_root = registered.len() == files.imports.len();
+            let of_import = |reason| if is_root { reason } else { format!("{subject}: {reason}") };
+            let version = self.register(subject, &schema).map_err(of_import)?;
+            let number = version.get("version").and_then(Json::as_i64).and_then(|number| i32::try_from(number).ok());
+            versions.extend(number.map(|number| (subject, number)));
+            registered.push(version);
+        }
+        Ok(registered)
+    }
+
     /// The latest schema of a subject, for a producer.
     ///
     /// # Errors
@@ -199,14 +229,14 @@ mod tests {
     #[test]
     fn a_full_cache_drops_the_schema_that_was_unused_longest() {
         let mut recent = RecentSchemas::default();
-        for id in 0..2_000 {
+        for id in (0..2_000).map(SchemaId::Number) {
             if recent.get(id).is_none() {
                 recent.insert(id, Err((String::new(), Instant::now())));
             }
-            assert!(recent.get(0).is_some());
+            assert!(recent.get(SchemaId::Number(0)).is_some());
         }
         assert_eq!(recent.by_id.len(), CACHED_SCHEMAS_MAX);
-        assert_eq!([1_000, 1_001, 1_999].map(|id| recent.get(id).is_some()), [false, true, true]);
+        assert_eq!([1_000, 1_001, 1_999].map(|id| recent.get(SchemaId::Number(id)).is_some()), [false, true, true]);
     }
 
     #[test]

@@ -31,7 +31,15 @@ impl Json {
     /// # Errors
     /// Why it is not JSON, with the position.
     pub fn parse(text: &str) -> Result<Json, String> {
-        Json::parse_with_options(text, true)
+        JsonParser::new(text).parse_document()
+    }
+
+    /// The same for a text that may have the comments of Java, as Avro's parser allows.
+    ///
+    /// # Errors
+    /// Why it is not JSON, with the position.
+    pub(crate) fn parse_with_comments(text: &str) -> Result<Json, String> {
+        JsonParser { allows_comments: true, ..JsonParser::new(text) }.parse_document()
     }
 
     /// Parses a text that must not lose anything: it keeps repeated fields.
@@ -39,21 +47,7 @@ impl Json {
     /// # Errors
     /// Why it is not JSON, with the position.
     pub(crate) fn parse_with_duplicates(text: &str) -> Result<Json, String> {
-        Json::parse_with_options(text, false)
-    }
-
-    fn parse_with_options(text: &str, dedups_fields: bool) -> Result<Json, String> {
-        let mut parser = JsonParser { text, at: 0, dedups_fields, depth: 0 };
-        let value = parser.parse_value();
-        let value = value.and_then(|value| {
-            parser.skip_whitespace();
-            if parser.at == text.len() { Ok(value) } else { Err("there is more after its end") }
-        });
-        value.map_err(|reason| {
-            let before = &text[..parser.at];
-            let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-            format!("{reason} at line {} column {column}", before.matches('\n').count() + 1)
-        })
+        JsonParser { dedups_fields: false, ..JsonParser::new(text) }.parse_document()
     }
 
     /// The name of a repeated field of an object.
@@ -220,6 +214,7 @@ struct JsonParser<'a> {
     text: &'a str,
     at: usize,
     dedups_fields: bool,
+    allows_comments: bool,
     depth: usize,
 }
 
@@ -230,8 +225,33 @@ impl JsonParser<'_> {
         &self.text[self.at..]
     }
 
+    fn new(text: &str) -> JsonParser<'_> {
+        JsonParser { text, at: 0, dedups_fields: true, allows_comments: false, depth: 0 }
+    }
+
+    fn parse_document(mut self) -> Result<Json, String> {
+        let value = self.parse_value().and_then(|value| {
+            self.skip_whitespace();
+            if self.at == self.text.len() { Ok(value) } else { Err("there is more after its end") }
+        });
+        value.map_err(|reason| {
+            let before = &self.text[..self.at];
+            let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
+            format!("{reason} at line {} column {column}", before.matches('\n').count() + 1)
+        })
+    }
+
     fn skip_whitespace(&mut self) {
-        self.at = self.text.len() - self.rest().trim_start_matches([' ', '\t', '\r', '\n']).len();
+        loop {
+            self.at = self.text.len() - self.rest().trim_start_matches([' ', '\t', '\r', '\n']).len();
+            let length = match self.allows_comments.then(|| self.rest().split_at_checked(2)).flatten() {
+                Some(("//", rest)) => Some(rest.find(['\n', '\r']).unwrap_or(rest.len())),
+                Some(("/*", rest)) => rest.find("*/").map(|end| end + 2),
+                _ => None,
+            };
+            let Some(length) = length else { return };
+            self.at += 2 + length;
+        }
     }
 
     fn consume_char(&mut self, ch: char) -> bool {

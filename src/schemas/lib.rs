@@ -1,6 +1,6 @@
 //! Schemas: decoding and encoding of records, and the schema registry.
 //!
-//! A record from a schema registry's serializer starts with the id of its schema ([`wire`]). The [`registry`] returns the schema with that id.
+//! A record from a schema registry's serializer has the id of its schema in a prefix or a header ([`wire`]). The [`registry`] returns the schema with that id.
 //! [`ParsedSchema`] converts the rest to JSON and back, and checks whether one schema can read the records of another.
 //!
 //! Invariants: no schema and no record causes a panic or endless work. The error for a record that does not fit its schema has the place and the
@@ -36,11 +36,13 @@ pub use value_types::{FieldTypes, ValueTypes};
 
 use avro::AvroSchema;
 use json_schema::JsonSchema;
+use md5::{Digest, Md5};
 use protobuf::ProtobufSchema;
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
+use uuid::Uuid;
 
 /// The languages of schemas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -99,6 +101,32 @@ pub type SchemaFingerprint = [u8; SHA256_OUTPUT_LEN];
 type ResolvedReferences = Vec<(String, Arc<RawSchema>)>;
 
 impl RawSchema {
+    /// A schema without references, metadata and rules.
+    pub fn from_text(kind: SchemaType, schema: String) -> RawSchema {
+        RawSchema { kind, schema, references: Vec::new(), metadata: None, rule_set: None }
+    }
+
+    /// Its name in every registry. Without rules it is Confluent's: the MD5 of its text, references and metadata.
+    pub fn guid(&self) -> Uuid {
+        fn add_texts(json: &Json, hash: &mut Md5) {
+            json.as_str().into_iter().for_each(|text| hash.update(text));
+            json.items().iter().for_each(|item| add_texts(item, hash));
+            for (name, value) in json.fields() {
+                hash.update(name);
+                add_texts(value, hash);
+            }
+        }
+        let mut hash = Md5::new_with_prefix(&self.schema);
+        for SchemaReference { name, subject, version } in &self.references {
+            [name.as_bytes(), subject.as_bytes(), &version.to_be_bytes()].iter().for_each(|part| hash.update(part));
+        }
+        let metadata =
+            ["tags", "properties", "sensitive"].into_iter().filter_map(|part| self.metadata.as_ref()?.get(part));
+        metadata.for_each(|part| add_texts(&part.with_sorted_keys(), &mut hash));
+        self.rule_set.iter().for_each(|rules| hash.update(rules.to_string()));
+        Uuid::from_bytes(hash.finalize().into())
+    }
+
     /// Its identity, which ignores comments, white space, and the order of fields that the specification defines.
     pub fn fingerprint(&self) -> SchemaFingerprint {
         let normalized = match self.kind {
@@ -187,7 +215,11 @@ impl ParsedSchema {
             text.schema = source;
             return Ok(ParsedSchema::Protobuf(schema));
         }
-        let json = Json::parse(&text.schema)?;
+        let json = if text.kind == SchemaType::Avro {
+            Json::parse_with_comments(&text.schema)
+        } else {
+            Json::parse(&text.schema)
+        }?;
         let read = |(name, other): &(String, Arc<RawSchema>)| Ok((name.clone(), Json::parse(&other.schema)?));
         let others = others.iter().map(read).collect::<Result<Vec<(String, Json)>, String>>()?;
         if text.kind == SchemaType::Json {

@@ -4,9 +4,10 @@
 
 use super::cache::SchemaCache;
 use super::local::LocalSchema;
-use super::{SchemaMismatchError, SchemaSerializer};
+use super::{SchemaMismatchError, SchemaSerializer, wire};
 use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_protocol::records::Record;
 use std::sync::Arc;
 
 /// The key or the value of a record.
@@ -91,26 +92,45 @@ impl TopicSchemas {
     }
 
     /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May wait for the registry.
-    pub fn decode(&self, topic: &str, part: KeyOrValue, bytes: &[u8]) -> Option<Result<String, String>> {
-        let by_registry = || self.registry.as_ref()?.decode(bytes);
+    /// `id_header` is that of [`wire::id_header`].
+    pub fn decode(
+        &self,
+        topic: &str,
+        part: KeyOrValue,
+        bytes: &[u8],
+        id_header: Option<&Bytes>,
+    ) -> Option<Result<String, String>> {
+        let id_header = id_header.map(|header| &header[..]);
+        let by_registry = || self.registry.as_ref()?.decode(bytes, id_header);
         let Some(TopicSchemaFile { schema, .. }) = self.find_file(topic, part) else { return by_registry() };
-        // A plain Avro value can start like a prefix, so it comes first. The registry has the writer's own schema, so it precedes the file.
-        let decoded = schema.decode_to_json(bytes).or_else(|error| match by_registry() {
-            Some(Ok(text)) => Ok(text),
-            _ => schema.decode_prefixed(bytes).unwrap_or(Err(error)),
-        });
+        // The registry has the writer's own schema, so it precedes the file.
+        let by_writer = || by_registry()?.ok().map(Ok);
+        let decoded = match id_header.and_then(wire::split_id_header) {
+            Some((_, indexes)) => by_writer().unwrap_or_else(|| schema.decode_after_id(&[indexes, bytes].concat())),
+            // A plain Avro value can start like a prefix, so it comes first.
+            None => (schema.decode_to_json(bytes))
+                .or_else(|error| by_writer().or_else(|| schema.decode_prefixed(bytes)).unwrap_or(Err(error))),
+        };
         Some(decoded.map_err(|error: SchemaMismatchError| format!("{}: {error}", schema.name())))
     }
 
     /// Replaces a record's key and value by their JSON, and an invalid one by the reason and its bytes. False if neither has a schema.
     pub fn decode_in_place(&self, record: &mut ConsumerRecord) -> bool {
         let mut is_any = false;
-        for (part, place) in [(KeyOrValue::Key, &mut record.record.key), (KeyOrValue::Value, &mut record.record.value)]
-        {
+        let Record { key, value, headers, .. } = &mut record.record;
+        for (part, place) in [(KeyOrValue::Key, key), (KeyOrValue::Value, value)] {
             if let Some(bytes) = place
-                && let Some(decoded) = self.decode(&record.partition.topic, part, bytes)
+                && let Some(decoded) = self.decode(&record.partition.topic, part, bytes, wire::id_header(headers, part))
             {
-                *bytes = decoded.unwrap_or_else(|reason| format!("({reason}) {}", bytes.escape_ascii())).into();
+                // The reason can contain names from the record, and has to stay on one line.
+                let escape = |character: char| match character.is_control() {
+                    true => character.escape_default().to_string(),
+                    false => character.to_string(),
+                };
+                let describe = |reason: String| {
+                    format!("({}) {}", String::from_iter(reason.chars().map(escape)), bytes.escape_ascii())
+                };
+                *bytes = decoded.unwrap_or_else(describe).into();
                 is_any = true;
             }
         }

@@ -1,7 +1,15 @@
-//! The prefix of a record with a schema: a zero byte and the schema's id in four bytes, followed by the value.
+//! How a record names its schema. Its prefix is a zero byte and the schema's id in four bytes, followed by the value.
+//! A header can have the same instead, or a one and the schema's GUID (Confluent's `SchemaId`).
+
+use crate::KeyOrValue;
+use bytes::Bytes;
+use std::fmt;
+use uuid::Uuid;
 
 /// The first byte.
 const MAGIC: u8 = 0;
+/// The first byte of a header with a GUID.
+const GUID_MAGIC: u8 = 1;
 /// The bytes before the value.
 const HEADER_LEN: usize = 5;
 
@@ -11,6 +19,41 @@ pub fn split_schema_id(bytes: &[u8]) -> Option<(i32, &[u8])> {
     let (head, value) = bytes.split_at_checked(HEADER_LEN)?;
     let id = i32::from_be_bytes(head[1..].try_into().expect("four bytes"));
     (head[0] == MAGIC && id > 0).then_some((id, value))
+}
+
+/// The name of a schema in a registry.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SchemaId {
+    Number(i32),
+    Guid(Uuid),
+}
+
+impl fmt::Display for SchemaId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            SchemaId::Number(id) => id.fmt(f),
+            SchemaId::Guid(guid) => guid.fmt(f),
+        }
+    }
+}
+
+/// The header that names the schema of a record's key or value.
+pub fn id_header(headers: &[(String, Option<Bytes>)], part: KeyOrValue) -> Option<&Bytes> {
+    let name = match part {
+        KeyOrValue::Key => "__key_schema_id",
+        KeyOrValue::Value => "__value_schema_id",
+    };
+    headers.iter().rev().find(|(other, _)| other == name)?.1.as_ref()
+}
+
+/// The schema in a header, and the bytes that follow it in a prefix: Protobuf's message indexes.
+pub(crate) fn split_id_header(header: &[u8]) -> Option<(SchemaId, &[u8])> {
+    match header.split_first()? {
+        (&GUID_MAGIC, rest) => {
+            rest.split_first_chunk().map(|(guid, rest)| (SchemaId::Guid(Uuid::from_bytes(*guid)), rest))
+        }
+        _ => split_schema_id(header).map(|(id, rest)| (SchemaId::Number(id), rest)),
+    }
 }
 
 /// The bytes of a value with the id of its schema.

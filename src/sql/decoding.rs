@@ -5,7 +5,7 @@ use bytes::Bytes;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_protocol::records::Record;
 pub(super) use kafkarium_schemas::KeyOrValue;
-use kafkarium_schemas::TopicSchemas;
+use kafkarium_schemas::{TopicSchemas, wire};
 use rusqlite::ToSql;
 use rusqlite::types::{Assign, ValueRef};
 use serde_json::json;
@@ -51,9 +51,21 @@ impl SqlValueDecoder {
     }
 
     /// Decodes the key or the value of a record of a topic.
-    pub(super) fn decode<'a>(&self, topic: &str, part: KeyOrValue, bytes: Option<&'a [u8]>) -> DecodedSqlValue<'a> {
+    pub(super) fn decode_part<'a>(&self, topic: &str, part: KeyOrValue, record: &'a Record) -> DecodedSqlValue<'a> {
+        let bytes = if part == KeyOrValue::Key { &record.key } else { &record.value };
+        self.decode(topic, part, bytes.as_deref(), wire::id_header(&record.headers, part))
+    }
+
+    /// The same for its bytes, and the header that names their schema.
+    pub(super) fn decode<'a>(
+        &self,
+        topic: &str,
+        part: KeyOrValue,
+        bytes: Option<&'a [u8]>,
+        id_header: Option<&Bytes>,
+    ) -> DecodedSqlValue<'a> {
         let Some(bytes) = bytes else { return DecodedSqlValue::Null };
-        match self.schemas.as_ref().and_then(|schemas| schemas.decode(topic, part, bytes)) {
+        match self.schemas.as_ref().and_then(|schemas| schemas.decode(topic, part, bytes, id_header)) {
             Some(Ok(text)) => return DecodedSqlValue::Text(Cow::Owned(text)),
             // A key may be a number that begins like that.
             Some(Err(reason)) if part == KeyOrValue::Value => {
@@ -98,13 +110,21 @@ pub(super) struct SqlRecordRow {
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
     pub headers: Option<String>,
+    /// The headers that name the schemas of the key and the value.
+    pub id_headers: [Option<Bytes>; 2],
+}
+
+/// The headers that name the schemas of a record's key and value.
+pub(super) fn id_headers(record: &Record) -> [Option<Bytes>; 2] {
+    [KeyOrValue::Key, KeyOrValue::Value].map(|part| wire::id_header(&record.headers, part).cloned())
 }
 
 impl SqlRecordRow {
     pub(crate) fn from_record(partition: i32, record: Record, needs_headers: bool) -> SqlRecordRow {
         let headers = if needs_headers { headers_to_json(&record.headers) } else { None };
+        let id_headers = id_headers(&record);
         let Record { offset, timestamp, key, value, .. } = record;
-        SqlRecordRow { partition, offset, timestamp, key, value, headers }
+        SqlRecordRow { partition, offset, timestamp, key, value, headers, id_headers }
     }
 }
 
@@ -129,10 +149,10 @@ mod tests {
     fn bytes_that_are_text_are_text() {
         let decoder = SqlValueDecoder::default();
         assert_eq!(
-            decoder.decode("t", KeyOrValue::Value, Some(b"{\"a\":1}")),
+            decoder.decode("t", KeyOrValue::Value, Some(b"{\"a\":1}"), None),
             DecodedSqlValue::Text("{\"a\":1}".into())
         );
-        assert_eq!(decoder.decode("t", KeyOrValue::Key, Some(b"\xff\x00")), DecodedSqlValue::Blob(b"\xff\x00"));
+        assert_eq!(decoder.decode("t", KeyOrValue::Key, Some(b"\xff\x00"), None), DecodedSqlValue::Blob(b"\xff\x00"));
     }
 
     #[test]

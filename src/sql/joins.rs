@@ -112,8 +112,8 @@ fn copy_topic_into_table(db: &Connection, shared: &SqlContext, topic: &str) -> R
     let mut feed = shared.open_reader(topic, &TopicScanRange::default());
     db.execute_batch("begin")?;
     let mut take = |partition: i32, record: &Record| {
-        let key = shared.decoder.decode(topic, KeyOrValue::Key, record.key.as_deref());
-        let value = shared.decoder.decode(topic, KeyOrValue::Value, record.value.as_deref());
+        let key = shared.decoder.decode_part(topic, KeyOrValue::Key, record);
+        let value = shared.decoder.decode_part(topic, KeyOrValue::Value, record);
         shared.monitor.count_record();
         shared.count_value_format(&value);
         let headers = decoding::headers_to_json(&record.headers);

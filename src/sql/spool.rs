@@ -46,16 +46,28 @@ impl SqlJoinTopicCache {
         // Without a name it is a private temporary file.
         let db = Connection::open("").map_err(temp_file_error)?;
         let make = "pragma journal_mode = off; pragma synchronous = off;
-            create table record (key text, partition, offset, timestamp, raw_key, raw_value, headers); begin";
+            create table record (key text, partition, offset, timestamp, raw_key, raw_value, headers, key_id, value_id); begin";
         db.execute_batch(make).map_err(temp_file_error)?;
-        let insert = "insert into record values (?1, ?2, ?3, ?4, ?5, ?6, ?7)";
+        let insert = "insert into record values (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)";
         while let Some((partition, records)) = reader.next_records()? {
             let mut statement = db.prepare_cached(insert).map_err(temp_file_error)?;
             for record in records {
                 let (raw_key, raw_value) = (record.key.as_deref(), record.value.as_deref());
-                let key = shared.decoder.decode(topic, KeyOrValue::Key, raw_key);
+                let key = shared.decoder.decode_part(topic, KeyOrValue::Key, &record);
                 let headers = super::decoding::headers_to_json(&record.headers);
-                let row = params![key, partition, record.offset, record.timestamp, raw_key, raw_value, headers];
+                let id_headers = super::decoding::id_headers(&record);
+                let [key_id, value_id] = id_headers.each_ref().map(Option::as_deref);
+                let row = params![
+                    key,
+                    partition,
+                    record.offset,
+                    record.timestamp,
+                    raw_key,
+                    raw_value,
+                    headers,
+                    key_id,
+                    value_id
+                ];
                 statement.execute(row).map_err(temp_file_error)?;
             }
         }
@@ -77,7 +89,7 @@ impl SqlJoinTopicCache {
             self.has_index = true;
         }
         let condition = if position.key.is_some() { "key = ?2 and" } else { "?2 is null and" };
-        let columns = "rowid, partition, offset, timestamp, raw_key, raw_value, headers";
+        let columns = "rowid, partition, offset, timestamp, raw_key, raw_value, headers, key_id, value_id";
         let sql = format!("select {columns} from record where {condition} rowid > ?1 order by rowid limit {PAGE_ROWS}");
         let mut statement = self.db.prepare_cached(&sql)?;
         let mut rows = statement.query(params![position.row, position.key])?;
@@ -87,7 +99,15 @@ impl SqlJoinTopicCache {
             let bytes = |column| Ok::<_, rusqlite::Error>(row.get::<_, Option<Vec<u8>>>(column)?.map(Bytes::from));
             let (partition, offset, timestamp) = (row.get(1)?, row.get(2)?, row.get(3)?);
             let (key, value, headers) = (bytes(4)?, bytes(5)?, row.get(6)?);
-            page.push(SqlRecordRow { partition, offset, timestamp, key, value, headers });
+            page.push(SqlRecordRow {
+                partition,
+                offset,
+                timestamp,
+                key,
+                value,
+                headers,
+                id_headers: [bytes(7)?, bytes(8)?],
+            });
         }
         Ok(page)
     }

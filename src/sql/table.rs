@@ -219,7 +219,12 @@ impl SqlTopicTableCursor {
 
     /// The value of a row as the statement needs it; `None` if it is null or stays in bytes.
     fn decode_value(&self, row: &SqlRecordRow) -> Option<String> {
-        let value = self.shared.decoder.decode(&self.topic, KeyOrValue::Value, row.value.as_deref());
+        let value = self.shared.decoder.decode(
+            &self.topic,
+            KeyOrValue::Value,
+            row.value.as_deref(),
+            row.id_headers[1].as_ref(),
+        );
         self.shared.count_value_format(&value);
         let DecodedSqlValue::Text(text) = value else { return None };
         let project = |fields| lock_unpoisoned(&self.shared.json_indexes).get(&text)?.project(fields);
@@ -292,9 +297,12 @@ unsafe impl VTabCursor for SqlTopicTableCursor {
             0 => context.set_result(row.partition),
             1 => context.set_result(row.offset),
             2 => context.set_result(row.timestamp),
-            KEY_COLUMN => {
-                context.set_result(self.shared.decoder.decode(&self.topic, KeyOrValue::Key, row.key.as_deref()))
-            }
+            KEY_COLUMN => context.set_result(self.shared.decoder.decode(
+                &self.topic,
+                KeyOrValue::Key,
+                row.key.as_deref(),
+                row.id_headers[0].as_ref(),
+            )),
             VALUE_COLUMN => match self.value_text.get_or_init(|| self.decode_value(row)) {
                 Some(text) => context.set_result(text),
                 None => context.set_result(row.value.as_deref()),

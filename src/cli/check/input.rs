@@ -2,16 +2,14 @@
 
 use crate::cli::exit::{CliError, ExitStatus};
 use crate::cli::input::read_text_file;
-use crate::cli::schema_files::to_cli_error;
+use crate::cli::schema_files::{SchemaPathArgs, to_cli_error};
 use clap::Args;
 use kafkarium_check::{InputTemplates, InputValues, split_templates};
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_schemas::ParsedSchema;
 use kafkarium_schemas::cache::SchemaCache;
-use kafkarium_schemas::local::load_for_registry;
+use kafkarium_schemas::local::SchemaFiles;
 use kafkarium_text::FileSizeLimit;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 /// The subject of a schema for input whose topic is not named.
 const UNNAMED_SUBJECT: &str = "kafkarium-check-value";
@@ -30,6 +28,8 @@ pub(super) struct CheckInputArgs {
     /// Also as TOPIC=FILE
     #[arg(long, value_name = "FILE", help_heading = "Input")]
     schema: Vec<PathBuf>,
+    #[command(flatten)]
+    schema_path: SchemaPathArgs,
     /// A header of the input records, which can have {key}; repeat the option for more
     #[arg(long = "header", value_name = "NAME=VALUE", help_heading = "Input")]
     headers: Vec<KeyValueArg>,
@@ -92,7 +92,7 @@ impl CheckInputArgs {
         let mut serializer = None;
         if let Some(path) = argument_for(&files, reads, topic)?.or(argument_for(&files, reads, None)?).map(Path::new) {
             let subject = topic.map_or(UNNAMED_SUBJECT.to_owned(), |topic| format!("{topic}-value"));
-            let sample = register_schema(path, &subject, schemas)?;
+            let sample = register_schema(path, self.schema_path.folders()?, &subject, schemas)?;
             if templates.is_empty() {
                 let no_sample = |reason| format!("no value can be made from it ({reason}): use --value or --input");
                 templates.push(sample.map_err(|reason| CliError::at_path(ExitStatus::Usage, path, no_sample(reason)))?);
@@ -111,14 +111,15 @@ fn read_templates(path: &Path) -> Result<Vec<String>, CliError> {
 }
 
 /// Registers the schema of a file with its imports. Returns an example value, or why there is none.
-fn register_schema(path: &Path, subject: &str, schemas: &SchemaCache) -> Result<Result<String, String>, CliError> {
+fn register_schema(
+    path: &Path,
+    import_paths: &[PathBuf],
+    subject: &str,
+    schemas: &SchemaCache,
+) -> Result<Result<String, String>, CliError> {
     let invalid = |reason: String| CliError::at_path(ExitStatus::Usage, path, reason);
-    let mut imports = load_for_registry(path).map_err(|error| to_cli_error(&error))?;
-    let (_, raw) = imports.pop().expect("the file itself");
-    let others: Vec<_> = imports.iter().map(|(name, import)| (name.clone(), Arc::new(import.clone()))).collect();
-    let schema = ParsedSchema::parse(&mut raw.clone(), &others, false).map_err(invalid)?;
-    for (subject, schema) in imports.iter().map(|(name, import)| (name.as_str(), import)).chain([(subject, &raw)]) {
-        schemas.register(subject, schema).map_err(invalid)?;
-    }
-    Ok(schema.sample(&raw.schema).map(|sample| sample.to_string()).map_err(|error| error.to_string()))
+    let files = SchemaFiles::load(path, None, import_paths).map_err(|error| to_cli_error(&error))?;
+    let schema = files.parse().map_err(invalid)?;
+    schemas.register_files(subject, &files).map_err(invalid)?;
+    Ok(schema.sample(&files.root.schema).map(|sample| sample.to_string()).map_err(|error| error.to_string()))
 }

@@ -257,7 +257,7 @@ impl CheckArgs {
             keeps_data: false,
         };
         let _control = bind_control_socket(&target.socket, Arc::clone(api))?;
-        file.run(&target, cancel)
+        file.run(&target, cluster, cancel)
     }
 
     fn start_cluster(&self) -> Result<LiveCluster, CliError> {

@@ -71,6 +71,10 @@ impl CellConverter {
         self.types.intersects(ValueTypes::NUMBER) || self.types.intersects(ValueTypes::DECIMAL) && !self.takes_text()
     }
 
+    fn takes_fractions(&self) -> bool {
+        self.types.contains(ValueTypes::NUMBER) || self.types.intersects(ValueTypes::DECIMAL)
+    }
+
     /// Whether its cells decide its decimal sign.
     pub(crate) fn detects_sign(&self) -> bool {
         self.fixed_sign.is_none() && self.takes_numbers()
@@ -130,7 +134,14 @@ impl CellConverter {
             (None, Some(with_comma)) => self.choose_reading(cell, with_point, with_comma, has_file_commas)?,
         };
         let is_taken = |number: &String| self.types.contains(ValueTypes::NUMBER) || !number.contains(['.', 'e', 'E']);
-        Ok(number.filter(|number| is_taken(number) || !self.takes_text()))
+        let number = number.filter(|number| is_taken(number) || !self.takes_text());
+        // Data frames write `12.0` in a column of integers that has a gap.
+        Ok(number.map(|number| match number.split_once('.') {
+            Some((whole, fraction)) if !self.takes_fractions() && fraction.bytes().all(|digit| digit == b'0') => {
+                whole.into()
+            }
+            _ => number,
+        }))
     }
 
     fn choose_reading(
@@ -142,8 +153,7 @@ impl CellConverter {
     ) -> Result<Option<String>, String> {
         let sign = self.used_sign.unwrap_or_else(|| self.observed_sign());
         self.used_sign = Some(sign);
-        let takes_fractions = self.types.contains(ValueTypes::NUMBER) || self.types.intersects(ValueTypes::DECIMAL);
-        let suggests_comma = self.stats.fits_decimal_comma() && (has_file_commas || !takes_fractions);
+        let suggests_comma = self.stats.fits_decimal_comma() && (has_file_commas || !self.takes_fractions());
         match (sign, with_point) {
             (ObservedSign::Comma, _) => Ok(Some(with_comma)),
             (ObservedSign::Point, with_point) if !suggests_comma => Ok(with_point),

@@ -169,7 +169,7 @@ fn read_with_schema(part: KeyOrValue, name: &str, schema: &str, table: &str) -> 
     let records = records_of(table, &InputRecordParser { encoders, ..InputRecordParser::default() })?;
     let decode = |record: ProducerRecord| {
         let bytes = if part == KeyOrValue::Key { record.key } else { record.value };
-        schemas.decode("t", part, &bytes.expect("not null")).expect("a schema").expect("valid")
+        schemas.decode("t", part, &bytes.expect("not null"), None).expect("a schema").expect("valid")
     };
     Ok(records.into_iter().map(decode).collect::<Vec<_>>().join(" "))
 }

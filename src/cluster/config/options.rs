@@ -39,11 +39,33 @@ pub struct ExtraAdvertisedListener {
     pub first_port: u16,
 }
 
-impl ExtraAdvertisedListener {
-    /// A broker's second port.
-    pub fn port_of(&self, broker: BrokerId) -> u16 {
-        self.first_port.saturating_add(u16::try_from(broker.0 - 1).unwrap_or(0))
+/// A listener's port of the broker at an index, from 0: that in `ports`, or without such a list the one that follows
+/// `first_port`. 0: a free one.
+pub fn port_at(first_port: u16, ports: &[u16], index: u16) -> u16 {
+    match ports {
+        [] if first_port > 0 => first_port.saturating_add(index),
+        _ => ports.get(usize::from(index)).copied().unwrap_or(0),
     }
+}
+
+/// The schema registry of a compose file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ImportedRegistry {
+    /// Its port on loopback.
+    pub port: u16,
+    /// The name of its default compatibility level.
+    pub compatibility: Option<String>,
+}
+
+/// A topic that the start creates if it is missing.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct InitialTopic {
+    pub name: String,
+    /// `None`: the brokers' default.
+    pub partitions: Option<i32>,
+    /// `None`: the brokers' default. A cluster with fewer brokers uses all.
+    pub replicas: Option<i16>,
+    pub config: Vec<KeyValueArg>,
 }
 
 /// A listener that each broker has beside the plain one.
@@ -57,6 +79,8 @@ pub struct ExtraListenerOptions {
     pub host: Option<String>,
     /// Broker 1's port, the others follow; 0: each takes a free one.
     pub first_port: u16,
+    /// The port of each broker, in the order of their ids, if they do not follow each other. Further brokers take free ones.
+    pub ports: Vec<u16>,
     /// The port of broker 1 that its clients receive, the others follow; `None`: its own. A container may map it.
     pub advertised_port: Option<u16>,
     /// The address to listen on; `None`: that of the plain listener.
@@ -81,6 +105,7 @@ impl ExtraListenerOptions {
             protocol: SecurityProtocol::SaslSsl,
             host: None,
             first_port: first_port.unwrap_or(default_port),
+            ports: Vec::new(),
             advertised_port: None,
             listen: None,
             stores: ListenerStores::default(),
@@ -106,6 +131,8 @@ impl ExtraListenerOptions {
 pub struct ClusterOptions {
     /// How many brokers, 1 to 9.
     pub brokers: u8,
+    /// Their ids, in rising order; empty: from 1 on. A data folder keeps the ids that it has.
+    pub broker_ids: Vec<BrokerId>,
     /// How many of them vote in the metadata quorum; `None` is three, or one where there are fewer than three brokers.
     pub controllers: Option<u8>,
     /// Their racks; `None`: those that the data folder knows.
@@ -114,6 +141,8 @@ pub struct ClusterOptions {
     pub log_dirs: Option<u8>,
     /// The first broker's port; the others follow. 0: each takes a free one and keeps it.
     pub first_port: u16,
+    /// The port of each broker, in the order of their ids, if they do not follow each other. Further brokers take free ones.
+    pub ports: Vec<u16>,
     /// The address to listen on.
     pub listen: IpAddr,
     /// Whether the plain listener is only for the cluster's own clients, because the settings have none that they can use.
@@ -132,9 +161,17 @@ pub struct ClusterOptions {
     pub is_secure: bool,
     /// The passwords of the users that the settings name.
     pub users: BTreeMap<String, Secret>,
+    /// The topics that the settings name.
+    pub topics: Vec<InitialTopic>,
+    /// The schema registry that the settings name.
+    pub registry: Option<ImportedRegistry>,
+    /// Whether the clients of other programs wait until the cluster has its first users, topics and records.
+    pub holds_clients: bool,
     /// The id of a new cluster; `None`: a random one.
     pub cluster_id: Option<String>,
-    /// What the start reports about the options.
+    /// What the start reports about the origin of the options.
+    pub notices: Vec<String>,
+    /// The warnings about the options.
     pub warnings: Vec<String>,
     /// When a record counts as written.
     pub durability: Durability,
@@ -156,10 +193,12 @@ impl Default for ClusterOptions {
     fn default() -> ClusterOptions {
         ClusterOptions {
             brokers: 3,
+            broker_ids: Vec::new(),
             controllers: None,
             racks: None,
             log_dirs: None,
             first_port: 9092,
+            ports: Vec::new(),
             listen: IpAddr::V4(Ipv4Addr::LOCALHOST),
             is_plain_listener_internal: false,
             has_configured_listeners: false,
@@ -169,7 +208,11 @@ impl Default for ClusterOptions {
             listeners: Vec::new(),
             is_secure: false,
             users: BTreeMap::new(),
+            topics: Vec::new(),
+            registry: None,
+            holds_clients: false,
             cluster_id: None,
+            notices: Vec::new(),
             warnings: Vec::new(),
             durability: Durability::Process,
             timing: Timing::Lab,
@@ -249,20 +292,30 @@ impl ClusterOptions {
         if !self.describes_listeners {
             return Vec::new();
         }
-        let range = |host: &str, first: u16| match self.brokers {
-            1 => format_host_port(host, first),
-            count => format!("{}-{}", format_host_port(host, first), first.saturating_add(u16::from(count) - 1)),
+        // `first` differs from the first of `ports` if a container maps them.
+        let range = |host: &str, first: u16, ports: &[u16]| {
+            let others = match (self.brokers, ports) {
+                (1, _) => String::new(),
+                (count, []) => format!("-{}", first.saturating_add(u16::from(count) - 1)),
+                (_, [own, rest @ ..]) => {
+                    rest.iter().map(|port| format!(",{}", port.wrapping_add(first).wrapping_sub(*own))).collect()
+                }
+            };
+            format_host_port(host, first) + &others
         };
         let plain = if self.is_plain_listener_internal {
             "an internal PLAINTEXT listener on 127.0.0.1 serves the console, without a login".to_owned()
         } else {
-            let own = range(&self.listen.to_string(), self.first_port);
-            format!("PLAINTEXT on {own}, advertised as {}", range(&self.advertised_host(), self.first_port))
+            let own = range(&self.listen.to_string(), self.first_port, &self.ports);
+            format!(
+                "PLAINTEXT on {own}, advertised as {}",
+                range(&self.advertised_host(), self.first_port, &self.ports)
+            )
         };
         let describe = |listener: &ExtraListenerOptions| {
-            let own = range(&listener.listen.unwrap_or(self.listen).to_string(), listener.first_port);
+            let own = range(&listener.listen.unwrap_or(self.listen).to_string(), listener.first_port, &listener.ports);
             let host = listener.host.clone().unwrap_or_else(|| self.advertised_host());
-            let public = range(&host, listener.advertised_port.unwrap_or(listener.first_port));
+            let public = range(&host, listener.advertised_port.unwrap_or(listener.first_port), &listener.ports);
             format!("{} on {own}, advertised as {public}", listener.name)
         };
         self.listeners.iter().map(describe).chain([plain]).collect()
@@ -279,7 +332,7 @@ impl ClusterOptions {
         if self.log_dirs.is_some_and(|count| !(1..=LogDirNumber::MAX).contains(&count)) {
             return Err(format!("a broker can have 1 to {} log directories", LogDirNumber::MAX));
         }
-        if self.first_port != 0 && self.first_port.checked_add(u16::from(self.brokers) - 1).is_none() {
+        if self.ports.is_empty() && self.first_port.checked_add(u16::from(self.brokers) - 1).is_none() {
             return Err(format!("{} brokers from port {} on: ports end at 65535", self.brokers, self.first_port));
         }
         self.validate_ports()?;
@@ -305,19 +358,21 @@ impl ClusterOptions {
     /// Whether no two listeners want the same ports.
     fn validate_ports(&self) -> Result<(), String> {
         let count = u16::from(self.brokers);
-        let second = self.advertised_listener.iter().map(|name| ("second".to_owned(), name.first_port));
-        let extra = self.listeners.iter().map(|listener| (listener.name.clone(), listener.first_port));
-        let mut taken = vec![("first".to_owned(), self.first_port)];
-        for (name, first) in second.chain(extra) {
+        let all = |first, ports: &[u16]| (0..count).map(|index| port_at(first, ports, index)).collect::<Vec<_>>();
+        let second = self.advertised_listener.iter().map(|name| ("second", name.first_port, &[][..]));
+        let extra = self.listeners.iter().map(|one| (one.name.as_str(), one.first_port, one.ports.as_slice()));
+        let mut taken = vec![("first", all(self.first_port, &self.ports))];
+        for (name, first, ports) in second.chain(extra) {
             let may_be_free = name != "second";
-            if first == 0 && !may_be_free || first.checked_add(count - 1).is_none() {
+            if first == 0 && !may_be_free || ports.is_empty() && first.checked_add(count - 1).is_none() {
                 return Err(format!("{count} {name} ports from {first} on: ports are 1 to 65535"));
             }
-            let is_near = |(_, other): &&(String, u16)| first != 0 && *other != 0 && first.abs_diff(*other) < count;
-            if let Some((others, other)) = taken.iter().find(is_near) {
-                return Err(format!("{name} ports from {first} on are among the {others} ones, from {other} on"));
+            let ports = all(first, ports);
+            let overlaps = |(_, other): &&(&str, Vec<u16>)| ports.iter().any(|port| *port != 0 && other.contains(port));
+            if let Some((others, other)) = taken.iter().find(overlaps) {
+                return Err(format!("{name} ports from {first} on are among the {others} ones, from {} on", other[0]));
             }
-            taken.push((name, first));
+            taken.push((name, ports));
         }
         Ok(())
     }

@@ -114,8 +114,8 @@ mod tests {
         let acked =
             share_acknowledge_response::NodeEndpoint::default().with_node_id(broker).with_host(internal.clone());
         let produced = ProducedEndpoint::default().with_node_id(broker).with_host(internal).with_port(9093);
-        let name =
-            ExtraListener::from_advertised(&ExtraAdvertisedListener { host: "outside".to_owned(), first_port: 19_092 });
+        let name = ExtraAdvertisedListener { host: "outside".to_owned(), first_port: 19_092 };
+        let name = ExtraListener::from_advertised(&name, &[BrokerId(1)]);
         for response in [
             MetadataResponse::default().with_brokers(vec![metadata]).into(),
             DescribeClusterResponse::default().with_brokers(vec![described]).into(),

@@ -40,6 +40,7 @@ pub(crate) async fn serve_connection(service: Arc<SocketServer>, connection: Arc
     let reading = read_loop(&service, &connection);
     let is_delayed = || {
         service.read_gate.is_closed()
+            || service.host.startup_gate.is_closed()
             || connection.link.is_faulty()
             || !connection.lock_response_queue().slots.is_empty()
     };
@@ -158,6 +159,7 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
     let mut items = Vec::new();
     let mut announced = None;
     let mut is_new = true;
+    service.host.startup_gate.wait_admitted(&connection.stream).await;
     loop {
         while let Some(frame) = connection
             .current_frame_splitter(service)

@@ -91,7 +91,7 @@ fn broker_event_json<'n>(
     }
     let (name, mut line) = name_and_fields(kind, topic_name);
     line["at_ms"] = json!(at.as_millis());
-    line["broker"] = broker_id_json(id.broker);
+    line["broker"] = broker_id_json(id);
     line["event"] = json!(name);
     line["id"] = event_id_json(id);
     // A rebalance has its cause as text.
@@ -218,8 +218,8 @@ fn fault_name(category: FaultCategory) -> &'static str {
 }
 
 /// The host's own events have no broker.
-fn broker_id_json(broker: BrokerId) -> Value {
-    if broker == CausalEventId::HOST { Value::Null } else { json!(broker) }
+fn broker_id_json(id: CausalEventId) -> Value {
+    if id.is_of_host() { Value::Null } else { json!(id.broker) }
 }
 
 /// `2:17`, the seventeenth event of broker 2; the host's begin with 0.

@@ -8,7 +8,7 @@
 use crate::ports;
 use crate::start_error::ClusterStartError;
 use crate::tls::TlsSession;
-use kafkarium_config::options::{ClusterOptions, ExtraAdvertisedListener, ExtraListenerOptions};
+use kafkarium_config::options::{ClusterOptions, ExtraAdvertisedListener, ExtraListenerOptions, port_at};
 use kafkarium_config::security::authority::CertAuthority;
 use kafkarium_config::security::cert_resolver::CertResolver;
 use kafkarium_engine::access::{ListenerAuth, SecuredConnectionInfo};
@@ -24,6 +24,8 @@ pub(crate) struct ExtraListener {
     pub host: String,
     /// Broker 1's port, the others follow; 0: each has a free one.
     first_port: u16,
+    /// The brokers in the order of their ports. Any other id counts on from the one before it.
+    port_order: Vec<BrokerId>,
     /// How its connections are announced to the broker; `None`: like those of the plain listener.
     security: Option<ListenerSecurity>,
     ports: Mutex<BTreeMap<BrokerId, ExtraListenerPort>>,
@@ -83,19 +85,22 @@ fn is_host_name(host: &str) -> bool {
 
 impl ExtraListener {
     /// Second ports, whose clients know the cluster by another name.
-    pub(crate) fn from_advertised(name: &ExtraAdvertisedListener) -> ExtraListener {
-        ExtraListener { host: name.host.clone(), first_port: name.first_port, security: None, ports: Mutex::default() }
+    pub(crate) fn from_advertised(name: &ExtraAdvertisedListener, port_order: &[BrokerId]) -> ExtraListener {
+        let (host, port_order) = (name.host.clone(), port_order.to_vec());
+        ExtraListener { host, first_port: name.first_port, port_order, security: None, ports: Mutex::default() }
     }
 
     /// All listeners of the options. `authority` signs the certificates where TLS is spoken.
     pub(crate) fn from_options(
         options: &ClusterOptions,
+        port_order: &[BrokerId],
         authority: Option<&Arc<CertAuthority>>,
     ) -> Vec<Arc<ExtraListener>> {
-        let second = options.advertised_listener.as_ref().map(ExtraListener::from_advertised);
+        let second = options.advertised_listener.as_ref().map(|name| ExtraListener::from_advertised(name, port_order));
         let further = options.listeners.iter().map(|listener| ExtraListener {
             host: listener.host.clone().unwrap_or_else(|| options.advertised_host()),
             first_port: listener.first_port,
+            port_order: port_order.to_vec(),
             security: Some(ListenerSecurity {
                 listener_name: listener.name.clone(),
                 login: if listener.protocol.uses_sasl() {
@@ -128,16 +133,24 @@ impl ExtraListener {
 
     /// A broker's port; 0 if it has none.
     pub(crate) fn port_of(&self, broker: BrokerId) -> u16 {
-        if self.first_port > 0 {
-            return ExtraAdvertisedListener { host: String::new(), first_port: self.first_port }.port_of(broker);
+        let ports = self.options().map_or(&[][..], |options| &options.ports);
+        match port_at(self.first_port, ports, self.port_index(broker)) {
+            0 => self.lock_ports().get(&broker).map_or(0, |entry| entry.port),
+            port => port,
         }
-        self.lock_ports().get(&broker).map_or(0, |entry| entry.port)
+    }
+
+    fn port_index(&self, broker: BrokerId) -> u16 {
+        let before = (0..).zip(&self.port_order).filter(|(_, id)| **id <= broker).last();
+        before.and_then(|(index, id): (i32, _)| u16::try_from(index.saturating_add(broker.0 - id.0)).ok()).unwrap_or(0)
     }
 
     /// The port of a broker that clients receive.
     pub(crate) fn advertised_port_of(&self, broker: BrokerId) -> u16 {
         match self.options().and_then(|options| options.advertised_port) {
-            Some(first_port) => ExtraAdvertisedListener { host: String::new(), first_port }.port_of(broker),
+            Some(first_port) if self.first_port == 0 => first_port.saturating_add(self.port_index(broker)),
+            // A container maps all its ports by the same distance.
+            Some(first_port) => self.port_of(broker).wrapping_sub(self.first_port).wrapping_add(first_port),
             None => self.port_of(broker),
         }
     }

@@ -11,6 +11,7 @@ use crate::start_error::ClusterStartError;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::Supervisor;
 use kafkarium_command::Command;
+use kafkarium_command::values::join_ids;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
@@ -77,7 +78,15 @@ impl LiveCluster {
         let other_id = inner.options.cluster_id.as_ref().filter(|id| *id != own_id);
         let other_id =
             other_id.map(|id| format!("the cluster in the data folder keeps its id {own_id}: {id} has no effect"));
-        for text in inner.options.start_warnings().into_iter().chain(other_id) {
+        let (ids, wanted): (Vec<BrokerId>, _) =
+            (inner.lock_brokers().keys().copied().collect(), &inner.options.broker_ids);
+        let other_brokers = (!wanted.is_empty() && ids != *wanted).then(|| {
+            let (ids, wanted) = (join_ids(&ids), join_ids(wanted));
+            format!(
+                "the cluster in the data folder keeps its brokers {ids}: for {wanted}, use --data DIR or --ephemeral"
+            )
+        });
+        for text in inner.options.start_warnings().into_iter().chain(other_id).chain(other_brokers) {
             inner.host.emit(HostHistoryEvent::Warning { text });
         }
         Ok(LiveCluster { inner })
@@ -96,6 +105,19 @@ impl LiveCluster {
     /// Sets whether the cluster still gets its first users, topics and records. Meanwhile it reports that it is not ready.
     pub fn set_initializing(&self, is_initializing: bool) {
         self.inner.is_initializing.store(is_initializing, Ordering::Release);
+        if !is_initializing {
+            self.admit_all();
+        }
+    }
+
+    /// Serves the clients that have waited for the initialization, and all later ones.
+    pub fn admit_all(&self) {
+        self.inner.host.startup_gate.open();
+    }
+
+    /// Serves the clients of a process while the cluster holds those of other programs, until the next call.
+    pub fn admit_process(&self, pid: u32) {
+        self.inner.host.startup_gate.admit(pid);
     }
 
     pub(super) fn is_initializing(&self) -> bool {

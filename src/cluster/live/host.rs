@@ -13,6 +13,7 @@ use crate::interceptor::RequestInterceptor;
 use crate::jwks::JwksCache;
 use crate::mailbox::{BrokerMailbox, BrokerMailboxItem};
 use crate::observer_feed::LiveObserver;
+use crate::startup_gate::StartupGate;
 use crate::wire_capture::{WireRecorder, peer_message_key};
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_engine::broker::Broker;
@@ -56,6 +57,8 @@ pub(crate) struct LiveHostState {
     request_counts: Mutex<ClientRequestCounts>,
     /// Bytes that all brokers have read from their files.
     pub cold_read_bytes: Arc<AtomicU64>,
+    /// Holds the clients of other programs during the initialization.
+    pub startup_gate: StartupGate,
 }
 
 /// The active faults, the links that they act on, and the random numbers of both.
@@ -102,6 +105,7 @@ impl LiveHostState {
             interceptor: OnceLock::new(),
             request_counts: Mutex::default(),
             cold_read_bytes: Arc::default(),
+            startup_gate: StartupGate::default(),
         }
     }
 

@@ -7,7 +7,7 @@
 //! Not here: the brokers' data.
 
 use kafkarium_command::racks::Racks;
-use kafkarium_config::options::ClusterOptions;
+use kafkarium_config::options::{ClusterOptions, port_at};
 use kafkarium_engine::prng::Prng;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_storage::durable_file;
@@ -52,6 +52,9 @@ struct StoredClusterRoster {
     /// How many log directories each broker has.
     #[serde(default = "default_log_dir_count", skip_serializing_if = "is_one")]
     log_dirs: u8,
+    /// Whether the first ids came from a compose file, and do not count from 1.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_imported_ids: bool,
     brokers: Vec<ManifestBroker>,
     voters: BTreeMap<i32, DirectoryId>,
 }
@@ -88,16 +91,9 @@ impl ClusterMembershipFile {
         let path = folder.join(MANIFEST_FILE);
         let found = if keeps_files { read_manifest(&path)? } else { None };
         let mut contents = found.clone().unwrap_or_else(|| new_manifest(options, rng));
-        for n in 1..=i32::from(options.brokers) {
-            if !contents.brokers.iter().any(|member| member.id.0 == n) {
-                let rack = Racks::least_used(contents.brokers.iter().map(|member| member.rack.as_ref()));
-                contents.brokers.push(ManifestBroker {
-                    id: BrokerId(n),
-                    port: 0,
-                    directory: DirectoryId(rng.uuid()),
-                    rack,
-                });
-            }
+        for id in missing_brokers(&contents, options) {
+            let rack = Racks::least_used(contents.brokers.iter().map(|member| member.rack.as_ref()));
+            contents.brokers.push(ManifestBroker { id, port: 0, directory: DirectoryId(rng.uuid()), rack });
         }
         contents.brokers.sort_by_key(|member| member.id);
         if let Some(racks) = &options.racks {
@@ -111,7 +107,7 @@ impl ClusterMembershipFile {
         contents.log_dirs = log_dirs;
         for (n, member) in (0_u16..).zip(&mut contents.brokers) {
             if options.first_port > 0 {
-                member.port = options.first_port.saturating_add(n);
+                member.port = port_at(options.first_port, &options.ports, n);
             }
         }
         let voters = contents.voters.iter().map(|(id, directory)| (BrokerId(*id), *directory)).collect();
@@ -139,6 +135,12 @@ impl ClusterMembershipFile {
     /// The brokers, by id.
     pub(crate) fn brokers(&self) -> &[ManifestBroker] {
         &self.contents.brokers
+    }
+
+    /// The brokers in the order of their ports on further listeners. Any other id counts on from the one before it.
+    pub(crate) fn port_order(&self) -> Vec<BrokerId> {
+        let ids = self.contents.brokers.iter().map(|member| member.id);
+        if self.contents.has_imported_ids { ids.collect() } else { vec![BrokerId(1)] }
     }
 
     /// The voters of the quorum when the cluster was made.
@@ -225,15 +227,37 @@ fn read_manifest(path: &Path) -> Result<Option<StoredClusterRoster>, ClusterMani
     })
 }
 
+fn default_ids(options: &ClusterOptions) -> Vec<BrokerId> {
+    (1..=i32::from(options.brokers)).map(BrokerId).collect()
+}
+
+/// The brokers that a cluster lacks for the options. Where ids come from a compose file, only their number counts.
+fn missing_brokers(contents: &StoredClusterRoster, options: &ClusterOptions) -> Vec<BrokerId> {
+    let is_missing = |id: &BrokerId| contents.brokers.iter().all(|member| member.id != *id);
+    if !contents.has_imported_ids && options.broker_ids.is_empty() {
+        return default_ids(options).into_iter().filter(is_missing).collect();
+    }
+    let last = contents.brokers.iter().map(|member| member.id.0).max().unwrap_or(0);
+    let count = usize::from(options.brokers).saturating_sub(contents.brokers.len());
+    let own: Vec<BrokerId> = options.broker_ids.iter().copied().filter(is_missing).collect();
+    let has_same_ids = own.len() == count;
+    if has_same_ids && contents.has_imported_ids {
+        own
+    } else {
+        (last..i32::MAX).map(|id| BrokerId(id + 1)).take(count).collect()
+    }
+}
+
 fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster {
-    let member =
-        |n: u8| ManifestBroker { id: BrokerId(i32::from(n)), port: 0, directory: DirectoryId(rng.uuid()), rack: None };
-    let brokers: Vec<ManifestBroker> = (1..=options.brokers).map(member).collect();
+    let ids = if options.broker_ids.is_empty() { default_ids(options) } else { options.broker_ids.clone() };
+    let member = |id: &BrokerId| ManifestBroker { id: *id, port: 0, directory: DirectoryId(rng.uuid()), rack: None };
+    let brokers: Vec<ManifestBroker> = ids.iter().map(member).collect();
     let voters = brokers.iter().take(usize::from(options.voter_count())).map(|member| (member.id.0, member.directory));
     let voters = voters.collect();
     StoredClusterRoster {
         cluster_id: options.cluster_id.clone().unwrap_or_else(|| format_cluster_id(rng.uuid())),
         log_dirs: default_log_dir_count(),
+        has_imported_ids: ids != default_ids(options),
         brokers,
         voters,
     }
@@ -275,6 +299,22 @@ mod tests {
         assert_eq!(racks(&ClusterOptions { brokers: 5, ..options.clone() }), "abcab", "they are kept");
         assert_eq!(racks(&ClusterOptions { racks: Some(Racks::default()), ..options }), "");
         assert_ne!(grown.initial_voters()[&BrokerId(1)], directory, "the first voters never change");
+    }
+
+    #[test]
+    fn a_folder_keeps_its_ids_and_only_grows_to_the_number_of_brokers() {
+        let open = |folder: &Path, brokers: u8, ids: &[i32]| {
+            let (broker_ids, ports) = (ids.iter().copied().map(BrokerId).collect(), vec![19_092, 29_092]);
+            let options = ClusterOptions { brokers, broker_ids, ports, ..ClusterOptions::default() };
+            let manifest = ClusterMembershipFile::open(folder, true, &options, &mut Prng::new(1)).expect("opened");
+            manifest.brokers().iter().map(|member| (member.id.0, member.port)).collect::<Vec<_>>()
+        };
+        let [imported, own] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
+        assert_eq!(open(imported.path(), 2, &[0, 7]), [(0, 19_092), (7, 29_092)]);
+        assert_eq!(open(imported.path(), 2, &[]), [(0, 19_092), (7, 29_092)]);
+        assert_eq!(open(imported.path(), 3, &[]), [(0, 19_092), (7, 29_092), (8, 0)]);
+        assert_eq!(open(own.path(), 2, &[]), [(1, 19_092), (2, 29_092)]);
+        assert_eq!(open(own.path(), 1, &[0]), [(1, 19_092), (2, 29_092)]);
     }
 
     #[test]

@@ -8,12 +8,13 @@
 
 use crate::acceptor::{self, BrokerSockets};
 use crate::backend::ObserverThread;
+use crate::broker_sockets::{bind_all_ports, bind_error, bind_extra_listeners};
 use crate::broker_thread::{BrokerThreadResult, BrokerThreadSetup, StoreLocation, run_broker};
 use crate::client_link::BrokerClientNetworkLink;
 use crate::client_processes::ClientProcessResolver;
 use crate::clock::TICK_INTERVAL;
 use crate::command_state::LiveCommandState;
-use crate::extra_listener::{ExtraListener, ExtraListenerEndpoint};
+use crate::extra_listener::ExtraListener;
 use crate::history::{BrokerExitReason, HostHistoryEvent};
 use crate::host::LiveHostState;
 use crate::mailbox::{BrokerMailbox, BrokerMailboxItem, BrokerTerminationRequest, PriorityMailboxMessage};
@@ -28,7 +29,8 @@ use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_config::security::state::{ClusterSecrets, SECURE_DEFAULTS, add_anonymous_super_user};
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
-use kafkarium_engine::controller::static_config::{set_static_config, validate_timeouts};
+use kafkarium_engine::controller::static_config::set_static_config;
+use kafkarium_engine::controller::timeouts::align_timeouts;
 use kafkarium_engine::io::{StoreLogSummary, WriteAndEventSequences};
 use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
 use kafkarium_engine::prng::Prng;
@@ -43,7 +45,7 @@ use kafkarium_view::HostCapabilities;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, channel};
@@ -131,7 +133,8 @@ impl Supervisor {
         config.clients.tokens.key = config.clients.tokens.key.or_else(|| token_key.cloned());
         config.clients.jwt_validator = jwks::load_initial_keys(&config)?;
         config.clients.random_key = login::random_key();
-        let extra_listeners = ExtraListener::from_options(&options, security.as_ref().map(ClusterSecrets::authority));
+        let authority = security.as_ref().map(ClusterSecrets::authority);
+        let extra_listeners = ExtraListener::from_options(&options, &manifest.port_order(), authority);
         let (listeners, reserved_ports) = bind_all_ports(&options, &manifest, &extra_listeners)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -142,6 +145,9 @@ impl Supervisor {
         let observer = Observer::new(observer_config(&options, &config));
         let host = Arc::new(LiveHostState::new(rng.fork("links"), observer));
         host.clock.set_speed(options.speed.permille);
+        if options.holds_clients {
+            host.startup_gate.close();
+        }
         let supervisor = Arc::new(Supervisor {
             host,
             config,
@@ -226,7 +232,7 @@ impl Supervisor {
             service: None,
             thread: None,
             memory: (self.options.durability == Durability::Memory).then(|| MemoryStore::new(limit)),
-            seqs: WriteAndEventSequences::default(),
+            seqs: WriteAndEventSequences { persist: 0, event: CausalEventId::initial_seq(member.id) },
             skew_ms: Arc::default(),
             since: self.host.clock.now(),
             logs: Arc::default(),
@@ -512,12 +518,16 @@ impl Supervisor {
         let _one_at_a_time = self.add_broker_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let last = self.lock_brokers().values().map(|slot| (slot.member.id, slot.address.port())).max();
         let (last_id, last_port) = last.unwrap_or((BrokerId(0), self.options.first_port));
-        let id = BrokerId(last_id.0 + 1);
+        let id = BrokerId(last_id.0.checked_add(1).ok_or_else(|| io::Error::other("there is no higher broker id"))?);
         if self.lock_brokers().len() >= usize::from(ClusterOptions::MAX_BROKERS) {
             let reason = format!("there are {} brokers, the most there can be", ClusterOptions::MAX_BROKERS);
             return Err(ClusterStartError::Thread(io::Error::other(reason)));
         }
-        let next_port = if self.options.first_port == 0 { 0 } else { last_port.saturating_add(1) };
+        let next_port = if self.options.first_port == 0 || !self.options.ports.is_empty() {
+            0
+        } else {
+            last_port.saturating_add(1)
+        };
         let mut address = SocketAddr::new(self.options.listen, next_port);
         if let Some(port) = (next_port == 0).then(|| ports::reserve_port(address)).flatten() {
             address = port.address;
@@ -679,36 +689,6 @@ pub(super) fn is_broker_alive(slot: &BrokerHandle) -> bool {
     slot.thread.is_some() && !matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_))
 }
 
-/// Binds every port before a broker starts. Returns the ports that are kept for brokers, too.
-fn bind_all_ports(
-    options: &ClusterOptions,
-    manifest: &ClusterMembershipFile,
-    extra_listeners: &[Arc<ExtraListener>],
-) -> Result<(Vec<BrokerSockets>, Vec<ports::ReservedPort>), ClusterStartError> {
-    let port_count = manifest.brokers().len();
-    let (mut listeners, mut reserved_ports) = (Vec::new(), Vec::new());
-    for member in manifest.brokers() {
-        let mut address = SocketAddr::new(options.listen, member.port);
-        if options.first_port == 0
-            && let Some(port) = ports::reserve_port(address)
-        {
-            address = port.address;
-            reserved_ports.push(port);
-        }
-        let bound = match ports::bind(address) {
-            // It is the broker's previous port, and no option asks for it.
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse && options.first_port == 0 => {
-                ports::bind(SocketAddr::new(options.listen, 0))
-            }
-            bound => bound,
-        };
-        let first = bound.map_err(|error| bind_error(member.id, address, port_count, error))?;
-        listeners
-            .push(BrokerSockets { first, others: bind_extra_listeners(extra_listeners, options.listen, member.id)? });
-    }
-    Ok((listeners, reserved_ports))
-}
-
 fn cluster_config(
     options: &ClusterOptions,
     manifest: &ClusterMembershipFile,
@@ -724,7 +704,8 @@ fn cluster_config(
             .map_err(|error| ClusterStartError::Setting { name: setting.key.clone(), reason: error.to_string() })?;
     }
     add_anonymous_super_user(options, &mut config.access.super_users).map_err(ClusterStartError::Settings)?;
-    validate_timeouts(&config).map_err(|error| ClusterStartError::Settings(error.to_string()))?;
+    let is_set = |name: &str| options.settings.iter().any(|setting| setting.key.trim() == name);
+    align_timeouts(&mut config, is_set).map_err(|error| ClusterStartError::Settings(error.to_string()))?;
     Ok(config)
 }
 
@@ -759,27 +740,4 @@ fn observer_config(options: &ClusterOptions, config: &ClusterConfig) -> Observed
 fn idle_timeout(config: &ClusterConfig) -> Option<Duration> {
     let set = config.properties.get("connections.max.idle.ms").and_then(|value| value.parse::<i64>().ok());
     u64::try_from(set.unwrap_or(IDLE_MAX_MS)).ok().map(|idle_max_ms| Duration::from_millis(idle_max_ms.max(1)))
-}
-
-/// Binds a broker's ports of the listeners beside the plain one.
-fn bind_extra_listeners(
-    extra_listeners: &[Arc<ExtraListener>],
-    listen: IpAddr,
-    broker: BrokerId,
-) -> Result<Vec<(TcpListener, ExtraListenerEndpoint)>, ClusterStartError> {
-    extra_listeners.iter().map(|extra| Ok((extra.bind(listen, broker)?, extra.for_broker(broker)))).collect()
-}
-
-fn bind_error(broker: BrokerId, address: SocketAddr, port_count: usize, error: io::Error) -> ClusterStartError {
-    if error.kind() != io::ErrorKind::AddrInUse {
-        return ClusterStartError::Listen { address, error };
-    }
-    let count = u16::try_from(port_count).unwrap_or(1);
-    let is_free = |first: &u16| {
-        let range = *first..first.saturating_add(count);
-        range.into_iter().all(|port| ports::bind(SocketAddr::new(address.ip(), port)).is_ok())
-    };
-    // In steps of ten: easy to remember and to type.
-    let free = (address.port() / 10 + 1..6_500).map(|tens| tens * 10 + 2).find(is_free).unwrap_or(0);
-    ClusterStartError::PortInUse { broker, address, port_count, free }
 }

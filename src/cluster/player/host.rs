@@ -7,6 +7,7 @@ use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult}
 use kafkarium_command::racks::Racks;
 use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_engine::controller::static_config::set_static_config;
+use kafkarium_engine::controller::timeouts::align_timeouts;
 use kafkarium_sim::run::SimRun;
 use kafkarium_sim::run::plan_file::FaultPlanFile;
 use kafkarium_sim::run::timeline::SimTimeline;
@@ -72,6 +73,8 @@ pub(crate) fn initial_sim_run(lesson: &Lesson) -> SimRun {
                     set_static_config(config, &setting.key, &setting.value)
                         .expect("settings that were read with their demo");
                 }
+                // A lesson may show what happens with timeouts that contradict each other.
+                let _ = align_timeouts(config, |name| lesson.settings.iter().any(|setting| setting.key == name));
             },
         ),
     };

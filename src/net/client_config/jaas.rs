@@ -72,12 +72,12 @@ impl JaasTokenizer<'_> {
     fn skip_blanks(&mut self) {
         loop {
             self.rest = self.rest.trim_start();
-            let end = match self.rest.get(..2) {
-                Some("//") => "\n",
-                Some("/*") => "*/",
+            let split = match self.rest.get(..2) {
+                Some("//") => self.rest.split_once(['\n', '\r']),
+                Some("/*") => self.rest[2..].split_once("*/"),
                 _ => return,
             };
-            self.rest = self.rest[2..].split_once(end).map_or("", |(_, after)| after);
+            self.rest = split.map_or("", |(_, after)| after);
         }
     }
 

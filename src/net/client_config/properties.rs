@@ -50,6 +50,8 @@ pub(crate) fn decode_text(bytes: &[u8]) -> String {
 /// # Errors
 /// The first invalid line.
 pub(crate) fn parse(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
+    // Java also ends a line at a carriage return without a line feed.
+    let text = &text.replace("\r\n", "\n").replace('\r', "\n");
     let plain = parse_librdkafka(text);
     let has = |keys: &[&str]| plain.iter().flatten().any(|setting| keys.contains(&setting.key.as_str()));
     if has(keys::LIBRDKAFKA_ONLY) && !has(keys::JAVA_ONLY) { plain.into_iter().collect() } else { parse_java(text) }

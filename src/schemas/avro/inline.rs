@@ -1,8 +1,9 @@
-//! A schema that contains its references, each at its first use. Java's serializers send this form to look up the id.
+//! A schema that contains its references, each at its first use. Java's serializers send this form to look up the id, and Avro's
+//! plugin for Maven makes it from the files of a folder.
 
 use super::super::json::Json;
 use super::{AvroSchema, full_name, namespace_of, primitive_type};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Below this many types, names stay: each takes a level of JSON, so no schema that a client sends is equal to the result.
 const DEPTH_MAX: usize = 128;
@@ -11,6 +12,10 @@ const DEPTH_MAX: usize = 128;
 struct ReferencedAvroTypes<'a> {
     /// Types that other schemas declare, by their full names, each with the enclosing namespace.
     declarations: BTreeMap<String, (&'a Json, String)>,
+    /// The names that are declared so far.
+    declared: BTreeSet<String>,
+    /// The names that are used and have no declaration: each with the enclosing namespace, and as it is written.
+    undefined: Vec<[String; 2]>,
     /// The types around the current one.
     depth: usize,
 }
@@ -21,6 +26,23 @@ impl AvroSchema {
         let mut declared = ReferencedAvroTypes::default();
         others.iter().for_each(|other| declared.collect_declarations(other, ""));
         AvroSchema::canonical_text(&declared.inline(schema, ""), normalize)
+    }
+
+    /// The types that a document declares, by their full names, each with the enclosing namespace.
+    pub(crate) fn declarations(document: &Json) -> BTreeMap<String, (&Json, String)> {
+        let mut types = ReferencedAvroTypes::default();
+        types.collect_declarations(document, "");
+        types.declarations
+    }
+
+    /// A schema with each of these declarations at its first use, and the names that stay undefined: each with the enclosing
+    /// namespace, and as it is written.
+    pub(crate) fn include_types(
+        schema: &Json,
+        declarations: BTreeMap<String, (&Json, String)>,
+    ) -> (Json, Vec<[String; 2]>) {
+        let mut types = ReferencedAvroTypes { declarations, ..ReferencedAvroTypes::default() };
+        (types.inline(schema, ""), types.undefined)
     }
 }
 
@@ -62,11 +84,18 @@ impl<'a> ReferencedAvroTypes<'a> {
                     Some((qualified, (declaration, namespace))) => {
                         self.inline_declaration(declaration, &qualified, &namespace)
                     }
-                    None => json.clone(),
+                    None => {
+                        let names = [full_name(name, None, enclosing), name.clone()];
+                        let is_declared = names.iter().any(|name| self.declared.contains(name));
+                        self.undefined.extend((!is_declared).then_some(names));
+                        json.clone()
+                    }
                 }
             }
             Json::List(branches) => Json::List(branches.iter().map(|branch| self.inline(branch, enclosing)).collect()),
             Json::Object(fields) => match declared_name(json, enclosing) {
+                // Two files can contain the same type.
+                Some(name) if self.declared.contains(&name) => name.into(),
                 Some(name) => {
                     self.declarations.remove(&name);
                     self.inline_declaration(json, &name, enclosing)
@@ -80,6 +109,7 @@ impl<'a> ReferencedAvroTypes<'a> {
     }
 
     fn inline_declaration(&mut self, json: &Json, qualified: &str, enclosing: &str) -> Json {
+        self.declared.insert(qualified.to_owned());
         let fields: Vec<(String, Json)> =
             json.fields().iter().filter(|(name, _)| name != "namespace").cloned().collect();
         let mut fields = self.inline_attributes(

@@ -24,6 +24,8 @@ use references::ReferenceResolver;
 use std::sync::{Arc, OnceLock};
 use validator::RecordValidator;
 
+pub(crate) use references::resolve_uri;
+
 #[derive(Debug, Clone)]
 pub struct JsonSchema {
     /// The subschemas, or the limit that they exceed.

@@ -266,7 +266,7 @@ fn split_id(schema: &Json) -> (&str, Option<&str>) {
 
 /// `order.json` in `http://shop/customer.json` is `http://shop/order.json` (RFC 3986, section 5.2). The base may be
 /// relative itself, and both may have any characters.
-fn resolve_uri(base: &str, name: &str) -> String {
+pub(crate) fn resolve_uri(base: &str, name: &str) -> String {
     if name.is_empty() {
         return base.to_owned();
     }

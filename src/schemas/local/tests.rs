@@ -32,7 +32,7 @@ fn load(folder: &TempDir, name: &str, message: Option<&str>) -> Result<TopicSche
 }
 
 fn decode(schemas: &TopicSchemas, bytes: &[u8]) -> Result<String, String> {
-    schemas.decode("orders", KeyOrValue::Value, bytes).expect("a schema")
+    schemas.decode("orders", KeyOrValue::Value, bytes, None).expect("a schema")
 }
 
 fn encode(schemas: &TopicSchemas, json: &str) -> Result<Vec<u8>, String> {
@@ -47,7 +47,7 @@ fn a_proto_file_finds_its_imports_in_any_encoding() {
         let folder = folder_with(&[(root, ORDER.as_bytes()), (&format!("{import}/customer.proto"), &utf16)]);
         let schemas = load(&folder, root, Some("Order")).expect(root);
         assert_eq!(encode(&schemas, json).as_deref(), Ok(&bytes[..]));
-        for prefix in [&b""[..], b"\0\0\0\0\x09\0", b"\0\0\0\0\x09\x02\x06"] {
+        for prefix in [&b""[..], b"\0\0\0\0\x09\0", b"\0\0\0\0\x09\x02\0", b"\0\0\0\0\x09"] {
             assert_eq!(decode(&schemas, &[prefix, bytes].concat()).as_deref(), Ok(json));
         }
     }
@@ -115,10 +115,10 @@ fn the_closest_pattern_selects_the_file() {
         TopicSchemaFile::new(topics.to_owned(), KeyOrValue::Key, schema)
     });
     let schemas = TopicSchemas { registry: None, files: files.to_vec() };
-    let key = |topic| schemas.decode(topic, KeyOrValue::Key, b"\x01").map(Result::ok);
+    let key = |topic| schemas.decode(topic, KeyOrValue::Key, b"\x01", None).map(Result::ok);
     assert_eq!((key("orders"), key("orders-eu")), (Some(Some("-1".to_owned())), Some(Some("true".to_owned()))));
     assert_eq!((key("other"), key("clicks")), (Some(None), None));
-    assert_eq!(schemas.decode("orders", KeyOrValue::Value, b"\x01"), None);
+    assert_eq!(schemas.decode("orders", KeyOrValue::Value, b"\x01", None), None);
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn an_unusable_file_is_refused_with_the_cause() {
     let folder = folder_with(&[
         ("shop/order.proto", ORDER),
         ("shop/customer.proto", CUSTOMER),
-        ("lost.proto", r#"import "none.proto"; message A {}"#),
+        ("lost.proto", r#"import "none.proto"; message A { optional B b = 1; }"#),
         ("up.proto", r#"import "../a.proto"; message A {}"#),
         ("a.proto", r#"import "b.proto"; message A {}"#),
         ("b.proto", r#"import "a.proto"; message B {}"#),
@@ -154,4 +154,81 @@ fn an_unusable_file_is_refused_with_the_cause() {
         let refused = load(&folder, name, message).expect_err(name);
         assert!(refused.contains(cause), "{refused}");
     }
+}
+
+#[test]
+fn the_indexes_of_a_prefix_or_a_header_choose_the_message() {
+    let source = r#"syntax = "proto3"; import "buf/validate/validate.proto";
+        message Created { int64 total = 1 [(buf.validate.field).int64.gt = 0]; }
+        message Cancelled { int64 reason = 1; message Note { int64 page = 1; } }"#;
+    let schemas = load(&folder_with(&[("events.proto", source)]), "events.proto", Some("Created")).expect("a schema");
+    let missing = Err("events.proto: its schema has no message [2]");
+    for (indexes, expected) in [
+        (&b"\0"[..], Ok(r#"{"total":3}"#)),
+        (b"", Ok(r#"{"total":3}"#)),
+        (b"\x02\x02", Ok(r#"{"reason":3}"#)),
+        (b"\x04\x02\0", Ok(r#"{"page":3}"#)),
+        (b"\x02\x04", missing),
+    ] {
+        let expected = expected.map(str::to_owned).map_err(str::to_owned);
+        assert_eq!(decode(&schemas, &[b"\0\0\0\0\x09", indexes, b"\x08\x03"].concat()), expected);
+        let header = [&[1; 17], indexes].concat().into();
+        assert_eq!(schemas.decode("orders", KeyOrValue::Value, b"\x08\x03", Some(&header)), Some(expected));
+    }
+}
+
+#[test]
+fn an_avro_file_has_comments_and_the_types_of_its_neighbours() {
+    let record = |name: &str, field: &str, kind: &str| {
+        format!(
+            r#"/* {name} */ {{"type":"record","name":"{name}","namespace":"shop", // fields
+            "fields":[{{"name":"{field}","type":{kind}}}]}}"#
+        )
+    };
+    let mut files = vec![
+        ("avro/orders/order.avsc", record("Order", "customer", r#""Customer""#)),
+        ("avro/orders/broken.avsc", "{".to_owned()),
+        ("avro/orders/people/customer.avsc", record("Customer", "to", r#"["shop.Address", "Order"]"#)),
+        ("avro/common/address.avsc", record("Address", "city", r#""string""#)),
+        ("avro/orders/lost.avsc", record("Lost", "id", r#""shop.Id""#)),
+    ];
+    let folder = folder_with(&files);
+    let read = decode(&load(&folder, files[0].0, None).expect("a schema"), b"\0\x08Oslo").expect("an order");
+    assert_eq!(read, r#"{"customer":{"to":{"shop.Address":{"city":"Oslo"}}}}"#);
+    let for_registry = SchemaFiles::load(&folder.path().join(files[0].0), None, &[]).expect("read");
+    assert!(for_registry.imports.is_empty() && for_registry.parse().is_ok());
+    assert!(load(&folder, files[4].0, None).is_err_and(|reason| reason.contains("declares shop.Id")));
+    files.push(("avro/old/address.avsc", record("Address", "zip", r#""int""#)));
+    assert!(
+        load(&folder_with(&files), files[0].0, None).is_err_and(|reason| reason.contains("shop.Address differently"))
+    );
+}
+
+#[test]
+fn a_json_schema_finds_its_references_by_path_and_by_id() {
+    let mut files = vec![
+        (
+            "order.json",
+            r#"{"properties":{"to":{"$ref":"common/address.json"},"total":{"$ref":"https://shop.example/money"}}}"#,
+        ),
+        ("common/address.json", r##"{"properties":{"zip":{"$ref":"../types.json#/$defs/zip"}}}"##),
+        ("types.json", r#"{"$defs":{"zip":{"type":"string"}}}"#),
+        ("common/m.json", r#"{"$id":"https://shop.example/money","type":"number"}"#),
+        ("remote.json", r#"{"$ref":"https://shop.example/missing.json"}"#),
+    ];
+    let folder = folder_with(&files);
+    let schemas = load(&folder, "order.json", None).expect("a schema");
+    assert!(encode(&schemas, r#"{"to":{"zip":"8001"},"total":1}"#).is_ok());
+    assert!([r#"{"to":{"zip":8001}}"#, r#"{"total":"1"}"#].iter().all(|wrong| encode(&schemas, wrong).is_err()));
+    let for_registry = SchemaFiles::load(&folder.path().join("order.json"), None, &[]).expect("read");
+    let subjects: Vec<&str> = for_registry.imports.iter().map(|(subject, _)| subject.as_str()).collect();
+    assert_eq!(subjects, ["https://shop.example/money", "types.json", "common/address.json"]);
+    assert!(for_registry.parse().expect("valid").encode(&Json::parse(r#"{"to":{"zip":1}}"#).expect("JSON")).is_err());
+    assert!(load(&folder, "remote.json", None).is_err_and(|reason| reason.contains("missing.json")));
+    files[2].1 = r#"{"$defs":{"zip":{"items":{"$ref":"order.json"}}}}"#;
+    let cyclic = folder_with(&files);
+    assert!(
+        encode(&load(&cyclic, "order.json", None).expect("a schema"), r#"{"to":{"zip":[{"total":"1"}]}}"#).is_err()
+    );
+    assert!(SchemaFiles::load(&cyclic.path().join("order.json"), None, &[]).is_err());
 }

@@ -3,8 +3,8 @@
 //! Invariant: all files go through [`ProtobufSchema::parse`], so its checks and limits apply to them.
 
 use super::message::ProtobufMessageType;
-use super::{ProtobufSchema, builtin, parser};
-use crate::local::{SchemaFileError, format_choices, read_schema_text};
+use super::{ProtobufSchema, builtin, parser, rewrite};
+use crate::local::{SchemaFileError, UnorderedFiles, format_choices, read_schema_text};
 use crate::{RawSchema, SchemaReference, SchemaType, limits};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -27,43 +27,46 @@ pub(crate) fn load_source(
     message: Option<&str>,
     import_paths: &[PathBuf],
 ) -> Result<ProtobufMessageType, SchemaFileError> {
-    let (root, files) = read_source_files(path, import_paths)?;
+    let SourceFiles { root, files, .. } = read_source_files(path, import_paths)?;
     select_message(&files, &[root.as_str()], message)
         .map_err(|reason| SchemaFileError::invalid(path, reason.strip_prefix(&format!("{root}: ")).unwrap_or(&reason)))
 }
 
-/// A `.proto` file as a registry takes it: its imports by name, each after those that it needs, and then the file itself.
-/// Each refers to version 1 of the subjects that have the names of its imports.
-pub(crate) fn load_for_registry(path: &Path) -> Result<Vec<(String, RawSchema)>, SchemaFileError> {
-    let (_, mut files) = read_source_files(path, &[])?;
-    let names: BTreeSet<String> = files.keys().cloned().collect();
-    let mut ordered = Vec::new();
-    while !files.is_empty() {
-        let next = files.iter().find(|(_, file)| file.imports.iter().all(|import| !files.contains_key(import)));
-        let name = next.ok_or_else(|| SchemaFileError::invalid(path, "its imports form a cycle"))?.0.clone();
-        let ProtoFile { text, imports } = files.remove(&name).expect("it was found");
-        let reference = |name: String| SchemaReference { subject: name.clone(), name, version: 1 };
-        let references = imports.into_iter().filter(|name| names.contains(name)).map(reference).collect();
-        ordered.push((
-            name,
-            RawSchema { kind: SchemaType::Protobuf, schema: text, references, metadata: None, rule_set: None },
-        ));
-    }
-    Ok(ordered)
-}
-
-/// The name of a `.proto` file, and the file with its imports. They are searched in `import_paths`, in the file's folder
-/// and those above it, and in the working directory.
-fn read_source_files(
+/// A `.proto` file and its imports as a registry takes them, by their subjects, and the imports that are left out.
+pub(crate) fn read_files(
     path: &Path,
     import_paths: &[PathBuf],
-) -> Result<(String, BTreeMap<String, ProtoFile>), SchemaFileError> {
+) -> Result<(UnorderedFiles, Vec<String>), SchemaFileError> {
+    let SourceFiles { root, mut files, missing } = read_source_files(path, import_paths)?;
+    // Registries have these themselves.
+    files.retain(|name, _| builtin::builtin_proto_source(name).is_none());
+    let names: BTreeSet<String> = files.keys().cloned().collect();
+    let to_schema = |(name, ProtoFile { text, imports })| {
+        let reference = |name: String| SchemaReference { subject: name.clone(), name, version: 1 };
+        let references = imports.into_iter().filter(|name| names.contains(name)).map(reference).collect();
+        (name, RawSchema { references, ..RawSchema::from_text(SchemaType::Protobuf, text) })
+    };
+    Ok((UnorderedFiles { root, files: files.into_iter().map(to_schema).collect() }, missing))
+}
+
+/// A `.proto` file with its imports.
+struct SourceFiles {
+    /// The name of the file itself.
+    root: String,
+    files: BTreeMap<String, ProtoFile>,
+    /// The imports that are not found, and declare no type that the files use.
+    missing: Vec<String>,
+}
+
+/// Reads a `.proto` file with its imports. They are searched in `import_paths`, in the file's folder
+/// and those above it, and in the working directory.
+fn read_source_files(path: &Path, import_paths: &[PathBuf]) -> Result<SourceFiles, SchemaFileError> {
     let absolute = std::path::absolute(path).map_err(|error| SchemaFileError::unreadable(path, error))?;
     let folders = import_paths.iter().map(PathBuf::as_path).chain(absolute.ancestors().skip(1)).chain([Path::new(".")]);
     let folders: Vec<&Path> = folders.collect();
     // No import has such a name, since imports are relative.
     let root = absolute.to_string_lossy().into_owned();
-    let (mut files, mut size_bytes) = (BTreeMap::new(), 0);
+    let (mut files, mut missing, mut size_bytes) = (BTreeMap::new(), Vec::new(), 0);
     let mut unread = vec![(root.clone(), path.to_owned())];
     while let Some((name, path)) = unread.pop() {
         if files.contains_key(&name) {
@@ -71,34 +74,50 @@ fn read_source_files(
         }
         let invalid = |reason| SchemaFileError::invalid(&path, reason);
         limits::REFERENCES.check(files.len()).map_err(invalid)?;
-        let text = read_schema_text(&path)?;
+        let mut text = read_schema_text(&path)?;
         size_bytes += text.len();
         limits::TOTAL_SIZE.check(size_bytes).map_err(invalid)?;
-        let imports = parser::parse(&name, &text).map_err(invalid)?.proto.dependency;
+        let (mut imports, mut not_found) = (parser::parse(&name, &text).map_err(invalid)?.proto.dependency, Vec::new());
         for import in imports.iter().filter(|import| !is_google_protobuf_file(import)) {
-            unread.extend(find_import(import, &folders).map_err(invalid)?.map(|found| (import.clone(), found)));
+            match find_import(import, &folders).map_err(invalid)? {
+                Some(found) => unread.push((import.clone(), found)),
+                None if builtin::builtin_proto_source(import).is_none() => not_found.push(import.clone()),
+                None => {}
+            }
+        }
+        // buf keeps dependencies outside the project, and most of them only declare options.
+        if !not_found.is_empty() {
+            text = rewrite::remove_imports_and_options(&text, &not_found).map_err(invalid)?;
+            imports.retain(|import| !not_found.contains(import));
+            missing.append(&mut not_found);
         }
         files.insert(name, ProtoFile { text, imports });
     }
-    Ok((root, files))
+    missing.sort();
+    missing.dedup();
+    if !missing.is_empty()
+        && let Err(reason) = resolve_files(&files)
+    {
+        let (names, reason) =
+            (format_choices(missing.iter().map(String::as_str)), reason.replace(&format!("{root}: "), ""));
+        let reason =
+            format!("the import {names} is not found ({reason}): name the folder that has it with --proto-path");
+        return Err(SchemaFileError::invalid(path, reason));
+    }
+    Ok(SourceFiles { root, files, missing })
 }
 
 fn is_google_protobuf_file(name: &str) -> bool {
     builtin::well_known_pool().get_file_by_name(name).is_some()
 }
 
-/// The path of an import. `None`: it is built in.
+/// The path of an import, if a folder has it.
 fn find_import(name: &str, folders: &[&Path]) -> Result<Option<PathBuf>, String> {
     // The rule of protoc.
     if !Path::new(name).components().all(|part| matches!(part, Component::Normal(_))) {
         return Err(format!("the import {name} has to be a relative path without . and .."));
     }
-    match folders.iter().map(|folder| folder.join(name)).find(|path| path.is_file()) {
-        None if builtin::builtin_proto_source(name).is_none() => {
-            Err(format!("the import {name} is not found: name the folder that has it with --proto-path"))
-        }
-        found => Ok(found),
-    }
+    Ok(folders.iter().map(|folder| folder.join(name)).find(|path| path.is_file()))
 }
 
 /// The message type in a `FileDescriptorSet`, as `protoc --descriptor_set_out` and `buf build` write it.
@@ -158,15 +177,18 @@ fn sort_by_imports(files: &BTreeMap<String, ProtoFile>) -> Result<Vec<(&str, &st
     Ok(sorted)
 }
 
+/// A schema whose pool has all files. Its own file is a placeholder.
+fn resolve_files(files: &BTreeMap<String, ProtoFile>) -> Result<ProtobufSchema, String> {
+    Ok(ProtobufSchema::parse("syntax = \"proto3\"; message KafkariumSchemaFile {}", &sort_by_imports(files)?)?.0)
+}
+
 /// The message type with a name, which may lack its package. Without a name, the only one that `roots` declare.
 fn select_message(
     files: &BTreeMap<String, ProtoFile>,
     roots: &[&str],
     name: Option<&str>,
 ) -> Result<ProtobufMessageType, String> {
-    let sorted = sort_by_imports(files)?;
-    // Only the pool of the imports is needed, so the schema's own file is a placeholder.
-    let (schema, _) = ProtobufSchema::parse("syntax = \"proto3\"; message KafkariumSchemaFile {}", &sorted)?;
+    let schema = resolve_files(files)?;
     let pool = schema.file.parent_pool();
     let roots: Vec<FileDescriptor> = roots.iter().filter_map(|root| pool.get_file_by_name(root)).collect();
     let declared: Vec<MessageDescriptor> = roots.iter().flat_map(FileDescriptor::messages).collect();

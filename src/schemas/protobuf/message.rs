@@ -1,6 +1,6 @@
 //! [`ProtobufMessageType`]: one message type, for records that do not name theirs, with the [`ValueTypes`] of its fields.
 
-use super::{ProtobufSchema, builtin, format_error_chain, from_json, read_message_index, to_json};
+use super::{ProtobufSchema, builtin, format_error_chain, from_json, split_message_type, to_json};
 use crate::{FieldTypes, Json, SchemaMismatchError, ValueTypes};
 use prost_reflect::prost::Message;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, Value};
@@ -39,12 +39,10 @@ impl ProtobufMessageType {
         Ok(text)
     }
 
-    /// The same for what follows a schema's id. The path of the message type is skipped: it refers to the registry's file.
-    pub(crate) fn decode_after_schema_id(&self, mut bytes: &[u8]) -> Result<String, SchemaMismatchError> {
-        for _ in 0..read_message_index(&mut bytes)? {
-            read_message_index(&mut bytes)?;
-        }
-        self.decode_to_json(bytes)
+    /// The same for what follows a schema's id: its indexes choose a message in the file of this one.
+    pub(crate) fn decode_after_schema_id(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
+        let (message, bytes) = split_message_type(&self.0.parent_file(), Some(self.0.clone()), bytes)?;
+        ProtobufMessageType(message).decode_to_json(bytes)
     }
 
     /// The bytes of a message, without a prefix.

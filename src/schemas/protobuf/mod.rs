@@ -16,13 +16,15 @@ mod message;
 mod parser;
 mod pool;
 mod print;
+mod rewrite;
 mod sample;
 mod to_json;
 mod validate;
 mod work;
 
-pub(crate) use local::{load_descriptor_set, load_for_registry, load_source};
+pub(crate) use local::{load_descriptor_set, load_source, read_files};
 pub(crate) use message::ProtobufMessageType;
+pub(crate) use rewrite::is_same_after_sorting;
 
 use super::{Json, SchemaMismatchError};
 use base64::Engine;
@@ -168,40 +170,13 @@ impl ProtobufSchema {
         }
     }
 
-    /// The message type of a record, and the rest of the record.
-    fn read_message_type<'b>(&self, mut bytes: &'b [u8]) -> Result<(MessageDescriptor, &'b [u8]), SchemaMismatchError> {
-        let count = read_message_index(&mut bytes)?;
-        if count > DEPTH_MAX {
-            return Err(SchemaMismatchError::new(format!("a message does not stand in {count} others")));
-        }
-        let mut indexes = vec![0; usize::from(count == 0)];
-        for _ in 0..count {
-            indexes.push(read_message_index(&mut bytes)?);
-        }
-        let mut found: Option<MessageDescriptor> = None;
-        for index in &indexes {
-            let index = usize::try_from(*index).unwrap_or(usize::MAX);
-            let next = match &found {
-                None => self.message_defining_file().messages().nth(index),
-                // Java's clients do not count map entries, which are never records themselves.
-                Some(outer) => outer
-                    .child_messages()
-                    .nth(index)
-                    .filter(|inner| !inner.is_map_entry())
-                    .or_else(|| outer.child_messages().filter(|inner| !inner.is_map_entry()).nth(index)),
-            };
-            found =
-                Some(next.ok_or_else(|| SchemaMismatchError::new(format!("its schema has no message {indexes:?}")))?);
-        }
-        Ok((found.expect("there is a place at least"), bytes))
-    }
-
     /// The record's value in JSON.
     ///
     /// # Errors
     /// Why it does not fit.
     pub fn decode_to_json(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
-        let (message, bytes) = self.read_message_type(bytes)?;
+        let file = self.message_defining_file();
+        let (message, bytes) = split_message_type(&file, file.messages().next(), bytes)?;
         let name = message.full_name().to_owned();
         let message = DynamicMessage::decode(message, bytes);
         let message = message.map_err(|error| {
@@ -221,6 +196,49 @@ impl ProtobufSchema {
         // The first message is so common that its path is a single byte.
         Ok([vec![0], message.encode_to_vec()].concat())
     }
+}
+
+/// The message type of a record, and the rest of the record. Some serializers for JavaScript write no indexes: such a
+/// record has the type `default`.
+fn split_message_type<'b>(
+    file: &FileDescriptor,
+    default: Option<MessageDescriptor>,
+    bytes: &'b [u8],
+) -> Result<(MessageDescriptor, &'b [u8]), SchemaMismatchError> {
+    // The number of up to three indexes would be the tag of field 0, which no message has.
+    let may_be_message = bytes.first().is_none_or(|first| *first >= 8);
+    read_message_type(file, bytes)
+        .or_else(|error| default.filter(|_| may_be_message).map(|message| (message, bytes)).ok_or(error))
+}
+
+/// The message type that the indexes of a record name, and the rest of the record.
+fn read_message_type<'b>(
+    file: &FileDescriptor,
+    mut bytes: &'b [u8],
+) -> Result<(MessageDescriptor, &'b [u8]), SchemaMismatchError> {
+    let count = read_message_index(&mut bytes)?;
+    if count > DEPTH_MAX {
+        return Err(SchemaMismatchError::new(format!("a message does not stand in {count} others")));
+    }
+    let mut indexes = vec![0; usize::from(count == 0)];
+    for _ in 0..count {
+        indexes.push(read_message_index(&mut bytes)?);
+    }
+    let mut found: Option<MessageDescriptor> = None;
+    for index in &indexes {
+        let index = usize::try_from(*index).unwrap_or(usize::MAX);
+        let next = match &found {
+            None => file.messages().nth(index),
+            // Java's clients do not count map entries, which are never records themselves.
+            Some(outer) => outer
+                .child_messages()
+                .nth(index)
+                .filter(|inner| !inner.is_map_entry())
+                .or_else(|| outer.child_messages().filter(|inner| !inner.is_map_entry()).nth(index)),
+        };
+        found = Some(next.ok_or_else(|| SchemaMismatchError::new(format!("its schema has no message {indexes:?}")))?);
+    }
+    Ok((found.expect("there is a place at least"), bytes))
 }
 
 /// An index in zigzag encoding. It is never negative.

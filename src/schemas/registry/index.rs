@@ -7,6 +7,7 @@ use super::records::SchemaVersion;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
 use std::sync::Arc;
+use uuid::Uuid;
 
 type SubjectVersion = (String, i32);
 
@@ -24,6 +25,7 @@ pub(super) struct RegistrySchemaIndex {
     subjects: BTreeMap<String, BTreeMap<i32, SchemaVersion>>,
     schemas: BTreeMap<i32, SchemaWithVersions>,
     ids_by_fingerprint: HashMap<SchemaFingerprint, BTreeSet<i32>>,
+    ids_by_guid: BTreeSet<(Uuid, i32)>,
     /// The versions whose references name another version.
     referenced_by: BTreeMap<SubjectVersion, BTreeSet<SubjectVersion>>,
     last_id: i32,
@@ -43,6 +45,7 @@ impl RegistrySchemaIndex {
                     SchemaWithVersions { source: Arc::clone(&new.source), fingerprint, versions: BTreeSet::new() };
                 self.schemas.insert(new.id, known);
                 self.ids_by_fingerprint.entry(fingerprint).or_default().insert(new.id);
+                self.ids_by_guid.insert((new.source.guid(), new.id));
             }
         }
         let key = (subject.to_owned(), version);
@@ -79,6 +82,7 @@ impl RegistrySchemaIndex {
         if known.versions.is_empty() {
             let fingerprint = known.fingerprint;
             self.schemas.remove(&removed.id);
+            self.ids_by_guid.remove(&(removed.source.guid(), removed.id));
             let ids = self.ids_by_fingerprint.get_mut(&fingerprint).expect("each schema has one");
             ids.remove(&removed.id);
             if ids.is_empty() {
@@ -110,6 +114,11 @@ impl RegistrySchemaIndex {
     /// The lowest id of a schema with this identity.
     pub(crate) fn id_by_fingerprint(&self, fingerprint: &SchemaFingerprint) -> Option<i32> {
         self.ids_by_fingerprint.get(fingerprint)?.first().copied()
+    }
+
+    /// The ids of the schemas with a GUID.
+    pub(crate) fn ids_by_guid(&self, guid: Uuid) -> impl Iterator<Item = i32> {
+        self.ids_by_guid.range((guid, i32::MIN)..=(guid, i32::MAX)).map(|(_, id)| *id)
     }
 
     /// The highest id so far.

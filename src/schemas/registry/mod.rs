@@ -15,9 +15,10 @@ mod topic_client;
 
 pub use error::RegistryError;
 pub use records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord};
-pub use request::{RegisterSchemaRequest, SoftDeleteFilter};
+pub use request::{RegisterSchemaRequest, SoftDeleteFilter, without_default_context};
 pub use state::{LENIENT, PlannedRegistryWrite, RegistryMode, RegistryState, SubjectConfig, compatibility_policy_name};
 
+use crate::CompatibilityLevel;
 use error::registry_error;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -149,6 +150,21 @@ impl SchemaRegistry {
             let is_current = self.shared.lock().next_offset == offset;
             if is_current { Ok(plan) } else { state.plan_register(subject, request) }
         })
+    }
+
+    /// Sets the compatibility level of all subjects, unless a request has set one.
+    ///
+    /// # Errors
+    /// If it may not be written.
+    pub fn set_default_compatibility(&self, level: CompatibilityLevel) -> Result<(), RegistryError> {
+        self.update(|state| {
+            let requested = SubjectConfig { compatibility: Some(level), ..SubjectConfig::default() };
+            let is_set = state.explicit_config("").is_some_and(|config| config.compatibility.is_some());
+            // A read-only registry keeps its settings.
+            let plan = state.plan_set_config("", requested).ok().filter(|_| !is_set);
+            Ok(plan.unwrap_or(PlannedRegistryWrite { records: Vec::new(), response: requested }))
+        })
+        .map(drop)
     }
 
     fn write<T>(

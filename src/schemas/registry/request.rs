@@ -26,6 +26,11 @@ impl SoftDeleteFilter {
     }
 }
 
+/// A subject, or a prefix of subjects, without the name of the default context (`:.:`) or of all contexts (`:*:`).
+pub fn without_default_context(subject: &str) -> &str {
+    subject.strip_prefix(":.:").or(subject.strip_prefix(":*:")).unwrap_or(subject)
+}
+
 /// A schema to register or to find.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RegisterSchemaRequest {
@@ -51,7 +56,10 @@ impl RegisterSchemaRequest {
                 .map(Some)
                 .ok_or_else(|| registry_error(42201, format!("`{name}` is not a positive number"))),
         };
-        let source = RawSchema::from_partial_json(body)?;
+        let mut source = RawSchema::from_partial_json(body)?;
+        for reference in &mut source.references {
+            reference.subject = without_default_context(&reference.subject).to_owned();
+        }
         let limit = if source.kind == SchemaType::Protobuf { limits::PROTOBUF_SIZE } else { limits::SCHEMA_SIZE };
         let too_large = |reason| registry_error(413, format!("The schema is too large: {reason}"));
         limit.check(source.size_bytes()).map_err(too_large)?;

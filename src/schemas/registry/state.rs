@@ -3,13 +3,14 @@
 //! Invariants: a change writes records, and only reading them from the topic changes the state ([`RegistryState::apply`]), so
 //! every reader of the topic has the same state. A schema keeps its id as long as a subject uses it.
 
+use super::super::protobuf::is_same_after_sorting;
 use super::super::{
     CompatibilityLevel, Json, ParsedSchema, RawSchema, ResolvedReferences, SchemaReference, SchemaType,
 };
 use super::error::{RegistryError, incompatible_schema_error, invalid_schema_error, registry_error};
 use super::index::RegistrySchemaIndex;
 use super::records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord, new_json_field};
-use super::request::{RegisterSchemaRequest, SoftDeleteFilter};
+use super::request::{RegisterSchemaRequest, SoftDeleteFilter, without_default_context};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -20,14 +21,17 @@ pub enum RegistryMode {
     ReadWrite,
     /// Only reads
     ReadOnly,
+    /// The same, with the name that Confluent's tools use for a whole registry.
+    ReadOnlyOverride,
     /// Schemas are imported with their ids and versions from another registry.
     Import,
 }
 
 impl RegistryMode {
-    const ALL: [(RegistryMode, &str); 3] = [
+    const ALL: [(RegistryMode, &str); 4] = [
         (RegistryMode::ReadWrite, "READWRITE"),
         (RegistryMode::ReadOnly, "READONLY"),
+        (RegistryMode::ReadOnlyOverride, "READONLY_OVERRIDE"),
         (RegistryMode::Import, "IMPORT"),
     ];
 
@@ -126,6 +130,17 @@ impl RegistryState {
     /// The schema with an id.
     pub fn schema(&self, id: i32) -> Result<&Arc<RawSchema>, RegistryError> {
         self.index.schema_by_id(id).ok_or_else(|| registry_error(40403, format!("Schema {id} not found")))
+    }
+
+    /// The ids of the schemas with a GUID. There is at least one.
+    pub fn ids_of_guid(&self, guid: &str) -> Result<Vec<i32>, RegistryError> {
+        let ids: Vec<i32> = guid.parse().into_iter().flat_map(|guid| self.index.ids_by_guid(guid)).collect();
+        Some(ids).filter(|ids| !ids.is_empty()).ok_or_else(|| registry_error(40403, format!("Schema {guid} not found")))
+    }
+
+    /// The subject that a name stands for. Earlier versions have stored `:.:NAME` as a subject of its own, which keeps its name.
+    pub fn resolve_subject<'a>(&self, name: &'a str) -> &'a str {
+        if self.index.versions(name).len() > 0 { name } else { without_default_context(name) }
     }
 
     /// The highest id so far.
@@ -306,12 +321,13 @@ impl RegistryState {
 
     /// The version of a subject with this schema, in the form of [`parse`](RegistryState::parse_and_canonicalize). It also finds
     /// one with references if this schema contains
-    /// their targets.
+    /// their targets. With `normalize`, the order of Protobuf's options and fields does not count.
     pub fn version_with_schema(
         &self,
         subject: &str,
         schema: &RawSchema,
         deleted: bool,
+        normalize: bool,
     ) -> Option<(i32, &SchemaVersion)> {
         let candidates = || self.index.versions(subject).rev().filter(|(_, it)| deleted || !it.is_deleted);
         let fingerprint = schema.fingerprint();
@@ -320,7 +336,13 @@ impl RegistryState {
             let has_same_metadata = it.source.kind == schema.kind
                 && it.source.metadata == schema.metadata
                 && it.source.rule_set == schema.rule_set;
-            has_same_metadata && !it.source.references.is_empty() && self.is_equivalent(&it.source, schema)
+            let is_sorted_same = || {
+                let may_be =
+                    normalize && schema.kind == SchemaType::Protobuf && it.source.references == schema.references;
+                may_be && is_same_after_sorting(&it.source.schema, &schema.schema)
+            };
+            has_same_metadata
+                && (!it.source.references.is_empty() && self.is_equivalent(&it.source, schema) || is_sorted_same())
         };
         same.or_else(|| candidates().find(|(_, it)| is_same(it))).map(|(version, it)| (*version, it))
     }
@@ -348,40 +370,74 @@ impl RegistryState {
 
     fn check_writable(&self, subject: &str) -> Result<RegistryMode, RegistryError> {
         match self.effective_mode(subject) {
-            RegistryMode::ReadOnly => {
-                Err(registry_error(42205, format!("Subject {subject} is in read-only mode (READONLY)")))
+            mode @ (RegistryMode::ReadOnly | RegistryMode::ReadOnlyOverride) => {
+                let name = if subject.is_empty() { "The registry".to_owned() } else { format!("Subject {subject}") };
+                Err(registry_error(42205, format!("{name} is in read-only mode ({})", mode.name())))
             }
             mode => Ok(mode),
         }
     }
 
-    /// Registers a subject's next schema. An existing one changes nothing.
+    /// The mode of a subject, if it accepts a new schema with or without an id (`checkRegisterMode`).
+    fn check_register_mode(&self, subject: &str, has_id: bool) -> Result<RegistryMode, RegistryError> {
+        let reason = match (self.check_writable(subject)?, has_id) {
+            (RegistryMode::ReadWrite, true) => "is not in import mode: only mode IMPORT accepts a schema with an id",
+            (RegistryMode::Import, false) => "is not in read-write mode: in mode IMPORT a schema needs an id",
+            (mode, _) => return Ok(mode),
+        };
+        Err(registry_error(42205, format!("Subject {subject} {reason}")))
+    }
+
+    /// The answer to a request for a version that the subject has. The schema is in its canonical form.
+    fn find_registered(
+        &self,
+        subject: &str,
+        request: &RegisterSchemaRequest,
+    ) -> Option<PlannedRegistryWrite<(i32, SchemaVersion)>> {
+        let (latest, known) = self.version_with_schema(subject, &request.source, false, request.normalize)?;
+        // An import can give a schema several versions.
+        let version = request.version.unwrap_or(latest);
+        let is_same = request.id.map_or(request.version.is_none(), |id| id == known.id)
+            && self.version(subject, Some(version), false).is_ok_and(|(_, it)| it.id == known.id);
+        is_same.then(|| PlannedRegistryWrite { records: Vec::new(), response: (version, known.clone()) })
+    }
+
+    /// Registers a subject's next schema, in the order of Confluent's `registerOrForward`: a schema that the subject has is
+    /// found before the mode counts, and before it inherits the metadata of the latest version.
     pub fn plan_register(
         &self,
         subject: &str,
-        requested: RegisterSchemaRequest,
+        mut request: RegisterSchemaRequest,
     ) -> Result<PlannedRegistryWrite<(i32, SchemaVersion)>, RegistryError> {
-        let mode = self.check_writable(subject)?;
-        if requested.id.is_some() && mode != RegistryMode::Import {
-            let reason =
-                format!("Subject {subject} is not in import mode: only mode IMPORT accepts a schema with an id");
-            return Err(registry_error(42205, reason));
+        request.normalize |= self.effective_config(subject).normalize;
+        let has_text = !request.source.schema.is_empty();
+        let parsed =
+            has_text.then(|| self.parse_and_canonicalize(&mut request.source, request.normalize)).transpose()?;
+        if let Some(known) = self.find_registered(subject, &request) {
+            return Ok(known);
         }
-        let last = self.index.latest_undeleted(subject).map(|(_, it)| &*it.source);
-        let RegisterSchemaRequest { mut source, id, version, normalize } = requested.inherit_from(last)?;
-        let normalize = normalize || self.effective_config(subject).normalize;
-        let schema = self.parse_and_canonicalize(&mut source, normalize)?;
-        if version.is_none()
-            && let Some((version, known)) =
-                self.version_with_schema(subject, &source, false).filter(|(_, it)| id.is_none_or(|id| id == it.id))
-        {
-            return Ok(PlannedRegistryWrite { records: Vec::new(), response: (version, known.clone()) });
+        let mode = self.check_register_mode(subject, request.id.is_some())?;
+        let last = self.index.latest_undeleted(subject).filter(|_| mode != RegistryMode::Import);
+        let mut request = request.inherit_from(last.map(|(_, it)| &*it.source))?;
+        let schema = parsed.map_or_else(|| self.parse_and_canonicalize(&mut request.source, request.normalize), Ok)?;
+        match self.find_registered(subject, &request) {
+            Some(known) => Ok(known),
+            None => self.plan_new_version(subject, request, &schema, mode),
         }
+    }
+
+    fn plan_new_version(
+        &self,
+        subject: &str,
+        RegisterSchemaRequest { source, id, version, normalize }: RegisterSchemaRequest,
+        schema: &ParsedSchema,
+        mode: RegistryMode,
+    ) -> Result<PlannedRegistryWrite<(i32, SchemaVersion)>, RegistryError> {
         if let Some(error) = schema.registration_error(normalize).filter(|_| id.is_none()) {
             return Err(invalid_format_error(source.kind, &error));
         }
         if mode != RegistryMode::Import {
-            let conflicts = self.find_incompatibilities(subject, &schema, None)?;
+            let conflicts = self.find_incompatibilities(subject, schema, None)?;
             if !conflicts.is_empty() {
                 return Err(incompatible_schema_error(subject, &conflicts));
             }
@@ -518,7 +574,12 @@ impl RegistryState {
     }
 
     /// Changes the given settings, and keeps the others.
-    pub fn plan_set_config(&self, subject: &str, requested: SubjectConfig) -> PlannedRegistryWrite<SubjectConfig> {
+    pub fn plan_set_config(
+        &self,
+        subject: &str,
+        requested: SubjectConfig,
+    ) -> Result<PlannedRegistryWrite<SubjectConfig>, RegistryError> {
+        self.check_writable(subject)?;
         let old = self.explicit_config(subject).unwrap_or_default();
         let config = SubjectConfig {
             compatibility: requested.compatibility.or(old.compatibility),
@@ -536,11 +597,12 @@ impl RegistryState {
         );
         let entry =
             SchemasTopicRecord { key: SchemasTopicKey::Config(subject.to_owned()), value: Some(Json::Object(fields)) };
-        PlannedRegistryWrite { records: vec![entry], response: requested }
+        Ok(PlannedRegistryWrite { records: vec![entry], response: requested })
     }
 
     /// Removes the settings of a subject, or of all. Returns the old ones.
     pub fn plan_delete_config(&self, subject: &str) -> Result<PlannedRegistryWrite<SubjectConfig>, RegistryError> {
+        self.check_writable(subject)?;
         let old = match self.explicit_config(subject) {
             None if !subject.is_empty() => {
                 return Err(registry_error(40401, format!("Subject '{subject}' not found. It has no settings")));
@@ -563,21 +625,37 @@ impl RegistryState {
         let names = RegistryMode::ALL.map(|(_, name)| name).join(", ");
         let mode = RegistryMode::from_name(name)
             .ok_or_else(|| registry_error(42204, format!("Invalid mode: {name} is none of {names}")))?;
-        let has_subjects = match subject {
-            "" => self.subjects_with_prefix("", SoftDeleteFilter::Exclude).next().is_some(),
-            subject => self.versions(subject, SoftDeleteFilter::Exclude).is_ok(),
-        };
-        if mode == RegistryMode::Import && has_subjects && !is_forced {
-            let reason =
-                "the registry has schemas, and imported ones may have the same ids: force=true changes the mode anyway";
-            return Err(registry_error(42205, reason));
-        }
+        let begins_import = mode == RegistryMode::Import && self.effective_mode(subject) != mode && !is_forced;
+        let mut records = if begins_import { self.plan_clear_for_import(subject)? } else { Vec::new() };
         let mut fields = Vec::new();
         fields.extend((!subject.is_empty()).then(|| new_json_field("subject", subject)));
         fields.push(new_json_field("mode", mode.name()));
-        let entry =
-            SchemasTopicRecord { key: SchemasTopicKey::Mode(subject.to_owned()), value: Some(Json::Object(fields)) };
-        Ok(PlannedRegistryWrite { records: vec![entry], response: mode })
+        records.push(SchemasTopicRecord {
+            key: SchemasTopicKey::Mode(subject.to_owned()),
+            value: Some(Json::Object(fields)),
+        });
+        Ok(PlannedRegistryWrite { records, response: mode })
+    }
+
+    /// Removes the deleted versions of a subject, or of all, so that an import can use their ids. There must be no others.
+    fn plan_clear_for_import(&self, subject: &str) -> Result<Vec<SchemasTopicRecord>, RegistryError> {
+        let mut records = Vec::new();
+        let subjects =
+            self.index.subjects_with_prefix(subject).filter(|(name, _)| subject.is_empty() || *name == subject);
+        for (name, versions) in subjects {
+            for (version, entry) in versions {
+                if !entry.is_deleted {
+                    let reason = "the registry has schemas, and imported ones may have the same ids: force=true changes the mode anyway";
+                    return Err(registry_error(42205, reason));
+                }
+                if !subject.is_empty() {
+                    self.check_unreferenced(name, *version, true)?;
+                }
+                records
+                    .push(SchemasTopicRecord { key: SchemasTopicKey::Schema(name.to_owned(), *version), value: None });
+            }
+        }
+        Ok(records)
     }
 
     /// Removes the mode of a subject, or of all. Returns the old one.

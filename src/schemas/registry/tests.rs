@@ -35,7 +35,7 @@ fn register(state: &mut RegistryState, subject: &str, body: &Json) -> Result<(i3
 fn set_compatibility(state: &mut RegistryState, subject: &str, level: &str) {
     let compatibility = crate::CompatibilityLevel::from_name(level);
     assert!(compatibility.is_some(), "{level}");
-    let change = Ok(state.plan_set_config(subject, SubjectConfig { compatibility, ..SubjectConfig::default() }));
+    let change = state.plan_set_config(subject, SubjectConfig { compatibility, ..SubjectConfig::default() });
     apply_update(state, change).expect("it is set");
 }
 
@@ -247,7 +247,7 @@ fn a_schema_is_found_with_its_references_inlined() {
     assert_eq!(register(state, "order", &order(city)), Ok((1, 2)));
     let mut text = RawSchema::from_json(&order(city)).expect("a schema");
     state.parse_and_canonicalize(&mut text, false).expect("parsed");
-    assert_eq!(state.version_with_schema("order", &text, false).map(|(version, _)| version), Some(1));
+    assert_eq!(state.version_with_schema("order", &text, false, false).map(|(version, _)| version), Some(1));
 }
 
 #[test]
@@ -276,4 +276,50 @@ fn defaults_have_to_fit_only_with_normalize() {
     assert_eq!(state.plan_register("a", normalized()).map(drop).map_err(|error| error.code), Err(42201));
     assert_eq!(register(state, "a", &wrong), Ok((1, 1)));
     assert!(state.plan_register("a", normalized()).is_ok(), "a stored schema stays");
+}
+
+fn with_field(body: &Json, name: &str, value: &str) -> Json {
+    Json::Object([body.fields(), &[(name.to_owned(), Json::parse(value).expect("JSON"))]].concat())
+}
+
+fn set_mode(state: &mut RegistryState, name: &str) -> Result<RegistryMode, u32> {
+    let change = state.plan_set_mode("", name, false);
+    apply_update(state, change)
+}
+
+#[test]
+fn a_known_schema_is_found_before_it_inherits_metadata_and_in_every_mode() {
+    let state = &mut RegistryState::default();
+    let (first, second) = (order(&[ID]), order(&[ID, NOTE_OR_NONE]));
+    register(state, "a", &first).expect("version 1");
+    register(state, "a", &with_field(&second, "metadata", r#"{"properties":{"owner":"billing"}}"#)).expect("version 2");
+    assert_eq!((register(state, "a", &first), register(state, "a", &second)), (Ok((1, 1)), Ok((2, 2))));
+    for mode in ["READONLY", "READONLY_OVERRIDE"] {
+        set_mode(state, mode).expect(mode);
+        assert_eq!((register(state, "a", &first), register(state, "b", &first)), (Ok((1, 1)), Err(42205)));
+        assert_eq!(state.plan_set_config("a", SubjectConfig::default()).map_err(|error| error.code), Err(42205));
+    }
+}
+
+#[test]
+fn an_import_needs_ids_and_replaces_deleted_versions() {
+    let state = &mut RegistryState::default();
+    register(state, "a", &order(&[ID])).expect("version 1");
+    assert_eq!(set_mode(state, "IMPORT"), Err(42205));
+    let change = state.plan_delete_subject("a", false);
+    apply_update(state, change).and_then(|_| set_mode(state, "IMPORT")).expect("it has no versions");
+    assert_eq!(register(state, "a", &order(&[NOTE])), Err(42205));
+    let imported = with_field(&with_field(&order(&[NOTE]), "id", "1"), "version", "5");
+    assert_eq!((register(state, "a", &imported), register(state, "a", &imported)), (Ok((5, 1)), Ok((5, 1))));
+    assert_eq!(set_mode(state, "IMPORT"), Ok(RegistryMode::Import), "it is the mode already");
+}
+
+#[test]
+fn a_schema_has_the_guid_of_its_text_and_a_subject_may_name_the_default_context() {
+    let state = &mut RegistryState::default();
+    register(state, "a", &Json::from_fields([("schema", r#""string""#.into())])).expect("version 1");
+    // `printf '"string"' | md5sum`
+    assert_eq!(state.ids_of_guid("095d71cf-1255-6b9d-5e33-0ad575b3df5d"), Ok(vec![1]));
+    assert_eq!(state.ids_of_guid("a").map_err(|error| error.code), Err(40403));
+    assert_eq!([":.:a", ":*:a", ":.other:a"].map(|name| state.resolve_subject(name)), ["a", "a", ":.other:a"]);
 }

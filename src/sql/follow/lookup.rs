@@ -105,11 +105,11 @@ impl CompactedTopicTable {
 
     fn upsert(&self, db: &Connection, shared: &SqlContext, partition: i32, record: &Record) -> rusqlite::Result<()> {
         let table = quote_identifier(&self.topic);
-        let key = shared.decoder.decode(&self.topic, KeyOrValue::Key, record.key.as_deref());
-        let Some(value) = record.value.as_deref() else {
+        let key = shared.decoder.decode_part(&self.topic, KeyOrValue::Key, record);
+        if record.value.is_none() {
             return db.prepare_cached(&format!("delete from temp.{table} where key = ?1"))?.execute([key]).map(drop);
-        };
-        let value = shared.decoder.decode(&self.topic, KeyOrValue::Value, Some(value));
+        }
+        let value = shared.decoder.decode_part(&self.topic, KeyOrValue::Value, record);
         let headers = decoding::headers_to_json(&record.headers);
         let row = params![partition, record.offset, record.timestamp, key, value, headers, self.topic];
         db.prepare_cached(&format!("replace into temp.{table} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)"))?

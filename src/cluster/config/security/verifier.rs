@@ -13,10 +13,12 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
 use std::sync::Arc;
 
-/// Accepts the client certificates that one of its CAs has signed.
+/// Accepts the client certificates that it trusts, or that one of its CAs has signed.
 #[derive(Debug)]
 pub(crate) struct CaClientCertVerifier {
     cas: Vec<CertificateDer<'static>>,
+    /// The names by which a client chooses its certificate: the subjects and the issuers of the trusted ones.
+    root_hints: Vec<DistinguishedName>,
     webpki: Arc<dyn ClientCertVerifier>,
     algorithms: WebPkiSupportedAlgorithms,
     /// Whether a client without a certificate is refused.
@@ -35,7 +37,10 @@ impl CaClientCertVerifier {
         let algorithms = provider.signature_verification_algorithms;
         let webpki = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
         let webpki = webpki.expect("the CAs were checked when they were read");
-        CaClientCertVerifier { cas, webpki, algorithms, is_required }
+        let mut root_hints = webpki.root_hint_subjects().to_vec();
+        let leaves = cas.iter().filter_map(|trusted| x509::parse(trusted)).filter(|trusted| !trusted.is_ca());
+        root_hints.extend(leaves.map(|leaf| DistinguishedName::from(leaf.issuer().as_raw().to_vec())));
+        CaClientCertVerifier { cas, root_hints, webpki, algorithms, is_required }
     }
 }
 
@@ -45,7 +50,7 @@ impl ClientCertVerifier for CaClientCertVerifier {
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.webpki.root_hint_subjects()
+        &self.root_hints
     }
 
     fn verify_client_cert(
@@ -54,7 +59,12 @@ impl ClientCertVerifier for CaClientCertVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
+        let is_trusted = self.cas.iter().any(|trusted| trusted == end_entity);
         match x509::parse_v1(end_entity) {
+            // Java trusts a certificate that is in the trust store, whatever has signed it.
+            _ if is_trusted => {
+                x509::verify_validity_period(&x509::parse(end_entity).ok_or(CertificateError::BadEncoding)?, now)?;
+            }
             Some(certificate) => x509::verify_v1(&certificate, &self.cas, now)?,
             None => self.webpki.verify_client_cert(end_entity, intermediates, now).map(drop)?,
         }

@@ -1,11 +1,12 @@
 //! Kafka's settings for listeners: their addresses and protocols, and their settings for TLS and SASL.
 //!
-//! A port is that of broker 1, and the others get the next ones. Brokers and controllers exchange messages without
+//! A port is that of broker 1, and the others get the next free ones, unless the ports of all nodes are known. Brokers and controllers exchange messages without
 //! sockets, so the controller's listener gets no port.
 //!
 //! Invariant: the cluster has a `PLAINTEXT` listener whose advertised address this process reaches, because the console
 //! uses it. If the settings have none, it is an internal one on loopback.
 
+use super::nodes::PublishedListener;
 use super::settings::{BrokerSetting, BrokerSettings, SettingOrigin};
 use super::{logins, unsupported_reason};
 use crate::options::{ClusterOptions, ExtraListenerOptions};
@@ -14,12 +15,13 @@ use kafkarium_engine::access::SaslMechanism;
 use kafkarium_engine::controller::config_table::split_list;
 use kafkarium_net::address::BrokerAddress;
 use kafkarium_net::client_config::{ClientProperties, SecurityProtocol};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, ToSocketAddrs};
 
-const LISTENERS: &str = "listeners";
-const ADVERTISED: &str = "advertised.listeners";
-const PROTOCOLS: &str = "listener.security.protocol.map";
+pub(super) const LISTENERS: &str = "listeners";
+pub(super) const ADVERTISED: &str = "advertised.listeners";
+pub(super) const PROTOCOLS: &str = "listener.security.protocol.map";
+pub(super) const CONTROLLER_NAMES: &str = "controller.listener.names";
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 /// The prefix of the settings for one listener (KIP-103), which continues with its name.
@@ -46,14 +48,22 @@ type SecuritySettings = BTreeMap<String, BrokerSetting>;
 
 /// Applies all settings about listeners.
 pub(super) fn apply(options: &mut ClusterOptions, settings: &mut BrokerSettings) {
-    let is_imported = settings.has_imported_listeners();
-    let controllers = settings.take("controller.listener.names").map(|names| names.value.to_ascii_uppercase());
-    let controllers: Vec<&str> = split_list(controllers.as_deref().unwrap_or_default()).collect();
-    let configured = parse_configured(options, settings, &controllers);
+    let is_imported = settings.has_imported_listeners() || settings.nodes.is_some();
+    let controllers = settings.take(CONTROLLER_NAMES).map(|names| names.value.to_ascii_uppercase());
+    let mut portless: Vec<&str> = split_list(controllers.as_deref().unwrap_or_default()).collect();
+    let declared = settings.listener_names();
+    let configured = match settings.nodes.take() {
+        Some(nodes) => {
+            let is_published = |name: &&str| nodes.listeners.iter().any(|listener| listener.name == *name);
+            portless.extend(declared.iter().map(String::as_str).filter(|name| !is_published(name)));
+            Some(configure_published(nodes.listeners, options, settings))
+        }
+        None => parse_configured(options, settings, &portless),
+    };
     let has_own_listeners = configured.is_some();
     let first_own = options.listeners.len();
     options.listeners.extend(configured.into_iter().flatten());
-    apply_security(options, settings, &controllers);
+    apply_security(options, settings, &portless);
     if has_own_listeners {
         if is_imported {
             // The image's command has it, and its ports would collide with those of the settings.
@@ -63,6 +73,26 @@ pub(super) fn apply(options: &mut ClusterOptions, settings: &mut BrokerSettings)
         options.has_configured_listeners = true;
         options.describes_listeners = is_imported || options.is_plain_listener_internal;
     }
+}
+
+/// The listeners of a cluster whose ports on this machine are known.
+fn configure_published(
+    published: Vec<PublishedListener>,
+    options: &ClusterOptions,
+    settings: &mut BrokerSettings,
+) -> Vec<ExtraListenerOptions> {
+    let [listeners, advertised, protocols] = [LISTENERS, ADVERTISED, PROTOCOLS].map(|key| settings.take(key));
+    for list in [listeners, advertised].iter().flatten().filter(|list| !list.is_imported()) {
+        settings.refuse(list, "the compose file decides the ports: set its variable, as in --set KAFKA_LISTENERS=…");
+    }
+    let configure = |PublishedListener { name, host, ports }| {
+        let protocol = listener_protocol(&name, protocols.as_ref().map(|map| map.value.as_str()));
+        let protocol = protocol.map_err(|reason| settings.refuse_at(PROTOCOLS, reason)).ok()?;
+        let host = Some(options.advertise.clone().unwrap_or(host));
+        let defaults = ExtraListenerOptions::sasl_ssl(ports.first().copied(), 0);
+        Some(ExtraListenerOptions { name, protocol, host, ports, listen: Some(options.listen), ..defaults })
+    };
+    published.into_iter().filter_map(configure).collect()
 }
 
 /// The listeners for clients. `None`: the settings name none, or they are invalid.
@@ -101,7 +131,7 @@ fn parse_configured(
             ..ExtraListenerOptions::sasl_ssl(Some(spec.port), spec.port)
         });
     }
-    check_port_distances(&own, options.brokers).unwrap_or_else(|reason| settings.refuse(origin, reason));
+    interleave_ports(&mut configured, options.brokers).unwrap_or_else(|reason| settings.refuse(origin, reason));
     Some(configured).filter(|configured| !configured.is_empty())
 }
 
@@ -124,7 +154,7 @@ fn parse_listeners(text: &str) -> Result<Vec<ListenerSpec>, String> {
 }
 
 /// The protocol of a listener, from the map or its name.
-fn listener_protocol(name: &str, map: Option<&str>) -> Result<SecurityProtocol, String> {
+pub(super) fn listener_protocol(name: &str, map: Option<&str>) -> Result<SecurityProtocol, String> {
     let mut pairs = split_list(map.unwrap_or_default()).filter_map(|pair| pair.split_once(':'));
     match pairs.find(|(listener, _)| listener.trim().eq_ignore_ascii_case(name)) {
         Some((_, protocol)) => protocol.parse(),
@@ -174,16 +204,20 @@ fn advertised_host(
     }
 }
 
-/// Fails if the ports that the brokers get for two listeners overlap.
-fn check_port_distances(listeners: &[ListenerSpec], brokers: u8) -> Result<(), String> {
-    for (index, one) in listeners.iter().enumerate() {
-        let is_near = |other: &&ListenerSpec| one.port != 0 && one.port.abs_diff(other.port) < brokers.into();
-        if let Some(other) = listeners[..index].iter().find(is_near) {
-            return Err(format!(
-                "{} has port {}, and {} has {}: each listener needs a port for each of the {brokers} brokers, so move one",
-                other.name, other.port, one.name, one.port
-            ));
+/// Gives each further broker the next ports that no listener has. Broker 1 keeps its ports, also if they are neighbours.
+fn interleave_ports(listeners: &mut [ExtraListenerOptions], brokers: u8) -> Result<(), String> {
+    let mut fixed: Vec<_> = listeners.iter_mut().filter(|listener| listener.first_port != 0).collect();
+    let mut taken = BTreeSet::new();
+    for index in 0..brokers {
+        for listener in &mut fixed {
+            let (name, first) = (&listener.name, listener.first_port);
+            let last = if index == 0 { first } else { u16::MAX };
+            let port = (first..=last).find(|port| taken.insert(*port));
+            listener.ports.push(port.ok_or_else(|| format!("{name} finds no port from {first} on: move it"))?);
         }
+    }
+    for listener in fixed.iter_mut().filter(|one| one.ports.windows(2).all(|pair| pair[0] + 1 == pair[1])) {
+        listener.ports.clear();
     }
     Ok(())
 }
@@ -202,7 +236,7 @@ fn choose_plain_listener(options: &mut ClusterOptions, first_own: usize, is_impo
     match options.listeners[first_own..].iter().position(is_usable) {
         Some(index) => {
             let plain = options.listeners.remove(first_own + index);
-            (options.first_port, options.advertise) = (plain.first_port, plain.host);
+            (options.first_port, options.ports, options.advertise) = (plain.first_port, plain.ports, plain.host);
             options.listen = plain.listen.unwrap_or(options.listen);
         }
         None => {
@@ -218,12 +252,12 @@ fn normalize(name: &str) -> String {
 }
 
 /// Applies the settings for TLS and SASL: those for one listener override the general ones.
-fn apply_security(options: &mut ClusterOptions, settings: &mut BrokerSettings, controllers: &[&str]) {
+fn apply_security(options: &mut ClusterOptions, settings: &mut BrokerSettings, portless: &[&str]) {
     logins::apply_general(options, settings);
     let is_general = |key: &str| key == CLIENT_AUTH || key == MECHANISMS || is_store_key(key);
     let general: SecuritySettings =
         settings.take_where(is_general).into_iter().map(|setting| (setting.key.clone(), setting)).collect();
-    let mut own = take_prefixed(options, settings, controllers);
+    let mut own = take_prefixed(options, settings, portless);
     // Without a listener that uses them, invalid values are refused all the same.
     let general_auth = general.get(CLIENT_AUTH).and_then(|setting| parse_client_auth(setting, settings));
     let general_mechanisms = general.get(MECHANISMS).and_then(|setting| parse_mechanisms(setting, settings));
@@ -264,10 +298,10 @@ fn ignore_unused(security: &SecuritySettings, uses_tls: bool, uses_sasl: bool, s
 fn take_prefixed(
     options: &mut ClusterOptions,
     settings: &mut BrokerSettings,
-    controllers: &[&str],
+    portless: &[&str],
 ) -> BTreeMap<String, SecuritySettings> {
     let mut names: Vec<String> = options.listeners.iter().map(|listener| listener.name.clone()).collect();
-    names.extend(controllers.iter().map(|name| (*name).to_owned()));
+    names.extend(portless.iter().map(|name| (*name).to_owned()));
     // `SASL_SSL` before `SASL`.
     names.sort_by_key(|name| std::cmp::Reverse(name.len()));
     let (mut own, mut shared) = (BTreeMap::<String, SecuritySettings>::new(), BTreeMap::new());
@@ -282,8 +316,8 @@ fn take_prefixed(
             continue;
         };
         let key = MECHANISM_PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix)).unwrap_or(key);
-        if controllers.contains(&name.as_str()) {
-            settings.ignore_because(&setting, "controllers have no port");
+        if portless.contains(&name.as_str()) {
+            settings.ignore_because(&setting, "its listener has no port here");
         } else if key == CLIENT_AUTH || key == MECHANISMS || is_store_key(key) {
             own.entry(name.clone()).or_default().insert(key.to_owned(), setting);
         } else if key == "sasl.jaas.config" {

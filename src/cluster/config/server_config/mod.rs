@@ -10,15 +10,17 @@
 
 mod listeners;
 mod logins;
+mod nodes;
 mod settings;
 #[cfg(test)]
 mod tests;
 mod variables;
 
+pub use nodes::{ClusterNodes, DeclaredListener, PublishedListener};
 pub use settings::{BrokerSettings, SettingsError};
-pub use variables::{ImageFolders, unused_variables_warning};
+pub use variables::{ContainerFiles, unused_variables_warning};
 
-use crate::options::ClusterOptions;
+use crate::options::{ClusterOptions, InitialTopic};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::config_def::ConfigScope;
@@ -59,8 +61,9 @@ const REPLICATION_FACTORS: [&str; 4] = [
     "transaction.state.log.replication.factor",
 ];
 
-/// The authorizer of clusters with ZooKeeper, which has the rules of the standard one.
-const ZOOKEEPER_AUTHORIZER: &str = "kafka.security.authorizer.AclAuthorizer";
+/// The authorizers of clusters with ZooKeeper, which have the rules of the standard one.
+const ZOOKEEPER_AUTHORIZERS: [&str; 2] =
+    ["kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"];
 /// The longest cluster id. Kafka's own have 22 characters.
 const CLUSTER_ID_LENGTH_MAX: usize = 64;
 
@@ -82,7 +85,10 @@ pub fn apply_settings(
     mut settings: BrokerSettings,
 ) -> Result<ClusterOptions, SettingsError> {
     settings.add_options(std::mem::take(&mut options.settings));
+    settings.complete_listeners(options.first_port);
     apply_node_settings(&mut options, &mut settings);
+    check_replication_factors(options.brokers, &mut settings);
+    options.topics.extend(take_topics(&mut settings));
     listeners::apply(&mut options, &mut settings);
     let mut scratch = ClusterConfig::for_timing(options.timing, "", usize::from(options.brokers));
     for setting in settings.take_all() {
@@ -96,9 +102,11 @@ pub fn apply_settings(
 /// The number of brokers of the cluster that the settings of a file or of variables belong to. `None`: they do not describe
 /// a node.
 pub fn implied_broker_count(settings: &BrokerSettings) -> Option<u8> {
-    let has_listeners = settings.has_imported_listeners();
+    if let Some(nodes) = &settings.nodes {
+        return u8::try_from(nodes.ids.len()).ok();
+    }
     let replicas = REPLICATION_FACTORS.iter().filter_map(|name| settings.get(name)?.value.trim().parse().ok());
-    let count = voter_count(settings).or(has_listeners.then_some(1))?;
+    let count = voter_count(settings).or(settings.describes_node().then_some(1))?;
     Some(replicas.fold(count, u8::max).min(ClusterOptions::MAX_BROKERS))
 }
 
@@ -111,13 +119,15 @@ fn voter_count(settings: &BrokerSettings) -> Option<u8> {
 /// Applies the settings about the node's identity and roles.
 fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettings) {
     if options.controllers.is_none() {
-        options.controllers = voter_count(settings).map(|count| count.min(options.brokers));
+        let count = settings.nodes.as_ref().map_or_else(|| voter_count(settings), |nodes| nodes.controllers);
+        options.controllers = count.map(|count| count.min(options.brokers));
     }
+    options.broker_ids = settings.nodes.as_ref().map(|nodes| nodes.ids.clone()).unwrap_or_default();
     for name in ["controller.quorum.voters", "controller.quorum.bootstrap.servers", "inter.broker.listener.name"] {
         settings.take(name);
     }
     for id in ["node.id", "broker.id"].map(|name| settings.take(name)).into_iter().flatten() {
-        if id.value.trim() != "1" {
+        if id.value.trim() != "1" && settings.nodes.is_none() {
             settings.ignore_because(&id, "the ids begin at 1");
         }
     }
@@ -138,11 +148,12 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
     }
     if let Some(id) = settings.take("cluster.id") {
         let text = id.value.trim();
-        let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_+/=.".contains(&byte));
         if is_plain && (1..=CLUSTER_ID_LENGTH_MAX).contains(&text.len()) {
             options.cluster_id = Some(text.to_owned());
         } else {
-            settings.refuse(&id, format!("write 1 to {CLUSTER_ID_LENGTH_MAX} letters, digits, - and _"));
+            settings
+                .refuse(&id, format!("write 1 to {CLUSTER_ID_LENGTH_MAX} letters, digits and the characters -_+/=."));
         }
     }
     if let Some(protocols) = settings.take("group.coordinator.rebalance.protocols")
@@ -150,15 +161,48 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
     {
         settings.ignore_because(&protocols, "all protocols are on");
     }
+}
+
+/// Refuses imported replication factors above the number of brokers. Kafka starts with them, and fails when it creates such a topic.
+fn check_replication_factors(brokers: u8, settings: &mut BrokerSettings) {
     for name in REPLICATION_FACTORS {
         let too_many = settings.get(name).filter(|factor| factor.is_imported()).cloned();
-        let exceeds =
-            |factor: &BrokerSetting| factor.value.trim().parse().is_ok_and(|n: u16| n > options.brokers.into());
-        if let Some(factor) = too_many.filter(exceeds) {
-            let reason = format!("it is more than the {} of the cluster: lower it, or use --brokers", options.brokers);
-            settings.refuse(&factor, reason);
+        let exceeds = |factor: &BrokerSetting| factor.value.trim().parse().is_ok_and(|n: u16| n > brokers.into());
+        let Some(factor) = too_many.filter(exceeds) else { continue };
+        if settings.nodes.is_some() {
+            // The number of brokers is no choice of the user here.
+            settings.ignore_because(&factor, "it is more than the number of brokers");
+            settings.add(BrokerSetting { value: brokers.to_string(), ..factor });
+        } else {
+            settings
+                .refuse(&factor, format!("it is more than the {brokers} of the cluster: lower it, or use --brokers"));
         }
     }
+}
+
+/// The topics of `KAFKA_CREATE_TOPICS`, each as `NAME:PARTITIONS:REPLICAS:POLICY`.
+fn take_topics(settings: &mut BrokerSettings) -> Vec<InitialTopic> {
+    let separators = settings.take("create.topics.separator").map_or_else(|| ",".to_owned(), |setting| setting.value);
+    let Some(list) = settings.take("create.topics") else { return Vec::new() };
+    let parse = |text: &str| {
+        let mut fields = text.splitn(4, ':').map(|field| Some(field).filter(|field| !field.is_empty()));
+        let name = fields.next()??.to_owned();
+        let partitions = fields.next().flatten().map(str::parse).transpose().ok()?;
+        let replicas = fields.next().flatten().map(str::parse).transpose().ok()?;
+        let policy =
+            fields.next().flatten().map(|value| KeyValueArg { key: "cleanup.policy".into(), value: value.into() });
+        Some(InitialTopic { name, partitions, replicas, config: policy.into_iter().collect() })
+    };
+    let entries = list.value.split(|character: char| character.is_whitespace() || separators.contains(character));
+    let mut topics = Vec::new();
+    for entry in entries.map(|entry| entry.trim_matches(['"', '\''])).filter(|entry| !entry.is_empty()) {
+        match parse(entry) {
+            Some(topic) => topics.push(topic),
+            // The images start without such a topic too.
+            None => settings.ignore_because(&list, &format!("{entry} is not NAME:PARTITIONS:REPLICAS")),
+        }
+    }
+    topics
 }
 
 /// Returns the setting if the engine takes it, and reports it otherwise.
@@ -171,7 +215,7 @@ fn check_engine_setting(
         settings.refuse(&setting, reason);
         return None;
     }
-    if setting.key == "authorizer.class.name" && setting.value.trim() == ZOOKEEPER_AUTHORIZER {
+    if setting.key == "authorizer.class.name" && ZOOKEEPER_AUTHORIZERS.contains(&setting.value.trim()) {
         AUTHORIZER.clone_into(&mut setting.value);
     }
     match set_static_config(scratch, &setting.key, &setting.value) {

@@ -1,5 +1,6 @@
 //! A list of broker settings with their origins, and the report of those that are not applied.
 
+use super::nodes::ClusterNodes;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_net::client_config::read_properties_file;
 use std::fmt::{self, Display};
@@ -16,6 +17,8 @@ pub(super) enum SettingOrigin {
     },
     /// A variable of the environment, by its name.
     Variable(String),
+    /// The user has not written it: it is the default of an image.
+    Default,
 }
 
 /// A setting with Kafka's name. It has no `Debug`, because its value may be a password.
@@ -42,6 +45,7 @@ impl BrokerSetting {
             SettingOrigin::Option => format!("--set {}", self.key),
             SettingOrigin::File { path, line } => format!("{}, line {line}: {}", path.display(), self.key),
             SettingOrigin::Variable(name) => name.clone(),
+            SettingOrigin::Default => self.key.clone(),
         }
     }
 }
@@ -70,6 +74,8 @@ pub struct BrokerSettings {
     refused: Vec<String>,
     /// The folder of the file, for relative paths in it.
     pub(super) folder: PathBuf,
+    /// All nodes of the cluster, if they are known. Otherwise the settings describe only the first.
+    pub(super) nodes: Option<ClusterNodes>,
 }
 
 impl BrokerSettings {
@@ -84,6 +90,29 @@ impl BrokerSettings {
         }
         self.folder = path.parent().map(Path::to_owned).unwrap_or_default();
         Ok(())
+    }
+
+    /// Adds a setting that the user has written somewhere else. Messages call it `source`.
+    pub fn add_value(&mut self, key: &str, value: &str, source: &str) {
+        let origin = SettingOrigin::Variable(source.to_owned());
+        self.add(BrokerSetting { key: key.to_owned(), value: value.to_owned(), origin });
+    }
+
+    /// Adds the default of an image, unless the setting has a value. No message lists it as one without effect.
+    pub fn add_default(&mut self, key: &str, value: &str) {
+        if self.get(key).is_none() {
+            self.add(BrokerSetting { key: key.to_owned(), value: value.to_owned(), origin: SettingOrigin::Default });
+        }
+    }
+
+    /// The value of a setting, without blanks around it.
+    pub fn value(&self, key: &str) -> Option<&str> {
+        self.get(key).map(|setting| setting.value.trim())
+    }
+
+    /// Describes all nodes of the cluster. Their ids and ports replace those in the settings.
+    pub fn set_nodes(&mut self, nodes: ClusterNodes) {
+        self.nodes = Some(nodes);
     }
 
     pub(super) fn add_options(&mut self, options: Vec<KeyValueArg>) {
@@ -106,6 +135,12 @@ impl BrokerSettings {
         ["listeners", "advertised.listeners"].iter().any(|key| self.get(key).is_some_and(BrokerSetting::is_imported))
     }
 
+    /// Whether a file or the variables are those of one node, and not only settings for any cluster.
+    pub(super) fn describes_node(&self) -> bool {
+        let keys = ["node.id", "broker.id", "zookeeper.connect", "advertised.host.name"];
+        self.has_imported_listeners() || keys.iter().any(|key| self.get(key).is_some_and(BrokerSetting::is_imported))
+    }
+
     /// Removes a setting, which the caller applies.
     pub(super) fn take(&mut self, key: &str) -> Option<BrokerSetting> {
         self.take_where(|other| other == key).pop()
@@ -122,15 +157,15 @@ impl BrokerSettings {
 
     /// Lists a setting as one without effect.
     pub(super) fn ignore(&mut self, setting: &BrokerSetting) {
-        self.ignore_name(setting.written_name().to_owned());
+        self.ignore_name(setting, setting.written_name().to_owned());
     }
 
     pub(super) fn ignore_because(&mut self, setting: &BrokerSetting, remark: &str) {
-        self.ignore_name(format!("{} ({remark})", setting.written_name()));
+        self.ignore_name(setting, format!("{} ({remark})", setting.written_name()));
     }
 
-    pub(super) fn ignore_name(&mut self, name: String) {
-        if !self.ignored.contains(&name) {
+    fn ignore_name(&mut self, setting: &BrokerSetting, name: String) {
+        if setting.origin != SettingOrigin::Default && !self.ignored.contains(&name) {
             self.ignored.push(name);
         }
     }

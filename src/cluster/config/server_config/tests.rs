@@ -23,7 +23,9 @@ fn to_variables(lines: &[&str]) -> BTreeMap<String, String> {
 
 /// Applies variables as the image does, with all its folders at `mounted`.
 fn apply_variables(lines: &[&str], mounted: &Path) -> Result<ClusterOptions, String> {
-    let folders = ImageFolders { config: mounted.into(), secrets: mounted.into(), certificates: mounted.into() };
+    let targets = ["/mnt/shared/config", "/etc/kafka/secrets", "/opt/bitnami/kafka/config/certs"].map(Path::new);
+    let folders =
+        ContainerFiles::from_mounts(targets.iter().chain([&mounted]).map(|at| (at.into(), mounted.into())).collect());
     let mut settings = BrokerSettings::default();
     folders.mounted_properties().map(|path| settings.add_file(&path)).transpose()?;
     settings.add_variables(&to_variables(lines), &folders);
@@ -118,7 +120,7 @@ fn one_error_has_every_setting_that_cannot_work() {
         let place = format!("--set {}: ", setting.split('=').next().expect("a key"));
         assert!(refused.lines().any(|line| line.contains(&place) && line.contains(reason)), "{setting}: {refused}");
     }
-    assert!(refused.contains("each of the 3 brokers") && !refused.contains("hunter2"), "{refused}");
+    assert!(!refused.contains("hunter2"), "{refused}");
     assert!(apply_options(&["listeners=9092"]).is_err_and(|reason| reason.contains("write NAME://HOST:PORT")));
 }
 
@@ -252,4 +254,67 @@ fn a_variable_has_the_escapes_of_a_properties_file() {
         let options = without_files(&["KAFKA_LISTENERS=SASL_PLAINTEXT://:9092", &login]).expect("valid");
         assert_eq!(options.users.keys().collect::<Vec<_>>(), ["ann", "bob"]);
     }
+}
+
+#[test]
+fn listeners_on_neighbouring_ports_take_turns() {
+    let map = "listener.security.protocol.map=ONE:PLAINTEXT,TWO:PLAINTEXT,FAR:PLAINTEXT";
+    let options = apply_options(&["listeners=ONE://:9092,TWO://:9093,FAR://:19092", map]).expect("fine");
+    assert_eq!((options.ports.as_slice(), options.validate()), (&[9_092, 9_094, 9_096][..], Ok(())));
+    let others: Vec<_> = options.listeners.iter().map(|listener| listener.ports.clone()).collect();
+    assert_eq!(others, [vec![9_093, 9_095, 9_097], Vec::new()]);
+    assert!(apply_options(&["listeners=ONE://:9092,TWO://:9092", map]).is_err_and(|reason| reason.contains("TWO")));
+}
+
+#[test]
+fn the_variables_of_wurstmeister_and_debezium_describe_one_node_with_topics() {
+    for prefix in ["KAFKA_", ""] {
+        let lines =
+            ["ADVERTISED_HOST_NAME=lab", "ADVERTISED_PORT=29092", "CREATE_TOPICS=orders:3:1, prices:1:1:compact"];
+        let lines = lines.map(|line| format!("{prefix}{line}"));
+        let options = without_files(&lines.each_ref().map(String::as_str)).expect("fine");
+        assert_eq!((options.brokers, options.warnings.len()), (1, 0));
+        assert_eq!(options.listener_lines()[0], "PLAINTEXT on 0.0.0.0:9092, advertised as lab:29092");
+        let topics: Vec<_> = options.topics.iter().map(|one| (&*one.name, one.partitions, one.config.len())).collect();
+        assert_eq!(topics, [("orders", Some(3), 0), ("prices", Some(1), 1)]);
+    }
+    let brokers = |line: &str| without_files(&[line]).map(|options| (options.brokers, options.first_port));
+    assert_eq!(brokers("KAFKA_BROKER_ID=1"), Ok((1, 9_092)));
+    assert_eq!(brokers("KAFKA_PORT=1234"), Ok((3, 9_092)), "it is the variable of an application");
+    assert_eq!(apply_options(&["port=1234"]).map(|options| options.first_port), Ok(1_234));
+    assert_eq!(
+        apply_options(&["port=1", "listeners=PLAINTEXT://localhost:2"]).map(|options| options.first_port),
+        Ok(2)
+    );
+}
+
+#[test]
+fn variables_may_be_empty_or_in_files_and_the_controller_needs_no_name() {
+    let folder = tempfile::tempdir().expect("a folder");
+    fs::write(folder.path().join("passwords"), "hunter2\r\n").expect("written");
+    fs::write(folder.path().join("server.properties"), "# old\rnum.partitions=2\rmin.insync.replicas=2\r")
+        .expect("written");
+    let mut lines = vec![
+        "CLUSTER_ID=c2hvcA==",
+        "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092,CONTROLLER://:9093",
+        "KAFKA_ADVERTISED_LISTENERS=",
+        "KAFKA_MIN_INSYNC_REPLICAS=",
+        "KAFKA_CLIENT_USERS=app",
+        "KAFKA_CLIENT_PASSWORDS_FILE=/etc/kafka/secrets/passwords",
+    ];
+    let options = apply_variables(&lines, folder.path()).expect("fine");
+    assert_eq!((options.cluster_id.as_deref(), options.listeners.len()), (Some("c2hvcA=="), 1));
+    assert_eq!((options.users["app"].reveal(), options.warnings.len()), ("hunter2", 0));
+    assert_eq!(options.settings, ["num.partitions=2".parse().expect("a setting")]);
+    lines.push("KAFKA_CERTIFICATE_PASSWORD_FILE=/missing");
+    let refused = apply_variables(&lines, folder.path()).expect_err("a missing file");
+    assert!(refused.starts_with("KAFKA_CERTIFICATE_PASSWORD_FILE: name a file"), "{refused}");
+}
+
+#[test]
+fn only_bitnami_requires_client_certificates_by_default() {
+    let client_auth = |lines: &[&str]| without_files(lines).expect("fine").listeners[0].client_auth;
+    assert_eq!(client_auth(&["KAFKA_CFG_LISTENERS=SSL://:9093"]), SslClientAuth::Required);
+    assert_eq!(client_auth(&["KAFKA_CFG_LISTENERS=SSL://:9093", "KAFKA_TLS_CLIENT_AUTH=none"]), SslClientAuth::None);
+    assert_eq!(client_auth(&["KAFKA_LISTENERS=SSL://:9093"]), SslClientAuth::None);
 }

@@ -12,7 +12,7 @@
 
 mod editions;
 mod options;
-mod tokens;
+pub(super) mod tokens;
 
 use crate::limits;
 use prost_reflect::prost_types::descriptor_proto::{ExtensionRange, ReservedRange};

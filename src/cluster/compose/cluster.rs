@@ -1,0 +1,142 @@
+//! Groups the nodes of a compose file into clusters, and gives a cluster the ids and ports that clients on the host expect.
+//!
+//! Invariant: no two listeners get the same port.
+
+use crate::images::Node;
+use crate::service::Service;
+use kafkarium_config::server_config::{ClusterNodes, DeclaredListener, PublishedListener};
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+/// Nodes that share their controllers or their ZooKeeper.
+pub(crate) struct Cluster<'a> {
+    /// In the order of their ids, each of which is known.
+    pub brokers: Vec<Node<'a>>,
+    /// The nodes that are only controllers.
+    controllers: Vec<Node<'a>>,
+}
+
+impl<'a> Cluster<'a> {
+    /// The cluster that has a service, or else the first one with a port on the host, and the other clusters.
+    ///
+    /// # Errors
+    /// If there is no such cluster.
+    pub(crate) fn choose(
+        nodes: Vec<Node<'a>>,
+        service: Option<&str>,
+    ) -> Result<(Cluster<'a>, Vec<Cluster<'a>>), String> {
+        let mut groups: Vec<Vec<Node>> = Vec::new();
+        for node in nodes {
+            let accepts = |group: &&mut Vec<Node>| {
+                let shares_quorum = |other: &Node| other.quorum.iter().any(|host| node.quorum.contains(host));
+                // Services with the same id are alternatives, as in two profiles.
+                group.iter().any(shares_quorum) && group.iter().all(|other| node.id.is_none() || other.id != node.id)
+            };
+            match groups.iter_mut().find(accepts) {
+                Some(group) => group.push(node),
+                None => groups.push(vec![node]),
+            }
+        }
+        let mut clusters: Vec<Cluster> = groups.into_iter().filter_map(Cluster::new).collect();
+        let names = || clusters.iter().flat_map(|cluster| &cluster.brokers).map(|node| node.service.name.as_str());
+        let index = match service {
+            _ if clusters.is_empty() => {
+                return Err(
+                    "no service is a Kafka broker: name the file that has one, or start without --compose".to_owned()
+                );
+            }
+            Some(name) => (clusters.iter().position(|cluster| cluster.services().any(|service| service.name == name)))
+                .ok_or_else(|| {
+                    format!("{name} is no broker: write one of {}", names().collect::<Vec<_>>().join(", "))
+                })?,
+            None => clusters.iter().position(Cluster::has_host_ports).unwrap_or(0),
+        };
+        Ok((clusters.remove(index), clusters))
+    }
+
+    fn new(nodes: Vec<Node<'a>>) -> Option<Cluster<'a>> {
+        let mut taken: BTreeSet<i32> = nodes.iter().filter_map(|node| node.id).collect();
+        let (mut brokers, controllers): (Vec<_>, Vec<_>) = nodes.into_iter().partition(|node| node.is_broker);
+        for node in brokers.iter_mut().filter(|node| node.id.is_none()) {
+            node.id = (node.first_generated_id()..).find(|id| taken.insert(*id));
+        }
+        brokers.sort_by_key(|node| node.id);
+        (!brokers.is_empty()).then_some(Cluster { brokers, controllers })
+    }
+
+    pub(crate) fn services(&self) -> impl Iterator<Item = &'a Service> {
+        self.brokers.iter().chain(&self.controllers).map(|node| node.service)
+    }
+
+    fn has_host_ports(&self) -> bool {
+        self.brokers.iter().any(|node| node.listeners.iter().any(|listener| host_port(node, listener).is_some()))
+    }
+
+    /// Its ids and ports, and what differs from the file.
+    pub(crate) fn layout(&self) -> (ClusterNodes, Vec<String>) {
+        let (first, mut remarks) = (&self.brokers[0], Vec::new());
+        let is_published = |index: &usize| self.brokers.iter().any(|node| self.host_port(node, *index).is_some());
+        let mut chosen: Vec<usize> = (0..first.listeners.len()).filter(is_published).collect();
+        if chosen.is_empty() {
+            let for_host = first.listeners.iter().position(|listener| is_loopback(&listener.advertised_host));
+            chosen.extend(for_host.or((!first.listeners.is_empty()).then_some(0)));
+            remarks.push("no broker has a port on the host, so a listener takes its advertised port".to_owned());
+        }
+        // The console shows the first listener without TLS and login.
+        chosen.sort_by_key(|index| !is_loopback(&first.listeners[*index].advertised_host));
+        let mut taken = BTreeSet::new();
+        let mut ports: Vec<Vec<Option<u16>>> = Vec::new();
+        for index in &chosen {
+            ports.push(
+                self.brokers
+                    .iter()
+                    .map(|node| self.host_port(node, *index).filter(|port| taken.insert(*port)))
+                    .collect(),
+            );
+        }
+        let mut listeners = Vec::new();
+        for (index, ports) in chosen.iter().zip(ports) {
+            let DeclaredListener { name, advertised_host, advertised_port, .. } = &first.listeners[*index];
+            let mut next_free = |node: &Node| {
+                let from = self.listener(node, *index).map_or(*advertised_port, |listener| listener.advertised_port);
+                (from.max(1)..=u16::MAX).find(|port| taken.insert(*port)).unwrap_or(0)
+            };
+            let ports =
+                self.brokers.iter().zip(ports).map(|(node, port)| port.unwrap_or_else(|| next_free(node))).collect();
+            let host = if advertised_host == "127.0.0.1" { advertised_host } else { "localhost" };
+            listeners.push(PublishedListener { name: name.clone(), host: host.to_owned(), ports });
+        }
+        let internal = (0..).zip(&first.listeners).filter(|(index, _)| !chosen.contains(index));
+        let internal: Vec<String> = internal.map(|(_, listener)| listener.name.clone()).collect();
+        if !internal.is_empty() {
+            remarks.push(format!("only for containers: {}", crate::enumerate("the listener", internal.into_iter())));
+        }
+        let controllers = self.brokers.iter().chain(&self.controllers).filter(|node| node.is_controller).count();
+        let ids = self.brokers.iter().filter_map(|node| node.id.map(BrokerId)).collect();
+        (
+            ClusterNodes { ids, controllers: u8::try_from(controllers).ok().filter(|count| *count > 0), listeners },
+            remarks,
+        )
+    }
+
+    /// A node's listener that corresponds to one of the first broker: by its name, or else by its place.
+    fn listener<'b>(&self, node: &'b Node, index: usize) -> Option<&'b DeclaredListener> {
+        let DeclaredListener { name, protocol, .. } = &self.brokers[0].listeners[index];
+        let by_place = node.listeners.get(index).filter(|listener| listener.protocol == *protocol);
+        node.listeners.iter().find(|listener| listener.name == *name).or(by_place)
+    }
+
+    fn host_port(&self, node: &Node, index: usize) -> Option<u16> {
+        host_port(node, self.listener(node, index)?)
+    }
+}
+
+/// The port of the host that leads to a listener. Of several, it is the advertised one.
+fn host_port(node: &Node, listener: &DeclaredListener) -> Option<u16> {
+    node.service.host_ports(listener.port).into_iter().min_by_key(|port| *port != listener.advertised_port)
+}
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
+}

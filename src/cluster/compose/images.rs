@@ -1,0 +1,325 @@
+//! The container images of brokers and schema registries: which service is one, and the defaults of its image.
+//!
+//! The rules are those of the images' start scripts. Any other image counts as a broker if it has Kafka's variables.
+//!
+//! Not here: the variables that all images share (`config/server_config/variables.rs`).
+
+use crate::Variables;
+use crate::cluster::Cluster;
+use crate::service::Service;
+use crate::shell::{UNKNOWN, list_commands};
+use kafkarium_config::options::ImportedRegistry;
+use kafkarium_config::server_config::{BrokerSettings, ClusterNodes, DeclaredListener};
+use kafkarium_net::client_config::SecurityProtocol;
+use std::path::PathBuf;
+
+/// Parts of the commands that start a broker.
+const START_COMMANDS: [&str; 5] =
+    ["kafka-server-start", "/docker/run", "/docker/launch", "/scripts/kafka/run.sh", "start-kafka.sh"];
+/// The endings of variables that only a broker has.
+const BROKER_VARIABLES: [&str; 4] = ["ADVERTISED_LISTENERS", "ADVERTISED_HOST_NAME", "PROCESS_ROLES", "QUORUM_VOTERS"];
+const REGISTRY_PORT: u16 = 8081;
+/// Redpanda's properties that Kafka has too.
+const REDPANDA_PROPERTIES: [(&str, &str); 4] = [
+    ("auto_create_topics_enabled", "auto.create.topics.enable"),
+    ("default_topic_partitions", "num.partitions"),
+    ("default_topic_replications", "default.replication.factor"),
+    ("kafka_batch_max_bytes", "message.max.bytes"),
+];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Image {
+    Bitnami,
+    ConfluentLocal,
+    Debezium,
+    Redpanda,
+    /// The images of Apache, Confluent, Strimzi and wurstmeister, and others that have Kafka's defaults.
+    Kafka,
+}
+
+impl Image {
+    fn of(service: &Service) -> Option<Image> {
+        Some(match service.image_name() {
+            (owner, "kafka") if owner.starts_with("bitnami") => Image::Bitnami,
+            (_, "confluent-local") => Image::ConfluentLocal,
+            ("debezium", "kafka") => Image::Debezium,
+            (_, "redpanda" | "redpanda-unstable") => Image::Redpanda,
+            (_, "kafka" | "kafka-native" | "cp-kafka" | "cp-server" | "cp-enterprise-kafka") => Image::Kafka,
+            _ => return None,
+        })
+    }
+}
+
+/// A service that runs a broker or a controller.
+pub(crate) struct Node<'a> {
+    pub service: &'a Service,
+    image: Image,
+    variables: Variables,
+    /// The arguments of the command that starts it.
+    arguments: Vec<String>,
+    /// Its id; `None`: the cluster assigns one.
+    pub id: Option<i32>,
+    pub is_broker: bool,
+    pub is_controller: bool,
+    /// The hosts of its ZooKeeper, its controllers or its seeds, with ZooKeeper's path. The nodes of a cluster share one.
+    pub quorum: Vec<String>,
+    pub listeners: Vec<DeclaredListener>,
+}
+
+impl<'a> Node<'a> {
+    /// The node of a service; `None` if it is another program, or a helper with the image of a broker.
+    pub(crate) fn detect(service: &'a Service, overrides: &Variables) -> Option<Node<'a>> {
+        let (image, variables) = (Image::of(service), service.variables());
+        let is_of_broker =
+            |name: &String| name.starts_with("KAFKA_") && BROKER_VARIABLES.iter().any(|ending| name.ends_with(ending));
+        let has_variables = variables.keys().any(is_of_broker);
+        let arguments = start_arguments(service, image);
+        let is_node = match image {
+            _ if service.command_line().is_empty() => {
+                // Confluent's image does not start without variables.
+                has_variables || image.is_some() && !service.image_name().1.starts_with("cp-")
+            }
+            None => has_variables && arguments.is_some(),
+            // A script of the project starts the broker.
+            Some(_) => {
+                arguments.is_some() || has_variables && !service.command_line().concat().contains("kafka-topics")
+            }
+        };
+        // Applications that share an `env_file` with the broker have its variables too.
+        let may_be_kafka = image.is_some() || ["kafka", "broker"].iter().any(|word| service.name.contains(word));
+        if !is_node || !may_be_kafka || is_zookeeper(service) {
+            return None;
+        }
+        let mut node = Node {
+            service,
+            image: image.unwrap_or(Image::Kafka),
+            variables: variables.into_iter().chain(overrides.clone()).collect(),
+            arguments: arguments.unwrap_or_default(),
+            id: None,
+            is_broker: true,
+            is_controller: false,
+            quorum: Vec::new(),
+            listeners: Vec::new(),
+        };
+        node.convert_variables();
+        node.describe();
+        Some(node)
+    }
+
+    /// Replaces the variables of one image by those that all have.
+    fn convert_variables(&mut self) {
+        let variables = &mut self.variables;
+        variables.retain(|_, value| !value.trim().is_empty());
+        let mut add_default = |name: &str, value: &str| {
+ variables.entry(name.into()).or_insert(value.into());
+};
+        match self.image {
+            Image::ConfluentLocal => {
+                add_default("KAFKA_LISTENERS", "PLAINTEXT://localhost:29092,PLAINTEXT_HOST://0.0.0.0:9092");
+                add_default("KAFKA_LISTENER_SECURITY_PROTOCOL_MAP", "PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT");
+            }
+            Image::Debezium => {
+                add_default("NODE_ID", "1");
+                if let Some(id) = variables.remove("BROKER_ID") {
+                    variables.insert("NODE_ID".into(), id);
+                }
+                let role = variables.remove("NODE_ROLE").map(|role| role.replace("combined", "broker,controller"));
+                let renamed = [("KAFKA_PROCESS_ROLES", role), ("KAFKA_PORT", variables.remove("PORT"))];
+                variables.extend(renamed.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
+            }
+            Image::Redpanda => variables.retain(|name, _| name.starts_with("KAFKA_")),
+            Image::Bitnami | Image::Kafka => {}
+        }
+        // wurstmeister's image fills in the output of commands that ask Docker for the host's address.
+        for value in variables.values_mut() {
+            *value = value.replace("_{HOSTNAME_COMMAND}", "localhost");
+        }
+    }
+
+    fn describe(&mut self) {
+        // The start reports a file that cannot be read, if it takes this node.
+        let mut settings = self.read_settings(&self.variables).unwrap_or_default();
+        self.listeners = settings.client_listeners();
+        let roles = settings.value("process.roles");
+        self.is_broker = roles.is_none_or(|roles| roles.contains("broker"));
+        self.is_controller = roles.is_some_and(|roles| roles.contains("controller"));
+        let id = settings.value("node.id").or(settings.value("broker.id")).and_then(|id| id.parse().ok());
+        let zookeeper = settings.value("zookeeper.connect");
+        self.id = id.filter(|id| *id >= 0);
+        let own = [&self.service.name];
+        let voters =
+            settings.value("controller.quorum.voters").or(settings.value("controller.quorum.bootstrap.servers"));
+        self.quorum = match (self.image, zookeeper) {
+            (Image::Redpanda, _) => {
+                let hosts = self.option("--seeds").into_iter().chain(self.option("--advertise-rpc-addr"));
+                hosts.flat_map(hosts_of).chain(own.map(String::clone)).collect()
+            }
+            (_, Some(list)) if roles.is_none() && voters.is_none() => {
+                let (servers, path) = list.split_once('/').unwrap_or((list, ""));
+                hosts_of(servers).map(|host| format!("{host}/{path}")).collect()
+            }
+            _ => hosts_of(voters.unwrap_or_default()).collect(),
+        };
+    }
+
+    /// The first id that its cluster assigns.
+    pub(crate) fn first_generated_id(&self) -> i32 {
+        match self.image {
+            Image::Redpanda => 0,
+            // Above `reserved.broker.max.id`.
+            _ if self.quorum.iter().any(|host| host.contains('/')) => 1001,
+            _ => 1,
+        }
+    }
+
+    /// The values of an option of the command that starts it.
+    fn options(&self, name: &str) -> impl Iterator<Item = &str> {
+        self.arguments.iter().enumerate().filter_map(move |(index, word)| match word.strip_prefix(name)? {
+            "" => self.arguments.get(index + 1).map(String::as_str),
+            rest => rest.strip_prefix('='),
+        })
+    }
+
+    fn option(&self, name: &str) -> Option<&str> {
+        self.options(name).last()
+    }
+
+    /// The `server.properties` that a volume provides.
+    fn properties_file(&self) -> Option<PathBuf> {
+        let files = self.service.files();
+        let named =
+            self.arguments.iter().find(|word| word.ends_with(".properties")).and_then(|path| files.resolve(path));
+        named.filter(|path| path.is_file()).or_else(|| files.mounted_properties())
+    }
+
+    fn read_settings(&self, variables: &Variables) -> Result<BrokerSettings, String> {
+        let mut settings = BrokerSettings::default();
+        self.properties_file().map(|path| settings.add_file(&path)).transpose()?;
+        if self.image == Image::Redpanda {
+            self.add_redpanda_options(&mut settings);
+        }
+        settings.add_variables(variables, &self.service.files());
+        let overrides = self.options("--override").filter(|setting| !setting.contains(UNKNOWN));
+        for (key, value) in overrides.filter_map(|setting| setting.split_once('=')) {
+            settings.add_value(key, value, &format!("--override {key}"));
+        }
+        Ok(settings)
+    }
+
+    fn add_redpanda_options(&self, settings: &mut BrokerSettings) {
+        let list = |option| {
+            let addresses = self.options(option).flat_map(|list| list.split(',')).filter(|address| !address.is_empty());
+            let named =
+                addresses.map(|one| if one.contains("://") { one.to_owned() } else { format!("PLAINTEXT://{one}") });
+            named.collect::<Vec<_>>()
+        };
+        for (option, key) in [("--kafka-addr", "listeners"), ("--advertise-kafka-addr", "advertised.listeners")] {
+            if !list(option).is_empty() {
+                settings.add_value(key, &list(option).join(","), option);
+            }
+        }
+        let names =
+            list("--kafka-addr").into_iter().filter_map(|one| Some(format!("{}:PLAINTEXT", one.split_once("://")?.0)));
+        settings.add_default("listener.security.protocol.map", &names.collect::<Vec<_>>().join(","));
+        self.option("--node-id").iter().for_each(|id| settings.add_value("node.id", id, "--node-id"));
+        for (name, value) in self.options("--set").filter_map(|setting| setting.split_once('=')) {
+            let name = name.trim_start_matches("redpanda.");
+            let key = REDPANDA_PROPERTIES.iter().find(|(own, _)| *own == name).map_or(name, |(_, key)| key);
+            settings.add_value(key, value, &format!("--set {name}"));
+        }
+    }
+
+    /// Its settings for a cluster with these nodes.
+    ///
+    /// # Errors
+    /// If its `server.properties` cannot be read.
+    pub(crate) fn settings(&self, nodes: ClusterNodes) -> Result<BrokerSettings, String> {
+        let is_published = |listener: &&DeclaredListener| nodes.listeners.iter().any(|one| one.name == listener.name);
+        let protocols = || self.listeners.iter().filter(is_published).filter_map(|listener| listener.protocol);
+        let (uses_tls, uses_sasl) =
+            (protocols().any(SecurityProtocol::uses_tls), protocols().any(SecurityProtocol::uses_sasl));
+        // Files and classes that only the listeners between containers need are no reason to refuse the start.
+        let mut variables = self.variables.clone();
+        variables.retain(|name, _| uses_tls || !name.contains("_SSL_KEY") && !name.contains("_SSL_TRUST"));
+        variables.retain(|name, _| uses_sasl || !name.contains("SASL_") && name != "KAFKA_OPTS");
+        if self.image == Image::Bitnami && uses_sasl {
+            for (name, value) in [("KAFKA_CLIENT_USERS", "user"), ("KAFKA_CLIENT_PASSWORDS", "bitnami")] {
+                variables.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+            }
+        }
+        let mut settings = self.read_settings(&variables)?;
+        if self.image == Image::Bitnami {
+            settings.add_default("ssl.client.auth", "required");
+        }
+        // Our defaults depend on the number of brokers.
+        ["default.replication.factor", "min.insync.replicas"].iter().for_each(|key| settings.add_default(key, "1"));
+        settings.set_nodes(nodes);
+        Ok(settings)
+    }
+
+    /// What is left out of it.
+    pub(crate) fn remarks(&self) -> Vec<String> {
+        let mut remarks = self.service.remarks.clone();
+        let files = self.service.files();
+        let own = ["/etc/redpanda/.bootstrap.yaml", "/etc/redpanda/redpanda.yaml"];
+        let mounted = own.iter().filter_map(|path| files.resolve(path)).filter(|path| path.is_file());
+        remarks.extend(mounted.map(|path| format!("{} is not read: use --set for its settings", path.display())));
+        remarks.into_iter().map(|remark| format!("{}: {remark}", self.service.name)).collect()
+    }
+}
+
+/// The hosts in a list of `HOST:PORT` or `ID@HOST:PORT`, except for this container itself.
+fn hosts_of(list: &str) -> impl Iterator<Item = String> {
+    let hosts = list.split(',').filter_map(|entry| entry.rsplit('@').next()?.split(':').next()).map(str::trim);
+    hosts.filter(|host| !["", "localhost", "127.0.0.1", "0.0.0.0"].contains(host)).map(str::to_owned)
+}
+
+/// The arguments of the command that starts a broker; `None` if the service has no such command.
+fn start_arguments(service: &Service, image: Option<Image>) -> Option<Vec<String>> {
+    let commands = list_commands(service.command_line(), service.variables(), &service.files());
+    commands.into_iter().find_map(|words| {
+        if image != Some(Image::Redpanda) {
+            let is_start = |word: &String| START_COMMANDS.iter().any(|command| word.contains(command));
+            return (words.iter().any(is_start) || image == Some(Image::Debezium) && words == ["start"])
+                .then_some(words);
+        }
+        // Its entrypoint splits the arguments again.
+        let words: Vec<String> = words.iter().flat_map(|word| word.split_whitespace()).map(str::to_owned).collect();
+        words.windows(2).any(|pair| pair[0].ends_with("redpanda") && pair[1] == "start").then_some(words)
+    })
+}
+
+/// Whether a service is ZooKeeper, which the metadata quorum replaces.
+pub(crate) fn is_zookeeper(service: &Service) -> bool {
+    service.image_name().1.ends_with("zookeeper") || service.command_line().concat().contains("zookeeper-server-start")
+}
+
+/// The service with the cluster's schema registry, and the registry if it has a port on the host.
+pub(crate) fn find_registry<'a>(
+    services: &'a [Service],
+    cluster: &Cluster<'a>,
+    is_elsewhere: &dyn Fn(&str) -> bool,
+) -> Option<(&'a Service, Option<ImportedRegistry>)> {
+    let publish = |service: &Service, list: &str, compatibility| {
+        let mut ports: Vec<u16> =
+            list.split(',').filter_map(|url| url.rsplit(':').next()?.trim().parse().ok()).collect();
+        ports.extend(ports.is_empty().then_some(REGISTRY_PORT));
+        let port = ports.into_iter().flat_map(|port| service.host_ports(port)).next();
+        port.map(|port| ImportedRegistry { port, compatibility })
+    };
+    let own_services = services.iter().filter_map(|service| {
+        let (name, variables) = (service.image_name().1, service.variables());
+        let value =
+            |ending: &str| variables.iter().find(|(name, _)| name.ends_with(ending)).map(|(_, value)| value.clone());
+        let brokers = value("BOOTSTRAP_SERVERS").or_else(|| value("KAFKA_BROKERS")).unwrap_or_default();
+        let is_other = hosts_of(brokers.rsplit("://").next().unwrap_or_default()).any(|host| is_elsewhere(&host));
+        let listeners = value("REGISTRY_LISTENERS").unwrap_or_default();
+        let registry = publish(service, &listeners, value("_COMPATIBILITY_LEVEL"));
+        (name.ends_with("schema-registry") && !is_other).then_some((service, registry))
+    });
+    let of_redpanda = cluster.brokers.iter().filter(|node| node.image == Image::Redpanda).filter_map(|node| {
+        let registry = publish(node.service, node.option("--schema-registry-addr").unwrap_or_default(), None);
+        (registry.is_some() || node.option("--schema-registry-addr").is_some()).then_some((node.service, registry))
+    });
+    own_services.chain(of_redpanda).min_by_key(|(_, registry)| registry.is_none())
+}

@@ -1,0 +1,137 @@
+//! Reads the Kafka cluster of a Docker Compose file: its brokers with their ids and ports on the host, its schema registry,
+//! and the topics that its helpers create.
+//!
+//! `project.rs` reads the files, `service.rs` a service, and `images.rs` knows the images. `cluster.rs` chooses the nodes
+//! and their ports, and `topics.rs` finds the topics in the commands that `shell.rs` reads.
+//!
+//! Invariants: nothing in a file is executed. A path in a container is read only through a mount. An error in a service
+//! that is left out does no harm. No message contains the value of a variable.
+//!
+//! Not here: the meaning of Kafka's settings (`config`).
+#![forbid(unsafe_code)]
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+mod cluster;
+mod images;
+mod project;
+mod service;
+mod shell;
+#[cfg(test)]
+mod tests;
+mod topics;
+mod variables;
+
+use cluster::Cluster;
+use images::Node;
+use kafkarium_config::options::{ClusterOptions, ImportedRegistry, InitialTopic};
+use kafkarium_config::server_config::BrokerSettings;
+use service::Service;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::PathBuf;
+
+/// Variables by their names.
+pub type Variables = BTreeMap<String, String>;
+
+/// Why a compose file gives no cluster.
+#[derive(Debug, thiserror::Error)]
+pub enum ComposeError {
+    /// A file cannot be read.
+    #[error("{}: {error}", path.display())]
+    Io {
+        /// The compose file, or a file that it names.
+        path: PathBuf,
+        /// The error of the operating system.
+        error: io::Error,
+    },
+    /// The content cannot work. The text has the place and the remedy.
+    #[error("{0}")]
+    Invalid(String),
+}
+
+/// What to read.
+#[derive(Default)]
+pub struct ComposeRequest<'a> {
+    /// Compose files, each merged into the previous ones, or folders with one.
+    pub paths: &'a [PathBuf],
+    /// A broker of the cluster to take; `None`: the first cluster with ports on the host.
+    pub service: Option<&'a str>,
+    /// The variables for substitutions. They override those in `.env`.
+    pub environment: Variables,
+    /// Variables that replace those of each broker. An empty value removes one.
+    pub overrides: Variables,
+}
+
+/// The cluster of a compose file.
+pub struct ComposeCluster {
+    /// The settings of its first broker, with the ids and ports of all.
+    pub settings: BrokerSettings,
+    pub topics: Vec<InitialTopic>,
+    pub registry: Option<ImportedRegistry>,
+    /// What was taken, a sentence each.
+    pub taken: Vec<String>,
+    /// What was left out, a sentence each.
+    pub left_out: Vec<String>,
+}
+
+/// Reads the cluster of a compose file.
+///
+/// # Errors
+/// If a file cannot be read, is no compose file, or has no broker that can run here.
+pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, ComposeError> {
+    let (name, services) = project::read_services(request.paths, &request.environment)?;
+    let invalid = |reason: String| ComposeError::Invalid(format!("{name}: {reason}"));
+    let nodes: Vec<Node> = services.iter().filter_map(|service| Node::detect(service, &request.overrides)).collect();
+    let (cluster, others) = Cluster::choose(nodes, request.service).map_err(invalid)?;
+    if cluster.brokers.len() > usize::from(ClusterOptions::MAX_BROKERS) {
+        let (count, most) = (cluster.brokers.len(), ClusterOptions::MAX_BROKERS);
+        return Err(invalid(format!("it has {count} brokers, and a cluster has at most {most}: remove some")));
+    }
+    if let Some(service) = cluster.services().find(|service| !service.errors.is_empty()) {
+        return Err(invalid(format!("{}: {}", service.name, service.errors.join("; "))));
+    }
+    let mut left_out: Vec<String> = cluster.brokers.iter().flat_map(Node::remarks).collect();
+    let (nodes, port_remarks) = cluster.layout();
+    left_out.extend(port_remarks);
+    let ids = cluster.brokers.iter().zip(&nodes.ids).map(|(node, id)| format!("{id} ({})", node.service.name));
+    let mut taken = vec![format!("{name} has {}", enumerate("the broker", ids))];
+    let settings = cluster.brokers[0].settings(nodes).map_err(invalid)?;
+    let is_elsewhere = |host: &str| others.iter().flat_map(Cluster::services).any(|service| service.has_host(host));
+    let found = topics::find_topics(&services, &is_elsewhere);
+    if !found.topics.is_empty() {
+        taken.push(format!("it creates {}", enumerate("the topic", found.topics.iter().map(|one| one.name.clone()))));
+    }
+    left_out.extend(found.remarks);
+    let registry = images::find_registry(&services, &cluster, &is_elsewhere);
+    let mut used: Vec<&str> = cluster.services().map(|service| service.name.as_str()).chain(found.services).collect();
+    match &registry {
+        Some((service, Some(registry))) => {
+            taken.push(format!("{} is a schema registry on port {}", service.name, registry.port));
+            used.push(&service.name);
+        }
+        Some((service, None)) => left_out.push(format!(
+            "the schema registry of {} has no port on the host: --schema-registry starts one",
+            service.name
+        )),
+        None => {}
+    }
+    for other in &others {
+        let first = &other.brokers[0].service.name;
+        left_out.push(format!("{first} is a broker of another cluster: --compose-service {first} starts that one"));
+        used.extend(other.services().map(|service| service.name.as_str()));
+    }
+    let is_unused = |service: &&Service| !used.contains(&service.name.as_str()) && !images::is_zookeeper(service);
+    let unused: Vec<String> = services.iter().filter(is_unused).map(|service| service.name.clone()).collect();
+    if !unused.is_empty() {
+        left_out.push(format!("not started: {}", enumerate("the service", unused.into_iter())));
+    }
+    let registry = registry.and_then(|(_, registry)| registry);
+    Ok(ComposeCluster { settings, topics: found.topics, registry, taken, left_out })
+}
+
+/// `the topic a`, `the topics a, b`.
+fn enumerate(noun: &str, items: impl Iterator<Item = String>) -> String {
+    let items: Vec<String> = items.collect();
+    format!("{noun}{} {}", if items.len() == 1 { "" } else { "s" }, items.join(", "))
+}

@@ -1,0 +1,177 @@
+//! Reads the services of compose files: with `.env`, anchors, `include`, `extends`, and files that override others.
+//!
+//! Not here: the fields of a service (`service.rs`).
+
+use crate::service::{Service, ServiceLayer};
+use crate::variables::{interpolate, parse_env_file};
+use crate::{ComposeError, Variables};
+use kafkarium_net::client_config::read_text_file;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use yaml_serde::{Mapping, Value};
+
+/// The names under which Compose looks for the file of a folder.
+const DEFAULT_NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+/// The most files that `include` and `extends` read, and the most services that one extends. Both can form a cycle.
+const REFERENCES_MAX: usize = 200;
+
+/// A compose file.
+pub(crate) struct ComposeFile {
+    root: Value,
+    /// Relative paths in it start here.
+    pub folder: PathBuf,
+    /// The values of its substitutions.
+    pub variables: Rc<Variables>,
+}
+
+impl ComposeFile {
+    /// The entry of a name in a section such as `secrets`.
+    pub(crate) fn definition(&self, section: &str, name: &str) -> Option<&Value> {
+        self.root.get(section)?.get(name)
+    }
+
+    /// The services. A file of Compose 1 has them at its top.
+    fn services(&self) -> impl Iterator<Item = (&str, &Value)> {
+        let is_old = self.root.get("services").is_none();
+        let section = self.root.get("services").unwrap_or(&self.root).as_mapping().into_iter().flatten();
+        let named = section.filter_map(|(name, service)| Some((name.as_str()?, service)));
+        named.filter(move |(name, service)| !is_old || !name.starts_with("x-") && service.get("image").is_some())
+    }
+
+    fn path(&self, value: &Value) -> Option<PathBuf> {
+        Some(self.folder.join(interpolate(value.as_str()?, &self.variables).ok()?))
+    }
+}
+
+/// A value as a list: itself if it is none.
+pub(crate) fn as_list(value: Option<&Value>) -> &[Value] {
+    match value {
+        None | Some(Value::Null) => &[],
+        Some(value) => value.as_sequence().map_or(std::slice::from_ref(value), Vec::as_slice),
+    }
+}
+
+/// The name of the first file, and the services of all in the order of the files. Those of a profile that is not active come last.
+pub(crate) fn read_services(
+    paths: &[PathBuf],
+    environment: &Variables,
+) -> Result<(String, Vec<Service>), ComposeError> {
+    let files = paths.iter().map(|path| expand_folder(path)).collect::<Result<Vec<_>, _>>()?.concat();
+    let name = files.first().map(|path| path.display().to_string()).unwrap_or_default();
+    let mut reader = ProjectReader { references_left: REFERENCES_MAX, services: Vec::new() };
+    let variables = reader.read_project(&files, environment)?;
+    let active: Vec<&str> = variables.get("COMPOSE_PROFILES").map(|list| list.split(',').collect()).unwrap_or_default();
+    reader.services.sort_by_key(|service| {
+        !service.profiles.is_empty() && !service.profiles.iter().any(|profile| active.contains(&profile.as_str()))
+    });
+    Ok((name, reader.services))
+}
+
+/// The files that Compose reads in a folder; any other path stands for itself.
+fn expand_folder(path: &Path) -> Result<Vec<PathBuf>, ComposeError> {
+    if !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let find = |infix: &str| {
+        DEFAULT_NAMES.iter().map(|name| path.join(name.replacen('.', infix, 1))).find(|path| path.is_file())
+    };
+    let missing = || ComposeError::Invalid(format!("{} has no compose.yaml: name the file", path.display()));
+    Ok([Some(find(".").ok_or_else(missing)?), find(".override.")].into_iter().flatten().collect())
+}
+
+struct ProjectReader {
+    references_left: usize,
+    services: Vec<Service>,
+}
+
+impl ProjectReader {
+    /// Adds the services of files that are merged, and returns the variables of their substitutions.
+    fn read_project(&mut self, paths: &[PathBuf], outer: &Variables) -> Result<Rc<Variables>, ComposeError> {
+        let folder = paths.first().and_then(|path| path.parent()).unwrap_or(Path::new(""));
+        let env_path = folder.join(".env");
+        // `.env` is also a usual name of Python's virtual environments.
+        let text = if env_path.is_file() { read_text(&env_path)? } else { String::new() };
+        let mut variables = parse_env_file(&text, outer)
+            .map_err(|reason| ComposeError::Invalid(format!("{}, {reason}", env_path.display())))?;
+        variables.extend(outer.clone());
+        let variables = Rc::new(variables);
+        for path in paths {
+            let file =
+                ComposeFile { root: read_yaml(path)?, folder: folder.to_owned(), variables: Rc::clone(&variables) };
+            for entry in as_list(file.root.get("include")) {
+                let included = as_list(entry.get("path").or(Some(entry))).iter().filter_map(|path| file.path(path));
+                self.count_reference()
+                    .map_err(|reason| ComposeError::Invalid(format!("{}: {reason}", path.display())))?;
+                self.read_project(&included.collect::<Vec<_>>(), &variables)?;
+            }
+            for (name, definition) in file.services() {
+                let known = self.services.iter().position(|service| service.name == name);
+                let mut service = known.map_or_else(|| Service::new(name), |index| self.services.remove(index));
+                self.apply_with_bases(&mut service, &file, definition);
+                self.services.insert(known.unwrap_or(self.services.len()), service);
+            }
+        }
+        Ok(variables)
+    }
+
+    fn count_reference(&mut self) -> Result<(), String> {
+        let reason =
+            || format!("`include` and `extends` are used more than {REFERENCES_MAX} times: remove their cycle");
+        self.references_left = self.references_left.checked_sub(1).ok_or_else(reason)?;
+        Ok(())
+    }
+
+    /// Applies the service that a definition extends, and then the definition.
+    fn apply_with_bases(&mut self, service: &mut Service, file: &ComposeFile, definition: &Value) {
+        if let Some(extends) = definition.get("extends")
+            && let Err(reason) = self.apply_base(service, file, extends)
+        {
+            service.errors.push(reason);
+        }
+        ServiceLayer { service, file }.apply(definition);
+    }
+
+    fn apply_base(&mut self, service: &mut Service, file: &ComposeFile, extends: &Value) -> Result<(), String> {
+        self.count_reference()?;
+        let other = extends.get("file").and_then(|path| file.path(path)).map(|path| {
+            let folder = path.parent().unwrap_or(Path::new("")).to_owned();
+            read_yaml(&path).map(|root| ComposeFile { root, folder, variables: Rc::clone(&file.variables) })
+        });
+        let other = other.transpose().map_err(|error| error.to_string())?;
+        let (file, name) = (other.as_ref().unwrap_or(file), extends.get("service").unwrap_or(extends).as_str());
+        let name = interpolate(name.unwrap_or_default(), &file.variables)?;
+        let base = file.services().find(|(other, _)| *other == name);
+        self.apply_with_bases(service, file, base.ok_or_else(|| format!("it extends {name}, which does not exist"))?.1);
+        Ok(())
+    }
+}
+
+fn read_text(path: &Path) -> Result<String, ComposeError> {
+    read_text_file(path).map_err(|error| ComposeError::Io { path: path.to_owned(), error })
+}
+
+fn read_yaml(path: &Path) -> Result<Value, ComposeError> {
+    let invalid = |reason: String| ComposeError::Invalid(format!("{} is not a compose file: {reason}", path.display()));
+    let mut root: Value = yaml_serde::from_str(&read_text(path)?).map_err(|error| invalid(error.to_string()))?;
+    if !root.is_mapping() {
+        return Err(invalid("it has no `services`".to_owned()));
+    }
+    merge_keys(&mut root);
+    Ok(root)
+}
+
+/// Resolves the keys `<<`, the inner ones first. The library's own function misses an anchor that merges another one.
+fn merge_keys(value: &mut Value) {
+    match value {
+        Value::Sequence(items) => items.iter_mut().for_each(merge_keys),
+        Value::Tagged(tagged) => merge_keys(&mut tagged.value),
+        Value::Mapping(mapping) => {
+            mapping.values_mut().for_each(merge_keys);
+            let merged = mapping.shift_remove("<<");
+            for (key, value) in as_list(merged.as_ref()).iter().filter_map(Value::as_mapping).flat_map(Mapping::iter) {
+                mapping.entry(key.clone()).or_insert_with(|| value.clone());
+            }
+        }
+        _ => {}
+    }
+}

@@ -1,0 +1,71 @@
+//! Binds the ports of all listeners of the brokers, and describes a port that is in use.
+//!
+//! Not here: one socket (`ports.rs`), and accepting connections (`acceptor.rs`).
+
+use crate::acceptor::BrokerSockets;
+use crate::extra_listener::{ExtraListener, ExtraListenerEndpoint};
+use crate::ports;
+use crate::roster::ClusterMembershipFile;
+use crate::start_error::ClusterStartError;
+use kafkarium_config::options::{ClusterOptions, port_at};
+use kafkarium_protocol::ids::BrokerId;
+use std::io;
+use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::sync::Arc;
+
+/// Binds every port before a broker starts. Returns the ports that are kept for brokers, too.
+pub(crate) fn bind_all_ports(
+    options: &ClusterOptions,
+    manifest: &ClusterMembershipFile,
+    extra_listeners: &[Arc<ExtraListener>],
+) -> Result<(Vec<BrokerSockets>, Vec<ports::ReservedPort>), ClusterStartError> {
+    let port_count = manifest.brokers().len();
+    let (mut listeners, mut reserved_ports) = (Vec::new(), Vec::new());
+    for (index, member) in (0..).zip(manifest.brokers()) {
+        let takes_any = port_at(options.first_port, &options.ports, index) == 0;
+        let mut address = SocketAddr::new(options.listen, member.port);
+        if takes_any && let Some(port) = ports::reserve_port(address) {
+            address = port.address;
+            reserved_ports.push(port);
+        }
+        let bound = match ports::bind(address) {
+            // It is the broker's previous port, and no option asks for it.
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse && takes_any => {
+                ports::bind(SocketAddr::new(options.listen, 0))
+            }
+            bound => bound,
+        };
+        let first = bound.map_err(|error| bind_error(member.id, address, port_count, error))?;
+        listeners
+            .push(BrokerSockets { first, others: bind_extra_listeners(extra_listeners, options.listen, member.id)? });
+    }
+    Ok((listeners, reserved_ports))
+}
+
+/// Binds a broker's ports of the listeners beside the plain one.
+pub(crate) fn bind_extra_listeners(
+    extra_listeners: &[Arc<ExtraListener>],
+    listen: IpAddr,
+    broker: BrokerId,
+) -> Result<Vec<(TcpListener, ExtraListenerEndpoint)>, ClusterStartError> {
+    extra_listeners.iter().map(|extra| Ok((extra.bind(listen, broker)?, extra.for_broker(broker)))).collect()
+}
+
+pub(crate) fn bind_error(
+    broker: BrokerId,
+    address: SocketAddr,
+    port_count: usize,
+    error: io::Error,
+) -> ClusterStartError {
+    if error.kind() != io::ErrorKind::AddrInUse {
+        return ClusterStartError::Listen { address, error };
+    }
+    let count = u16::try_from(port_count).unwrap_or(1);
+    let is_free = |first: &u16| {
+        let range = *first..first.saturating_add(count);
+        range.into_iter().all(|port| ports::bind(SocketAddr::new(address.ip(), port)).is_ok())
+    };
+    // In steps of ten: easy to remember and to type.
+    let free = (address.port() / 10 + 1..6_500).map(|tens| tens * 10 + 2).find(is_free).unwrap_or(0);
+    ClusterStartError::PortInUse { broker, address, port_count, free }
+}

@@ -1,0 +1,66 @@
+//! Holds the connections of other programs until a cluster has its first users, topics and records.
+//!
+//! The cluster's own clients and the commands of `--init` use the same ports. So a connection is recognised by the process
+//! that has its other end.
+//!
+//! Invariant: where the operating system does not show that process, no connection waits.
+
+use crate::procfs::{self, canonical_address};
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+
+/// The pauses after which a connection that waits is checked again. A table of sockets that changes while it is read can lack a row.
+const RECHECK_DELAYS: [Duration; 3] = [Duration::from_millis(20), Duration::from_millis(200), Duration::from_secs(2)];
+
+/// Decides whether a broker reads the requests of a new connection. It is open by default.
+#[derive(Debug, Default)]
+pub(crate) struct StartupGate {
+    /// The processes whose connections pass; `None`: all.
+    admitted: watch::Sender<Option<[u32; 2]>>,
+}
+
+impl StartupGate {
+    /// Admits only this process. The brokers' ports have to be bound.
+    pub(crate) fn close(&self) {
+        let own: Vec<u64> = procfs::sockets_of_process(std::process::id()).collect();
+        if procfs::tcp_sockets().iter().any(|socket| own.contains(&socket.inode)) {
+            self.admitted.send_replace(Some([std::process::id(); 2]));
+        }
+    }
+
+    /// Admits a process beside this one, in place of the previous one.
+    pub(crate) fn admit(&self, pid: u32) {
+        self.admitted.send_modify(|admitted| admitted.iter_mut().for_each(|pids| pids[1] = pid));
+    }
+
+    pub(crate) fn open(&self) {
+        self.admitted.send_replace(None);
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.admitted.borrow().is_some()
+    }
+
+    /// Returns when the connection may pass.
+    pub(crate) async fn wait_admitted(&self, stream: &TcpStream) {
+        let (mut changes, mut delays) = (self.admitted.subscribe(), RECHECK_DELAYS.into_iter());
+        loop {
+            let Some(pids) = *changes.borrow_and_update() else { return };
+            let (Ok(client), Ok(broker)) = (stream.peer_addr(), stream.local_addr()) else { return };
+            if tokio::task::spawn_blocking(move || is_connection_of(pids, client, broker)).await.unwrap_or(true) {
+                return;
+            }
+            // Both results lead to another check.
+            let _ = tokio::time::timeout(delays.next().unwrap_or(Duration::MAX), changes.changed()).await;
+        }
+    }
+}
+
+fn is_connection_of(pids: [u32; 2], client: SocketAddr, broker: SocketAddr) -> bool {
+    let ends = (canonical_address(client), canonical_address(broker));
+    let socket = procfs::tcp_sockets().into_iter().find(|socket| (socket.local, socket.remote) == ends);
+    socket
+        .is_some_and(|socket| pids.into_iter().flat_map(procfs::sockets_of_process).any(|inode| inode == socket.inode))
+}
