@@ -73,7 +73,7 @@ func TestRecordsAreReadAsTheyWereWritten(t *testing.T) {
 	kafka := Start(t)
 	kafka.Topic("orders", 2)
 	first, second, at := int32(0), int32(1), time.UnixMilli(time.Now().UnixMilli()-60_000)
-	order := NewRecord{[]byte("zoë"), []byte(`{"total": 120}`), map[string]string{"source": "web"}, &second, at}
+	order := NewRecord{[]byte("zoë"), []byte(`{"total": 120}`), map[string]string{"source": "web", "attempts": "\x00\xff"}, &second, at}
 	equal(t, kafka.ProduceRecords("orders", order), []RecordPosition{{1, 0}})
 	for offset, value := range [][]byte{{255, 0}, {}, nil} {
 		kafka.ProduceRecords("orders", NewRecord{Value: value, Partition: &first})

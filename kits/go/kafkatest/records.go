@@ -34,13 +34,13 @@ type Record struct {
 	Key, Value string
 	// KeyBytes and ValueBytes are the bytes in the log: nil for no key, and for a tombstone.
 	KeyBytes, ValueBytes []byte
-	// Headers has the last value of each name, as text.
+	// Headers has the bytes of the last value of each name. A null value is empty.
 	Headers map[string]string
 }
 
 type header struct {
 	Key   string `json:"key"`
-	Value string `json:"value"`
+	Value []byte `json:"value_base64"`
 }
 
 // Produce writes a record for each value with acks=all, and returns their positions.
@@ -60,7 +60,7 @@ func (c *Cluster) ProduceRecords(topic string, records ...NewRecord) []RecordPos
 	for i, record := range records {
 		var headers []header
 		for _, key := range slices.Sorted(maps.Keys(record.Headers)) {
-			headers = append(headers, header{key, record.Headers[key]})
+			headers = append(headers, header{key, []byte(record.Headers[key])})
 		}
 		// encoding/json writes bytes as base64, and nil as null.
 		encoded[i] = map[string]any{
@@ -108,7 +108,7 @@ func (c *Cluster) consume(topic, condition string, count int, within time.Durati
 	for i, one := range found {
 		headers := map[string]string{}
 		for _, header := range one.Headers {
-			headers[header.Key] = header.Value
+			headers[header.Key] = string(header.Value)
 		}
 		at := time.UnixMilli(one.TimestampMs)
 		records[i] = Record{one.RecordPosition, at, one.Key, one.Value, one.KeyBytes, one.ValueBytes, headers}

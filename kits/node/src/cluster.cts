@@ -16,7 +16,7 @@ import { delimiter, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { buffer, json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ConsumedRecord, fromJson, type NewRecord, type RecordPosition, toJson } from "./records.js";
+import { type ConsumedRecord, fromJson, type NewRecord, type RecordPosition, toJson } from "./records.cjs";
 
 export type { ConsumedRecord, NewRecord, RecordPosition };
 
@@ -94,6 +94,12 @@ export interface Reported {
 /** What is needed to end a cluster with a test; the context that `node:test` gives to tests has it. */
 export interface TestContext extends Reported {
   after(done: () => Promise<void>): void;
+}
+
+/** What is needed of the context that Vitest gives to tests and hooks. */
+export interface VitestContext {
+  readonly task: { readonly name: string; readonly result?: { readonly state: string } };
+  onTestFinished(done: () => Promise<void>): void;
 }
 
 type Fact = Record<string, unknown> & { event: string };
@@ -300,7 +306,8 @@ export class Cluster {
   }
 
   /** Adds what the cluster saw to the report of a test that has failed: for `afterEach`, where tests share a cluster. */
-  async report(test: Reported) {
+  async report(context: Reported | VitestContext) {
+    const test = "task" in context ? fromVitest(context) : context;
     if (test.passed !== false) return;
     const kept = await this.keep(test.name).then(
       (file) => `kafkarium open ${file}`,
@@ -345,15 +352,24 @@ export class Cluster {
  *
  * With a test's context it ends with the test, and tells what it saw if the test fails. Options are those of `kafkarium serve`.
  */
-export async function start(test?: TestContext | string, ...options: string[]): Promise<Cluster> {
+export async function start(test?: TestContext | VitestContext | string, ...options: string[]): Promise<Cluster> {
   const [context, flags] = typeof test === "string" ? [undefined, [test, ...options]] : [test, options];
+  if (context && !("after" in context || "onTestFinished" in context)) {
+    throw new TypeError("start() takes the context of node:test or Vitest; in Jest, call kafka.stop() in afterAll");
+  }
   const process = new ServerProcess(flags);
   const cluster = new Cluster(process, await process.ready());
-  context?.after(async () => {
-    await cluster.report(context);
-    await cluster.stop();
-  });
+  if (context) {
+    const end = () => cluster.report(context).finally(() => cluster.stop());
+    if ("onTestFinished" in context) context.onTestFinished(end);
+    else context.after(end);
+  }
   return cluster;
+}
+
+/** Vitest shows what a test writes to the console beside its name. */
+function fromVitest({ task }: VitestContext): Reported {
+  return { name: task.name, passed: task.result?.state !== "fail", diagnostic: console.error };
 }
 
 /** The process of a cluster, and what it tells. */

@@ -4,7 +4,7 @@
 export interface NewRecord {
   value: string | Uint8Array | null;
   key?: string | Uint8Array | null;
-  headers?: Record<string, string>;
+  headers?: Record<string, string | Uint8Array | null>;
   /** By default the key chooses it, as in Kafka's Java client. */
   partition?: number;
   /** Milliseconds since 1970 UTC; by default now. */
@@ -28,6 +28,8 @@ export interface ConsumedRecord extends RecordPosition {
   headers: Record<string, string>;
   keyBytes: Buffer | null;
   valueBytes: Buffer | null;
+  /** Not enumerable: a comparison of whole records need not name it. */
+  headerBytes: Record<string, Buffer | null>;
 }
 
 /** A record of `POST /consume`. */
@@ -35,21 +37,22 @@ export interface RecordJson extends RecordPosition {
   timestamp_ms: number;
   key: string | null;
   value: string | null;
-  headers: { key: string; value: string }[];
+  headers: { key: string; value: string; value_base64: string | null }[];
   key_base64: string | null;
   value_base64: string | null;
 }
 
 /** Converts a record, or a value, for `POST /produce`. */
 export function toJson(given: NewRecord | string | Uint8Array): object {
-  const record = typeof given === "string" || given instanceof Uint8Array ? { value: given } : given;
+  // In Jest's sandbox, `instanceof Uint8Array` can be false for a Buffer.
+  const record = typeof given === "string" || ArrayBuffer.isView(given) ? { value: given } : given;
   // An order that is passed in place of a record would become a tombstone.
   if (record.value === undefined) throw new TypeError("a record needs a `value`; null is a tombstone");
   const encode = (data: NewRecord["key"]) => (data == null ? null : Buffer.from(data).toString("base64"));
   return {
     key_base64: encode(record.key),
     value_base64: encode(record.value),
-    headers: Object.entries(record.headers ?? {}).map(([key, value]) => ({ key, value })),
+    headers: Object.entries(record.headers ?? {}).map(([key, value]) => ({ key, value_base64: encode(value) })),
     partition: record.partition,
     timestamp_ms: record.timestampMs,
   };
@@ -59,7 +62,7 @@ export function toJson(given: NewRecord | string | Uint8Array): object {
 export function fromJson(record: RecordJson): ConsumedRecord {
   const decode = (text: string | null) => (text === null ? null : Buffer.from(text, "base64"));
   const { partition, offset, key, value } = record;
-  return {
+  const consumed = {
     partition,
     offset,
     timestampMs: record.timestamp_ms,
@@ -68,5 +71,7 @@ export function fromJson(record: RecordJson): ConsumedRecord {
     headers: Object.fromEntries(record.headers.map((header) => [header.key, header.value])),
     keyBytes: decode(record.key_base64),
     valueBytes: decode(record.value_base64),
+    headerBytes: Object.fromEntries(record.headers.map((header) => [header.key, decode(header.value_base64)])),
   };
+  return Object.defineProperty(consumed, "headerBytes", { enumerable: false });
 }

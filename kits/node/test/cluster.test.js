@@ -55,6 +55,14 @@ test("a topic has its settings", async (t) => {
   await assert.rejects(kafka.topic("other", { settings: { "retention.ms": "it's long" } }), /it's long/);
 });
 
+test("headers keep their bytes", async (t) => {
+  const kafka = await start(t, "--brokers=1");
+  await kafka.topic("orders");
+  const headers = { attempts: Buffer.from([0, 255]), empty: Buffer.alloc(0), none: null };
+  await kafka.produce("orders", { value: "tea", headers });
+  assert.deepEqual((await kafka.consume("orders"))[0].headerBytes, headers);
+});
+
 test("records are read as they were written", async (t) => {
   const kafka = await start(t);
   await kafka.topic("orders", { partitions: 2 });

@@ -1,6 +1,7 @@
 """The kit against a real cluster."""
 
 import json
+import multiprocessing
 import os
 import signal
 import socket
@@ -66,6 +67,23 @@ def test_records_are_read_as_they_were_written(kafka: Cluster) -> None:
     assert [record.value_bytes for record in kafka.consume("orders")] == [b"\xff\x00", b"", None, b'{"total": 120}']
     (read,) = kafka.consume("orders", where="value.total > 100")
     assert NewRecord(read.value, read.key, read.headers, read.partition, read.timestamp_ms) == order
+
+
+def test_headers_keep_their_bytes(kafka: Cluster) -> None:
+    kafka.topic("orders")
+    headers = {"attempts": b"\0\xff", "empty": b"", "none": None}
+    kafka.produce("orders", NewRecord("tea", headers=headers))
+    assert kafka.consume("orders")[0].header_bytes == headers
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_a_cluster_ends_in_order_while_a_forked_process_runs() -> None:
+    worker = multiprocessing.get_context("fork").Process(target=signal.pause, daemon=True)
+    with start("--brokers=1") as kafka:
+        worker.start()
+    worker.kill()
+    worker.join()
+    assert kafka._process.returncode != -signal.SIGKILL
 
 
 def test_a_wait_ends_with_its_records_or_says_how_many_match(kafka: Cluster) -> None:

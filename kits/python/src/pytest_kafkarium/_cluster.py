@@ -277,6 +277,8 @@ class Cluster:
         """End the cluster, and wait until nothing is left of it."""
         assert self._process.stdin and self._process.stdout
         self._process.stdin.close()
+        # A process that the test has forked keeps the other end of that pipe open.
+        self._process.terminate()
         try:
             self._process.wait(END_PATIENCE_S)
         except subprocess.TimeoutExpired:

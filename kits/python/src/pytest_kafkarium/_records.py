@@ -12,7 +12,7 @@ class NewRecord:
 
     value: str | bytes | None
     key: str | bytes | None = None
-    headers: Mapping[str, str] = field(default_factory=dict)
+    headers: Mapping[str, str | bytes | None] = field(default_factory=dict)
     partition: int | None = None
     """By default the key chooses it, as in Kafka's Java client."""
     timestamp_ms: int | None = None
@@ -43,6 +43,7 @@ class Record:
     headers: dict[str, str]
     key_bytes: bytes | None = field(repr=False)
     value_bytes: bytes | None = field(repr=False)
+    header_bytes: dict[str, bytes | None] = field(repr=False, compare=False, default_factory=dict)
 
 
 def to_json(record: NewRecord | str | bytes) -> dict[str, Any]:
@@ -52,7 +53,7 @@ def to_json(record: NewRecord | str | bytes) -> dict[str, Any]:
     return {
         "key_base64": _encode(record.key),
         "value_base64": _encode(record.value),
-        "headers": [{"key": key, "value": value} for key, value in record.headers.items()],
+        "headers": [{"key": key, "value_base64": _encode(value)} for key, value in record.headers.items()],
         "partition": record.partition,
         "timestamp_ms": record.timestamp_ms,
     }
@@ -69,6 +70,7 @@ def from_json(record: dict[str, Any]) -> Record:
         headers={header["key"]: header["value"] for header in record["headers"]},
         key_bytes=_decode(record["key_base64"]),
         value_bytes=_decode(record["value_base64"]),
+        header_bytes={header["key"]: _decode(header["value_base64"]) for header in record["headers"]},
     )
 
 

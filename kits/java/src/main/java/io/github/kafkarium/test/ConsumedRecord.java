@@ -20,6 +20,7 @@ import java.util.Map;
  * @param headers the last value of each name
  * @param keyBytes the key's bytes in the log, or null
  * @param valueBytes the value's bytes in the log, or null
+ * @param headerBytes the bytes of the last value of each name, or null for a null value
  */
 public record ConsumedRecord(
     int partition,
@@ -29,13 +30,23 @@ public record ConsumedRecord(
     String value,
     Map<String, String> headers,
     byte[] keyBytes,
-    byte[] valueBytes) {
+    byte[] valueBytes,
+    Map<String, byte[]> headerBytes) {
+
+    /** A record without the bytes of its headers. */
+    public ConsumedRecord(
+        int partition, long offset, Instant timestamp, String key, String value, Map<String, String> headers, byte[] keyBytes, byte[] valueBytes) {
+        this(partition, offset, timestamp, key, value, headers, keyBytes, valueBytes, Map.of());
+    }
 
     /** Converts a record of {@code POST /consume}. */
     static ConsumedRecord fromJson(JsonObject json) {
         var headers = new LinkedHashMap<String, String>();
-        for (JsonElement header : json.getAsJsonArray("headers")) {
-            headers.put(text(header.getAsJsonObject(), "key"), text(header.getAsJsonObject(), "value"));
+        var headerBytes = new LinkedHashMap<String, byte[]>();
+        for (JsonElement element : json.getAsJsonArray("headers")) {
+            JsonObject header = element.getAsJsonObject();
+            headers.put(text(header, "key"), text(header, "value"));
+            headerBytes.put(text(header, "key"), bytes(header, "value_base64"));
         }
         return new ConsumedRecord(
             json.get("partition").getAsInt(),
@@ -45,7 +56,8 @@ public record ConsumedRecord(
             text(json, "value"),
             Collections.unmodifiableMap(headers),
             bytes(json, "key_base64"),
-            bytes(json, "value_base64"));
+            bytes(json, "value_base64"),
+            Collections.unmodifiableMap(headerBytes));
     }
 
     private static String text(JsonObject json, String field) {

@@ -46,9 +46,14 @@ public final class NewRecord {
 
     /** The same record with one more header. */
     public NewRecord header(String name, String value) {
+        return headerBytes(name, value == null ? null : value.getBytes(UTF_8));
+    }
+
+    /** The same record with one more header, whose value may be null. */
+    public NewRecord headerBytes(String name, byte[] value) {
         var header = new JsonObject();
         header.addProperty("key", name);
-        header.addProperty("value", value);
+        header.addProperty("value_base64", value == null ? null : Base64.getEncoder().encodeToString(value));
         JsonObject copy = json.deepCopy();
         copy.asMap().computeIfAbsent("headers", any -> new JsonArray()).getAsJsonArray().add(header);
         return new NewRecord(copy);

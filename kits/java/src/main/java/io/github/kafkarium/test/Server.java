@@ -67,7 +67,10 @@ final class Server {
     }
 
     static Server start(List<String> options) {
-        var words = new ArrayList<>(List.of(program(), "serve", "--ephemeral", "--port=0", "--http=127.0.0.1:0", "--end-with-stdin"));
+        var words = new ArrayList<>(List.of(program(), "serve", "--ephemeral", "--http=127.0.0.1:0", "--end-with-stdin"));
+        if (options.stream().noneMatch(option -> option.matches("--(port|compose)(=.*)?"))) {
+            words.add("--port=0");
+        }
         words.addAll(options);
         var builder = new ProcessBuilder(words);
         OF_OTHER_CLUSTERS.forEach(builder.environment()::remove);

@@ -98,6 +98,10 @@ class ClusterTest {
         assertNull(all.get(1).value());
         var read = kafka.consume("orders", "value.total > 100").get(0);
         assertEquals(List.of("zoë", Map.of("source", "web"), at), List.of(read.key(), read.headers(), read.timestamp()));
+        kafka.produce("orders", NewRecord.of("binary").headerBytes("attempts", bytes).headerBytes("none", null));
+        var headers = kafka.consume("orders", "value = binary").get(0).headerBytes();
+        assertArrayEquals(bytes, headers.get("attempts"));
+        assertNull(headers.getOrDefault("none", bytes));
     }
 
     @Test

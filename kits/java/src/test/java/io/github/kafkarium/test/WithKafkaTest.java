@@ -19,6 +19,7 @@ import org.junit.platform.testkit.engine.EngineTestKit;
 class WithKafkaTest {
     /** The clusters that tests have had. A later cluster can get the port of an earlier one. */
     private static final List<Cluster> SEEN = new ArrayList<>();
+    private static final List<Cluster> CONSTRUCTED_WITH = new ArrayList<>();
 
     /** Two tests, neither of which a runner finds by itself. */
     abstract static class Two {
@@ -50,6 +51,13 @@ class WithKafkaTest {
     @WithKafka(value = "--brokers=1", per = WithKafka.Per.SESSION)
     static class OfTheSameSession extends Two {}
 
+    @WithKafka("--brokers=1")
+    static class OfInstances extends Two {
+        OfInstances(Cluster kafka) {
+            CONSTRUCTED_WITH.add(kafka);
+        }
+    }
+
     @WithKafka
     static class Failing {
         @Test
@@ -76,6 +84,17 @@ class WithKafkaTest {
         assertEquals(2, clustersOf(OfTests.class));
         assertEquals(1, clustersOf(OfAClass.class));
         assertEquals(1, clustersOf(OfASession.class, OfTheSameSession.class));
+    }
+
+    @Test
+    void theClusterOfASessionDoesNotReachOtherClasses() {
+        assertEquals(4, clustersOf(OfASession.class, OfTests.class, OfAClass.class));
+    }
+
+    @Test
+    void aConstructorGetsTheClusterOfItsTest() {
+        assertEquals(2, clustersOf(OfInstances.class));
+        assertEquals(List.of(SEEN.get(0), SEEN.get(2)), CONSTRUCTED_WITH);
     }
 
     @Test
