@@ -38,6 +38,8 @@ pub struct Record {
     pub value_bytes: Option<Vec<u8>>,
     /// Names and values as text, in their order.
     pub headers: Vec<(String, String)>,
+    /// The same headers with their bytes in the log; `None` for a null value.
+    pub header_bytes: Vec<(String, Option<Vec<u8>>)>,
 }
 
 impl NewRecord {
@@ -91,9 +93,9 @@ impl From<String> for NewRecord {
 
 impl Record {
     fn from_display(record: DisplayRecord) -> Record {
-        let RawRecordFields { key: key_bytes, value: value_bytes, .. } = record.original_bytes();
+        let RawRecordFields { key: key_bytes, value: value_bytes, headers: header_bytes } = record.original_bytes();
         let DisplayRecord { partition, offset, timestamp_ms, key, value, headers, .. } = record;
-        Record { partition, offset, timestamp_ms, key, value, key_bytes, value_bytes, headers }
+        Record { partition, offset, timestamp_ms, key, value, key_bytes, value_bytes, headers, header_bytes }
     }
 }
 

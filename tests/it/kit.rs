@@ -71,13 +71,15 @@ fn records_are_read_as_they_were_written() -> Result<(), Error> {
     let kafka = kit_builder().start()?;
     kafka.topic_with("orders", 2, &[("cleanup.policy", "compact, delete")])?;
     let order = NewRecord::new(r#"{"total": 120}"#).key("zoë %n").header("source", "web").partition(1);
-    let others = [NewRecord::new([255, 0]).key("bob"), NewRecord::tombstone("eve")].map(|record| record.partition(0));
+    let others = [NewRecord::new([255, 0]).key("bob").header("attempts", [255]), NewRecord::tombstone("eve")]
+        .map(|record| record.partition(0));
     let earlier_ms = kafkarium_net::wall_ms() - 60_000;
     let positions = kafka.produce("orders", [order.timestamp_ms(earlier_ms)].into_iter().chain(others))?;
     assert_eq!(positions, [(1, 0), (0, 0), (0, 1)].map(|(partition, offset)| RecordPosition { partition, offset }));
     let all = kafka.consume("orders", "")?;
     assert_eq!((all[0].value_bytes.as_deref(), &all[1].value), (Some(&[255, 0][..]), &None));
     assert_eq!((all[2].key.as_deref(), all[2].timestamp_ms), (Some("zoë %n"), earlier_ms));
+    assert_eq!(all[0].header_bytes, [("attempts".to_owned(), Some(vec![255]))]);
     assert_eq!(all[2].headers, [("source".to_owned(), "web".to_owned())]);
     assert_eq!(kafka.consume("orders", "value.total > 100")?, all[2..]);
     assert!(matches!(kafka.produce("orders", ["a compacted topic needs a key"]), Err(Error::Refused { .. })));

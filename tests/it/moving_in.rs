@@ -1,8 +1,9 @@
-//! Kafka's own settings start a cluster: a `server.properties`, the variables of its images, and `--init`.
+//! Kafka's own settings start a cluster: a `server.properties`, the variables of its images, a compose file, and `--init`.
 
-use crate::support::{ServerProcess, TIMEOUT, free_ports, kafkarium_command};
+use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports, kafkarium_command};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
@@ -118,4 +119,73 @@ fn a_failed_init_command_ends_the_start_with_its_line() {
         run(home.path(), &[], "serve --ephemeral --brokers 1 --port 0 --init init --ready-file ready");
     assert!(code != 0 && printed.contains("init, line 2: "), "{printed}");
     assert!(!home.path().join("ready").exists());
+}
+
+#[test]
+fn init_accepts_a_topic_that_exists_as_its_line_wants_it() {
+    let home = tempfile::tempdir().expect("a folder");
+    let lines = "topics create orders --partitions 2\ntopics create orders --partitions=2\ntopics create orders --partitions 5\n";
+    fs::write(home.path().join("init"), lines).expect("written");
+    let (code, printed) = run(home.path(), &[], "serve --ephemeral --brokers 1 --port 0 --init init");
+    assert!(code == 1 && printed.contains("line 3: orders already exists, and has 2 partitions"), "{printed}");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_client_that_waits_for_the_port_finds_the_topics_of_init() {
+    let port = free_ports(1);
+    let client = std::thread::spawn(move || {
+        eventually("the port", || std::net::TcpStream::connect(("127.0.0.1", port)).ok());
+        let mut config = ClientConfig::new();
+        config.set("bootstrap.servers", format!("127.0.0.1:{port}")).set("allow.auto.create.topics", "true");
+        let consumer: BaseConsumer = config.create().expect("a consumer");
+        let metadata = eventually("metadata", || consumer.fetch_metadata(Some("orders"), TIMEOUT).ok());
+        metadata.topics()[0].partitions().len()
+    });
+    let _server = ServerProcess::start_with(port, 1, &["--init=init"], |folder| {
+        let lines = "topics create a\ntopics create b\ntopics create c\ntopics create orders --partitions 7\n";
+        fs::write(folder.join("init"), lines).expect("written");
+    });
+    assert_eq!(client.join().expect("it ends"), 7);
+}
+
+/// Three brokers whose ids begin with `first_id`, and a helper that creates a topic.
+fn compose_file(first_id: u16, first_port: u16) -> String {
+    let broker = |index: u16| {
+        let (id, port) = (first_id + index, first_port + index);
+        format!(
+            "  kafka{index}:\n    image: wurstmeister/kafka\n    ports: ['{port}:9092']\n    environment:\n      \
+             KAFKA_BROKER_ID: {id}\n      KAFKA_ZOOKEEPER_CONNECT: zookeeper:2181\n      \
+             KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://127.0.0.1:{port}\n"
+        )
+    };
+    let helper = "  topics:\n    image: confluentinc/cp-kafka\n    command: sh -c 'touch executed; kafka-topics --create \
+                  --topic orders --partitions 3 --replication-factor 3'\n";
+    format!("services:\n{}{helper}", (0..3).map(broker).collect::<String>())
+}
+
+#[test]
+fn a_compose_file_gives_a_broker_0_that_fails_over_and_a_data_folder_keeps_its_ids() {
+    let port = free_ports(3);
+    let write = |folder: &Path, first_id| fs::write(folder.join("compose.yaml"), compose_file(first_id, port));
+    let mut server = ServerProcess::start_with(port, 3, &["--compose=."], |folder| write(folder, 0).expect("written"));
+    assert!(server.stderr().contains("has the brokers 0 (kafka0), 1 (kafka1), 2 (kafka2)"), "{}", server.stderr());
+    assert!(!server.folder().join("executed").exists());
+    let ports_by_id = |server: &ServerProcess| {
+        let consumer: BaseConsumer =
+            ClientConfig::new().set("bootstrap.servers", server.bootstrap()).create().expect("a consumer");
+        let metadata = consumer.fetch_metadata(Some("orders"), TIMEOUT).expect("a response");
+        assert_eq!(metadata.topics()[0].partitions().len(), 3);
+        metadata.brokers().iter().map(|broker| (broker.id(), broker.port() - i32::from(port))).collect::<BTreeSet<_>>()
+    };
+    assert_eq!(ports_by_id(&server), [(0, 0), (1, 1), (2, 2)].into());
+    for line in ["kill 0", "produce orders --count 30", "start 0", "wait isr orders-0 = 0,1,2 --within 60s"] {
+        server.ctl(line);
+    }
+    server.stop_process();
+    write(server.folder(), 5).expect("written");
+    server.start_process();
+    assert_eq!(ports_by_id(&server), [(0, 0), (1, 1), (2, 2)].into());
+    let (_, records) = run(server.folder(), &[], &format!("consume orders -b {}", server.bootstrap()));
+    assert_eq!(records.lines().count(), 30, "{records}");
 }

@@ -1,7 +1,8 @@
 //! The schema registry of the built program, over HTTP. `tests/clients/run schemas` has other people's serializers use it.
 
 use crate::http::assert_responses;
-use crate::support::{ServerProcess, kafkarium_command};
+use crate::support::{ServerProcess, free_ports, kafkarium_command};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use kafkarium_schemas::Json;
 use kafkarium_schemas::registry::{RegisterSchemaRequest, SchemaRegistry};
 use serde_json::{Value, json};
@@ -147,7 +148,11 @@ fn a_request_goes_to_the_route_of_its_path_and_method() {
 
 /// What a verb prints.
 fn run(server: &ServerProcess, args: &[&str]) -> String {
-    let registry = format!("--schema-registry={}", server.http());
+    run_with_registry(server, &server.http(), args)
+}
+
+fn run_with_registry(server: &ServerProcess, url: &str, args: &[&str]) -> String {
+    let registry = format!("--schema-registry={url}");
     let output = kafkarium_command(server.folder()).args(args).arg(registry).args(["-b", &server.bootstrap()]).output();
     let output = output.expect("it starts");
     let stderr = String::from_utf8_lossy(&output.stderr);
@@ -184,6 +189,53 @@ fn records_are_written_and_read_by_their_schemas() {
     assert_eq!(sum.lines().last(), Some("4"), "{sum}");
     // The cluster's own readers know its registry without a word.
     assert!(server.ctl("consume orders").contains(r#"{"id":3,"city":"Olten"}"#));
+}
+
+#[test]
+fn a_file_is_registered_with_its_neighbours_and_a_header_names_its_guid() {
+    let address = format!("127.0.0.1:{}", free_ports(1));
+    let (registry, flags) =
+        (format!("http://{address}"), ["--ephemeral", "--http=127.0.0.1:0", "--schema-registry", &address]);
+    let server = ServerProcess::start_on(1, &flags, |folder| {
+        let order = r#"syntax = "proto3"; import "city.proto"; message Order { City city = 1; }"#;
+        let city = r#"syntax = "proto3"; message City { string zip = 1; }"#;
+        for (name, text) in [("order.proto", order), ("city.proto", city)] {
+            std::fs::write(folder.join(name), text).expect("written");
+        }
+    });
+    let run = |args: &[&str]| run_with_registry(&server, &registry, args);
+    run(&["schemas", "register", "orders-value", "order.proto"]);
+    let (_, order) = get(&format!("{registry}/subjects/orders-value/versions/1"));
+    assert_eq!(order["references"][0]["name"], "city.proto", "{order}");
+    let guid =
+        u128::from_str_radix(&order["guid"].as_str().expect("a GUID").replace('-', ""), 16).expect("hexadecimal");
+    // The version of the header, the GUID, and the index of the first message.
+    let id = BASE64_STANDARD.encode([&[1][..], &guid.to_be_bytes(), &[0]].concat());
+    let headers = json!([{"key": "__value_schema_id", "value_base64": id}, {"key": "none", "value_base64": null}]);
+    let record = json!({"value_base64": BASE64_STANDARD.encode(b"\x0a\x06\x0a\x048001"), "headers": headers});
+    let post = |path: &str, body: Value| {
+        http_request("POST", &format!("{}{path}", server.http()), Some(&body), &[("content-type", "application/json")])
+    };
+    server.ctl("topic create orders --partitions 1");
+    assert_eq!(post("/produce", json!({"topic": "orders", "records": [record]})).0, 200);
+    let decoded = r#"{"city":{"zip":"8001"}}"#;
+    assert_eq!(run(&["consume", "orders"]).trim(), decoded);
+    assert_eq!(run(&["sql", "select value->>'$.city.zip' z from orders", "--output=csv"]), "z\n8001\n");
+    let read = &post("/consume", json!({"topic": "orders"})).1[0];
+    let bytes = |index: usize| &read["headers"][index]["value_base64"];
+    assert_eq!((&read["value"], bytes(0), bytes(1)), (&json!(decoded), &json!(id), &Value::Null));
+}
+
+#[test]
+fn the_reason_for_an_invalid_record_stays_on_one_line() {
+    let server = ServerProcess::start_on(1, &["--ephemeral", REGISTRY_FLAG], |_| ());
+    let body = json!({"schemaType": "JSON", "schema": r#"{"additionalProperties":false}"#});
+    http_request("POST", &format!("{}/subjects/t-value/versions", server.http()), Some(&body), &[]);
+    std::fs::write(server.folder().join("wrong"), b"\0\0\0\0\x01{\"a\\n\\u001b[2J\":1}").expect("written");
+    server.ctl("topic create t --partitions 1");
+    run(&server, &["produce", "t", "--file=wrong"]);
+    let read = run(&server, &["consume", "t"]);
+    assert!(read.starts_with("(schema 1: ") && read.lines().count() == 1 && !read.contains('\x1b'), "{read:?}");
 }
 
 #[test]

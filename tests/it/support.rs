@@ -312,7 +312,10 @@ fn spawn(folder: &Path, brokers: u16, flags: &[String], first_port: u16) -> Chil
     if !flags.iter().any(|flag| flag.starts_with("--timing")) {
         command.args(tolerant_flags());
     }
-    command.args([format!("--brokers={brokers}"), format!("--port={first_port}")]).args(flags);
+    if !flags.iter().any(|flag| flag.starts_with("--compose")) {
+        command.args([format!("--brokers={brokers}"), format!("--port={first_port}")]);
+    }
+    command.args(flags);
     ChildProcess::spawn(command.stdout(append("out")).stderr(append("err")))
 }
 

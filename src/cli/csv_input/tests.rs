@@ -197,6 +197,8 @@ fn the_schema_decides_about_decimals_defaults_and_whole_keys() {
     let decimal = r#"["null",{"type":"fixed","name":"D","size":5,"logicalType":"decimal","precision":9,"scale":2}]"#;
     assert_eq!(value(decimal, "a;\n1.200\n12,50\n").as_deref(), Ok(r#"{"a":"1200.00"} {"a":"12.50"}"#));
     assert_eq!(value(r#""int","default":5"#, "key,a\nk,\n").as_deref(), Ok(r#"{"a":5}"#));
+    assert_eq!(value(r#""long""#, "a\n12.0\n7\n").as_deref(), Ok(r#"{"a":12} {"a":7}"#));
+    assert!(value(r#""long""#, "a\n12.5\n").is_err());
     assert_eq!(value(r#"["int","string"]"#, "a\n7\n1.10\n").as_deref(), Ok(r#"{"a":7} {"a":"1.10"}"#));
     for (kind, table, cause) in [
         (r#""int""#, "a;\n1.000\n", "line 2, column 1: `1.000` is 1000 with a decimal comma"),

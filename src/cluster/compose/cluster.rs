@@ -108,7 +108,9 @@ impl<'a> Cluster<'a> {
             listeners.push(PublishedListener { name: name.clone(), host: host.to_owned(), ports });
         }
         let internal = (0..).zip(&first.listeners).filter(|(index, _)| !chosen.contains(index));
-        let internal: Vec<String> = internal.map(|(_, listener)| listener.name.clone()).collect();
+        let internal: Vec<String> = internal
+            .map(|(_, one)| format!("{}://{}:{}", one.name, one.advertised_host, one.advertised_port))
+            .collect();
         if !internal.is_empty() {
             remarks.push(format!("only for containers: {}", crate::enumerate("the listener", internal.into_iter())));
         }

@@ -111,8 +111,8 @@ impl<'a> Node<'a> {
         let variables = &mut self.variables;
         variables.retain(|_, value| !value.trim().is_empty());
         let mut add_default = |name: &str, value: &str| {
- variables.entry(name.into()).or_insert(value.into());
-};
+            variables.entry(name.into()).or_insert(value.into());
+        };
         match self.image {
             Image::ConfluentLocal => {
                 add_default("KAFKA_LISTENERS", "PLAINTEXT://localhost:29092,PLAINTEXT_HOST://0.0.0.0:9092");

@@ -15,7 +15,7 @@ const DEFAULT_NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose
 /// The most files that `include` and `extends` read, and the most services that one extends. Both can form a cycle.
 const REFERENCES_MAX: usize = 200;
 
-/// A compose file.
+/// The YAML of one file, and what its values are relative to.
 pub(crate) struct ComposeFile {
     root: Value,
     /// Relative paths in it start here.
@@ -152,7 +152,8 @@ fn read_text(path: &Path) -> Result<String, ComposeError> {
 
 fn read_yaml(path: &Path) -> Result<Value, ComposeError> {
     let invalid = |reason: String| ComposeError::Invalid(format!("{} is not a compose file: {reason}", path.display()));
-    let mut root: Value = yaml_serde::from_str(&read_text(path)?).map_err(|error| invalid(error.to_string()))?;
+    let invalid_yaml = |error| invalid(format!("{error}. Docker Compose refuses it too: correct that line"));
+    let mut root: Value = yaml_serde::from_str(&read_text(path)?).map_err(invalid_yaml)?;
     if !root.is_mapping() {
         return Err(invalid("it has no `services`".to_owned()));
     }

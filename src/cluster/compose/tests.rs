@@ -74,7 +74,11 @@ fn each_image_has_its_defaults() {
     ] {
         let imported = import(&format!("services:\n  kafka: {service}"));
         assert_eq!((imported.brokers().as_str(), imported.options.advertised_host().as_str()), (expected, "localhost"));
-        assert_eq!(imported.options.warnings, [""; 0], "{service}");
+        let warnings = imported.options.warnings;
+        assert!(
+            warnings.iter().all(|warning| warning.ends_with(": KAFKA_ZOOKEEPER_CONNECT")),
+            "{service}: {warnings:?}"
+        );
     }
 }
 
@@ -141,7 +145,8 @@ fn three_brokers_get_their_ids_and_the_ports_of_the_host() {
     assert_eq!(imported.topics(), ["orders 6x3"]);
     assert_eq!(
         imported.left_out,
-        "only for containers: the listener INSIDE\nnot taken from init: kafka-console-producer; --init runs such commands\n\
+        "only for containers: the listener INSIDE://a:19092\n\
+         not taken from init: kafka-console-producer; --init runs such commands\n\
          not started: the service database"
     );
     let variables = |name: &str, value: &str| Variables::from([(name.to_owned(), value.to_owned())]);
@@ -240,6 +245,7 @@ fn a_file_that_cannot_work_is_refused_with_its_cause() {
         (0..30).map(|level| format!("x{}: &a{} [*a{level}, *a{level}]\n", level + 1, level + 1)).collect();
     for (text, expected) in [
         ("services:\n  a: [", "is not a compose file"),
+        ("services: {a: {image: x, image: y}}", "Docker Compose refuses it too: correct that line"),
         ("", "it has no `services`"),
         ("services: {database: {image: postgres}}", "no service is a Kafka broker"),
         (

@@ -51,7 +51,10 @@ impl BrokerWideRequestHandler for FindCoordinatorRequest {
                 .with_node_id(found.node_id)
                 .with_host(found.host)
                 .with_port(found.port);
-            if header.version >= 1 { response.with_error_message(found.error_message) } else { response }
+            // These versions have a message without an error too.
+            let message =
+                if found.error_code == 0 { Some(StrBytes::from_static_str("NONE")) } else { found.error_message };
+            if header.version >= 1 { response.with_error_message(message) } else { response }
         };
         cx.respond(token, Response::FindCoordinator(response));
     }

@@ -80,7 +80,8 @@ fn values_are_decoded_to_readable_json() {
     let index = u8::try_from(2 * line.expect("it is there")).expect("small");
     assert_eq!(order.decode_to_json(&[4, 0, index, 8, 5]).as_deref(), Ok(r#"{"n":5}"#));
     assert!(encoded(&order, r#"{"town":1}"#).expect_err("no such field").to_string().contains("town"));
-    for wrong in [&[][..], &[2, 8], &[0, 0xff], &[0xff; 12], &[0x7e, 0]] {
+    assert!(order.decode_to_json(&[]).is_ok(), "an empty message without indexes");
+    for wrong in [&[2, 8][..], &[0, 0xff], &[0xff; 12], &[0x7e, 0]] {
         assert!(order.decode_to_json(wrong).is_err(), "{wrong:?}");
     }
 }

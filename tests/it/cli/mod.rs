@@ -124,7 +124,8 @@ fn the_manual_is_dated_by_source_date_epoch() {
 #[test]
 fn invalid_settings_are_rejected() {
     let home = home();
-    let given = ["--set", "broker.session.timeout.ms=50", "--set", "no.such.setting=1"];
+    let given =
+        ["--set=broker.session.timeout.ms=50", "--set=broker.heartbeat.interval.ms=50", "--set", "no.such.setting=1"];
     for (args, reason) in [(&given[..2], "broker.heartbeat.interval.ms"), (&given[2..], "no.such.setting")] {
         let (exit, _, output) = run(home.path(), &[&["serve", "--port", "0", "--ephemeral"], args].concat());
         assert_eq!(exit, ExitStatus::Usage, "{output}");

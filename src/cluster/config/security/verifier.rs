@@ -95,3 +95,25 @@ impl ClientCertVerifier for CaClientCertVerifier {
         self.algorithms.supported_schemes()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rcgen::{CertificateParams, Issuer, KeyPair};
+
+    #[test]
+    fn a_certificate_in_the_trust_store_needs_no_trusted_issuer() {
+        let key = || KeyPair::generate().expect("a key");
+        let issuer = Issuer::new(CertificateParams::default(), key());
+        let issue = |last_year| {
+            let mut params = CertificateParams::default();
+            params.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+            params.signed_by(&key(), &issuer).expect("a certificate").der().clone()
+        };
+        let (trusted, expired, sibling) = (issue(4_000), issue(2_000), issue(4_000));
+        let provider = Arc::new(kafkarium_net::tls::crypto_provider());
+        let verifier = CaClientCertVerifier::new(vec![trusted.clone(), expired.clone()], true, provider);
+        let is_accepted = |certificate| verifier.verify_client_cert(&certificate, &[], UnixTime::now()).is_ok();
+        assert_eq!([trusted, expired, sibling].map(is_accepted), [true, false, false]);
+    }
+}

@@ -1,7 +1,7 @@
 //! Kafka's settings for listeners: their addresses and protocols, and their settings for TLS and SASL.
 //!
-//! A port is that of broker 1, and the others get the next free ones, unless the ports of all nodes are known. Brokers and controllers exchange messages without
-//! sockets, so the controller's listener gets no port.
+//! A port is that of broker 1, and the others get the next free ones, unless the ports of all nodes are known. Brokers and
+//! controllers exchange messages without sockets, so the controller's listener gets no port.
 //!
 //! Invariant: the cluster has a `PLAINTEXT` listener whose advertised address this process reaches, because the console
 //! uses it. If the settings have none, it is an internal one on loopback.

@@ -185,7 +185,7 @@ fn take_topics(settings: &mut BrokerSettings) -> Vec<InitialTopic> {
     let separators = settings.take("create.topics.separator").map_or_else(|| ",".to_owned(), |setting| setting.value);
     let Some(list) = settings.take("create.topics") else { return Vec::new() };
     let parse = |text: &str| {
-        let mut fields = text.splitn(4, ':').map(|field| Some(field).filter(|field| !field.is_empty()));
+        let mut fields = text.split(':').map(|field| Some(field).filter(|field| !field.is_empty()));
         let name = fields.next()??.to_owned();
         let partitions = fields.next().flatten().map(str::parse).transpose().ok()?;
         let replicas = fields.next().flatten().map(str::parse).transpose().ok()?;
@@ -194,8 +194,16 @@ fn take_topics(settings: &mut BrokerSettings) -> Vec<InitialTopic> {
         Some(InitialTopic { name, partitions, replicas, config: policy.into_iter().collect() })
     };
     let entries = list.value.split(|character: char| character.is_whitespace() || separators.contains(character));
-    let mut topics = Vec::new();
-    for entry in entries.map(|entry| entry.trim_matches(['"', '\''])).filter(|entry| !entry.is_empty()) {
+    let mut topics: Vec<InitialTopic> = Vec::new();
+    for entry in entries.map(|entry| entry.trim_matches(['"', '\''])).filter(|entry| !["", "--config"].contains(entry))
+    {
+        // The image's script evaluates the policy, so files append `--config KEY=VALUE` to it.
+        if let Some(((key, value), topic)) =
+            entry.trim_start_matches("--config=").split_once('=').zip(topics.last_mut())
+        {
+            topic.config.push(KeyValueArg { key: key.into(), value: value.into() });
+            continue;
+        }
         match parse(entry) {
             Some(topic) => topics.push(topic),
             // The images start without such a topic too.

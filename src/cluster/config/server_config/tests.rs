@@ -278,6 +278,10 @@ fn the_variables_of_wurstmeister_and_debezium_describe_one_node_with_topics() {
         let topics: Vec<_> = options.topics.iter().map(|one| (&*one.name, one.partitions, one.config.len())).collect();
         assert_eq!(topics, [("orders", Some(3), 0), ("prices", Some(1), 1)]);
     }
+    let line = "KAFKA_CREATE_TOPICS=a:1:1:delete:5,b:1:1:compact --config=segment.ms=7 --config retention.ms=8";
+    let topics = without_files(&[line]).expect("fine").topics;
+    let values = |topic: &InitialTopic| topic.config.iter().map(|one| &*one.value).collect::<Vec<_>>().join(" ");
+    assert_eq!(topics.iter().map(values).collect::<Vec<_>>(), ["delete", "compact 7 8"]);
     let brokers = |line: &str| without_files(&[line]).map(|options| (options.brokers, options.first_port));
     assert_eq!(brokers("KAFKA_BROKER_ID=1"), Ok((1, 9_092)));
     assert_eq!(brokers("KAFKA_PORT=1234"), Ok((3, 9_092)), "it is the variable of an application");

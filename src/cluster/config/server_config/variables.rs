@@ -140,14 +140,14 @@ impl BrokerSettings {
         }
     }
 
-    /// The variables without the empty ones, and with the content of the files that `NAME_FILE` names.
+    /// The variables without the empty ones, and with the content of the files that variables with `_FILE` name.
     fn resolve_variables(
         &mut self,
         variables: &BTreeMap<String, String>,
         files: &ContainerFiles,
     ) -> BTreeMap<String, String> {
         let mut resolved = BTreeMap::new();
-        // `NAME_FILE` follows `NAME` in this order, and overrides it.
+        // In this order a variable with `_FILE` follows the one without, and overrides it.
         for (name, value) in variables {
             let takes_file = |base: &&str| {
                 base.starts_with(PREFIX) && FILE_VARIABLE_ENDINGS.iter().any(|ending| base.ends_with(ending))

@@ -150,6 +150,8 @@ fn tokens_for_others_need_a_right_and_a_login() {
     let created = cluster.create_token(Some("reader"), "app");
     let names = (created.principal_name.as_str(), created.token_requester_principal_name.as_str());
     assert_eq!((created.error_code, names), (0, ("reader", "app")));
+    let for_others = cluster.create_token(Some("reader"), "nobody");
+    assert_eq!(cluster.renew_token(&for_others.hmac).0, ErrorCode::None, "its requester renews it");
     let mut off = secured_cluster(|_| ());
     off.connect_as(7, "app");
     assert_eq!(off.create_token(None, "reader").error_code, ErrorCode::DelegationTokenAuthDisabled.code());

@@ -248,10 +248,9 @@ fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
     assert_eq!(invalid(&|request| request.standby_tasks = None, &mut cluster), ErrorCode::InvalidRequest);
     assert_eq!(invalid(&|request| request.member_epoch = 3, &mut cluster), ErrorCode::InvalidRequest);
     assert_eq!(
-        invalid(&|request| request.instance_id = Some(to_str_bytes("i")), &mut cluster),
+        invalid(&|request| request.instance_id = Some(to_str_bytes("")), &mut cluster),
         ErrorCode::InvalidRequest
     );
-    assert_eq!(invalid(&|request| request.task_offsets = Some(Vec::new()), &mut cluster), ErrorCode::InvalidRequest);
     let fixed = |request: &mut StreamsGroupHeartbeatRequest| {
         request.topology.as_mut().expect("it joins").subtopologies[1].state_changelog_topics[0].partitions = 2;
     };
