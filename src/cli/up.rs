@@ -122,9 +122,9 @@ impl UpArgs {
         };
         let cluster = &hosted.cluster;
         cluster.use_schema_files(schema_files);
-        for warning in options.start_warnings() {
-            output::print_notice(&format!("kafkarium: warning: {warning}"));
-        }
+        let warnings = cluster.start_warnings();
+        warnings.iter().for_each(|warning| output::print_notice(&format!("kafkarium: warning: {warning}")));
+        let console = ConsoleOptions { start_message: summarize_warnings(&warnings), ..console };
         if let Some(also) = hosted.format_extra_addresses().strip_prefix(", ").filter(|_| self.console.is_line_mode()) {
             output::print_notice(&format!("kafkarium: {also}"));
         }
@@ -234,4 +234,13 @@ impl UpArgs {
             PortInUseChoice::Quit => Err(failure),
         }
     }
+}
+
+/// The console hides what the start has printed, so it shows the first warning.
+fn summarize_warnings(warnings: &[String]) -> Option<(String, String)> {
+    let title = match warnings.len() {
+        1 => "The start has a warning".to_owned(),
+        count => format!("{count} warnings: all are shown after you quit"),
+    };
+    warnings.first().map(|first| (title, first.clone()))
 }

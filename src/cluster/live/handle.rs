@@ -74,6 +74,16 @@ impl LiveCluster {
     pub fn start(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, ClusterStartError> {
         let inner = Supervisor::start(options, data)?;
         jwks::start_refresh(&inner.host.jwks, &inner.config, inner.host.warning_sink())?;
+        let cluster = LiveCluster { inner };
+        for text in cluster.start_warnings() {
+            cluster.inner.host.emit(HostHistoryEvent::Warning { text });
+        }
+        Ok(cluster)
+    }
+
+    /// What differs from its options: first because of the data folder, then because of the settings.
+    pub fn start_warnings(&self) -> Vec<String> {
+        let inner = &self.inner;
         let own_id = &inner.config.cluster_id;
         let other_id = inner.options.cluster_id.as_ref().filter(|id| *id != own_id);
         let other_id =
@@ -86,10 +96,7 @@ impl LiveCluster {
                 "the cluster in the data folder keeps its brokers {ids}: for {wanted}, use --data DIR or --ephemeral"
             )
         });
-        for text in inner.options.start_warnings().into_iter().chain(other_id).chain(other_brokers) {
-            inner.host.emit(HostHistoryEvent::Warning { text });
-        }
-        Ok(LiveCluster { inner })
+        other_brokers.into_iter().chain(other_id).chain(inner.options.start_warnings()).collect()
     }
 
     /// `HOST:PORT,…` as a client wants it.

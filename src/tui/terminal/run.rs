@@ -10,6 +10,7 @@ use super::saving;
 use super::{events, scores};
 use crate::draw::{downgrade_for_terminal, draw_console};
 use crate::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
+use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::model::SchemaFileTopics;
 use crate::msg::{Cmd, Msg};
@@ -19,11 +20,11 @@ use crate::screens::error_pages::{self, PortInUseChoice, PortInUseErrorPage};
 use crate::screens::learn::LessonScores;
 use crate::terminal::{self, ClipboardCopyDestination, TerminalFeatures, UnixSignal};
 use crate::theme::{self, Theme, ThemeName};
+use crate::update::actions::show_toast;
 use crate::update::update;
 use crossterm::event::{self, Event, MouseEventKind};
 use kafkarium_text::{FileSizeLimit, read_utf8_file, saved_queries};
-use kafkarium_view::ConsoleBackend;
-use kafkarium_view::write_recording_file;
+use kafkarium_view::{ConsoleBackend, write_recording_file};
 use ratatui::backend::CrosstermBackend;
 use ratatui::buffer::Buffer;
 use ratatui::layout::{Rect, Size};
@@ -70,6 +71,8 @@ pub struct ConsoleOptions {
     pub is_presenting: bool,
     /// The topics of `--schema-file` and `--key-schema-file`.
     pub schema_file_topics: SchemaFileTopics,
+    /// The title and the text of a message to show at the start.
+    pub start_message: Option<(String, String)>,
 }
 
 impl Default for ConsoleOptions {
@@ -91,6 +94,7 @@ impl Default for ConsoleOptions {
             quit_flag: Arc::default(),
             is_presenting: false,
             schema_file_topics: SchemaFileTopics::default(),
+            start_message: None,
         }
     }
 }
@@ -264,6 +268,9 @@ impl ConsoleApp {
         model.legend = options.legend;
         model.is_presenting = options.is_presenting;
         model.schema_file_topics = options.schema_file_topics.clone();
+        if let Some((title, text)) = options.start_message {
+            show_toast(model, HeadlineSeverity::Notice, title, text);
+        }
         if let Some(at_ms) = options.starts_at_ms {
             model.view = backend.view(&model.view_request());
             crate::update::time::seek_to(model, at_ms);

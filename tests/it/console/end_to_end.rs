@@ -111,6 +111,14 @@ fn a_key_and_a_new_size_that_arrive_together_both_count() {
 }
 
 #[test]
+fn the_console_shows_a_warning_of_the_start() {
+    let home = tempfile::tempdir().expect("a folder");
+    let mut terminal =
+        PtyTerminal::start(up_command(home.path(), &["--ephemeral", "--empty", "--set=num.io.threads=8"]), 80, 24);
+    terminal.wait_until("the warning", |terminal| terminal.text().contains("The start has a warning"));
+}
+
+#[test]
 fn a_topic_is_queried_with_sql() {
     let home = tempfile::tempdir().expect("a folder");
     let mut command = up_command(home.path(), &["--ephemeral"]);
