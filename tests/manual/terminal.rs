@@ -57,7 +57,7 @@ impl CommandLine {
     }
 
     pub(crate) fn starts_demo_workload(&self) -> bool {
-        self.is_up() && !self.has("--empty") && !self.has("--init")
+        self.is_up() && !self.has("--empty") && !self.has("--init") && !self.has("--compose")
     }
 }
 
