@@ -191,7 +191,8 @@ impl Reader {
         // A page may show an error, but not hide one.
         let may_fail = example.output.iter().any(|line| line != "…");
         let printed = self.shell.run(&example.command, example.line, may_fail).map_err(|output| fail(&output))?;
-        if !output::is_expected(&example.output, &printed, varies) {
+        // A job in the background prints before or after the next prompt.
+        if !example.command.ends_with(" &") && !output::is_expected(&example.output, &printed, varies) {
             self.differences.push(fail(&format!("{printed}\n--- the page shows:\n{}", example.output.join("\n"))));
             self.outputs.push((example.output_lines.clone(), printed));
         }
