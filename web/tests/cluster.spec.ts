@@ -19,7 +19,8 @@ test("a broker is killed by keys", async ({ page }, info) => {
 test("a broker is killed by clicks, in the light theme of the system", async ({ page }, info) => {
   await open(page, "seed=1&do=0+demo&do=3+heal");
   await page.emulateMedia({ colorScheme: "light" });
-  await expect(screen(page)).toContainText("broker 3");
+  // The first frame has 80 columns, and its brokers are elsewhere. Only a wide one names every tab.
+  await expect(screen(page)).toContainText(/0 Access.*broker 3/s);
   // The terminal replaces its elements with each frame, so the position is read in one step.
   const card = await screen(page).evaluate((rows) => {
     const label = [...rows.querySelectorAll("span")].find((span) => span.textContent.includes("broker 3"));
