@@ -14,6 +14,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod blocks;
+mod consoles;
 mod home;
 mod output;
 mod shell;
@@ -232,6 +233,10 @@ fn every_page_works_from_its_top() {
         let result = pages.iter().try_for_each(|page| reader.run_page(page, &mut report));
         let errors = [result.err(), reader.end_terminals().err()].into_iter().flatten();
         let mut failures: Vec<String> = reader.differences.drain(..).chain(errors).collect();
+        if names[0] == README {
+            let text: String = pages.iter().map(|page| page.text.as_str()).collect();
+            failures.extend(consoles::check_consoles(&reader.home, &text).err());
+        }
         drop(reader);
         let is_free = wait_for(|| taken_port().is_none().then_some(())).is_some();
         failures.extend((!is_free).then(|| "A default port is still taken, so no further page runs.".to_owned()));

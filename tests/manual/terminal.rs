@@ -64,6 +64,7 @@ impl CommandLine {
 pub(crate) struct Terminal {
     child: Child,
     screen: Arc<Mutex<vt100::Parser>>,
+    keyboard: Arc<blocking::Pty>,
 }
 
 impl Terminal {
@@ -93,14 +94,16 @@ impl Terminal {
     }
 
     fn spawn(home: &Home, line: &str) -> Terminal {
-        let (mut pty, inside) = blocking::open().expect("a pseudo-terminal");
+        let (pty, inside) = blocking::open().expect("a pseudo-terminal");
         pty.resize(pty_process::Size::new(ROWS.get(), COLUMNS.get())).expect("a terminal of this size");
         let mut bash = home.bash();
         bash.args(["-c", line]).env("TERM", "xterm-256color");
         let child = blocking::Command::from(bash).spawn(inside).expect("bash starts");
         let screen = Arc::new(Mutex::new(vt100::Parser::new(ROWS, COLUMNS, 0)));
-        let terminal = Terminal { child, screen: screen.clone() };
+        let keyboard = Arc::new(pty);
+        let terminal = Terminal { child, screen: screen.clone(), keyboard: keyboard.clone() };
         std::thread::spawn(move || {
+            let mut pty = &*keyboard;
             let mut bytes = [0; 8192];
             while let Ok(count @ 1..) = pty.read(&mut bytes) {
                 screen.lock().expect("no panic").process(&bytes[..count]);
@@ -111,6 +114,13 @@ impl Terminal {
             }
         });
         terminal
+    }
+
+    /// Presses keys, and waits until the screen has a text.
+    pub(crate) fn press_and_expect(&self, keys: &str, expected: &str) -> Result<(), String> {
+        (&*self.keyboard).write_all(keys.as_bytes()).map_err(|error| error.to_string())?;
+        wait_for(|| self.text().contains(expected).then_some(()))
+            .ok_or_else(|| format!("{}\nAfter the keys {keys:?}, the screen lacks {expected:?}.", self.text()))
     }
 
     fn text(&self) -> String {

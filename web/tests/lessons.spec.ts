@@ -96,6 +96,17 @@ test("a dropped lesson shows markup as text", async ({ page }) => {
   await expect(page.locator("img, b, i")).toHaveCount(0);
 });
 
+test("a dropped script without text plays without a key", async ({ page }) => {
+  await open(page);
+  const dataTransfer = await page.evaluateHandle(() => {
+    const transfer = new DataTransfer();
+    transfer.items.add(new File(["```kafkarium\nrun 1s\nkill 1\n```\n"], "failover.md"));
+    return transfer;
+  });
+  await page.dispatchEvent("body", "drop", { dataTransfer });
+  await expect(page.getByRole("article")).toContainText("The end");
+});
+
 test.describe("on a phone", () => {
   test.use(PHONE);
 

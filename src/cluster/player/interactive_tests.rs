@@ -86,6 +86,14 @@ fn the_readers_changes_are_discarded_when_the_lesson_continues() {
 }
 
 #[test]
+fn a_script_without_text_plays_without_a_key() {
+    let script = crate::parse_lesson("script.md", "```kafkarium\nrun 1s\nkill 1\n```\n").expect("a script");
+    let mut sim = build_interactive_sim(Arc::new(script));
+    run_until_paused(&mut sim);
+    assert_eq!(sim.lesson_view().expect("a lesson").state, LessonState::Finished);
+}
+
+#[test]
 fn no_step_takes_long_to_watch() {
     // Those with the longest waits.
     let long = ["retention-overtakes", "compaction", "slow-not-dead", "rolling-restart"];

@@ -66,8 +66,11 @@ impl InteractiveSim {
         open: impl FnOnce(&mut SimTimeline) -> Box<dyn SimLessonDriver>,
     ) -> InteractiveSim {
         let mut sim = InteractiveSim::new_paused(run, seed);
-        sim.lesson = Some(open(&mut sim.timeline));
-        (sim.is_paused, sim.target_time) = (!sim.conceals_cause(), sim.timeline.now());
+        let lesson = open(&mut sim.timeline);
+        // A script without text before its first line is already running.
+        sim.is_paused = lesson.should_pause();
+        sim.target_time = sim.timeline.now();
+        sim.lesson = Some(lesson);
         sim
     }
 
