@@ -43,7 +43,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// What a segment begins with; the last two bytes are the format.
+/// What a segment begins with; the last two bytes are the format. A later format has to keep the header's checksum in its
+/// place, or this version takes its mark for damage.
 const MAGIC: &[u8; 8] = b"kkjrnl02";
 /// The mark of a file without valid records.
 const RETIRED_MAGIC: &[u8; 8] = b"kkspare2";

@@ -410,12 +410,11 @@ pub(super) fn parse_header(head: &[u8]) -> Option<(JournalFormat, JournalChecksu
     ))
 }
 
-/// The format that a header claims, if it is none of ours.
+/// The format of an intact header, if it is none of ours. Damage can leave other digits too, but not their checksum.
 fn detect_unknown_version(head: &[u8]) -> Option<String> {
-    let mark = head.get(..MAGIC.len()).filter(|mark| mark.starts_with(MAGIC_PREFIX))?;
-    let digits = &mark[MAGIC_PREFIX.len()..];
-    let is_known = mark == MAGIC || mark == V1_MAGIC;
-    (!is_known && digits.iter().all(u8::is_ascii_digit)).then(|| String::from_utf8_lossy(digits).into_owned())
+    let (covered, crc) = head.split_last_chunk()?;
+    let digits = covered.get(..MAGIC.len())?.strip_prefix(MAGIC_PREFIX)?;
+    (crc32c::crc32c(covered) == u32::from_le_bytes(*crc)).then(|| String::from_utf8_lossy(digits).into_owned())
 }
 
 /// Generation and salt, as a segment's name has them; the first format has no salt.

@@ -222,7 +222,12 @@ fn another_format_is_refused_and_a_damaged_mark_is_not_one() {
     let replay =
         ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
     assert_eq!(read_ops(&replay), debug_texts(&ops()), "the checksum identifies the format");
-    bytes[28] ^= 1;
+    bytes[7..SEGMENT_HEADER].fill(b'7');
+    let replay =
+        ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
+    assert_eq!(read_ops(&replay), debug_texts(&ops()), "digits without their checksum are damage");
+    let crc = crc32c::crc32c(&bytes[..28]);
+    bytes[28..SEGMENT_HEADER].copy_from_slice(&crc.to_le_bytes());
     let refused = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes)).expect_err("an unknown format");
     assert!(matches!(refused, JournalReadError::UnknownFormat(format) if format == "07"));
 }
@@ -239,13 +244,7 @@ proptest! {
         bytes[range.clone()].fill(with);
         let touches = |record: &[usize]| before[record[0]..record[1]] != bytes[record[0]..record[1]];
         let touched: Vec<bool> = bounds.windows(2).map(touches).collect();
-        let parsed = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone()));
-        if let Err(JournalReadError::UnknownFormat(_)) = parsed {
-            // Other digits in the mark, and a wrong checksum: a newer format looks the same.
-            prop_assert!(with.is_ascii_digit() && (6..8).contains(&range.start), "{:?} with {}", range, with);
-            return Ok(());
-        }
-        let replay = parsed.expect("readable").expect("a segment");
+        let replay = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
         let expected: Vec<String> = debug_texts(&ops()).into_iter().zip(&touched).filter(|(_, touched)| !**touched).map(|(op, _)| op).collect();
         prop_assert_eq!(read_ops(&replay), expected);
         let is_reported = |number: WriteSeq| replay.damage.iter().any(|damage| damage.missing.contains(&number));
