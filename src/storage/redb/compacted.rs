@@ -7,7 +7,7 @@ use super::stream::{
     chunk_containing, missing_byte_error, parse_checked_batch, parse_checked_header, search_start_position,
     visit_headers,
 };
-use super::writer::DbFlushWriter;
+use super::writer::{DbFlushWriter, count_and_delete};
 use super::{DatabaseError, HEADER_SIZE, REWRITTEN, Result, VALUE_SIZE};
 use crate::flush::CompactedRange;
 use bytes::{Bytes, BytesMut};
@@ -152,13 +152,17 @@ impl DbFlushWriter<'_> {
             None => None,
         };
         let end = after.map_or(end_position, |(_, position)| position);
-        self.data.retain_in((log.0, begin)..(log.0, end), |_, _| false)?;
+        self.data
+            .retain_in((log.0, begin)..(log.0, end), |_, value| count_and_delete(&mut self.deleted_bytes, value))?;
         if let Some((key, value)) = before {
             let retained = value.get(..part(begin - key)).ok_or_else(|| missing_byte_error(log, begin))?;
             self.data.insert((log.0, key), retained)?;
+            self.deleted_bytes += (value.len() - retained.len()) as u64;
         }
-        if let Some((position, value)) = behind {
-            self.data.insert((log.0, position), value.as_ref())?;
+        if let Some((position, value)) = behind
+            && self.data.insert((log.0, position), value.as_ref())?.is_none()
+        {
+            self.rewritten_bytes += value.len() as u64;
         }
         self.index.retain_in((log.0, range.start)..(log.0, range.end), |_, _| false)?;
         if let Some((base_offset, position)) = after {
@@ -180,11 +184,17 @@ impl DbFlushWriter<'_> {
             if !batches.iter().any(|batch| range.contains(&batch.header.base_offset)) {
                 continue;
             }
-            self.rewritten.remove((log.0, key))?;
+            self.remove_run(log, key)?;
             let index_of = |offset| batches.partition_point(|batch| batch.header.base_offset < offset);
             self.put_run(log, &batches[..index_of(range.start)])?;
             self.put_run(log, &batches[index_of(range.end)..])?;
         }
+        Ok(())
+    }
+
+    fn remove_run(&mut self, log: LogId, first_offset: i64) -> Result<()> {
+        let removed = self.rewritten.remove((log.0, first_offset))?;
+        self.deleted_bytes += removed.map_or(0, |run| run.value().len() as u64);
         Ok(())
     }
 
@@ -201,6 +211,7 @@ impl DbFlushWriter<'_> {
                 count += 1;
             }
             self.rewritten.insert((log.0, first.header.base_offset), value.as_ref())?;
+            self.rewritten_bytes += value.len() as u64;
             rest = &rest[count..];
         }
         Ok(())
@@ -217,11 +228,13 @@ impl DbFlushWriter<'_> {
     /// Removes the batches of runs that hold an offset at or above an end.
     pub(super) fn truncate_runs(&mut self, log: LogId, end_offset: i64) -> Result<()> {
         let last = self.last_run_before(log, end_offset)?;
-        self.rewritten.retain_in((log.0, end_offset)..=(log.0, i64::MAX), |_, _| false)?;
+        self.rewritten.retain_in((log.0, end_offset)..=(log.0, i64::MAX), |_, value| {
+            count_and_delete(&mut self.deleted_bytes, value)
+        })?;
         let Some((key, batches)) = last else { return Ok(()) };
         let retained = batches.partition_point(|batch| batch.header.last_offset() < end_offset);
         if retained < batches.len() {
-            self.rewritten.remove((log.0, key))?;
+            self.remove_run(log, key)?;
             self.put_run(log, &batches[..retained])?;
         }
         Ok(())
@@ -232,7 +245,8 @@ impl DbFlushWriter<'_> {
         let Some((key, batches)) = self.last_run_before(log, start_offset + 1)? else { return Ok(()) };
         let is_needed = batches.last().is_some_and(|batch| batch.header.last_offset() >= start_offset);
         let end = if is_needed { key } else { key + 1 };
-        self.rewritten.retain_in((log.0, i64::MIN)..(log.0, end), |_, _| false)?;
+        self.rewritten
+            .retain_in((log.0, i64::MIN)..(log.0, end), |_, value| count_and_delete(&mut self.deleted_bytes, value))?;
         Ok(())
     }
 }

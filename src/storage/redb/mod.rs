@@ -442,6 +442,7 @@ impl LogDatabase {
                 rewritten: write.open_table(REWRITTEN)?,
                 logs: write.open_table(LOGS)?,
                 deleted_bytes: 0,
+                rewritten_bytes: 0,
             };
             let mut meta = write.open_table(META)?;
             for log in &changes.deleted {
@@ -474,7 +475,8 @@ impl LogDatabase {
             store.insert(FLUSHED_KEY, changes.last_op)?;
             // Pages that this transaction frees are reused only by later ones.
             let appended = changes.logs.values().flat_map(|change| &change.appends).map(batch_size).sum();
-            usage.unused_bytes = usage.unused_bytes.saturating_sub(appended) + writer.deleted_bytes;
+            let freed = writer.deleted_bytes.saturating_sub(writer.rewritten_bytes);
+            usage.unused_bytes = usage.unused_bytes.saturating_sub(appended) + freed;
             store.insert(UNUSED_KEY, usage.unused_bytes)?;
         }
         write.commit()?;

@@ -15,8 +15,10 @@ pub(super) struct DbFlushWriter<'t> {
     pub(super) index: Table<'t, (u64, i64), u64>,
     pub(super) rewritten: Table<'t, (u64, i64), &'static [u8]>,
     pub(super) logs: Table<'t, u64, &'static [u8]>,
-    /// Bytes of batches that it has deleted with their logs, or before the logs' starts.
+    /// Bytes of batches that it has deleted, for any reason.
     pub(super) deleted_bytes: u64,
+    /// Bytes of batches that it has written again after their deletion.
+    pub(super) rewritten_bytes: u64,
 }
 
 impl DbFlushWriter<'_> {
@@ -82,7 +84,9 @@ impl DbFlushWriter<'_> {
             }
             _ => None,
         };
-        self.data.retain_in((log.0, position)..=(log.0, u64::MAX), |_, _| false)?;
+        self.data.retain_in((log.0, position)..=(log.0, u64::MAX), |_, value| {
+            count_and_delete(&mut self.deleted_bytes, value)
+        })?;
         if let Some((key, retained)) = retained {
             self.data.insert((log.0, key), retained.as_slice())?;
         }
@@ -137,7 +141,7 @@ impl DbFlushWriter<'_> {
 }
 
 /// The predicate of `retain_in` that retains nothing.
-fn count_and_delete(deleted_bytes: &mut u64, value: &[u8]) -> bool {
+pub(super) fn count_and_delete(deleted_bytes: &mut u64, value: &[u8]) -> bool {
     *deleted_bytes += value.len() as u64;
     false
 }
