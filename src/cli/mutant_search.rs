@@ -63,7 +63,8 @@ pub(crate) fn search_mutants(
 /// Searches a failing seed for every mutant, and writes the table.
 pub(crate) fn search_all_mutants(template: SimOptions, seeds: &Range<u64>, jobs: usize, table: &Path) -> CliResult {
     let results = search_mutants(&Mutant::all().collect::<Vec<_>>(), template, seeds, jobs)?;
-    std::fs::write(table, mutants::render_table(&results))
+    kafkarium_text::replace_file(table, mutants::render_table(&results))
+        .map(drop)
         .map_err(|error| CliError::new(ExitStatus::Io, format!("{} cannot be written: {error}", table.display())))?;
     check_all_found(&results)
 }

@@ -33,7 +33,6 @@ use kafkarium_text::FileSizeLimit;
 use kafkarium_tui::plain::lesson;
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use kafkarium_view::lesson_model::{Lesson, ShownLessonPart};
-use std::fs;
 use std::io::{self, IsTerminal};
 use std::path::Path;
 use std::sync::Arc;
@@ -408,7 +407,8 @@ fn update_lesson_outputs(lesson: Lesson) -> CliResult {
     // As it was saved: an editor that wrote Windows line ends finds them again.
     let saved = read_text_file(Path::new(&file), FileSizeLimit::COMMANDS)
         .map_or_else(|_| after.clone().into_bytes(), |page| page.encode_text(&after));
-    fs::write(&file, saved).map_err(|error| CliError::new(ExitStatus::Io, format!("{file}: {error}")))?;
+    kafkarium_text::replace_file(&file, saved)
+        .map_err(|error| CliError::new(ExitStatus::Io, format!("{file}: {error}")))?;
     output::print_text(&format!("{file}: answers written"))
 }
 

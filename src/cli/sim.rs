@@ -13,7 +13,6 @@ use kafkarium_sim::run::{self, SimOptions, SimRunReport, shrink};
 use kafkarium_view::ledger;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
@@ -156,7 +155,9 @@ impl SimArgs {
             output::print_text(&(message + &file.to_text()))?;
         }
         let write = |path: &Path, text: String| {
-            fs::write(path, text).map_err(|error| CliError::at_path(ExitStatus::Io, path, error))
+            kafkarium_text::replace_file(path, text)
+                .map(drop)
+                .map_err(|error| CliError::at_path(ExitStatus::Io, path, error))
         };
         if let Some(path) = &self.emit_plan {
             write(path, file.to_text())?;

@@ -1,7 +1,8 @@
 //! Files and pipes from users, as editors, Windows and spreadsheets write them: text ([`BomDecodingReader`]) and rows of tables ([`CsvRowReader`]).
 //!
 //! All code that reads a user's file uses this crate, so a file that works in one place works everywhere. Every input that is
-//! read into memory goes through [`read_whole`], and all output to a terminal through [`escape`].
+//! read into memory goes through [`read_whole`], and all output to a terminal through [`escape`]. [`replace_file()`] writes every
+//! file that may exist.
 //!
 //! Not here: the meaning of the text.
 #![forbid(unsafe_code)]
@@ -14,6 +15,7 @@ mod csv_rows;
 mod encoding;
 pub mod escape;
 mod json;
+mod replace_file;
 pub mod saved_queries;
 mod text_file;
 mod whole_file;
@@ -23,5 +25,6 @@ pub use csv_numbers::{CsvNumberStats, normalize_decimal_comma};
 pub use csv_rows::{CsvRowReader, MixedCsvSeparatorPolicy, column_name};
 pub use encoding::{BomDecodingReader, UnicodeEncoding, decode_utf8};
 pub use json::{OrderedJsonFields, decode_hex};
+pub use replace_file::{regular_file_path, replace_file};
 pub use text_file::TextFile;
 pub use whole_file::{FileSizeLimit, read_file, read_utf8_file, read_whole, read_whole_utf8};

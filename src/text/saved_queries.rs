@@ -2,7 +2,7 @@
 //!
 //! Invariant: a file is replaced as a whole, and only if the same name is saved again.
 
-use crate::{FileSizeLimit, read_utf8_file};
+use crate::{FileSizeLimit, read_utf8_file, replace_file};
 use etcetera::BaseStrategy;
 use std::path::PathBuf;
 use std::{fs, io};
@@ -72,10 +72,7 @@ pub fn read(name: &str) -> Result<String, String> {
 /// If the name is invalid, or the file cannot be written.
 pub fn write(name: &str, sql: &str) -> Result<PathBuf, String> {
     let path = query_path(name)?;
-    let making = path.with_extension("sql.new");
-    let written = fs::create_dir_all(folder()?)
-        .and_then(|()| fs::write(&making, format!("{}\n", sql.trim_end())))
-        .and_then(|()| fs::rename(&making, &path));
+    let written = fs::create_dir_all(folder()?).and_then(|()| replace_file(&path, format!("{}\n", sql.trim_end())));
     written.map_err(|error| format!("{}: {error}", path.display()))?;
     Ok(path)
 }

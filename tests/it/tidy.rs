@@ -129,6 +129,21 @@ fn one_module_changes_the_files_of_a_data_folder() {
     assert_none("calls that belong to storage/files.rs", &found);
 }
 
+/// A file that is truncated first is empty after an error.
+#[test]
+fn one_function_replaces_the_files_of_users() {
+    let mut found = Vec::new();
+    for (path, text) in rust_files("src") {
+        if !path.ends_with("replace_file.rs") && !path.ends_with("tests.rs") {
+            let code = text.split("#[cfg(test)]").next().unwrap_or_default().replace("DataFile", "");
+            let used =
+                ["fs::write(", "File::create(", ".truncate(true)"].into_iter().filter(|call| code.contains(call));
+            found.extend(used.map(|call| format!("{}: {call}", path.display())));
+        }
+    }
+    assert_none("calls in place of kafkarium_text::replace_file", &found);
+}
+
 /// A database that other code has changed does not match its checksums, and counts as damaged.
 #[test]
 fn only_storage_opens_the_files_of_a_store() {

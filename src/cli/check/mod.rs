@@ -204,9 +204,13 @@ impl CheckArgs {
             kafkarium_protocol::topic_names::validate_name(topic).map_err(CliError::usage)?;
         }
         // Before the check, so that a wrong path costs no time. A check that ends early leaves this report.
-        let write_junit = |write: &dyn Fn(File) -> io::Result<()>| match self.junit.as_deref() {
+        let write_junit = |write: &dyn Fn(&mut Vec<u8>) -> io::Result<()>| match self.junit.as_deref() {
             Some(path) => {
-                File::create(path).and_then(write).map_err(|error| CliError::at_path(ExitStatus::Io, path, error))
+                let mut report = Vec::new();
+                write(&mut report)?;
+                kafkarium_text::replace_file(path, report)
+                    .map(drop)
+                    .map_err(|error| CliError::at_path(ExitStatus::Io, path, error))
             }
             None => Ok(()),
         };

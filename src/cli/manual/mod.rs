@@ -80,9 +80,9 @@ impl ManArgs {
     /// Writes the page, or all of them.
     pub fn run(&self) -> CliResult {
         if let Some(folder) = &self.docs {
-            return generate_pages(folder)?
-                .into_iter()
-                .try_for_each(|(path, text)| std::fs::write(path, text).map_err(CliError::from));
+            return generate_pages(folder)?.into_iter().try_for_each(|(path, text)| {
+                kafkarium_text::replace_file(path, text).map(drop).map_err(CliError::from)
+            });
         }
         match &self.dir {
             None if self.markdown => output::print_text(&reference::render_page(&super::build_clap_command())),
@@ -92,7 +92,9 @@ impl ManArgs {
                 let mut grammar = super::build_clap_command().disable_help_subcommand(true);
                 grammar.build();
                 write_man_pages(&grammar, &page_date(), folder)?;
-                std::fs::write(folder.join("kafkarium.1"), render_main_page()?).map_err(CliError::from)
+                kafkarium_text::replace_file(folder.join("kafkarium.1"), render_main_page()?)
+                    .map(drop)
+                    .map_err(CliError::from)
             }
         }
     }

@@ -9,9 +9,9 @@
 
 use super::{ClientProperties, keys};
 use etcetera::BaseStrategy;
-use kafkarium_text::{FileSizeLimit, read_utf8_file};
+use kafkarium_text::{FileSizeLimit, read_utf8_file, replace_file};
 use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use toml_edit::{DocumentMut, Item, Table, TableLike, value};
@@ -183,22 +183,14 @@ impl ClustersFile {
     /// # Errors
     /// Why it cannot be written.
     pub fn save(&self) -> Result<(), String> {
-        // The file may be a link, for example into a folder under version control.
-        let path = fs::canonicalize(&self.path).unwrap_or_else(|_| self.path.clone());
+        let path = &self.path;
         let write = || {
             if let Some(folder) = path.parent() {
                 fs::create_dir_all(folder)?;
             }
-            let mode = fs::metadata(&path).map_or(0o600, |known| known.permissions().mode() & 0o777);
-            let temp_path = path.with_extension(format!("toml.{}", std::process::id()));
-            let mut file =
-                fs::OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(&temp_path)?;
-            let written = file.write_all(self.document.to_string().as_bytes()).and_then(|()| file.sync_all());
-            let replaced = written.and_then(|()| fs::rename(&temp_path, &path));
-            if replaced.is_err() {
-                let _ = fs::remove_file(&temp_path);
-            }
-            replaced
+            // Only its owner can read a new file, which may get passwords.
+            fs::OpenOptions::new().append(true).create(true).mode(0o600).open(path)?;
+            replace_file(path, self.document.to_string()).map(drop)
         };
         write().map_err(|error: io::Error| format!("{}: {error}", path.display()))
     }

@@ -131,7 +131,9 @@ pub(crate) fn create_recording_file(
         timestamp_s: since_1970.as_secs(),
         title: format!("kafkarium {}", env!("CARGO_PKG_VERSION")),
     };
-    AsciicastWriter::start(std::fs::File::create(path)?, &header, now_ms)
+    // An earlier recording stays if not even the header fits on the disk.
+    let AsciicastWriter { out, last_ms, written } = AsciicastWriter::start(Vec::new(), &header, now_ms)?;
+    Ok(AsciicastWriter { out: kafkarium_text::replace_file(path, out)?, last_ms, written })
 }
 
 #[cfg(test)]

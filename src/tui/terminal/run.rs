@@ -124,7 +124,7 @@ pub fn run_console(mut backend: impl ConsoleBackend, options: ConsoleOptions) ->
         console.end_recording();
         if let Some(file) = history_file {
             // The program does not fail if it cannot save the history.
-            let _ = std::fs::write(file, console.driver.model.history.join("\n"));
+            let _ = kafkarium_text::replace_file(file, console.driver.model.history.join("\n"));
         }
         exit
     });
@@ -412,7 +412,7 @@ impl ConsoleApp {
 
     fn save_screenshot(&self, path: &Path) -> Msg {
         let name = path.to_string_lossy();
-        let written = std::fs::write(path, render_screenshot(&self.driver.model, &name));
+        let written = kafkarium_text::replace_file(path, render_screenshot(&self.driver.model, &name)).map(drop);
         notice_from_result(
             written.map(|()| format!("Wrote {name}")).map_err(|error| format!("Cannot write {name}: {error}")),
         )

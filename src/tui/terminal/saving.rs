@@ -6,8 +6,6 @@
 
 use crate::saved_lesson::{LessonReplayFn, lesson_text_and_message};
 use kafkarium_view::ConsoleBackend;
-use std::fs::OpenOptions;
-use std::io::{ErrorKind, Write};
 use std::path::Path;
 
 /// Writes the latest commands to `NAME.md` in a directory, and returns a message.
@@ -23,17 +21,11 @@ pub fn save_lesson(
 ) -> Result<String, String> {
     let file = directory.join(format!("{name}.md"));
     let shown = file.display();
-    let exists_error = || format!("{shown} exists: save {name} --force overwrites it");
-    if !overwrite && file.exists() {
-        return Err(exists_error());
-    }
     let (text, message) = lesson_text_and_message(backend, replay, name, &shown.to_string())?;
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true).create_new(!overwrite);
-    let written = options.open(&file).and_then(|mut file| file.write_all(text.as_bytes()));
-    match written {
-        Ok(()) => Ok(message),
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(exists_error()),
-        Err(error) => Err(format!("Cannot write {shown}: {error}")),
+    // After the replay, which may take seconds.
+    if !overwrite && file.symlink_metadata().is_ok() {
+        return Err(format!("{shown} exists: save {name} --force overwrites it"));
     }
+    kafkarium_text::replace_file(&file, text).map_err(|error| format!("Cannot write {shown}: {error}"))?;
+    Ok(message)
 }

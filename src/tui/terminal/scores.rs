@@ -4,7 +4,7 @@
 
 use crate::screens::learn::LessonScores;
 use etcetera::BaseStrategy;
-use kafkarium_text::{FileSizeLimit, read_utf8_file};
+use kafkarium_text::{FileSizeLimit, read_utf8_file, replace_file};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
@@ -36,9 +36,7 @@ pub fn save(file: &Path, scores: &LessonScores) -> io::Result<()> {
     if let Some(folder) = file.parent() {
         fs::create_dir_all(folder)?;
     }
-    let next = file.with_extension("next");
-    fs::write(&next, text)?;
-    fs::rename(next, file)
+    replace_file(file, text).map(drop)
 }
 
 #[cfg(test)]

@@ -464,7 +464,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             let view = self.backend.view(&model.view_request());
             let _ = update(&mut model, Msg::View(view));
         }
-        match std::fs::write(path, render_screenshot(&model, &name)) {
+        match kafkarium_text::replace_file(path, render_screenshot(&model, &name)).map(drop) {
             Ok(()) => self.out.print_line(format!("Wrote {name}.")),
             Err(error) => self.out.print_line(format!("Failed: {name}: {error}")),
         }
