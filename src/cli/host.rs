@@ -16,6 +16,7 @@ use kafkarium_compose::{ComposeCluster, ComposeError, ComposeRequest};
 use kafkarium_config::options::{
     ClusterOptions, DataDirLocation, Durability, ExtraAdvertisedListener, ExtraListenerOptions,
 };
+use kafkarium_config::project_folder::ProjectFolder;
 use kafkarium_config::server_config::{self, BrokerSettings, ContainerFiles};
 use kafkarium_engine::config::Timing;
 use std::collections::BTreeMap;
@@ -109,7 +110,7 @@ pub(crate) struct LiveClusterArgs {
     /// Keep the plain listener, which has no login, on 127.0.0.1: --listen and --advertise apply to the secured ones only
     #[arg(long, help_heading = "Network")]
     pub plaintext_loopback: bool,
-    /// The data folder [default: kafkarium in the user's data folder]
+    /// The data folder [default: kafkarium in the user's data folder; with --compose, one for the project]
     #[arg(long, value_name = "DIR", env = "KAFKARIUM_DATA", help_heading = "Storage")]
     pub data: Option<PathBuf>,
     /// Keep no data after the end: a temporary folder and --durability memory
@@ -189,12 +190,12 @@ impl LiveClusterArgs {
         Ok(settings)
     }
 
-    /// The settings of `--compose`. What else the file has goes into the options.
+    /// The settings of `--compose`, and the project's folder unless an option names another. What else the file has goes into the options.
     fn import_compose(
         &self,
         environment: BTreeMap<String, String>,
         options: &mut ClusterOptions,
-    ) -> Result<BrokerSettings, CliError> {
+    ) -> Result<(BrokerSettings, Option<ProjectFolder>), CliError> {
         let is_variable = |setting: &mut KeyValueArg| setting.key.starts_with(|first: char| first.is_ascii_uppercase());
         let overrides =
             options.settings.extract_if(.., is_variable).map(|setting| (setting.key, setting.value)).collect();
@@ -205,17 +206,44 @@ impl LiveClusterArgs {
             ComposeError::Io { path, .. } => input::open(path).err().unwrap_or_else(|| CliError::usage(&error)),
             ComposeError::Invalid(_) => CliError::usage(&error),
         })?;
-        let ComposeCluster { settings, topics, registry, taken, left_out } = cluster;
+        let ComposeCluster { settings, topics, registry, taken, left_out, other_service } = cluster;
         (options.topics, options.registry, options.notices, options.warnings) = (topics, registry, taken, left_out);
-        Ok(settings)
+        if options.data_location != DataDirLocation::Default {
+            return Ok((settings, None));
+        }
+        let file = kafkarium_compose::project_file(&self.compose[0])?;
+        Ok((settings, Some(ProjectFolder::locate(&file, other_service.as_deref())?)))
+    }
+
+    fn use_project_folder(&self, folder: ProjectFolder, options: &mut ClusterOptions) {
+        match folder {
+            ProjectFolder::Own(folder) => {
+                options.notices.push(format!("its data folder is {}", folder.display()));
+                options.data_location = DataDirLocation::Folder(folder);
+            }
+            // Such a cluster does not open the stored logs.
+            ProjectFolder::Shared(..) if options.durability == Durability::Memory => {}
+            ProjectFolder::Shared(folder, retention) => {
+                let withheld = retention.protect_existing_topics(options, &self.settings);
+                let withheld: String =
+                    withheld.iter().map(|setting| format!(" {setting} does not apply to them.")).collect();
+                let warning = format!(
+                    "all compose projects share {}, which an earlier version wrote. To separate them, use --data DIR, or \
+                     delete its data with `kafkarium data reset`. Until then, a compose file expires no records of existing topics.{withheld}",
+                    folder.display()
+                );
+                // The console shows the first one.
+                options.warnings.insert(0, warning);
+            }
+        }
     }
 
     /// Builds the cluster options; fails if they contradict each other.
     pub(crate) fn build_options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
         let (variables, mut options) = (process_variables(), self.own_options(demo_load));
-        let imported = if self.compose.is_empty() {
+        let (imported, project_folder) = if self.compose.is_empty() {
             options.warnings.extend(server_config::unused_variables_warning(&variables).filter(|_| !self.from_env));
-            self.import_settings(&variables)?
+            (self.import_settings(&variables)?, None)
         } else {
             self.import_compose(variables, &mut options)?
         };
@@ -224,6 +252,9 @@ impl LiveClusterArgs {
         let remedy = if self.compose.is_empty() { "" } else { COMPOSE_REMEDY };
         let options = server_config::apply_settings(options, imported);
         let mut options = options.map_err(|error| CliError::usage(format!("{error}{remedy}")))?;
+        if let Some(folder) = project_folder {
+            self.use_project_folder(folder, &mut options);
+        }
         if self.plaintext_loopback {
             options.keep_plaintext_on_loopback().map_err(CliError::usage)?;
         }

@@ -131,16 +131,15 @@ pub(crate) fn start_cluster(
     let init_file = args.init.as_deref().map(InitFile::read).transpose()?;
     let needs_initialization = args.has_project(&options) || options.is_secure || !options.users.is_empty();
     options.holds_clients = needs_initialization;
-    let notices = [options.notices.clone(), options.listener_lines()].concat();
     let (imported, keeps_data) = (options.registry.clone(), options.durability != Durability::Memory);
     let level = imported.as_ref().and_then(|registry| CompatibilityLevel::from_name(registry.compatibility.as_ref()?));
     let listener = args.http.bind()?;
     let registry_listener = args.registry.bind(&args.http, imported.map(|registry| registry.port))?;
     let mut data = DataDir::open(&options.data_location).map_err(CliError::from)?;
+    data.register_running();
     let socket = args.socket.clone().unwrap_or_else(|| data.default_socket_path());
     // The file can be read in another folder.
     data.record_lock_owner(Some(std::path::absolute(&socket)?)).map_err(CliError::from)?;
-    data.register_running();
     let cluster = start_brokers(options, data)?;
     cluster.set_initializing(needs_initialization);
     let control = bind_control_socket(&socket, cluster.control_socket_api()).inspect_err(|_| cluster.shut_down())?;
@@ -150,7 +149,7 @@ pub(crate) fn start_cluster(
         .inspect_err(|_| cluster.shut_down())?;
     let registry = registry_listener.map(|listener| listener.serve_registry(&cluster)).transpose();
     let (registry, schemas) = registry.inspect_err(|_| cluster.shut_down())?.unzip();
-    notices.iter().for_each(|line| output::print_notice(&format!("kafkarium: {line}")));
+    cluster.start_notices().iter().for_each(|line| output::print_notice(&format!("kafkarium: {line}")));
     let target = InitTarget {
         bootstrap_servers: cluster.internal_bootstrap_servers(),
         socket: std::path::absolute(&socket)?,

@@ -15,6 +15,8 @@ pub(crate) struct Cluster<'a> {
     pub brokers: Vec<Node<'a>>,
     /// The nodes that are only controllers.
     controllers: Vec<Node<'a>>,
+    /// Whether the file starts it without `--compose-service`.
+    pub is_default: bool,
 }
 
 impl<'a> Cluster<'a> {
@@ -39,6 +41,7 @@ impl<'a> Cluster<'a> {
             }
         }
         let mut clusters: Vec<Cluster> = groups.into_iter().filter_map(Cluster::new).collect();
+        let default_index = clusters.iter().position(Cluster::has_host_ports).unwrap_or(0);
         let names = || clusters.iter().flat_map(|cluster| &cluster.brokers).map(|node| node.service.name.as_str());
         let index = match service {
             _ if clusters.is_empty() => {
@@ -50,8 +53,9 @@ impl<'a> Cluster<'a> {
                 .ok_or_else(|| {
                     format!("{name} is no broker: write one of {}", names().collect::<Vec<_>>().join(", "))
                 })?,
-            None => clusters.iter().position(Cluster::has_host_ports).unwrap_or(0),
+            None => default_index,
         };
+        clusters[default_index].is_default = true;
         Ok((clusters.remove(index), clusters))
     }
 
@@ -62,7 +66,7 @@ impl<'a> Cluster<'a> {
             node.id = (node.first_generated_id()..).find(|id| taken.insert(*id));
         }
         brokers.sort_by_key(|node| node.id);
-        (!brokers.is_empty()).then_some(Cluster { brokers, controllers })
+        (!brokers.is_empty()).then_some(Cluster { brokers, controllers, is_default: false })
     }
 
     pub(crate) fn services(&self) -> impl Iterator<Item = &'a Service> {

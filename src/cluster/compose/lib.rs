@@ -22,6 +22,8 @@ mod tests;
 mod topics;
 mod variables;
 
+pub use project::project_file;
+
 use cluster::Cluster;
 use images::Node;
 use kafkarium_config::options::{ClusterOptions, ImportedRegistry, InitialTopic};
@@ -73,6 +75,8 @@ pub struct ComposeCluster {
     pub taken: Vec<String>,
     /// What was left out, a sentence each.
     pub left_out: Vec<String>,
+    /// Its first broker, if the file starts another cluster by default.
+    pub other_service: Option<String>,
 }
 
 /// Reads the cluster of a compose file.
@@ -127,7 +131,8 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
         left_out.push(format!("not started: {}", enumerate("the service", unused.into_iter())));
     }
     let registry = registry.and_then(|(_, registry)| registry);
-    Ok(ComposeCluster { settings, topics: found.topics, registry, taken, left_out })
+    let other_service = (!cluster.is_default).then(|| cluster.brokers[0].service.name.clone());
+    Ok(ComposeCluster { settings, topics: found.topics, registry, taken, left_out, other_service })
 }
 
 /// `the topic a`, `the topics a, b`.

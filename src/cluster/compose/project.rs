@@ -67,6 +67,23 @@ pub(crate) fn read_services(
     Ok((name, reader.services))
 }
 
+/// The absolute path that identifies the project of a compose file or of its folder. Compose's default names count as one.
+/// The file need not exist.
+///
+/// # Errors
+/// If the working directory is unknown.
+pub fn project_file(path: &Path) -> std::io::Result<PathBuf> {
+    let path = std::path::absolute(path)?;
+    let (folder, name) = match path.parent().filter(|_| !path.is_dir()) {
+        // The name of a pipe does not identify a project.
+        Some(folder) if ["/dev", "/dev/fd", "/proc/self/fd"].map(Path::new).contains(&folder) => (Path::new("."), None),
+        Some(folder) => (folder, path.file_name().filter(|name| !DEFAULT_NAMES.iter().any(|default| name == default))),
+        None => (path.as_path(), None),
+    };
+    let folder = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
+    Ok(folder.join(name.unwrap_or(DEFAULT_NAMES[0].as_ref())))
+}
+
 /// The files that Compose reads in a folder; any other path stands for itself.
 fn expand_folder(path: &Path) -> Result<Vec<PathBuf>, ComposeError> {
     if !path.is_dir() {

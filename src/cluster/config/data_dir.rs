@@ -7,6 +7,7 @@
 //! Not here: the brokers' data (`store`).
 
 use crate::options::DataDirLocation;
+use crate::project_folder::{PROJECTS_FOLDER, all_project_folders};
 use etcetera::BaseStrategy;
 use kafkarium_storage::durable_file;
 use kafkarium_storage::files::{self, DataFile};
@@ -15,6 +16,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read};
+use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -25,11 +27,13 @@ const MARKER_FILE: &str = "kafkarium.json";
 /// Locked by the process that uses the folder, and describes it.
 const LOCK_FILE: &str = "lock";
 /// The brokers of the cluster (`live/roster.rs`): proof that a folder is ours if its mark is damaged.
-const ROSTER_FILE: &str = "cluster.json";
+pub(crate) const ROSTER_FILE: &str = "cluster.json";
 /// Exists while the folder is emptied: the next process completes a reset that a kill has interrupted.
 const RESET_FILE: &str = "resetting";
 /// The default name of the control socket.
 const SOCKET_FILE: &str = "control.sock";
+/// The longest path of a socket that every system accepts.
+const SOCKET_PATH_BYTES_MAX: usize = 103;
 /// The layout this program writes; it reads every one up to [`JBOD_FORMAT`] (docs/storage.md lists them).
 const FORMAT: u32 = 2;
 /// The layout of brokers with several log directories: earlier programs would ignore all but the first.
@@ -89,6 +93,8 @@ pub struct DataDirLockOwner {
     pub socket: Option<PathBuf>,
     /// The cluster that it hosts there, by its id.
     pub cluster_id: Option<String>,
+    /// The address that the brokers listen on.
+    pub listen: Option<IpAddr>,
 }
 
 impl DataDirLockOwner {
@@ -144,6 +150,18 @@ impl DataDir {
 
     fn lock_folder(folder: &Path, ephemeral: bool) -> Result<DataDir, DataDirError> {
         files::create_folder(folder).map_err(io_error_mapper(folder))?;
+        let mut held = DataDir::lock_existing(folder)?;
+        held.ephemeral = ephemeral;
+        // First, because that frees space.
+        if held.folder.join(RESET_FILE).exists() {
+            held.reset()?;
+        }
+        ensure_marker(&held.folder, false)?;
+        Ok(held)
+    }
+
+    /// Only locks a folder, which needs no free space. That is enough for [`DataDir::reset`].
+    pub fn lock_existing(folder: &Path) -> Result<DataDir, DataDirError> {
         let folder = folder.canonicalize().map_err(io_error_mapper(folder))?;
         check_marker(&folder)?;
         let path = folder.join(LOCK_FILE);
@@ -158,12 +176,9 @@ impl DataDir {
             }
             Err(TryLockError::Error(error)) => return Err(io_error_mapper(&path)(error)),
         }
-        ensure_marker(&folder, false)?;
-        let mut held = DataDir { folder, lock, ephemeral, holder: DataDirLockOwner::default(), link: None };
-        held.record_lock_owner(None)?;
-        if held.folder.join(RESET_FILE).exists() {
-            held.reset()?;
-        }
+        let mut held = DataDir { folder, lock, ephemeral: false, holder: DataDirLockOwner::default(), link: None };
+        // The lock holds without the name of its owner.
+        let _ = held.record_lock_owner(None);
         Ok(held)
     }
 
@@ -184,19 +199,24 @@ impl DataDir {
 
     /// The default path of the control socket.
     pub fn default_socket_path(&self) -> PathBuf {
-        self.folder.join(SOCKET_FILE)
+        let path = self.folder.join(SOCKET_FILE);
+        match &self.link {
+            // The link is a short way to the same file.
+            Some(link) if path.as_os_str().len() > SOCKET_PATH_BYTES_MAX => link.join(SOCKET_FILE),
+            _ => path,
+        }
     }
 
     /// Writes this process and its control socket into the lock file, for programs that find the folder locked.
     pub fn record_lock_owner(&mut self, socket: Option<PathBuf>) -> Result<(), DataDirError> {
         let since_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-        self.holder =
-            DataDirLockOwner { pid: std::process::id(), since_s, socket, cluster_id: self.holder.cluster_id.take() };
+        self.holder = DataDirLockOwner { pid: std::process::id(), since_s, socket, ..self.holder.clone() };
         self.write_lock_file()
     }
 
-    /// Writes the cluster's id there, for [`socket_by_cluster_id`].
-    pub fn record_cluster_id(&mut self, cluster_id: &str) -> Result<(), DataDirError> {
+    /// Writes the cluster's id and address there, for [`socket_by_cluster_id`] and [`listen_address_of`].
+    pub fn record_cluster(&mut self, cluster_id: &str, listen: IpAddr) -> Result<(), DataDirError> {
+        self.holder.listen = Some(listen);
         self.holder.cluster_id = Some(cluster_id.to_owned());
         self.write_lock_file()
     }
@@ -231,11 +251,18 @@ impl DataDir {
         if log_dirs > 1 { ensure_marker(&self.folder, true) } else { Ok(()) }
     }
 
-    /// Deletes everything in the folder except its mark, its lock and files such as `lost+found`: the next start creates a new cluster.
+    /// Deletes everything in the folder except its mark, its lock, the folders of projects and files such as `lost+found`:
+    /// the next start creates a new cluster.
     pub fn reset(&self) -> Result<(), DataDirError> {
         let resetting = self.folder.join(RESET_FILE);
         let sync = || files::sync_folder(&self.folder);
-        DataFile::open_or_create(&resetting).and_then(|_| sync()).map_err(io_error_mapper(&resetting))?;
+        // On a full disk the mark's copy makes room. It is written again below.
+        let make_room = |_| files::remove_file(&durable_file::backup_path(&self.folder.join(MARKER_FILE)));
+        let create = || DataFile::open_or_create(&resetting);
+        create()
+            .or_else(|error| make_room(error).and_then(|()| create()))
+            .and_then(|_| sync())
+            .map_err(io_error_mapper(&resetting))?;
         for entry in fs::read_dir(&self.folder).map_err(io_error_mapper(&self.folder))? {
             let entry = entry.map_err(io_error_mapper(&self.folder))?;
             let (name, path) = (entry.file_name(), entry.path());
@@ -289,10 +316,10 @@ fn has_foreign_files(folder: &Path) -> Result<bool, DataDirError> {
     Ok(fs::read_dir(folder).map_err(io_error_mapper(folder))?.any(foreign))
 }
 
-/// Whether a folder with this entry counts as empty: it is our lock or mark, or a file system or a tool has put it there.
+/// Whether a folder with this entry counts as empty: it is our lock or mark, it has other data folders, or a file system or a tool has put it there.
 fn stays_in_empty_folder(name: &OsStr) -> bool {
     let name = name.to_string_lossy();
-    name == LOCK_FILE || name.starts_with(MARKER_FILE) || files::is_system_entry(&name)
+    name == LOCK_FILE || name == PROJECTS_FOLDER || name.starts_with(MARKER_FILE) || files::is_system_entry(&name)
 }
 
 /// Marks a folder with its layout, unless it is. With several log directories, or if there are some, the mark never falls.
@@ -349,7 +376,13 @@ fn candidate_folders() -> BTreeSet<PathBuf> {
     let is_own = |folder: &PathBuf| {
         fs::metadata(folder.join(LOCK_FILE)).is_ok_and(|lock| lock.uid() == rustix::process::geteuid().as_raw())
     };
-    default.into_iter().chain(ephemeral).filter_map(|folder| folder.canonicalize().ok()).filter(is_own).collect()
+    default
+        .into_iter()
+        .chain(ephemeral)
+        .chain(all_project_folders())
+        .filter_map(|folder| folder.canonicalize().ok())
+        .filter(is_own)
+        .collect()
 }
 
 /// The control socket of this user's kafkarium that hosts the cluster with an id. Only files are read; no process is asked.
@@ -358,6 +391,13 @@ pub fn socket_by_cluster_id(cluster_id: &str) -> Option<PathBuf> {
     let mut holders = held.iter().filter_map(|folder| Some((folder, lock_owner(folder)?)));
     let (folder, holder) = holders.find(|(_, holder)| holder.cluster_id.as_deref() == Some(cluster_id))?;
     Some(holder.socket.unwrap_or_else(|| folder.join(SOCKET_FILE)))
+}
+
+/// The address on which the brokers of this user's kafkarium with a control socket listen.
+pub fn listen_address_of(socket: &Path) -> Option<IpAddr> {
+    let resolve = |path: PathBuf| path.canonicalize().unwrap_or(path);
+    let socket = Some(resolve(socket.to_owned()));
+    lock_owner(candidate_folders().iter().find(|folder| control_socket_of(folder).map(resolve) == socket)?)?.listen
 }
 
 /// The control socket of the kafkarium that holds a folder, if one does.
@@ -414,7 +454,7 @@ mod tests {
         assert_eq!((holder.pid, holder.socket.as_deref()), (std::process::id(), Some(Path::new("/run/x.sock"))));
         assert!(error.to_string().contains(&format!("process {}", std::process::id())), "{error}");
         assert_eq!(control_socket_of(&folder), Some(PathBuf::from("/run/x.sock")));
-        first.record_cluster_id("mine").expect("told");
+        first.record_cluster("mine", [127, 0, 0, 1].into()).expect("told");
         assert_eq!(super::lock_owner(&folder).map(|holder| holder.cluster_id), Some(Some("mine".to_owned())));
         assert_eq!(control_socket_of(&folder), Some(PathBuf::from("/run/x.sock")));
         drop(first);
@@ -431,7 +471,8 @@ mod tests {
         let other = runtime_folder().join(format!("{}-older", std::process::id()));
         std::os::unix::fs::symlink(&folder, &other).expect("as an earlier life leaves it");
         assert_eq!(running_control_sockets().iter().filter(|socket| **socket == folder.join(SOCKET_FILE)).count(), 1);
-        held.record_cluster_id("somebody's").expect("told");
+        held.record_cluster("somebody's", [127, 0, 0, 2].into()).expect("told");
+        assert_eq!(listen_address_of(&folder.join(SOCKET_FILE)), Some([127, 0, 0, 2].into()));
         assert_eq!(
             (socket_by_cluster_id("somebody's"), socket_by_cluster_id("nobody's")),
             (Some(folder.join(SOCKET_FILE)), None)

@@ -7,5 +7,7 @@
 
 pub mod data_dir;
 pub mod options;
+pub mod project_folder;
+pub mod retention;
 pub mod security;
 pub mod server_config;

@@ -81,6 +81,11 @@ impl LiveCluster {
         Ok(cluster)
     }
 
+    /// Where its options come from, and its listeners.
+    pub fn start_notices(&self) -> Vec<String> {
+        [self.inner.options.notices.clone(), self.inner.options.listener_lines()].concat()
+    }
+
     /// What differs from its options: first because of the data folder, then because of the settings.
     pub fn start_warnings(&self) -> Vec<String> {
         let inner = &self.inner;
@@ -96,7 +101,11 @@ impl LiveCluster {
                 "the cluster in the data folder keeps its brokers {ids}: for {wanted}, use --data DIR or --ephemeral"
             )
         });
-        other_brokers.into_iter().chain(other_id).chain(inner.options.start_warnings()).collect()
+        let voters = inner.lock_manifest().initial_voters().len();
+        let fewer_voters = inner.options.controllers.filter(|wanted| usize::from(*wanted) > voters).map(|wanted| {
+            format!("the cluster in the data folder keeps its quorum of {voters}: for {wanted} voters, use --data DIR or --ephemeral")
+        });
+        other_brokers.or(fewer_voters).into_iter().chain(other_id).chain(inner.options.start_warnings()).collect()
     }
 
     /// `HOST:PORT,…` as a client wants it.

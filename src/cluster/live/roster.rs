@@ -8,6 +8,7 @@
 
 use kafkarium_command::racks::Racks;
 use kafkarium_config::options::{ClusterOptions, port_at};
+use kafkarium_config::retention::StoredRetention;
 use kafkarium_engine::prng::Prng;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_storage::durable_file;
@@ -57,6 +58,8 @@ struct StoredClusterRoster {
     has_imported_ids: bool,
     brokers: Vec<ManifestBroker>,
     voters: BTreeMap<i32, DirectoryId>,
+    #[serde(default)]
+    retention: StoredRetention,
 }
 
 fn default_log_dir_count() -> u8 {
@@ -146,6 +149,23 @@ impl ClusterMembershipFile {
     /// The voters of the quorum when the cluster was made.
     pub(crate) fn initial_voters(&self) -> &BTreeMap<BrokerId, DirectoryId> {
         &self.voters
+    }
+
+    /// The settings of the last start that decide what is deleted.
+    pub(crate) fn retention(&self) -> &StoredRetention {
+        &self.contents.retention
+    }
+
+    /// Stores those of this start.
+    ///
+    /// # Errors
+    /// If they have changed, and the file cannot be written.
+    pub(crate) fn set_retention(&mut self, retention: StoredRetention) -> Result<(), ClusterManifestError> {
+        if self.contents.retention == retention {
+            return Ok(());
+        }
+        self.contents.retention = retention;
+        self.save()
     }
 
     /// Adds a broker.
@@ -260,6 +280,7 @@ fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster
         has_imported_ids: ids != default_ids(options),
         brokers,
         voters,
+        retention: StoredRetention { is_complete: true, ..StoredRetention::default() },
     }
 }
 

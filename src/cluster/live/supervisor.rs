@@ -120,13 +120,14 @@ impl Supervisor {
     ///
     /// # Errors
     /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
-    pub fn start(options: ClusterOptions, mut data: DataDir) -> Result<Arc<Supervisor>, ClusterStartError> {
+    pub fn start(mut options: ClusterOptions, mut data: DataDir) -> Result<Arc<Supervisor>, ClusterStartError> {
         let mut rng = Prng::new(std::hash::RandomState::new().build_hasher().finish());
         let keeps_files = options.durability != Durability::Memory;
         data.upgrade_for_log_dirs(options.log_dirs.unwrap_or(1))?;
-        let manifest = ClusterMembershipFile::open(data.folder(), keeps_files, &options, &mut rng)?;
+        let mut manifest = ClusterMembershipFile::open(data.folder(), keeps_files, &options, &mut rng)?;
         // Without the id, the cluster is still found by its folder.
-        let _ = data.record_cluster_id(manifest.cluster_id());
+        let _ = data.record_cluster(manifest.cluster_id(), options.listen);
+        let retention = manifest.retention().apply(&mut options);
         let mut config = cluster_config(&options, &manifest)?;
         let security = ClusterSecrets::open(data.folder(), &options).map_err(ClusterStartError::Security)?;
         let token_key = security.as_ref().and_then(ClusterSecrets::token_key);
@@ -136,6 +137,8 @@ impl Supervisor {
         let authority = security.as_ref().map(ClusterSecrets::authority);
         let extra_listeners = ExtraListener::from_options(&options, &manifest.port_order(), authority);
         let (listeners, reserved_ports) = bind_all_ports(&options, &manifest, &extra_listeners)?;
+        // Only now: a start that is refused must not change what the next one deletes.
+        manifest.set_retention(retention)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("sockets")
