@@ -79,9 +79,14 @@ pub(crate) struct UpArgs {
     schema_files: SchemaFileArgs,
 }
 
-/// Initializes the cluster and writes the ready file, beside the console when the brokers serve: they may take long to recover their
+/// Initializes the cluster, writes the ready file and starts the demo, beside the console when the brokers serve: they may take long to recover their
 /// logs, or have a slow clock.
-fn announce_when_ready(hosted: &LiveClusterWithServers, ready: Option<&ReadyFile>, stopped: &Receiver<()>) {
+fn announce_when_ready(
+    hosted: &LiveClusterWithServers,
+    ready: Option<&ReadyFile>,
+    has_demo: bool,
+    stopped: &Receiver<()>,
+) {
     let cluster = &hosted.cluster;
     while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         if cluster.wait_ready(Duration::ZERO).err().is_none_or(|error| error.has_serving_brokers()) {
@@ -89,6 +94,9 @@ fn announce_when_ready(hosted: &LiveClusterWithServers, ready: Option<&ReadyFile
             let _ = hosted.initialize(&AtomicBool::new(false));
             // That it can be written was tried before.
             let _ = ready.map(|ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()));
+            if has_demo {
+                cluster.start_demo_load();
+            }
             return;
         }
     }
@@ -108,23 +116,12 @@ impl UpArgs {
         let mut options = self.host.build_options(!self.empty)?;
         let schema_files = self.schema_files.load()?;
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
-        let hosted = loop {
-            match serve::start_cluster(&self.host, options.clone()) {
-                Ok(hosted) => break hosted,
-                Err(failure) if failure.status == ExitStatus::PortInUse && !self.console.is_line_mode() => {
-                    match self.prompt_for_port(&options, &console, failure)? {
-                        Some(first_port) => options.first_port = first_port,
-                        None => return Ok(()),
-                    }
-                }
-                Err(failure) => return Err(failure),
-            }
-        };
+        let Some(hosted) = self.start_on_free_ports(&mut options, &console)? else { return Ok(()) };
         let cluster = &hosted.cluster;
         cluster.use_schema_files(schema_files);
-        let warnings = cluster.start_warnings();
-        warnings.iter().for_each(|warning| output::print_notice(&format!("kafkarium: warning: {warning}")));
-        let console = ConsoleOptions { start_message: summarize_warnings(&warnings), ..console };
+        let print_warning = |warning: &String| output::print_notice(&format!("kafkarium: warning: {warning}"));
+        let mut warnings = cluster.start_warnings();
+        warnings.iter().for_each(print_warning);
         if let Some(also) = hosted.format_extra_addresses().strip_prefix(", ").filter(|_| self.console.is_line_mode()) {
             output::print_notice(&format!("kafkarium: {also}"));
         }
@@ -143,17 +140,19 @@ impl UpArgs {
         }
         cluster.spawn_preferred_leader_restore();
         let mut backend = LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start);
-        // The demo would write into the project's topics.
-        if !self.empty && !has_commands {
-            cluster.start_demo_load();
+        // A project has topics of its own to show.
+        let has_demo = !self.empty && !has_commands;
+        if has_demo && is_ready {
+            warnings.extend(cluster.start_demo_load().inspect(print_warning));
         }
+        let console = ConsoleOptions { start_message: summarize_warnings(&warnings), ..console };
         let hosted = &hosted;
         let ended = thread::scope(|scope| {
             // Dropped with the console, however that ends.
             let (_open, stopped) = mpsc::channel::<()>();
-            if must_announce && !is_ready {
+            if (must_announce || has_demo) && !is_ready {
                 let ready = ready.as_ref();
-                scope.spawn(move || announce_when_ready(hosted, ready, &stopped));
+                scope.spawn(move || announce_when_ready(hosted, ready, has_demo, &stopped));
             }
             if self.console.is_line_mode() {
                 self.console.run_line_mode(&mut backend, &shutdown, false)
@@ -164,6 +163,23 @@ impl UpArgs {
         cluster.shut_down();
         drop(ready);
         ended
+    }
+
+    /// Starts the cluster, and offers other ports while one is in use. `None`: the user quits.
+    fn start_on_free_ports(
+        &self,
+        options: &mut ClusterOptions,
+        console: &ConsoleOptions,
+    ) -> Result<Option<LiveClusterWithServers>, CliError> {
+        loop {
+            match serve::start_cluster(&self.host, options.clone()) {
+                Err(failure) if failure.status == ExitStatus::PortInUse && !self.console.is_line_mode() => {
+                    let Some(first_port) = self.prompt_for_port(options, console, failure)? else { return Ok(None) };
+                    options.first_port = first_port;
+                }
+                started => return started.map(Some),
+            }
+        }
     }
 
     /// The teacher's console, on the real brokers of an incident.

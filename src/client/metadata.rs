@@ -47,9 +47,15 @@ pub struct ClientMetadataCache {
     leaders: BTreeMap<TopicPartition, (Option<BrokerId>, i32)>,
     errors: BTreeMap<String, ErrorCode>,
     ids: BTreeMap<String, uuid::Uuid>,
+    pins_topic_ids: bool,
 }
 
 impl ClientMetadataCache {
+    /// An empty cache. With `pins_topic_ids`, it ignores a later topic that has the name of a deleted one.
+    pub(crate) fn new(pins_topic_ids: bool) -> ClientMetadataCache {
+        ClientMetadataCache { pins_topic_ids, ..ClientMetadataCache::default() }
+    }
+
     /// Requests topics; `None` for all.
     pub fn build_request(topics: Option<&[String]>, create: bool) -> Request {
         let topic = |name: &String| MetadataRequestTopic::default().with_name(Some(to_topic_name(name)));
@@ -63,6 +69,10 @@ impl ClientMetadataCache {
         for topic in &response.topics {
             let Some(name) = topic.name.as_ref().map(|name| name.0.to_string()) else { continue };
             self.errors.insert(name.clone(), ErrorCode::from_code(topic.error_code));
+            if self.pins_topic_ids && self.topic_id(&name).is_some_and(|pinned| pinned != topic.topic_id) {
+                self.leaders.retain(|partition, _| partition.topic != name);
+                continue;
+            }
             if self.ids.insert(name.clone(), topic.topic_id).is_some_and(|known| known != topic.topic_id) {
                 // Another topic with the same name: its epochs start again.
                 self.leaders.retain(|partition, _| partition.topic != name);

@@ -508,7 +508,8 @@ const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "demo",
         "It creates the topics clicks, orders and payments if they are missing, and writes a few hundred records per second. The group orders-app reads \
-         them, and the ledger tracks every record.",
+         them, and the ledger tracks every record. It leaves out a topic that it has not created, and reads as kafkarium-demo if another \
+         application has its group.",
         &["demo"],
         &["produce", "produce stop"],
     ),

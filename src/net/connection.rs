@@ -556,8 +556,14 @@ impl ConnectionWriteHalf<'_> {
 
     async fn send(&mut self, queued: UnsentClientRequest) -> io::Result<()> {
         let api = queued.request.api();
+        let newest = match &queued.request {
+            Request::Produce(produce) if produce.topic_data.iter().any(|topic| !topic.topic_id.is_nil()) => {
+                api.max_version()
+            }
+            _ => max_request_version(api),
+        };
         let version = self.versions.get(&api.key()).and_then(|&(min, max)| {
-            let version = max.min(max_request_version(api));
+            let version = max.min(newest);
             (version >= min.max(api.min_version())).then_some(version)
         });
         let encoded = match version {

@@ -11,13 +11,14 @@ use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceRecordsCo
 use kafkarium_engine::time::Instant;
 use kafkarium_schemas::KeyOrValue;
 use kafkarium_view::inventory::WorkloadInventory;
-use kafkarium_workload::COMMAND_TIMEOUT;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
 use kafkarium_workload::commands::{
     ConsumerControlAction, WorkloadLauncher, audit_printed_records, unacknowledged_reply,
 };
 use kafkarium_workload::consumers::RateLimitedConsumer;
+use kafkarium_workload::demo::DemoScope;
 use kafkarium_workload::one_shot::{OneShotProduceSpec, records_reply};
+use kafkarium_workload::{COMMAND_TIMEOUT, DEMO, LoadRecordSource};
 use std::sync::mpsc;
 use std::time::Duration;
 
@@ -46,12 +47,12 @@ impl WorkloadTasks {
 }
 
 impl WorkloadLauncher for &WorkloadTasks {
-    fn start_demo(&mut self) -> bool {
-        WorkloadTasks::start_demo(self)
+    fn start_demo(&mut self, scope: DemoScope) -> bool {
+        self.spawn_load(DEMO, LoadRecordSource::Demo(scope))
     }
 
     fn start_load(&mut self, produce: &ProduceRecordsCommandArgs) -> bool {
-        self.spawn_load(produce)
+        self.spawn_load(produce.workload_name(), LoadRecordSource::Command(Box::new(produce.clone())))
     }
 
     fn stop_loads(&mut self, name: Option<&str>) -> Vec<String> {

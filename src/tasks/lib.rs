@@ -20,7 +20,7 @@ pub mod transfer;
 pub use one_shot::to_decoded_record;
 
 use consumer::BackgroundConsumerTask;
-use kafkarium_command::{DisplayRecord, ProduceFormInput, ProduceRecordsCommandArgs};
+use kafkarium_command::{DisplayRecord, ProduceFormInput};
 use kafkarium_net::address::BrokerAddress;
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::wall_ms;
@@ -29,7 +29,7 @@ use kafkarium_schemas::{KeyOrValue, TopicSchemaFile, TopicSchemas};
 use kafkarium_view::ledger::{Ledger, LedgerReport, WorkloadId};
 use kafkarium_view::{TailId, TailUpdate, TopicTailRequest};
 use kafkarium_workload::one_shot::OneShotProduceSpec;
-use kafkarium_workload::{ClockSpeed, DEMO, demo};
+use kafkarium_workload::{ClockSpeed, DEMO, LoadRecordSource, demo};
 use load::LoadProducerTask;
 use reassigner::ReassignerTask;
 use std::collections::BTreeMap;
@@ -182,30 +182,18 @@ impl WorkloadTasks {
         *last
     }
 
-    /// Starts the demo workload: a stream of orders with keys, their payments and clicks, and two readers, the group `orders-app`. Its
-    /// topics are created where they are missing. False if it runs already.
-    pub fn start_demo(&self) -> bool {
-        let id = WorkloadId(self.run_id + self.allocate_id());
-        let shared = Arc::clone(&self.shared);
-        self.start_load_unless_running(DEMO, || LoadProducerTask::spawn_demo(&self.runtime, shared, id))
-    }
-
-    fn spawn_load(&self, produce: &ProduceRecordsCommandArgs) -> bool {
-        let id = WorkloadId(self.run_id + self.allocate_id());
-        let shared = Arc::clone(&self.shared);
-        let name = produce.workload_name();
-        self.start_load_unless_running(name, || {
-            LoadProducerTask::spawn_from_options(&self.runtime, shared, id, produce.clone())
-        })
-    }
-
-    fn start_load_unless_running(&self, name: &str, start: impl FnOnce() -> LoadProducerTask) -> bool {
+    /// Starts a load. False if one of this name runs.
+    fn spawn_load(&self, name: &str, source: LoadRecordSource) -> bool {
         let mut loads = lock_ignoring_poison(&self.loads);
         if loads.get(name).is_some_and(LoadProducerTask::is_running) {
             return false;
         }
         drop_ended_if_full(&mut loads, LoadProducerTask::is_running);
-        loads.insert(name.to_owned(), start());
+        let id = WorkloadId(self.run_id + self.allocate_id());
+        loads.insert(
+            name.to_owned(),
+            LoadProducerTask::spawn(&self.runtime, Arc::clone(&self.shared), id, source, name),
+        );
         true
     }
 

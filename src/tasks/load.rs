@@ -16,9 +16,9 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::ledger::WorkloadId;
 use kafkarium_workload::consumers::RateLimitedConsumer;
+use kafkarium_workload::demo;
 use kafkarium_workload::load::{BackgroundProducerStatus, LoadProducer};
 use kafkarium_workload::source::LoadRecordSource;
-use kafkarium_workload::{DEMO, demo};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -50,21 +50,7 @@ impl Drop for LoadProducerTask {
 }
 
 impl LoadProducerTask {
-    pub(crate) fn spawn_demo(runtime: &Handle, shared: Arc<WorkloadShared>, id: WorkloadId) -> LoadProducerTask {
-        LoadProducerTask::spawn(runtime, shared, id, LoadRecordSource::Demo, DEMO)
-    }
-
-    pub(crate) fn spawn_from_options(
-        runtime: &Handle,
-        shared: Arc<WorkloadShared>,
-        id: WorkloadId,
-        produce: ProduceRecordsCommandArgs,
-    ) -> LoadProducerTask {
-        let name = produce.workload_name().to_owned();
-        LoadProducerTask::spawn(runtime, shared, id, LoadRecordSource::Command(Box::new(produce)), &name)
-    }
-
-    fn spawn(
+    pub(crate) fn spawn(
         runtime: &Handle,
         shared: Arc<WorkloadShared>,
         id: WorkloadId,
@@ -126,13 +112,14 @@ impl Drop for AbortOnDrop {
 }
 
 impl LoadTaskRunner {
-    async fn run(mut self, load: LoadProducer) {
+    async fn run(mut self, mut load: LoadProducer) {
         let mut stopped = self.stopped.clone();
         let prepared = tokio::select! {
             start = self.create_topics() => Some(start),
             _ = stopped.wait_for(|stopped| *stopped) => None,
         };
         let Some(start) = prepared else { return };
+        load.set_source(self.source.clone());
         let (follower, ready) = self.start_ledger_consumer(start);
         self.start_demo_consumers(start);
         self.produce_until_done(load, &ready).await;
@@ -152,21 +139,37 @@ impl LoadTaskRunner {
                 _ => tokio::time::sleep(RETRY_BACKOFF).await,
             }
         };
-        if matches!(self.source, LoadRecordSource::Demo) {
-            loop {
-                let result = self.send_request(demo::create_topics_request()).await;
-                let Some(Response::CreateTopics(response)) = result else { continue };
-                let is_there =
-                    |code| matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::TopicAlreadyExists);
-                if response.topics.iter().all(|topic| is_there(topic.error_code)) {
-                    break;
+        if let LoadRecordSource::Demo(mut scope) = self.source.clone() {
+            scope.topics = loop {
+                match self.create_demo_topics(&topics).await {
+                    Some(own) => break own,
+                    // Brokers may still be registering, or the controller is being elected.
+                    None => tokio::time::sleep(RETRY_BACKOFF).await,
                 }
-                // Brokers may still be registering, or the controller is being elected.
-                tokio::time::sleep(RETRY_BACKOFF).await;
-            }
+            };
+            self.source = LoadRecordSource::Demo(scope);
         }
         // Existing records are not ours. In new topics all records are, from the first on.
         if are_there { StartOffset::Latest } else { StartOffset::Earliest }
+    }
+
+    /// Returns the topics without those that another client has created first; `None` if the cluster is not ready.
+    async fn create_demo_topics(&self, topics: &[String]) -> Option<Vec<String>> {
+        let Response::CreateTopics(response) = self.send_request(demo::create_topics_request()).await? else {
+            return None;
+        };
+        let mut own = Vec::new();
+        for topic in response.topics.iter().filter(|topic| topics.iter().any(|name| **name == **topic.name)) {
+            let is_own = match ErrorCode::from_code(topic.error_code) {
+                ErrorCode::None => true,
+                ErrorCode::TopicAlreadyExists => {
+                    demo::has_own_config(&self.send_request(demo::describe_configs_request(&topic.name)).await?)?
+                }
+                _ => return None,
+            };
+            own.extend(is_own.then(|| topic.name.to_string()));
+        }
+        Some(own)
     }
 
     async fn send_request(&self, request: Request) -> Option<Response> {
@@ -194,17 +197,15 @@ impl LoadTaskRunner {
 
     /// Starts the group that reads the demo. Commands can pause, slow or kill members, as with `consume --name`.
     fn start_demo_consumers(&self, start: StartOffset) {
-        if !matches!(self.source, LoadRecordSource::Demo) {
-            return;
-        }
+        let LoadRecordSource::Demo(scope) = &self.source else { return };
         let mut readers = lock_ignoring_poison(&self.shared.consumers);
         // A stop reaches the load first, and its readers then: none may start after that.
         if *self.stopped.borrow() {
             return;
         }
         for name in (1..=demo::CONSUMER_COUNT).map(demo::consumer_name) {
-            let consumer = demo::new_consumer(self.shared.session_timeout_ms, start != StartOffset::Latest);
-            let reader = RateLimitedConsumer::new(&name, demo::GROUP, consumer, Instant::ZERO);
+            let consumer = demo::new_consumer(scope, self.shared.session_timeout_ms, start != StartOffset::Latest);
+            let reader = RateLimitedConsumer::new(&name, scope.group, consumer, Instant::ZERO);
             readers.insert(name, BackgroundConsumerTask::spawn(&Handle::current(), &self.shared, reader, None));
         }
     }

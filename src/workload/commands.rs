@@ -3,7 +3,7 @@
 //!
 //! Not here: the clients (`WorkloadTasks` on sockets, `sim/run/timeline/execute/clients.rs` in a simulated cluster).
 
-use super::DEMO;
+use super::demo::DemoScope;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::values::format_duration_arg;
@@ -43,7 +43,7 @@ pub fn format_unknown_consumer(name: &str) -> String {
 /// Clients that commands start, on sockets or in a simulated cluster.
 pub trait WorkloadLauncher {
     /// Starts the demo workload; false if it runs already.
-    fn start_demo(&mut self) -> bool;
+    fn start_demo(&mut self, scope: DemoScope) -> bool;
     /// Starts a steady load; false if one of its name runs.
     fn start_load(&mut self, produce: &ProduceRecordsCommandArgs) -> bool;
     /// Ends the load with a name, or all. Returns a description of each.
@@ -66,16 +66,6 @@ pub trait WorkloadLauncher {
     fn stop_reassigners(&mut self);
     /// A topic is about to be deleted: loads that write to it alone end, and its records are no longer followed.
     fn on_topic_deleted(&mut self, topic: &str);
-}
-
-/// Executes `demo`.
-pub fn execute_demo(clients: &mut dyn WorkloadLauncher) -> Reply {
-    if clients.start_demo() {
-        return Reply::success(format!(
-            "The demo workload writes orders, payments and clicks; `produce stop {DEMO}` ends it."
-        ));
-    }
-    Reply::failed("the demo workload runs already")
 }
 
 /// Reports the records that `consume` prints to the audit, if there is one.

@@ -8,8 +8,9 @@
 
 use crate::any_consumer::AnyConsumer;
 use bytes::Bytes;
-use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::{CreateTopicsRequest, DescribeConfigsRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::consumer::{ConsumerOptions, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
@@ -17,9 +18,10 @@ use kafkarium_client::member::GroupMemberClientOptions;
 use kafkarium_client::member::assignor::ClientSideAssignor;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_command::DEMO_TOPICS as TOPICS;
+use kafkarium_command::{DEMO_TOPICS as TOPICS, DisplayRecord};
 use kafkarium_engine::prng::Prng;
-use kafkarium_protocol::codec::Request;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_view::ledger::TAG_HEADER;
 use std::time::Duration;
 
 /// From one record to the next: 200 a second over all topics.
@@ -29,15 +31,19 @@ const SHARES: [(&str, u64); 3] = [("clicks", 11), ("orders", 6), ("payments", 3)
 const CUSTOMERS: u64 = 240;
 const REGIONS: [&str; 4] = ["eu", "us", "ap", "sa"];
 const PAGES: [&str; 6] = ["home", "search", "lamp", "chair", "basket", "checkout"];
-/// A segment, and with [`RETENTION_BYTES`] before the one that is written to, 64 MiB at most.
-const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
-const RETENTION_BYTES: u64 = 48 * 1024 * 1024;
+/// The settings of its topics: 48 MiB before the active segment, and 16 MiB in it. Every version has set the same, so they
+/// also identify the topics.
+const TOPIC_CONFIGS: [(&str, u64); 2] = [("retention.bytes", 48 * 1024 * 1024), ("segment.bytes", 16 * 1024 * 1024)];
+/// Kafka's `ConfigResource.Type.TOPIC`.
+const TOPIC_RESOURCE: i8 = 2;
 /// `retention.ms` and `segment.ms` in a simulated cluster, which has all replicas in memory: about 30 MB a minute.
 const SIM_RETENTION_MS: u64 = 90_000;
 const SIM_SEGMENT_MS: u64 = 10_000;
 
 /// The group of its readers.
 pub const GROUP: &str = "orders-app";
+/// Their group if another application has [`GROUP`].
+pub const FALLBACK_GROUP: &str = "kafkarium-demo";
 /// How many members it has.
 pub const CONSUMER_COUNT: usize = 2;
 
@@ -50,28 +56,50 @@ const REBALANCE_TIMEOUT_MS: u32 = 5_000;
 /// Between two commits, in milliseconds.
 const COMMIT_INTERVAL_MS: u64 = 1_000;
 
+/// The topics and the group that the workload may use, because no other application has their names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DemoScope {
+    pub topics: Vec<String>,
+    pub group: &'static str,
+}
+
+/// Whether the workload has created a topic, by the topic's own settings and its oldest records. The records are read only
+/// if the settings leave a doubt.
+pub fn is_own_topic(
+    has_config: impl Fn(&str, &str) -> bool,
+    read_records: impl FnOnce() -> Vec<DisplayRecord>,
+) -> bool {
+    let matching = TOPIC_CONFIGS.iter().filter(|(name, value)| has_config(name, &value.to_string())).count();
+    // Earlier versions also wrote into the topics of users, so records alone prove nothing.
+    if matching == 0 {
+        return false;
+    }
+    let is_own_record = |record: &DisplayRecord| {
+        let names_key = |(key, value): (&String, &String)| value.contains(&format!(r#""customer":"{key}""#));
+        record.headers.iter().any(|(name, _)| name == TAG_HEADER)
+            && record.key.as_ref().zip(record.value.as_ref()).is_some_and(names_key)
+    };
+    let records = read_records();
+    if records.is_empty() { matching == TOPIC_CONFIGS.len() } else { records.iter().any(is_own_record) }
+}
+
 /// The name of reader `number`, from 1: what `consume pause` calls it.
 pub fn consumer_name(number: usize) -> String {
     format!("{GROUP}-{number}")
 }
 
 /// One of its readers. `is_new`: the topics are made for this load, and read from the first record on.
-pub fn new_consumer(session_timeout_ms: u32, is_new: bool) -> AnyConsumer {
+pub fn new_consumer(scope: &DemoScope, session_timeout_ms: u32, is_new: bool) -> AnyConsumer {
     let member = GroupMemberClientOptions {
         assignors: vec![ClientSideAssignor::CooperativeSticky],
         session_timeout_ms,
         heartbeat_interval_ms: HEARTBEAT_INTERVAL_MS,
         rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
         auto_commit_interval_ms: Some(COMMIT_INTERVAL_MS),
-        ..GroupMemberClientOptions::new(GROUP, &topics())
+        ..GroupMemberClientOptions::new(scope.group, &scope.topics)
     };
     let reset = if is_new { OffsetResetStrategy::Earliest } else { OffsetResetStrategy::Latest };
     AnyConsumer::Group(Box::new(GroupConsumer::new(member, ConsumerOptions { reset, ..ConsumerOptions::default() })))
-}
-
-/// The names of the topics.
-pub fn topics() -> Vec<String> {
-    TOPICS.iter().map(|(name, _)| (*name).to_owned()).collect()
 }
 
 /// The request that creates the topics. Existing ones stay as they are.
@@ -85,7 +113,6 @@ pub fn create_sim_topics_request() -> Request {
 }
 
 fn create_topics_with_configs(extra: &[(&'static str, u64)]) -> Request {
-    let sizes = [("retention.bytes", RETENTION_BYTES), ("segment.bytes", SEGMENT_BYTES)];
     let config = |(name, value): &(&'static str, u64)| {
         CreatableTopicConfig::default()
             .with_name(StrBytes::from_static_str(name))
@@ -96,10 +123,28 @@ fn create_topics_with_configs(extra: &[(&'static str, u64)]) -> Request {
             .with_name(to_topic_name(name))
             .with_num_partitions(*partitions)
             .with_replication_factor(-1)
-            .with_configs(sizes.iter().chain(extra).map(config).collect())
+            .with_configs(TOPIC_CONFIGS.iter().chain(extra).map(config).collect())
     };
     let topics = TOPICS.iter().map(topic).collect();
     Request::CreateTopics(CreateTopicsRequest::default().with_timeout_ms(10_000).with_topics(topics))
+}
+
+/// The request for [`has_own_config`].
+pub fn describe_configs_request(topic: &StrBytes) -> Request {
+    let resource =
+        DescribeConfigsResource::default().with_resource_type(TOPIC_RESOURCE).with_resource_name(topic.clone());
+    Request::DescribeConfigs(
+        DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]),
+    )
+}
+
+/// Whether a topic has one of the workload's settings; `None` if the response is an error.
+pub fn has_own_config(response: &Response) -> Option<bool> {
+    let Response::DescribeConfigs(response) = response else { return None };
+    let configs = &response.results.first().filter(|result| result.error_code == 0)?.configs;
+    let mut numbers =
+        configs.iter().filter_map(|config| Some((config.name.as_str(), config.value.as_ref()?.parse().ok()?)));
+    Some(numbers.any(|config| TOPIC_CONFIGS.contains(&config)))
 }
 
 /// Record `number`, from 1.

@@ -22,11 +22,6 @@ mod pacer;
 mod share_member;
 pub mod source;
 
-pub use demo::{
-    CONSUMER_COUNT as DEMO_READERS, GROUP as DEMO_GROUP, SESSION_TIMEOUT_MS as DEMO_SESSION_TIMEOUT_MS,
-    consumer_name as demo_reader_name, create_sim_topics_request as create_sim_demo_topics,
-    create_topics_request as create_demo_topics, new_consumer as demo_reader, topics as demo_topics,
-};
 pub use one_shot::{
     OneShotConsumer, OneShotProduceSpec, OneShotProducer, records_reply, to_display_record, to_start_offset,
 };

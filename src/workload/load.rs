@@ -85,11 +85,13 @@ impl LoadProducer {
         tick: Duration,
         now: Instant,
     ) -> LoadProducer {
+        let is_demo = matches!(source, LoadRecordSource::Demo(_));
         let options = ProducerOptions {
             acks: acks_number(source.acks()),
             delivery_timeout_ms: DELIVERY_TIMEOUT_MS,
             metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
-            creates_topics: !matches!(source, LoadRecordSource::Demo),
+            creates_topics: !is_demo,
+            pins_topic_ids: is_demo,
             ..ProducerOptions::default()
         };
         LoadProducer {
@@ -110,6 +112,11 @@ impl LoadProducer {
             missing_topics: BTreeMap::new(),
             status: BackgroundProducerStatus { is_running: true, ..BackgroundProducerStatus::default() },
         }
+    }
+
+    /// Replaces its records, before the first one is sent.
+    pub fn set_source(&mut self, source: LoadRecordSource) {
+        self.source = source;
     }
 
     /// Sends no more records, and waits for the others.
@@ -169,7 +176,7 @@ impl LoadProducer {
     }
 
     fn send_next_record(&mut self, now: Instant, wall_ms: i64) {
-        let mut record = self.source.generate_record(self.last_number, wall_ms);
+        let Some(mut record) = self.source.generate_record(self.last_number, wall_ms) else { return };
         if self.producer.pending_count() >= IN_FLIGHT_MAX || self.missing_topics.contains_key(&record.topic) {
             self.status.skipped += 1;
             return;

@@ -4,7 +4,7 @@
 //!
 //! Not here: when records are written (`load`).
 
-use super::demo;
+use super::demo::{self, DemoScope};
 use super::one_shot::generate_record;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::{Acks, ProduceRecordsCommandArgs};
@@ -14,23 +14,25 @@ use std::time::Duration;
 #[derive(Debug, Clone)]
 pub enum LoadRecordSource {
     /// The demo workload.
-    Demo,
+    Demo(DemoScope),
     Command(Box<ProduceRecordsCommandArgs>),
 }
 
 impl LoadRecordSource {
-    /// Record `number`, from 1.
-    pub fn generate_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
+    /// Record `number`, from 1; `None` if it is for a topic that the demo workload leaves out.
+    pub fn generate_record(&self, number: u64, timestamp_ms: i64) -> Option<ProducerRecord> {
         match self {
-            LoadRecordSource::Demo => demo::generate_record(number, timestamp_ms),
-            LoadRecordSource::Command(produce) => generate_record(produce, number, timestamp_ms),
+            LoadRecordSource::Demo(scope) => {
+                Some(demo::generate_record(number, timestamp_ms)).filter(|record| scope.topics.contains(&record.topic))
+            }
+            LoadRecordSource::Command(produce) => Some(generate_record(produce, number, timestamp_ms)),
         }
     }
 
     /// The command that describes the records; `None` for the demo workload.
     pub fn command(&self) -> Option<&ProduceRecordsCommandArgs> {
         match self {
-            LoadRecordSource::Demo => None,
+            LoadRecordSource::Demo(_) => None,
             LoadRecordSource::Command(produce) => Some(produce),
         }
     }
@@ -38,7 +40,7 @@ impl LoadRecordSource {
     /// From one record to the next.
     pub fn interval(&self) -> Duration {
         match self {
-            LoadRecordSource::Demo => demo::INTERVAL,
+            LoadRecordSource::Demo(_) => demo::INTERVAL,
             LoadRecordSource::Command(produce) => {
                 produce.records.rate.map_or(Duration::from_secs(1), |rate| rate.interval())
             }
@@ -48,7 +50,7 @@ impl LoadRecordSource {
     /// Which acknowledgements it waits for.
     pub fn acks(&self) -> Acks {
         match self {
-            LoadRecordSource::Demo => Acks::All,
+            LoadRecordSource::Demo(_) => Acks::All,
             LoadRecordSource::Command(produce) => produce.records.acks,
         }
     }
@@ -56,7 +58,7 @@ impl LoadRecordSource {
     /// How many records there are; `None`: no limit.
     pub(crate) fn record_limit(&self) -> Option<u64> {
         match self {
-            LoadRecordSource::Demo => None,
+            LoadRecordSource::Demo(_) => None,
             LoadRecordSource::Command(produce) => produce.records.count,
         }
     }
@@ -64,7 +66,7 @@ impl LoadRecordSource {
     /// Where they go.
     pub fn topics(&self) -> Vec<String> {
         match self {
-            LoadRecordSource::Demo => demo::topics(),
+            LoadRecordSource::Demo(scope) => scope.topics.clone(),
             LoadRecordSource::Command(produce) => vec![produce.topic.clone()],
         }
     }
@@ -72,7 +74,7 @@ impl LoadRecordSource {
     /// The partitions that its reader takes; empty is all.
     pub fn target_partitions(&self) -> Vec<i32> {
         match self {
-            LoadRecordSource::Demo => Vec::new(),
+            LoadRecordSource::Demo(_) => Vec::new(),
             LoadRecordSource::Command(produce) => produce.records.partition.into_iter().collect(),
         }
     }

@@ -40,6 +40,8 @@ pub struct ProducerOptions {
     pub retry_backoff_ms: u64,
     /// Whether a topic that is not there may be created by asking for it (if the brokers do that).
     pub creates_topics: bool,
+    /// Whether it addresses topics by their first ids (KIP-516), so that no record reaches a later topic of the same name.
+    pub pins_topic_ids: bool,
     /// How often to request metadata, in milliseconds (`metadata.max.age.ms`): topics may have more partitions.
     pub metadata_max_age_ms: u64,
 }
@@ -54,6 +56,7 @@ impl Default for ProducerOptions {
             request_timeout_ms: 5_000,
             retry_backoff_ms: 50,
             creates_topics: true,
+            pins_topic_ids: false,
             metadata_max_age_ms: 300_000,
         }
     }
@@ -236,8 +239,8 @@ impl Producer {
     /// A producer with nothing to send.
     pub fn new(options: ProducerOptions) -> Producer {
         Producer {
+            metadata: ClientMetadataCache::new(options.pins_topic_ids),
             options,
-            metadata: ClientMetadataCache::default(),
             topics: Vec::new(),
             queues: BTreeMap::new(),
             unrouted: VecDeque::new(),
@@ -426,7 +429,8 @@ impl Producer {
                 }
             }
             let topic = |(name, parts): (String, Vec<PartitionProduceData>)| {
-                TopicProduceData::default().with_name(to_topic_name(&name)).with_partition_data(parts)
+                let id = self.metadata.topic_id(&name).filter(|_| self.options.pins_topic_ids).unwrap_or_default();
+                TopicProduceData::default().with_name(to_topic_name(&name)).with_topic_id(id).with_partition_data(parts)
             };
             let timeout_ms = i32::try_from(self.options.request_timeout_ms).unwrap_or(i32::MAX);
             let request = ProduceRequest::default()
@@ -532,7 +536,8 @@ impl Producer {
         let Response::Produce(response) = response else { return };
         for topic in &response.responses {
             for part in &topic.partition_responses {
-                let partition = TopicPartition::new(&topic.name.0, part.index);
+                let name = self.metadata.topic_name_by_id(topic.topic_id).unwrap_or(&topic.name.0);
+                let partition = TopicPartition::new(name, part.index);
                 let error = ErrorCode::from_code(part.error_code);
                 match error {
                     ErrorCode::None | ErrorCode::DuplicateSequenceNumber => {

@@ -10,6 +10,7 @@ use crate::jwks;
 use crate::start_error::ClusterStartError;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::Supervisor;
+use kafkarium_cluster::execute::start_demo;
 use kafkarium_command::Command;
 use kafkarium_command::values::join_ids;
 use kafkarium_config::data_dir::DataDir;
@@ -239,11 +240,11 @@ impl LiveCluster {
         self.inner.host.history.wait_for_change(last_seen, limit)
     }
 
-    /// Starts the demo workload: a stream of orders with keys, and a group of two readers. False if it runs already. A lesson that is recorded from then on
+    /// Starts the demo workload of a cluster that is ready, and returns its warning. A lesson that is recorded from then on
     /// begins with it, and `undo` does not end it.
-    pub fn start_demo_load(&self) -> bool {
-        let is_new = self.inner.workload.start_demo();
-        if is_new {
+    pub fn start_demo_load(&self) -> Option<String> {
+        let started = start_demo(&mut self.clone());
+        if started.is_ok() {
             let started_at = Duration::from_millis(self.now_ms());
             self.inner.lock_commands().record_command(CommandHistoryEntry {
                 started_at,
@@ -251,7 +252,9 @@ impl LiveCluster {
                 command: Command::Demo,
             });
         }
-        is_new
+        let warning = started.unwrap_or_else(Some)?;
+        self.inner.host.emit(HostHistoryEvent::Warning { text: warning.clone() });
+        Some(warning)
     }
 
     /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest broker's step.

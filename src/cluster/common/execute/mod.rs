@@ -8,6 +8,7 @@
 
 mod chaos;
 mod client_faults;
+mod demo;
 mod error;
 mod faults;
 mod lifecycle;
@@ -16,6 +17,7 @@ mod record_sample;
 mod status;
 mod undo;
 
+pub use demo::start_demo;
 pub use error::{CommandError, CommandResult};
 pub use faults::FaultEvent;
 pub use status::without_fault_count;
@@ -258,7 +260,7 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         Command::Cert(CertCommand::Rotate) => faults::execute_cert_rotation(host),
         Command::Chaos { seed, lasts } => chaos::run_chaos(host, *seed, *lasts),
         Command::Heal => faults::execute_heal(host),
-        Command::Demo => Ok(commands::execute_demo(&mut *host.workload_clients())),
+        Command::Demo => Ok(demo::execute_demo(host)),
         Command::Produce(command) => {
             let reply = execute_produce(host, command);
             // The demo's consumers end with its load.

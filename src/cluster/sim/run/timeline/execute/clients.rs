@@ -22,11 +22,11 @@ use kafkarium_workload::commands::{
     ConsumerControlAction, WorkloadLauncher, audit_printed_records, unacknowledged_reply,
 };
 use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
+use kafkarium_workload::demo::{self, DemoScope};
 use kafkarium_workload::load::LoadProducer;
 use kafkarium_workload::{
-    COMMAND_TIMEOUT, DEMO, DEMO_GROUP, DEMO_READERS, DEMO_SESSION_TIMEOUT_MS, LoadRecordSource, OneShotConsumer,
-    OneShotProduceSpec, OneShotProducer, create_sim_demo_topics, demo_reader, demo_reader_name, demo_topics,
-    records_reply, to_display_record, to_start_offset,
+    COMMAND_TIMEOUT, DEMO, LoadRecordSource, OneShotConsumer, OneShotProduceSpec, OneShotProducer, records_reply,
+    to_display_record, to_start_offset,
 };
 use std::time::Duration;
 
@@ -39,21 +39,21 @@ const ONE_SHOT_TIMEOUT_MS: u64 = 24 * 60 * 60 * 1_000;
 pub(super) struct SimWorkloadControl<'a>(pub &'a mut SimTimeline);
 
 impl WorkloadLauncher for SimWorkloadControl<'_> {
-    fn start_demo(&mut self) -> bool {
+    fn start_demo(&mut self, scope: DemoScope) -> bool {
         if is_load_running(self.0.world(), DEMO) {
             return false;
         }
         let now = self.0.now();
-        let are_there = count_partitions_to_read(self.0.world(), &demo_topics(), 0) > 0;
+        let are_there = count_partitions_to_read(self.0.world(), &scope.topics, 0) > 0;
         let world = &mut self.0.run_mut().world;
-        let creator = SimTopicCreator::from_request(create_sim_demo_topics());
+        let creator = SimTopicCreator::from_request(demo::create_sim_topics_request());
         add_client(world, SimClientRole::TopicCreator(Box::new(creator)));
-        for number in 1..=DEMO_READERS {
-            let inner = demo_reader(DEMO_SESSION_TIMEOUT_MS, !are_there);
-            let consumer = RateLimitedConsumer::new(&demo_reader_name(number), DEMO_GROUP, inner, now);
+        for number in 1..=demo::CONSUMER_COUNT {
+            let inner = demo::new_consumer(&scope, demo::SESSION_TIMEOUT_MS, !are_there);
+            let consumer = RateLimitedConsumer::new(&demo::consumer_name(number), scope.group, inner, now);
             add_client(world, SimClientRole::Command(SimWorkloadClient::GroupMember(Box::new(consumer))));
         }
-        start_load_with_reader(self.0, DEMO, LoadRecordSource::Demo);
+        start_load_with_reader(self.0, DEMO, LoadRecordSource::Demo(scope));
         true
     }
 
@@ -83,7 +83,8 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         }
         let mut names: Vec<String> = selected.into_iter().map(|(_, name)| name).collect();
         if names.iter().any(|name| name == DEMO) {
-            make_consumers_leave(world, |consumer| consumer.group == DEMO_GROUP, now);
+            let readers: Vec<String> = (1..=demo::CONSUMER_COUNT).map(demo::consumer_name).collect();
+            make_consumers_leave(world, |consumer| readers.contains(&consumer.name), now);
         }
         if name.is_none() {
             let own = world
@@ -270,8 +271,9 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
     add_client(world, SimClientRole::Command(SimWorkloadClient::LedgerReader(Box::new(following))));
     let count = match &source {
         // It creates its topics first.
-        LoadRecordSource::Demo => {
-            DEMO_TOPICS.iter().map(|(_, partitions)| usize::try_from(*partitions).expect("a few")).sum()
+        LoadRecordSource::Demo(scope) => {
+            let topics = DEMO_TOPICS.iter().filter(|(name, _)| scope.topics.iter().any(|own| own == name));
+            topics.map(|(_, partitions)| usize::try_from(*partitions).expect("a few")).sum()
         }
         LoadRecordSource::Command(_) => count,
     };
