@@ -57,8 +57,8 @@ pub(crate) struct ConnectionArgs {
     options: UnresolvedConnectionArgs,
     /// The address was typed: it overrides a configuration, which overrides a variable and the default.
     is_explicit: bool,
-    /// No cluster is named, not even by a variable.
-    is_default: bool,
+    /// The address was typed, or is from a variable.
+    has_servers: bool,
     /// Read once: a password may come from a command that asks for something.
     resolved: OnceLock<ResolvedConnectionOptions>,
 }
@@ -75,10 +75,9 @@ impl FromArgMatches for ConnectionArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<ConnectionArgs, clap::Error> {
         let source = matches.value_source("servers");
         let options = UnresolvedConnectionArgs::from_arg_matches(matches)?;
-        let is_named = options.cluster.is_some() || options.command_config.is_some();
-        let is_default = source == Some(ValueSource::DefaultValue) && !is_named;
+        let has_servers = source != Some(ValueSource::DefaultValue);
         let is_explicit = source == Some(ValueSource::CommandLine);
-        Ok(ConnectionArgs { options, is_explicit, is_default, resolved: OnceLock::new() })
+        Ok(ConnectionArgs { options, is_explicit, has_servers, resolved: OnceLock::new() })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -127,12 +126,12 @@ impl ConnectionArgs {
             command_config: command_config.cloned(),
             insecure,
         };
-        Ok(ConnectionArgs { options, is_explicit, is_default: false, resolved: OnceLock::new() })
+        Ok(ConnectionArgs { options, is_explicit, has_servers: true, resolved: OnceLock::new() })
     }
 
     /// The default address, if no cluster is named.
     pub(crate) fn default_servers(&self) -> Option<&str> {
-        self.is_default.then_some(self.options.servers.as_str())
+        (!self.has_servers && !self.is_named()).then_some(self.options.servers.as_str())
     }
 
     /// Its name in clusters.toml, if it was selected by name.
@@ -169,7 +168,12 @@ impl ConnectionArgs {
     /// The same options for the cluster of a name.
     pub(crate) fn with_cluster_name(&self, name: &str) -> ConnectionArgs {
         let options = UnresolvedConnectionArgs { cluster: Some(name.to_owned()), ..self.options.clone() };
-        ConnectionArgs { options, is_explicit: self.is_explicit, is_default: false, resolved: OnceLock::new() }
+        ConnectionArgs {
+            options,
+            is_explicit: self.is_explicit,
+            has_servers: self.has_servers,
+            resolved: OnceLock::new(),
+        }
     }
 
     /// Whether its entry allows changes, so that `--operate` is unnecessary.
@@ -201,7 +205,10 @@ impl ConnectionArgs {
             (None, Some(path)) => (ClientProperties::from_file(path).map_err(CliError::config)?, ExitStatus::Config),
             (None, None) => (ClientProperties::empty(), ExitStatus::Usage),
         };
-        let own_servers = self.is_default.then(own_clusters::find_servers).flatten();
+        let own_servers = match self.has_servers || settings.bootstrap_servers().is_some() {
+            true => None,
+            false => own_clusters::find_servers()?,
+        };
         let overrides = ClientConfigOverrides {
             servers: self.explicit_servers(),
             fallback_servers: Some(own_servers.as_ref().unwrap_or(servers)),
@@ -246,6 +253,9 @@ impl ConnectionArgs {
             self.check_writable()?;
         }
         let mut transport = self.connect()?;
+        if command.deletes_data() {
+            self.print_cluster();
+        }
         let (reply, rest) = match reassignment::start_command(command, &mut transport) {
             Some(started) => started,
             None => (kafkarium_admin::run(command, &mut transport).expect("a command for any cluster"), None),
@@ -283,8 +293,15 @@ impl ConnectionArgs {
 
     /// The error if no broker answers. It names a running broker if the cluster is one of this user.
     pub(super) fn no_answer_error(&self, reason: String) -> CliError {
-        let reason = own_clusters::with_running_brokers(reason, &self.resolved_servers(), self.is_default);
+        let reason =
+            own_clusters::with_running_brokers(reason, &self.resolved_servers(), self.default_servers().is_some());
         CliError::new(ExitStatus::Unreachable, reason)
+    }
+
+    /// Names the cluster on standard error, once its options are resolved.
+    pub(super) fn print_cluster(&self) {
+        let name = self.cluster_name().map(|name| format!("{name} at ")).unwrap_or_default();
+        own_clusters::print_cluster(&(name + &self.resolved_servers()));
     }
 
     fn resolved_servers(&self) -> String {

@@ -20,11 +20,11 @@ use std::path::{Path, PathBuf};
 /// Arguments of `ctl`.
 #[derive(Debug, Args)]
 pub(crate) struct CtlArgs {
-    /// The control socket of the cluster
-    #[arg(long, value_name = "PATH", env = "KAFKARIUM_SOCKET", global = true, help_heading = "Connection")]
+    /// The control socket of the cluster [default: that of KAFKARIUM_SOCKET]
+    #[arg(long, value_name = "PATH", global = true, help_heading = "Connection")]
     socket: Option<PathBuf>,
-    /// The data folder of the cluster [default: the only cluster that runs]
-    #[arg(long, value_name = "DIR", env = "KAFKARIUM_DATA", global = true, help_heading = "Connection")]
+    /// The data folder of the cluster [default: that of KAFKARIUM_DATA, or the only cluster that runs]
+    #[arg(long, value_name = "DIR", global = true, help_heading = "Connection")]
     data: Option<PathBuf>,
     /// A broker of the cluster
     #[arg(long = "bootstrap-server", short = 'b', value_name = "HOST:PORT", global = true, hide = true)]
@@ -52,25 +52,22 @@ impl CtlArgs {
         if self.command.is_console_local() {
             return Err(CliError::new(ExitStatus::Unavailable, self.command.console_only_error()));
         }
-        let response = self.connect()?.execute(&self.command.to_string());
-        let query = |command: &Command| own_clusters::query(&self.socket_path().ok()?, &command.to_string());
+        let socket = self.socket_path()?;
+        let mut client = connect(&socket)?;
+        if self.command.deletes_data() {
+            own_clusters::print_cluster(
+                &BrokerPorts::fetch(&socket).map_or(socket.display().to_string(), |ports| ports.servers()),
+            );
+        }
+        let response = client.execute(&self.command.to_string());
+        let query = |command: &Command| own_clusters::query(&socket, &command.to_string());
         self.print_response(&response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))?)
             .map_err(|failure| name_hints::explain(failure, &name_hints::names_in(&self.command), query))
     }
 
-    fn connect(&self) -> Result<ControlSocketClient, CliError> {
-        let path = self.socket_path()?;
-        ControlSocketClient::connect(&path).map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
-                CliError::new(ExitStatus::Unreachable, format!("no kafkarium answers at {}", path.display()))
-            }
-            _ => CliError::at_path(ExitStatus::Unreachable, &path, error),
-        })
-    }
-
     /// Fetches the cluster's recording, and writes it to a file.
     fn save_recording(&self, path: &Path) -> CliResult {
-        let response = self.connect()?.fetch_recording(&self.command.to_string());
+        let response = connect(&self.socket_path()?)?.fetch_recording(&self.command.to_string());
         let recording = match response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))? {
             Ok(recording) => recording,
             Err(refused) => return self.print_response(&refused),
@@ -96,9 +93,9 @@ impl CtlArgs {
     }
 
     fn socket_path(&self) -> Result<PathBuf, CliError> {
-        let Some(servers) = &self.servers else { return self.named_or_only_socket() };
-        let is_named = self.socket.is_some() || self.data.is_some();
-        let sockets = if is_named { vec![self.named_or_only_socket()?] } else { data_dir::running_control_sockets() };
+        let named = own_clusters::named_cluster(self.socket.as_deref(), self.data.as_deref())?;
+        let sockets = named.map_or_else(data_dir::running_control_sockets, |socket| vec![socket]);
+        let Some(servers) = &self.servers else { return only_socket(sockets) };
         let has_broker = |socket: &PathBuf| BrokerPorts::fetch(socket).is_some_and(|ports| ports.has_any(servers));
         sockets.into_iter().find(has_broker).ok_or_else(|| {
             let reason = format!(
@@ -109,27 +106,27 @@ impl CtlArgs {
             CliError::new(ExitStatus::Unreachable, reason)
         })
     }
+}
 
-    fn named_or_only_socket(&self) -> Result<PathBuf, CliError> {
-        if let Some(path) = &self.socket {
-            return Ok(path.clone());
+fn connect(socket: &Path) -> Result<ControlSocketClient, CliError> {
+    ControlSocketClient::connect(socket).map_err(|error| match error.kind() {
+        io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
+            CliError::new(ExitStatus::Unreachable, format!("no kafkarium answers at {}", socket.display()))
         }
-        if let Some(folder) = &self.data {
-            return data_dir::control_socket_of(folder).ok_or_else(|| {
-                CliError::new(ExitStatus::Unreachable, format!("no kafkarium runs on {}", folder.display()))
-            });
-        }
-        let mut running = data_dir::running_control_sockets();
-        match running.len() {
-            1 => Ok(running.remove(0)),
-            0 => Err(CliError::new(
-                ExitStatus::Unreachable,
-                "no kafkarium runs: start one with `kafkarium` or `kafkarium serve`, or use --socket",
-            )),
-            _ => {
-                let list = running.iter().map(|path| format!("\n  --socket {}", path.display())).collect::<String>();
-                Err(CliError::usage(format!("several kafkariums run, choose one:{list}")))
-            }
+        _ => CliError::at_path(ExitStatus::Unreachable, socket, error),
+    })
+}
+
+fn only_socket(mut running: Vec<PathBuf>) -> Result<PathBuf, CliError> {
+    match running.len() {
+        1 => Ok(running.remove(0)),
+        0 => Err(CliError::new(
+            ExitStatus::Unreachable,
+            "no kafkarium runs: start one with `kafkarium` or `kafkarium serve`, or use --socket",
+        )),
+        _ => {
+            let list = running.iter().map(|path| format!("\n  --socket {}", path.display())).collect::<String>();
+            Err(CliError::usage(format!("several kafkariums run, choose one:{list}")))
         }
     }
 }

@@ -112,6 +112,7 @@ impl GroupArgs {
             self.verb
         {
             self.cluster.check_writable()?;
+            self.cluster.print_cluster();
         }
         let reply = match &self.verb {
             GroupSubcommand::Language(verb) => {

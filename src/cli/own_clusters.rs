@@ -1,24 +1,60 @@
-//! Finds the brokers of the clusters that this user runs, through their control sockets.
+//! Chooses the cluster of a command among those that this user runs, and finds its brokers through its control socket.
 //!
-//! Invariant: another program that listens on the default port stays the default.
+//! Invariants: a command never falls back to another cluster than the one that is named. Another program that listens on
+//! the default port stays the default.
 
+use super::exit::{CliError, ExitStatus};
+use super::output;
 use kafkarium_cluster::control_socket::ControlSocketClient;
+use kafkarium_command::CommandReplyJson;
 use kafkarium_config::data_dir;
+use kafkarium_net::address::format_host_port;
 use kafkarium_view::BrokerState;
 use serde::Deserialize;
 use serde_json::Value;
-use std::net::TcpStream;
-use std::path::Path;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpStream};
+use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::time::Duration;
 
 const DEFAULT_PORT: u16 = 9092;
+const ALL_DOWN: &str = "no broker of your cluster runs: `kafkarium heal` starts them";
 /// A process that a shell has suspended accepts a connection and never answers.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The beginning of the line that names the cluster of a command.
+pub(super) const CLUSTER_NOTICE: &str = "Cluster: ";
+
+/// Names the cluster on standard error, before a command deletes something there.
+pub(super) fn print_cluster(cluster: &str) {
+    output::print_notice(&format!("{CLUSTER_NOTICE}{cluster}"));
+}
+
+/// The control socket of the cluster that `--socket`, `--data` or their variables name, in this order. `None`: none is named.
+///
+/// # Errors
+/// If no cluster runs in the named folder.
+pub(super) fn named_cluster(socket: Option<&Path>, data: Option<&Path>) -> Result<Option<PathBuf>, CliError> {
+    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
+    let socket_of = |folder: &Path, hint: &str| {
+        let reason = format!("no kafkarium runs on {}{hint}", folder.display());
+        data_dir::control_socket_of(folder).map(Some).ok_or(CliError::new(ExitStatus::Unreachable, reason))
+    };
+    match (socket, data, variable("KAFKARIUM_SOCKET"), variable("KAFKARIUM_DATA")) {
+        (Some(socket), ..) => Ok(Some(socket.to_owned())),
+        (_, Some(folder), ..) => socket_of(folder, ""),
+        (_, _, None, Some(folder)) => {
+            socket_of(&folder, ", which KAFKARIUM_DATA names: start one, or unset the variable")
+        }
+        (_, _, socket, _) => Ok(socket),
+    }
+}
 
 /// The ports of a cluster's brokers.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct BrokerPorts {
+    /// Their address, unless `localhost` reaches them.
+    host: Option<IpAddr>,
     running: Vec<u16>,
     /// These listen, but may not answer.
     unready: Vec<u16>,
@@ -28,11 +64,9 @@ pub(super) struct BrokerPorts {
 impl BrokerPorts {
     /// `None` if no cluster answers at the socket.
     pub(super) fn fetch(socket: &Path) -> Option<BrokerPorts> {
-        let (socket, (sender, receiver)) = (socket.to_owned(), mpsc::channel());
-        let ask = move || sender.send(query(&socket, "broker list")).is_ok();
-        std::thread::Builder::new().spawn(ask).ok()?;
-        let mut ports = BrokerPorts::default();
-        for broker in receiver.recv_timeout(ANSWER_TIMEOUT).ok()??.as_array()? {
+        let host = data_dir::listen_address_of(socket).filter(|ip| !ip.is_unspecified() && *ip != Ipv4Addr::LOCALHOST);
+        let mut ports = BrokerPorts { host, ..BrokerPorts::default() };
+        for broker in query_within(socket, "broker list", ANSWER_TIMEOUT)?.data.as_array()? {
             let port = u16::try_from(broker["port"].as_u64()?).ok()?;
             // The name of a state without fields is also its JSON.
             match BrokerState::deserialize(&broker["state"]) {
@@ -49,9 +83,23 @@ impl BrokerPorts {
         self.running.iter().chain(&self.unready).chain(&self.down)
     }
 
+    fn address(&self, port: u16) -> String {
+        format_host_port(&self.host.map_or("localhost".to_owned(), |ip| ip.to_string()), port)
+    }
+
+    /// The bootstrap servers.
+    pub(super) fn servers(&self) -> String {
+        self.all().map(|port| self.address(*port)).collect::<Vec<_>>().join(",")
+    }
+
     /// Whether one of the bootstrap servers is a broker of this cluster.
     pub(super) fn has_any(&self, servers: &str) -> bool {
-        self.all().any(|port| names_port(servers, *port))
+        self.all().any(|port| match self.host {
+            Some(ip) if ip != Ipv6Addr::LOCALHOST => {
+                servers.split(',').any(|server| server.trim() == self.address(*port))
+            }
+            _ => names_port(servers, *port),
+        })
     }
 }
 
@@ -59,6 +107,17 @@ impl BrokerPorts {
 pub(super) fn query(socket: &Path, line: &str) -> Option<Value> {
     let reply = ControlSocketClient::connect(socket).ok()?.execute(line).ok()?;
     reply.ok.then_some(reply.data)
+}
+
+/// The reply to a command, if it comes in time.
+pub(super) fn query_within(socket: &Path, line: &str, timeout: Duration) -> Option<CommandReplyJson> {
+    let socket = socket.to_owned();
+    let line = line.to_owned();
+    let (sender, receiver) = mpsc::channel();
+    let ask =
+        move || sender.send(ControlSocketClient::connect(&socket).and_then(|mut client| client.execute(&line))).is_ok();
+    std::thread::Builder::new().spawn(ask).ok()?;
+    receiver.recv_timeout(timeout).ok()?.ok()
 }
 
 fn names_port(servers: &str, port: u16) -> bool {
@@ -70,16 +129,28 @@ fn fetch_all() -> Vec<BrokerPorts> {
     data_dir::running_control_sockets().iter().filter_map(|socket| BrokerPorts::fetch(socket)).collect()
 }
 
-/// The bootstrap servers of a command that names no cluster. `None`: the default address.
-pub(super) fn find_servers() -> Option<String> {
-    let clusters = fetch_all();
-    let chosen = choose(&clusters, || TcpStream::connect(("localhost", DEFAULT_PORT)).is_ok())?;
-    Some(chosen.all().map(|port| format!("localhost:{port}")).collect::<Vec<_>>().join(","))
+/// The bootstrap servers of a command that has none. `None`: the default address.
+///
+/// # Errors
+/// If a variable names a cluster without a running broker.
+pub(super) fn find_servers() -> Result<Option<String>, CliError> {
+    let Some(socket) = named_cluster(None, None)? else {
+        let is_default_taken = || TcpStream::connect(("localhost", DEFAULT_PORT)).is_ok();
+        return Ok(choose(&fetch_all(), is_default_taken).map(BrokerPorts::servers));
+    };
+    let unreachable = |reason| CliError::new(ExitStatus::Unreachable, reason);
+    let ports = BrokerPorts::fetch(&socket)
+        .ok_or_else(|| unreachable(format!("no kafkarium answers at {}", socket.display())))?;
+    // Another cluster may have taken the ports of dead brokers.
+    let servers = BrokerPorts { down: Vec::new(), ..ports }.servers();
+    if servers.is_empty() { Err(unreachable(ALL_DOWN.to_owned())) } else { Ok(Some(servers)) }
 }
 
 /// The cluster with the default port, or else the only one.
 fn choose(clusters: &[BrokerPorts], is_default_taken: impl FnOnce() -> bool) -> Option<&BrokerPorts> {
-    let listens = |ports: &&BrokerPorts| ports.running.contains(&DEFAULT_PORT) || ports.unready.contains(&DEFAULT_PORT);
+    let listens = |ports: &&BrokerPorts| {
+        ports.has_any(&format!("localhost:{DEFAULT_PORT}")) && !ports.down.contains(&DEFAULT_PORT)
+    };
     clusters.iter().find(listens).or_else(|| {
         let only = clusters.first().filter(|_| clusters.len() == 1);
         clusters.iter().find(|ports| ports.down.contains(&DEFAULT_PORT)).or(only).filter(|_| !is_default_taken())
@@ -90,11 +161,11 @@ fn choose(clusters: &[BrokerPorts], is_default_taken: impl FnOnce() -> bool) -> 
 pub(super) fn with_running_brokers(reason: String, servers: &str, is_default: bool) -> String {
     let hint = |ports: BrokerPorts| {
         if ports.running.is_empty() {
-            return Some("no broker of your cluster runs: `kafkarium heal` starts them".to_owned());
+            return Some(ALL_DOWN.to_owned());
         }
         // If a named broker runs, the cause is not its address.
         let port = ports.running.first().filter(|_| !ports.running.iter().any(|port| names_port(servers, *port)))?;
-        Some(format!("a broker of your cluster runs at another address: use -b localhost:{port}"))
+        Some(format!("a broker of your cluster runs at another address: use -b {}", ports.address(*port)))
     };
     let meant = fetch_all().into_iter().filter(|ports| is_default || ports.has_any(servers));
     [reason].into_iter().chain(meant.filter_map(hint)).collect::<Vec<_>>().join("\n")
@@ -105,7 +176,7 @@ mod tests {
     use super::*;
 
     fn ports(running: u16, down: u16) -> BrokerPorts {
-        BrokerPorts { running: vec![running], unready: Vec::new(), down: vec![down] }
+        BrokerPorts { running: vec![running], down: vec![down], ..BrokerPorts::default() }
     }
 
     #[test]

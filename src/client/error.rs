@@ -24,6 +24,8 @@ pub enum ClientRequestErrorKind {
     UnsupportedField,
     /// The request would change a cluster that is configured as read-only.
     ReadOnly,
+    /// The broker at an advertised address is not in the cluster of the bootstrap server.
+    OtherCluster,
 }
 
 impl ClientRequestError {

@@ -461,11 +461,16 @@ impl Command {
         }
     }
 
+    /// Whether the command destroys something, at once or by a retention. The command line names its cluster.
+    pub fn deletes_data(&self) -> bool {
+        self.is_destructive() || self.may_expire_records()
+    }
+
     /// Whether no command can revert this one: it destroys data, may expire records, adds partitions or discards
     /// history. The console asks for confirmation; piped lines do not.
     pub fn is_irreversible(&self) -> bool {
         let grows = matches!(self, Command::Topic(TopicCommand::Alter { partitions: Some(_), .. }));
-        grows || self.is_destructive() || self.may_expire_records() || matches!(self, Command::Branch)
+        grows || self.deletes_data() || matches!(self, Command::Branch)
     }
 
     /// The command with the values of a broker's secret settings hidden, for output and storage.

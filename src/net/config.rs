@@ -3,6 +3,7 @@
 
 use super::account::SaslAccount;
 use super::address::{self, BrokerAddress};
+use super::cluster_identity::ClusterIdentity;
 use super::tls::{CertVerification, TlsClientConfig};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -29,6 +30,8 @@ pub struct ConnectionConfig {
     pub is_read_only: bool,
     /// The schema registry of its records, or what is wrong with its settings: an error only where schemas are needed. `None`: no setting.
     pub registry: Option<Result<Arc<SchemaRegistryClientConfig>, String>>,
+    /// The cluster that every broker has to be in.
+    pub identity: ClusterIdentity,
 }
 
 /// The address and login of a schema registry.
@@ -140,6 +143,7 @@ impl ConnectionConfig {
             account: None,
             is_read_only: false,
             registry: None,
+            identity: ClusterIdentity::default(),
         }
     }
 

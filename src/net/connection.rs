@@ -1,6 +1,7 @@
 //! A connection to a broker: opens it step by step, and exchanges requests and responses.
 //!
-//! Invariants: the first request is ApiVersions, then follows the login. Every later request has the newest version
+//! Invariants: the first request is ApiVersions, then follow the login and, at an advertised address, the check of the
+//! cluster id. Every later request has the newest version
 //! that both sides support. Before a session expires, the client logs in again, and sends no other request meanwhile
 //! (KIP-368).
 //!
@@ -14,6 +15,7 @@ use kafka_protocol::messages::ApiVersionsRequest;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::consumer::validation;
 use kafkarium_client::login::{LoginError, SaslClientExchange, SaslSessionLifetime};
+use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, ClientRequestResult, max_request_version};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
@@ -102,6 +104,8 @@ pub(crate) enum ConnectionCloseReason {
     AuthFailed,
     /// The other side rejected our certificate.
     ClientCertRejected,
+    /// The broker has another cluster id than the bootstrap server.
+    OtherCluster,
     /// Anything else.
     Other,
 }
@@ -331,6 +335,26 @@ impl ClientSocketStream {
         }
     }
 
+    /// Fails if the broker is not in the cluster of the bootstrap server.
+    async fn verify_cluster_id(
+        &mut self,
+        config: &ConnectionConfig,
+        versions: &ApiVersionRanges,
+    ) -> Result<(), ConnectError> {
+        let step = ConnectionSetupStep::Connect;
+        let api = ApiKey::Metadata;
+        let version = versions.get(&api.key()).map_or(0, |(_, newest)| *newest).min(api.max_version());
+        // Versions below 4 cannot express `false`, and without topics nothing is created.
+        let request = ClientMetadataCache::build_request(Some(&[]), version < 4);
+        let frame = codec::encode_request(&request_header(api, version, 0, &config.client_id), &request)
+            .map_err(|error| ConnectError::new(step, error))?;
+        let frame = with_step_timeout(step, self.exchange(&frame.to_bytes())).await?;
+        let (_, response) =
+            codec::decode_response(api, version, frame).map_err(|error| ConnectError::new(step, error))?;
+        let kind = ConnectionCloseReason::OtherCluster;
+        config.identity.verify(&response).map_err(|reason| ConnectError { step, kind, reason })
+    }
+
     /// Logs in, if the cluster requires it.
     pub(crate) async fn login(
         &mut self,
@@ -431,6 +455,9 @@ async fn open(
         .await
         .map_err(|failure| failure.clarify_cert_error(config))?;
     let session = broker_stream.login(config, &versions).await?;
+    if config.identity.is_known() && !config.addresses.contains(address) {
+        broker_stream.verify_cluster_id(config, &versions).await?;
+    }
     Ok(NegotiatedBrokerConnection { broker_stream, versions, session })
 }
 
@@ -489,6 +516,7 @@ pub(super) async fn open_first_reachable(
 /// Exchanges requests and responses until one side closes the connection.
 pub(super) async fn run_connection(
     connection: NegotiatedBrokerConnection,
+    address: &BrokerAddress,
     config: &ConnectionConfig,
     requests: mpsc::UnboundedReceiver<UnsentClientRequest>,
     events: &mpsc::UnboundedSender<ClientTransportEvent>,
@@ -509,12 +537,19 @@ pub(super) async fn run_connection(
         correlation_id: 0,
         reauth_at: reauth_deadline(session),
     };
-    let mut response_count = 0;
+    let mut has_response = false;
+    let is_bootstrap_server = config.addresses.contains(address);
+    let on_result = |result: &ClientRequestResult| {
+        has_response = true;
+        if is_bootstrap_server && let ClientRequestResult::Response(response) = result {
+            config.identity.update(address, response);
+        }
+    };
     let outcome = tokio::select! {
         result = request_writer.run(requests) => result,
-        result = read_responses(reader, &in_flight, events, &tracker, &mut response_count) => result,
+        result = read_responses(reader, &in_flight, events, &tracker, on_result) => result,
     };
-    match response_count == 0 && config.account.is_none() {
+    match !has_response && config.account.is_none() {
         // Without a login, a listener that requires one answers only ApiVersions.
         true => outcome.map_err(|failure| {
             failure.with_reason_if_closed("it closed the connection before it answered: it may want a login")
@@ -642,7 +677,7 @@ async fn read_responses(
     in_flight: &InFlightRequests,
     events: &mpsc::UnboundedSender<ClientTransportEvent>,
     tracker: &ConnectionActivityTracker,
-    response_count: &mut u64,
+    mut on_result: impl FnMut(&ClientRequestResult),
 ) -> Result<(), ConnectError> {
     let broken = |reason: &str| ConnectError::new(ConnectionSetupStep::Requests, reason);
     loop {
@@ -659,7 +694,6 @@ async fn read_responses(
             }
             None => return Err(broken("a response with an unknown correlation id")),
         };
-        *response_count += 1;
         let result = match codec::decode_response(api, version, frame) {
             Ok((_, response)) => ClientRequestResult::Response(Box::new(match name {
                 Some(name) => compat::upgrade_response(response, name),
@@ -667,6 +701,7 @@ async fn read_responses(
             })),
             Err(error) => ClientRequestResult::Failed(ClientRequestError::connection_failed(error.to_string())),
         };
+        on_result(&result);
         if events.send(ClientTransportEvent::Completed { call, result }).is_err() {
             return Ok(());
         }

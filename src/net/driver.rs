@@ -54,7 +54,7 @@ pub struct TcpClientDriver<M> {
     last_connection_id: u64,
     event_receiver: mpsc::UnboundedReceiver<ClientTransportEvent>,
     event_sender: mpsc::UnboundedSender<ClientTransportEvent>,
-    last_failure: Option<String>,
+    last_failure: Option<ClientRequestError>,
     /// The connection that failed last was never open.
     was_unreachable: bool,
     /// No request is sent before this moment, and why.
@@ -122,7 +122,12 @@ impl<M: Client> TcpClientDriver<M> {
 
     /// Why the last connection failed, for error messages.
     pub fn last_connection_failure(&self) -> Option<&str> {
-        self.last_failure.as_deref()
+        self.last_failure.as_ref().map(|error| error.message.as_str())
+    }
+
+    /// The same, if it has failed because its broker is in another cluster. No retry solves that.
+    pub fn other_cluster_error(&self) -> Option<&ClientRequestError> {
+        self.last_failure.as_ref().filter(|error| error.kind == ClientRequestErrorKind::OtherCluster)
     }
 
     /// Polls the client, then waits for a response, the client's next timer or `limit`. The future is cancel-safe: no response is
@@ -239,16 +244,22 @@ impl<M: Client> TcpClientDriver<M> {
         let task = tokio::spawn(async move {
             let (address, opened) = connection::open_first_reachable(addresses, &config, &tracker).await;
             let ended = match opened {
-                Ok(opened) => connection::run_connection(opened, &config, receiver, &event_sender, tracker).await,
+                Ok(opened) => {
+                    connection::run_connection(opened, &address, &config, receiver, &event_sender, tracker).await
+                }
                 Err(error) => Err(error),
             };
             let was_open = ended.as_ref().err().is_none_or(|error| error.step == ConnectionSetupStep::Requests);
             let error = match ended {
                 Ok(()) => ClientRequestError::connection_failed(format!("{address}: the connection has ended")),
-                Err(error) if error.kind == ConnectionCloseReason::AuthFailed => {
-                    ClientRequestError::new(ClientRequestErrorKind::Authentication, format!("{address}: {error}"))
+                Err(error) => {
+                    let kind = match error.kind {
+                        ConnectionCloseReason::AuthFailed => ClientRequestErrorKind::Authentication,
+                        ConnectionCloseReason::OtherCluster => ClientRequestErrorKind::OtherCluster,
+                        _ => ClientRequestErrorKind::Connection,
+                    };
+                    ClientRequestError::new(kind, format!("{address}: {error}"))
                 }
-                Err(error) => ClientRequestError::connection_failed(format!("{address}: {error}")),
             };
             let _ = event_sender.send(ClientTransportEvent::Closed { destination: at, connection_id, error, was_open });
         });
@@ -294,7 +305,7 @@ impl<M: Client> TcpClientDriver<M> {
         for call in connection.in_flight {
             self.fail_request(call, error.clone());
         }
-        self.last_failure = Some(error.message);
+        self.last_failure = Some(error);
     }
 
     fn fail_request(&mut self, call: u64, error: ClientRequestError) {

@@ -12,6 +12,7 @@ mod account;
 pub mod address;
 pub mod blocking;
 pub mod client_config;
+pub mod cluster_identity;
 mod compat;
 pub mod config;
 mod connection;

@@ -98,7 +98,9 @@ impl Client for SequentialRequestClient {
                 self.pending = None;
                 self.outcome = Some(Ok(*response));
             }
-            ClientRequestResult::Failed(_) if now_ms < self.retry_until_ms => {
+            ClientRequestResult::Failed(error)
+                if now_ms < self.retry_until_ms && error.kind != ClientRequestErrorKind::OtherCluster =>
+            {
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS
             }
             ClientRequestResult::Failed(reason) => {
@@ -289,6 +291,7 @@ impl Transport for TcpTransport {
     fn wait_past_timeout(&mut self, error: &AdminError) -> bool {
         // A retry cannot solve these.
         let is_final = self.is_auth_failed()
+            || self.driver.other_cluster_error().is_some()
             || matches!(
                 error.no_response,
                 Some(ClientRequestErrorKind::UnsupportedApi | ClientRequestErrorKind::ReadOnly)
@@ -320,7 +323,7 @@ impl Transport for TcpTransport {
     }
 
     fn wait_before_retry(&mut self, pause: Duration) -> bool {
-        let time_left = self.started_at.elapsed() + pause < self.timeout;
+        let time_left = self.started_at.elapsed() + pause < self.timeout && self.driver.other_cluster_error().is_none();
         if time_left {
             std::thread::sleep(pause);
         }

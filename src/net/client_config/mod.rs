@@ -283,7 +283,8 @@ impl ClientProperties {
         let registry = self.registry_config().transpose().map(|registry| registry.map(Arc::new));
         let has_client_certificate = tls.is_some() && self.has_client_certificate();
         let is_read_only = self.is_read_only.unwrap_or(false);
-        Ok(ConnectionConfig { addresses, client_id, tls, has_client_certificate, account, is_read_only, registry })
+        let plain = ConnectionConfig::from_addresses(addresses, &client_id);
+        Ok(ConnectionConfig { tls, has_client_certificate, account, is_read_only, registry, ..plain })
     }
 
     /// The schema registry, from the settings of Confluent's clients.
