@@ -51,6 +51,9 @@ pub trait Transport {
     /// Waits before a request is repeated. False if the command has no time left.
     fn wait_before_retry(&mut self, pause: Duration) -> bool;
 
+    /// Takes an error after which the command tries again, to report a long wait.
+    fn on_retry(&mut self, _error: &AdminError) {}
+
     /// Whether to continue after the timeout, despite this error: it waits in that case.
     fn wait_past_timeout(&mut self, _error: &AdminError) -> bool {
         false
@@ -230,7 +233,9 @@ fn with_retries<T>(
 ) -> Result<T, AdminError> {
     loop {
         match attempt(transport) {
-            Err(error) if error.is_retriable && transport.wait_before_retry(RETRY_BACKOFF) => {}
+            Err(error) if error.is_retriable && transport.wait_before_retry(RETRY_BACKOFF) => {
+                transport.on_retry(&error)
+            }
             Err(error)
                 if (error.is_retriable || error.no_response.is_some()) && transport.wait_past_timeout(&error) => {}
             outcome => return outcome,

@@ -94,6 +94,8 @@ fn attach_with_config(
     may_change: bool,
 ) -> Result<AttachedCluster, CliError> {
     let name = name.or(cluster.cluster_name()).unwrap_or_default().to_owned();
+    // The view shows what does not answer.
+    let config = ConnectionConfig { on_stall: None, ..config };
     let options = AttachOptions { config, name, requests_per_s, may_change };
     AttachedCluster::start_observing(options).map_err(CliError::internal)
 }

@@ -5,6 +5,7 @@
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
+use super::progress::with_wait_notice;
 use clap::{Args, Subcommand};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_net::client_config::ClientConfigOverrides;
@@ -129,7 +130,8 @@ impl ClustersArgs {
             Some(name) => test.cluster.with_cluster_name(name).connection_config()?,
             None => test.cluster.connection_config()?,
         };
-        let checks = connection_check::run(&config).map_err(CliError::internal)?;
+        let reason = || format!("not every broker of {} has answered", config.bootstrap_servers());
+        let checks = with_wait_notice(reason, || connection_check::run(&config)).map_err(CliError::internal)?;
         let mut broker = None;
         for check in &checks {
             match self.output {

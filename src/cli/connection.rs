@@ -7,7 +7,7 @@
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::name_hints::{self, UsedName};
 use super::output::{self, OutputFormat};
-use super::own_clusters;
+use super::{own_clusters, progress};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches};
 use kafkarium_admin::Transport;
@@ -216,6 +216,7 @@ impl ConnectionArgs {
             is_insecure: *insecure,
         };
         let config = settings.connection_config(overrides).map_err(|reason| CliError::new(wrong_exit, reason))?;
+        let config = ConnectionConfig { on_stall: Some(progress::print_wait), ..config };
         settings.warnings().iter().for_each(|note| output::print_notice(note));
         if config.skips_certificate_check() {
             output::print_notice(
@@ -232,11 +233,9 @@ impl ConnectionArgs {
         TcpTransport::from_config(self.connection_config()?).map_err(CliError::internal)
     }
 
-    /// The same, but it waits until a dead broker is replaced, and prints that it waits.
+    /// The same, but it waits until a dead broker is replaced.
     pub(crate) fn open_retrying_transport(&self) -> Result<TcpTransport, CliError> {
-        Ok(self
-            .open_transport()?
-            .with_endless_retries(|reason| output::print_notice(&format!("{reason}; still asking."))))
+        Ok(self.open_transport()?.with_endless_retries())
     }
 
     /// A connection to a cluster that answers, so that an unreachable cluster has its own exit code.

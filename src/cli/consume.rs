@@ -11,7 +11,7 @@ use super::exit::{CliError, CliResult};
 use super::name_hints::UsedName;
 use super::new_runtime;
 use super::output::{self, OutputFormat};
-use super::progress::{CliProgressPrinter, CliStallNotifier, TERMINAL_INTERVAL, format_rate};
+use super::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format_rate};
 use super::records::{PrintedRecordField, record_to_json, record_to_text};
 use super::schema_files::SchemaFileArgs;
 use super::schemas::RegistryUrlArgs;
@@ -173,7 +173,6 @@ impl ConsumeArgs {
         let is_selected = |record: &_| filter.is_match_all() || filter.matches(&to_decoded_record(record, schemas));
         let (mut last_record, mut last_assigned) = (Instant::now(), Instant::now());
         let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
-        let mut stall = CliStallNotifier::new("No broker has answered");
         let interrupted = tokio::signal::ctrl_c();
         tokio::pin!(interrupted);
         while *read < max_records {
@@ -200,6 +199,9 @@ impl ConsumeArgs {
             if let Some(error) = driver.client.take_errors().into_iter().next() {
                 return Err(CliError::failed(&error.message).with_code(error.code()));
             }
+            if let Some(error) = driver.other_cluster_error() {
+                return Err(CliError::failed(error));
+            }
             if !driver.client.has_empty_assignment() {
                 last_assigned = Instant::now();
             }
@@ -207,9 +209,6 @@ impl ConsumeArgs {
                 break;
             }
             let received = driver.received_bytes();
-            stall.report_if_stalled(received, || {
-                driver.client.stall_reason(&self.wanted).or(driver.last_connection_failure().map(str::to_owned))
-            });
             // Over records on the same screen only while some are to come, and do not.
             let is_waiting = last_record.elapsed() > PROGRESS_DELAY && !driver.client.is_at_end();
             if !io::stdout().is_terminal() || is_waiting {

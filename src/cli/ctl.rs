@@ -9,6 +9,7 @@ use super::exit::{CliError, CliResult, ExitStatus};
 use super::name_hints;
 use super::output::{self, OutputFormat};
 use super::own_clusters::{self, BrokerPorts};
+use super::progress::with_wait_notice;
 use clap::Args;
 use kafkarium_cluster::control_socket::ControlSocketClient;
 use kafkarium_command::{Command, CommandReplyJson, ConsoleCommand, Reply};
@@ -16,6 +17,10 @@ use kafkarium_config::data_dir;
 use serde_json::json;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// How long the reason of a wait may take.
+const REASON_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Arguments of `ctl`.
 #[derive(Debug, Args)]
@@ -59,10 +64,22 @@ impl CtlArgs {
                 &BrokerPorts::fetch(&socket).map_or(socket.display().to_string(), |ports| ports.servers()),
             );
         }
-        let response = client.execute(&self.command.to_string());
+        let response = with_wait_notice(|| self.describe_wait(&socket), || client.execute(&self.command.to_string()));
         let query = |command: &Command| own_clusters::query(&socket, &command.to_string());
         self.print_response(&response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))?)
             .map_err(|failure| name_hints::explain(failure, &name_hints::names_in(&self.command), query))
+    }
+
+    /// The value of the command's condition, or else the state of the cluster.
+    fn describe_wait(&self, socket: &Path) -> String {
+        let query = match &self.command {
+            Command::Wait { predicate, .. } => Command::Expect { predicate: predicate.clone() },
+            _ => Command::Status { why: false },
+        };
+        let reply = own_clusters::query_within(socket, &query.to_string(), REASON_TIMEOUT);
+        let state =
+            reply.map_or_else(|| format!("no answer at {}", socket.display()), |reply| reply.text.replace('\n', "; "));
+        format!("`{}` has not ended ({state})", self.command.clone().redacted())
     }
 
     /// Fetches the cluster's recording, and writes it to a file.

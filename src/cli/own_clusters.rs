@@ -4,7 +4,7 @@
 //! the default port stays the default.
 
 use super::exit::{CliError, ExitStatus};
-use super::output;
+use super::{output, progress};
 use kafkarium_cluster::control_socket::ControlSocketClient;
 use kafkarium_command::CommandReplyJson;
 use kafkarium_config::data_dir;
@@ -66,7 +66,9 @@ impl BrokerPorts {
     pub(super) fn fetch(socket: &Path) -> Option<BrokerPorts> {
         let host = data_dir::listen_address_of(socket).filter(|ip| !ip.is_unspecified() && *ip != Ipv4Addr::LOCALHOST);
         let mut ports = BrokerPorts { host, ..BrokerPorts::default() };
-        for broker in query_within(socket, "broker list", ANSWER_TIMEOUT)?.data.as_array()? {
+        let reason = || format!("the kafkarium at {} has not answered", socket.display());
+        let reply = progress::with_wait_notice(reason, || query_within(socket, "broker list", ANSWER_TIMEOUT))?;
+        for broker in reply.data.as_array()? {
             let port = u16::try_from(broker["port"].as_u64()?).ok()?;
             // The name of a state without fields is also its JSON.
             match BrokerState::deserialize(&broker["state"]) {

@@ -23,6 +23,7 @@ use kafkarium_admin::topic_copy;
 use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_command::values::{KeyValueArg, parse_duration, unescape};
 use kafkarium_command::{Acks, ProduceRecordOptions};
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::Compression;
@@ -99,7 +100,7 @@ fn adapt_shared_option(option: Arg) -> Arg {
 #[command(mut_args = adapt_shared_option)]
 pub(crate) struct ProduceArgs {
     /// The topic
-    topic: String,
+    pub(super) topic: String,
     #[command(flatten)]
     cluster: ConnectionArgs,
     #[command(flatten)]
@@ -366,8 +367,9 @@ impl ProduceArgs {
     }
 
     async fn produce_loop(&self, mut source: ProduceInputSource) -> CliResult {
-        let mut driver =
-            TcpClientDriver::from_config(Producer::new(self.producer_options()), self.cluster.connection_config()?);
+        // It reports a stall itself, with its timeout.
+        let config = ConnectionConfig { on_stall: None, ..self.cluster.connection_config()? };
+        let mut driver = TcpClientDriver::from_config(Producer::new(self.producer_options()), config);
         let mut stats = ProduceCommandProgress::default();
         let (started_at, mut progress) = (Instant::now(), CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL));
         // The progress line would erase what a person types.
@@ -405,12 +407,18 @@ impl ProduceArgs {
                 },
                 () = driver.step(Duration::from_millis(100)) => {}
             }
-            for delivery in driver.client.take_delivery_reports() {
-                self.on_delivery(&delivery, &mut stats)?;
+            // With waiting input, each further window would take another timeout. A steady load outlasts an outage.
+            if self.collect_results(&mut driver, &mut stats)?
+                && !has_capacity
+                && self.records.rate.is_none()
+                && ended.is_none()
+            {
+                output::print_notice("Records have timed out, so the rest of the input is not sent.");
+                ended = Some(Ok(()));
             }
-            if stats.take_unreported_stall() {
-                let last_error = driver.client.last_error().map(|error| error.to_string());
-                self.report_stall(last_error.as_deref().or(driver.last_connection_failure()));
+            if let Some(error) = driver.other_cluster_error() {
+                ended = Some(Err(CliError::failed(error)));
+                break;
             }
             if !is_typed {
                 progress.print_if_due(|elapsed| {
@@ -423,7 +431,22 @@ impl ProduceArgs {
             driver.flush_and_close().await;
         }
         let ended = stats.input_failure.take().map_or(ended.unwrap_or(Ok(())), Err);
-        self.print_summary(&stats, started_at, driver.last_connection_failure(), ended)
+        self.print_summary(&stats, started_at, driver.last_error(), ended)
+    }
+
+    /// Counts the delivery reports, and reports a stall. Returns whether a record has timed out.
+    fn collect_results(
+        &self,
+        driver: &mut TcpClientDriver<Producer>,
+        stats: &mut ProduceCommandProgress,
+    ) -> Result<bool, CliError> {
+        let deliveries = driver.client.take_delivery_reports();
+        deliveries.iter().try_for_each(|delivery| self.on_delivery(delivery, stats))?;
+        if stats.take_unreported_stall() {
+            let last_error = driver.client.last_error().map(|error| error.to_string());
+            self.report_stall(last_error.as_deref().or(driver.last_error()));
+        }
+        Ok(deliveries.iter().any(|delivery| matches!(delivery.outcome, Err(DeliveryError::TimedOut(_)))))
     }
 
     fn send_record(
@@ -521,7 +544,7 @@ impl ProduceArgs {
         &self,
         stats: &ProduceCommandProgress,
         started_at: Instant,
-        connection: Option<&str>,
+        last_error: Option<&str>,
         ended: CliResult,
     ) -> CliResult {
         let seconds = started_at.elapsed().as_secs_f64();
@@ -545,8 +568,9 @@ impl ProduceArgs {
             return Ok(());
         }
         let (reason, code) = stats.first_failure.as_ref().map_or(("unknown", None), |(reason, code)| (reason, *code));
-        let connection = connection.map(|reason| format!(" (last: {reason})")).unwrap_or_default();
-        Err(CliError::failed(format!("{} records failed; the first: {reason}{connection}", stats.failed))
+        let last_error =
+            last_error.filter(|_| code.is_none()).map(|reason| format!(" (last: {reason})")).unwrap_or_default();
+        Err(CliError::failed(format!("{} records failed; the first: {reason}{last_error}", stats.failed))
             .with_code(code))
     }
 }

@@ -3,14 +3,16 @@
 //! Not here: the progress line itself (`output`).
 
 use super::output;
+use kafkarium_net::stall::STALL_TIMEOUT;
 use std::io::{self, IsTerminal};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 /// Between two lines on a terminal, and elsewhere.
 pub(crate) const TERMINAL_INTERVAL: Duration = Duration::from_secs(1);
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
-/// After this time without progress a message names the missing response.
-const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// The beginning of the line that says what a command waits for.
+pub(crate) const WAIT_NOTICE: &str = "Waiting: ";
 
 /// The time between two reports of a command that also reports to pipes and files.
 pub(crate) fn reporting_interval() -> Duration {
@@ -44,30 +46,22 @@ impl CliProgressPrinter {
     }
 }
 
-/// Prints a message when a counter stops rising, once for each stall.
-pub(crate) struct CliStallNotifier {
-    /// The start of the message: `Nothing has come`.
-    subject: &'static str,
-    counter: u64,
-    /// When the counter changed last; `None` once the stall is reported.
-    changed_at: Option<Instant>,
+/// Prints what a command waits for.
+pub(crate) fn print_wait(reason: &str) {
+    output::print_notice(&format!("{WAIT_NOTICE}{reason}"));
 }
 
-impl CliStallNotifier {
-    /// Starts with a counter of zero.
-    pub(crate) fn new(subject: &'static str) -> CliStallNotifier {
-        CliStallNotifier { subject, counter: 0, changed_at: Some(Instant::now()) }
-    }
-
-    /// Takes the counter's value. `reason` returns the last error for the message.
-    pub(crate) fn report_if_stalled(&mut self, counter: u64, reason: impl FnOnce() -> Option<String>) {
-        if counter != self.counter {
-            (self.counter, self.changed_at) = (counter, Some(Instant::now()));
-        } else if self.changed_at.take_if(|at| at.elapsed() > STALL_TIMEOUT).is_some() {
-            let reason = reason().map(|reason| format!(" ({reason})")).unwrap_or_default();
-            output::print_notice(&format!("{} for {} s{reason}; still asking.", self.subject, STALL_TIMEOUT.as_secs()));
-        }
-    }
+/// Runs a blocking call, and prints the reason once if the call takes long.
+pub(crate) fn with_wait_notice<T>(reason: impl FnOnce() -> String + Send, call: impl FnOnce() -> T) -> T {
+    std::thread::scope(|scope| {
+        let (_running, ended) = mpsc::channel::<()>();
+        scope.spawn(move || {
+            if ended.recv_timeout(STALL_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
+                print_wait(&reason());
+            }
+        });
+        call()
+    })
 }
 
 /// Records per second for progress messages. A build without optimisation is marked, because it is several times

@@ -11,7 +11,7 @@ use super::incident::ClassArgs;
 use super::init_file::{InitFile, InitTarget};
 use super::ready_file::ReadyFile;
 use super::signals::register_shutdown_flag;
-use super::{incident, output, ports};
+use super::{incident, output, ports, progress};
 use clap::Args;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_config::data_dir::DataDir;
@@ -248,7 +248,7 @@ impl ServeArgs {
             false => BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(&shutdown))?,
         };
         let mut printer = EventPrinter { cluster, output, last_event: 0, encoder: JsonEventEncoder::default() };
-        let ready_event = await_ready(cluster, &mut printer, &shutdown);
+        let ready_event = with_start_notice(cluster, || await_ready(cluster, &mut printer, &shutdown));
         if ready_event.is_err() || shutdown.load(Ordering::Acquire) {
             cluster.shut_down();
             return ready_event;
@@ -298,6 +298,13 @@ fn stop_on_stdin_close(shutdown: Arc<AtomicBool>) -> io::Result<()> {
         shutdown.store(true, Ordering::Release);
     };
     std::thread::Builder::new().name("stdin".to_owned()).spawn(wait).map(|_| ())
+}
+
+/// Runs a call that waits for the brokers, and prints their states if it takes long.
+pub(crate) fn with_start_notice<T>(cluster: &LiveCluster, wait: impl FnOnce() -> T) -> T {
+    let reason =
+        || cluster.wait_ready(Duration::ZERO).map_or_else(|error| error.reason, |()| "the brokers start".to_owned());
+    progress::with_wait_notice(reason, wait)
 }
 
 /// Waits until the cluster is ready or has to stop, and prints events meanwhile.

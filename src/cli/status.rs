@@ -6,6 +6,7 @@ use super::attach::{self, AttachRateLimitArgs};
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
+use super::progress::with_wait_notice;
 use clap::Args;
 use kafkarium_attached::ClusterHealth;
 use kafkarium_command::Reply;
@@ -38,8 +39,16 @@ impl StatusArgs {
     /// Checks the cluster once and prints the result.
     pub(crate) fn run(&self) -> CliResult {
         let cluster = attach::attach_cluster(&self.cluster, None, self.looks.budget, false)?;
-        cluster.wait_for_brokers(self.within);
-        let (health, reply) = if self.why { cluster.status_with_diagnosis(self.observe_for) } else { cluster.status() };
+        let reason = if self.why {
+            "--why observes the cluster, and --for says how long"
+        } else {
+            "not every broker has answered"
+        };
+        let observe = || {
+            cluster.wait_for_brokers(self.within);
+            if self.why { cluster.status_with_diagnosis(self.observe_for) } else { cluster.status() }
+        };
+        let (health, reply) = with_wait_notice(|| reason.to_owned(), observe);
         match (&reply, self.output) {
             (Reply::Done { data, .. }, OutputFormat::Json) => output::print_json(data)?,
             (_, OutputFormat::Text) if health != ClusterHealth::Unreachable => {

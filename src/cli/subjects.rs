@@ -6,6 +6,7 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
 use super::input;
 use super::output::{self, OutputFormat};
+use super::progress::with_wait_notice;
 use super::schema_files::{SchemaPathArgs, to_cli_error};
 use super::schemas::RegistryUrlArgs;
 use clap::{Args, Subcommand, ValueEnum};
@@ -103,6 +104,10 @@ fn describe_version(version: &Json) -> String {
 impl SchemasArgs {
     /// Sends the requests and prints the result.
     pub(crate) fn run(&self) -> CliResult {
+        with_wait_notice(|| "the schema registry has not answered every request".to_owned(), || self.send_requests())
+    }
+
+    fn send_requests(&self) -> CliResult {
         let registry = self.registry.build_schema_cache_or_default(&self.cluster)?;
         match &self.command {
             SchemasCommand::List => {

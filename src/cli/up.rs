@@ -128,7 +128,8 @@ impl UpArgs {
         // What keeps a broker from it, the console shows.
         let has_commands = self.host.has_project(&options);
         let timeout = if has_commands { serve::READY_TIMEOUT } else { READY_TIMEOUT };
-        let unready = cluster.wait_ready(timeout).err().filter(|error| !error.has_serving_brokers());
+        let started = serve::with_start_notice(cluster, || cluster.wait_ready(timeout));
+        let unready = started.err().filter(|error| !error.has_serving_brokers());
         if let Some(error) = unready.as_ref().filter(|_| has_commands) {
             return Err(CliError::failed(format!("the brokers did not become ready: {error}")));
         }

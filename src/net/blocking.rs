@@ -5,6 +5,7 @@
 
 use super::config::ConnectionConfig;
 use super::connection::{self, ConnectionActivityTracker, NegotiatedBrokerConnection};
+use super::stall::STALL_TIMEOUT;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
@@ -63,8 +64,15 @@ impl BlockingConnection {
         self.correlation_id += 1;
         let frame = encode_frame(request, version, self.correlation_id, &self.config.client_id)
             .map_err(|error| error.to_string())?;
-        let response =
-            self.runtime.block_on(self.connection.exchange(&frame)).map_err(|failure| failure.to_string())?;
+        let mut exchange = std::pin::pin!(self.connection.exchange(&frame));
+        let response = self.runtime.block_on(async {
+            if let Ok(response) = tokio::time::timeout(STALL_TIMEOUT, &mut exchange).await {
+                return response;
+            }
+            self.config.on_stall.inspect(|on_stall| on_stall(&format!("the cluster has not answered {name}")));
+            exchange.await
+        });
+        let response = response.map_err(|failure| failure.to_string())?;
         decode_response::<R>(response, version).map_err(|error| format!("the answer to {name} cannot be read: {error}"))
     }
 }

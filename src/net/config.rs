@@ -32,6 +32,8 @@ pub struct ConnectionConfig {
     pub registry: Option<Result<Arc<SchemaRegistryClientConfig>, String>>,
     /// The cluster that every broker has to be in.
     pub identity: ClusterIdentity,
+    /// Receives the reason when a client has waited for [`STALL_TIMEOUT`](crate::stall::STALL_TIMEOUT).
+    pub on_stall: Option<fn(&str)>,
 }
 
 /// The address and login of a schema registry.
@@ -143,6 +145,7 @@ impl ConnectionConfig {
             account: None,
             is_read_only: false,
             registry: None,
+            on_stall: None,
             identity: ClusterIdentity::default(),
         }
     }

@@ -10,10 +10,12 @@ use crate::connection::{
     self, ClientTransportEvent, ConnectionActivityTracker, ConnectionCloseReason, ConnectionReceiveActivity,
     ConnectionSetupStep, ConnectionTarget, UnsentClientRequest,
 };
+use crate::stall::{self, STALL_TIMEOUT, StallDetector};
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::{
     Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker, OutgoingClientRequest,
 };
+use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -25,6 +27,8 @@ use tokio::time::Instant;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause after a broker refused our credentials: accounts are locked after a few wrong passwords.
 const AUTH_FAILURE_BACKOFF: Duration = Duration::from_secs(10);
+/// How often a driver that reports stalls looks for a broker that does not answer.
+const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 struct ClientConnectionTaskHandle {
     connection_id: u64,
@@ -40,6 +44,8 @@ struct RequestDeadline {
     /// How long a broker may be silent.
     timeout: Duration,
     destination: ConnectionTarget,
+    api: ApiKey,
+    sent_at: Instant,
 }
 
 /// Runs a client state machine against a cluster over TCP.
@@ -61,6 +67,10 @@ pub struct TcpClientDriver<M> {
     auth_backoff: Option<(Instant, ClientRequestError)>,
     /// Bytes that came on connections that have ended.
     received_bytes: u64,
+    stall: StallDetector,
+    last_step_at: Instant,
+    /// Since when steps follow each other without a long pause.
+    running_since: Instant,
 }
 
 impl<M: Client> TcpClientDriver<M> {
@@ -91,6 +101,9 @@ impl<M: Client> TcpClientDriver<M> {
             was_unreachable: false,
             auth_backoff: None,
             received_bytes: 0,
+            stall: StallDetector::default(),
+            last_step_at: Instant::now(),
+            running_since: Instant::now(),
         }
     }
 
@@ -130,9 +143,53 @@ impl<M: Client> TcpClientDriver<M> {
         self.last_failure.as_ref().filter(|error| error.kind == ClientRequestErrorKind::OtherCluster)
     }
 
+    /// The last error of a broker or of a connection, for the message of a timeout.
+    pub fn last_error(&self) -> Option<&str> {
+        self.stall.last_error()
+    }
+
+    /// Records why a request has failed, and reports it if the client is stalled.
+    pub(crate) fn record_error(&mut self, sent_at: Instant, error: String) {
+        let reason = self.stall.on_error(sent_at.max(self.running_since), Instant::now(), error);
+        if let Some((on_stall, reason)) = self.config.on_stall.zip(reason) {
+            on_stall(reason);
+        }
+    }
+
+    /// Records the oldest request whose broker has sent nothing for long.
+    fn record_missing_response(&mut self) {
+        let now = Instant::now();
+        // No response is read while the caller blocks, for example on a full pipe.
+        if now - std::mem::replace(&mut self.last_step_at, now) > STALL_TIMEOUT / 2 {
+            self.running_since = now;
+        }
+        let missing = self.deadlines.values().find_map(|request| {
+            let activity =
+                Duration::from_millis(self.connections.get(&request.destination)?.activity.last_activity_ms());
+            let since = request.sent_at.max(self.running_since).max(self.started_at + activity);
+            (now >= since + STALL_TIMEOUT).then(|| (since, self.describe_missing_response(request)))
+        });
+        if let Some((since, error)) = missing {
+            self.record_error(since, error);
+        }
+    }
+
+    fn describe_missing_response(&self, request: &RequestDeadline) -> String {
+        let peer = match &request.destination {
+            ConnectionTarget::Broker(id) | ConnectionTarget::Coordinator(id) => format!("broker {id}"),
+            ConnectionTarget::Bootstrap(_) => self.config.bootstrap_servers(),
+        };
+        match request.api {
+            ApiKey::JoinGroup => format!("{peer} has not answered JoinGroup: the group may wait for its other members"),
+            api => format!("{peer} has not answered {}", api.name()),
+        }
+    }
+
     /// Polls the client, then waits for a response, the client's next timer or `limit`. The future is cancel-safe: no response is
     /// lost.
     pub async fn step(&mut self, limit: Duration) {
+        self.record_missing_response();
+        let limit = if self.config.on_stall.is_some() { limit.min(STALL_CHECK_INTERVAL) } else { limit };
         let now_ms = self.now_ms();
         let output = self.client.poll(now_ms);
         for (broker, host, port) in output.addresses {
@@ -225,7 +282,10 @@ impl<M: Client> TcpClientDriver<M> {
         if call.expects_response {
             connection.in_flight.push_back(call.id);
             let timeout = Duration::from_millis(call.timeout_ms);
-            self.deadlines.insert(call.id, RequestDeadline { at: Instant::now() + timeout, timeout, destination });
+            let sent_at = Instant::now();
+            let api = call.request.api();
+            self.deadlines
+                .insert(call.id, RequestDeadline { at: sent_at + timeout, timeout, destination, api, sent_at });
         }
         let queued =
             UnsentClientRequest { call: call.id, request: call.request, expects_response: call.expects_response };
@@ -273,7 +333,12 @@ impl<M: Client> TcpClientDriver<M> {
         match event {
             ClientTransportEvent::Completed { call, result } => {
                 self.auth_backoff = None;
-                if let Some(RequestDeadline { destination, .. }) = self.deadlines.remove(&call) {
+                if let Some(RequestDeadline { destination, sent_at, .. }) = self.deadlines.remove(&call) {
+                    if let ClientRequestResult::Response(response) = &result
+                        && let Some(error) = stall::describe_error(response)
+                    {
+                        self.record_error(sent_at, error);
+                    }
                     if let Some(connection) = self.connections.get_mut(&destination) {
                         connection.in_flight.retain(|waiting| *waiting != call);
                     }
@@ -309,7 +374,8 @@ impl<M: Client> TcpClientDriver<M> {
     }
 
     fn fail_request(&mut self, call: u64, error: ClientRequestError) {
-        self.deadlines.remove(&call);
+        let sent_at = self.deadlines.remove(&call).map_or_else(Instant::now, |request| request.sent_at);
+        self.record_error(sent_at, error.message.clone());
         let now_ms = self.now_ms();
         self.client.on_result(now_ms, call, ClientRequestResult::Failed(error));
     }

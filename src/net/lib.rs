@@ -21,6 +21,7 @@ mod denial;
 mod driver;
 pub mod http;
 pub mod scram_users;
+pub mod stall;
 pub mod tcp_transport;
 pub mod tls;
 mod token;

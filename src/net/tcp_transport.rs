@@ -136,9 +136,8 @@ pub struct TcpTransport {
     /// How long one command may repeat requests.
     timeout: Duration,
     may_change: bool,
-    /// Continues after the timeout, and reports why.
-    on_long_wait: Option<fn(&str)>,
-    has_warned: bool,
+    /// Whether it continues after the timeout.
+    has_endless_retries: bool,
     last_request: Option<Request>,
 }
 
@@ -162,23 +161,21 @@ impl TcpTransport {
         TcpTransport { may_change, ..self }
     }
 
-    /// The same, but waits for the replacement of a failed broker, without a time limit. It reports the reason once.
-    pub fn with_endless_retries(self, warn: fn(&str)) -> TcpTransport {
-        TcpTransport { timeout: RETRY_TIME_MIN, on_long_wait: Some(warn), ..self }
+    /// The same, but waits for the replacement of a failed broker, without a time limit.
+    pub fn with_endless_retries(self) -> TcpTransport {
+        TcpTransport { timeout: RETRY_TIME_MIN, has_endless_retries: true, ..self }
     }
 
     fn from_driver(driver: TcpClientDriver<SequentialRequestClient>) -> io::Result<TcpTransport> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (started_at, last_request) = (Instant::now(), None);
-        let (on_long_wait, has_warned) = (None, false);
         Ok(TcpTransport {
             driver,
             runtime,
             started_at,
             timeout: COMMAND_TIMEOUT,
             may_change: true,
-            on_long_wait,
-            has_warned,
+            has_endless_retries: false,
             last_request,
         })
     }
@@ -288,6 +285,10 @@ impl Transport for TcpTransport {
         Some(self.driver.config().denial_message(&right))
     }
 
+    fn on_retry(&mut self, error: &AdminError) {
+        self.driver.record_error(Instant::now().into(), error.reason.clone());
+    }
+
     fn wait_past_timeout(&mut self, error: &AdminError) -> bool {
         // A retry cannot solve these.
         let is_final = self.is_auth_failed()
@@ -296,10 +297,10 @@ impl Transport for TcpTransport {
                 error.no_response,
                 Some(ClientRequestErrorKind::UnsupportedApi | ClientRequestErrorKind::ReadOnly)
             );
-        let Some(warn) = self.on_long_wait.filter(|_| !is_final) else { return false };
-        if self.started_at.elapsed() > COMMAND_TIMEOUT && !std::mem::replace(&mut self.has_warned, true) {
-            warn(&error.reason);
+        if is_final || !self.has_endless_retries {
+            return false;
         }
+        self.on_retry(error);
         std::thread::sleep(CONTROLLER_BACKOFF);
         true
     }

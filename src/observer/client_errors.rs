@@ -9,8 +9,8 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::time::Instant;
 use kafkarium_faults::{CLIENTS, Link};
 use kafkarium_protocol::codec::Response;
-use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::response_errors::{connection_error, for_each_failed_topic, group_error, transaction_error};
 use kafkarium_view::{ClientError, ClientErrorKey, ClientErrorKind, ClientErrorResource};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -101,14 +101,6 @@ fn to_name(text: &str) -> Arc<str> {
     printable.take(NAME_CHARS_MAX).collect::<String>().into()
 }
 
-/// Whether a code is an error, and no usual step of the protocol.
-fn is_error(code: i16) -> bool {
-    use ErrorCode::{ConcurrentTransactions, MemberIdRequired, RebalanceInProgress, UnstableOffsetCommit};
-    let is_step =
-        |error| matches!(error, MemberIdRequired | RebalanceInProgress | ConcurrentTransactions | UnstableOffsetCommit);
-    code != 0 && !is_step(ErrorCode::from_code(code))
-}
-
 /// The errors in a broker's response to a producer or consumer: the first one of each topic.
 pub(crate) fn response_errors(
     client: &ConnectionIdentity,
@@ -145,90 +137,11 @@ pub(crate) fn response_errors(
     errors
 }
 
-/// Calls `on_error` with the name and id of each topic that has an error, its first such partition, and the code.
-fn for_each_failed_topic(response: &Response, mut on_error: impl FnMut(&str, TopicId, Option<i32>, i16)) {
-    match response {
-        Response::Produce(body) => body.responses.iter().for_each(|topic| {
-            if let Some(failed) = topic.partition_responses.iter().find(|one| is_error(one.error_code)) {
-                on_error(&topic.name, TopicId(topic.topic_id), Some(failed.index), failed.error_code);
-            }
-        }),
-        Response::Fetch(body) => body.topics.iter().for_each(|topic| {
-            if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error.code())) {
-                on_error(&topic.name, topic.id, Some(failed.partition), failed.error.code());
-            }
-        }),
-        Response::ShareFetch(body) => body.responses.iter().for_each(|topic| {
-            if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error_code)) {
-                on_error("", TopicId(topic.topic_id), Some(failed.partition_index), failed.error_code);
-            }
-        }),
-        Response::ListOffsets(body) => body.topics.iter().for_each(|topic| {
-            if let Some(failed) = topic.partitions.iter().find(|one| is_error(one.error_code)) {
-                on_error(&topic.name, TopicId::NONE, Some(failed.partition_index), failed.error_code);
-            }
-        }),
-        Response::Metadata(body) => body.topics.iter().filter(|topic| is_error(topic.error_code)).for_each(|topic| {
-            let name = topic.name.as_ref().map_or("", |name| name.as_str());
-            on_error(name, TopicId(topic.topic_id), None, topic.error_code);
-        }),
-        _ => {}
-    }
-}
-
-fn first_error(codes: impl IntoIterator<Item = i16>) -> Option<i16> {
-    codes.into_iter().find(|code| is_error(*code))
-}
-
-fn group_error(response: &Response) -> Option<i16> {
-    match response {
-        Response::JoinGroup(body) => first_error([body.error_code]),
-        Response::SyncGroup(body) => first_error([body.error_code]),
-        Response::Heartbeat(body) => first_error([body.error_code]),
-        Response::ConsumerGroupHeartbeat(body) => first_error([body.error_code]),
-        Response::ShareGroupHeartbeat(body) => first_error([body.error_code]),
-        Response::StreamsGroupHeartbeat(body) => first_error([body.error_code]),
-        Response::OffsetFetch(body) => {
-            first_error(body.groups.iter().map(|one| one.error_code).chain([body.error_code]))
-        }
-        Response::OffsetCommit(body) => {
-            first_error(body.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
-        }
-        Response::TxnOffsetCommit(body) => {
-            first_error(body.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
-        }
-        _ => None,
-    }
-}
-
-fn transaction_error(response: &Response) -> Option<i16> {
-    match response {
-        Response::InitProducerId(body) => first_error([body.error_code]),
-        Response::AddOffsetsToTxn(body) => first_error([body.error_code]),
-        Response::EndTxn(body) => first_error([body.error_code]),
-        Response::AddPartitionsToTxn(body) => {
-            let partitions = body.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
-            first_error(partitions.map(|one| one.partition_error_code))
-        }
-        _ => None,
-    }
-}
-
-fn connection_error(response: &Response) -> Option<i16> {
-    match response {
-        Response::SaslHandshake(body) => first_error([body.error_code]),
-        Response::SaslAuthenticate(body) => first_error([body.error_code]),
-        Response::FindCoordinator(body) => {
-            first_error(body.coordinators.iter().map(|one| one.error_code).chain([body.error_code]))
-        }
-        _ => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use kafka_protocol::messages::HeartbeatResponse;
+    use kafkarium_protocol::error::ErrorCode;
 
     fn heartbeat_errors(client: &str, error: ErrorCode) -> Vec<ResponseError> {
         let client = ConnectionIdentity { client_id: client.into(), group: "billing".into(), ..Default::default() };

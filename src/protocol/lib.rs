@@ -24,6 +24,7 @@ pub mod messages;
 pub mod newer_versions;
 pub mod peer;
 pub mod records;
+pub mod response_errors;
 pub mod sasl;
 pub mod schema;
 pub mod share_state;

@@ -153,7 +153,7 @@ async fn stream_partitions(
         if driver.received_bytes() != last_received.0 {
             last_received = (driver.received_bytes(), Instant::now());
         } else if last_received.1.elapsed() > IDLE_TIMEOUT {
-            let reason = driver.last_connection_failure().unwrap_or("no leader answers").to_owned();
+            let reason = driver.last_error().unwrap_or("no leader answers").to_owned();
             let _ =
                 sender.send(Err(format!("no broker has answered for {} s: {reason}", IDLE_TIMEOUT.as_secs()))).await;
             return;

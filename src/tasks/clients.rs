@@ -21,6 +21,7 @@ use kafkarium_workload::one_shot::{OneShotProduceSpec, records_reply};
 use kafkarium_workload::{COMMAND_TIMEOUT, DEMO, LoadRecordSource};
 use std::sync::mpsc;
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// A writer gives up after [`COMMAND_TIMEOUT`], and reports that within this time.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -61,12 +62,14 @@ impl WorkloadLauncher for &WorkloadTasks {
 
     fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply {
         let (done, outcome) = mpsc::channel();
+        let (error_sender, last_error) = watch::channel(None);
         let written = one_shot::produce_once(
             self.shared.connection_config(one_shot::CLIENT_ID),
             OneShotProduceSpec::from_command(produce),
             self.shared.schemas(),
             // With escapes the user gives the bytes.
             if produce.escapes { Vec::new() } else { vec![KeyOrValue::Key, KeyOrValue::Value] },
+            move |error| drop(error_sender.send(Some(error.to_owned()))),
         );
         let task = self.runtime.spawn(async move {
             // The caller may have given up.
@@ -77,7 +80,7 @@ impl WorkloadLauncher for &WorkloadTasks {
             Ok(Err(error)) => error.to_reply(&produce.topic),
             Err(_) => {
                 task.abort();
-                unacknowledged_reply(produce)
+                unacknowledged_reply(produce, last_error.borrow().as_deref())
             }
         }
     }

@@ -55,9 +55,7 @@ pub(super) async fn read_existing_records(
         }
         if last_received.elapsed() > IDLE_TIMEOUT {
             if records.is_empty() {
-                return Err(driver
-                    .last_connection_failure()
-                    .map_or_else(|| "no leader answers".to_owned(), str::to_owned));
+                return Err(driver.last_error().map_or_else(|| "no leader answers".to_owned(), str::to_owned));
             }
             break;
         }

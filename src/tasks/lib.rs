@@ -265,6 +265,7 @@ impl WorkloadTasks {
             OneShotProduceSpec::from_form(draft),
             self.shared.schemas(),
             typed.into_iter().filter_map(|(part, is_typed)| is_typed.then_some(part)).collect(),
+            |_| (),
         );
         let topic = draft.topic.clone();
         let task = self.runtime.spawn(async move {

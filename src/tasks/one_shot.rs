@@ -1,7 +1,7 @@
 //! Runs a single write or read over TCP.
 
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
-use kafkarium_client::producer::ProducerRecord;
+use kafkarium_client::producer::{DeliveryError, ProducerRecord};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord};
 use kafkarium_engine::time::Instant;
 use kafkarium_net::config::ConnectionConfig;
@@ -20,7 +20,8 @@ pub(super) const CLIENT_ID: &str = "kafkarium";
 /// How long one poll may wait.
 const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Writes records and waits for each one's end. The schema files of `schemas` encode their `parts`.
+/// Writes records and waits for each one's end. The schema files of `schemas` encode their `parts`. `on_error` gets
+/// the last error of a broker while records wait.
 ///
 /// # Errors
 /// Why the first one that failed did.
@@ -29,6 +30,7 @@ pub(super) async fn produce_once(
     job: OneShotProduceSpec,
     schemas: Option<Arc<TopicSchemas>>,
     parts: Vec<KeyOrValue>,
+    mut on_error: impl FnMut(&str),
 ) -> Result<ProduceSummary, OneShotError> {
     let is_acks_none = job.acks == Acks::None;
     let mut driver = TcpClientDriver::from_config(OneShotProducer::new(job), config);
@@ -44,10 +46,11 @@ pub(super) async fn produce_once(
         let now_ms = driver.now_ms();
         driver.client.queue_encoded_records(now_ms, wall_ms(), encode)?;
         driver.step(POLL_TIMEOUT).await;
+        driver.last_error().inspect(|error| on_error(error));
         driver.client.collect_deliveries().map_err(|error| {
-            let connection =
-                driver.last_connection_failure().map(|failure| format!(" ({failure})")).unwrap_or_default();
-            OneShotError { reason: format!("{error}{connection}"), code: error.code() }
+            let last_error = driver.last_error().filter(|_| error == DeliveryError::TimedOut(None));
+            let last_error = last_error.map(|error| format!(" ({error})")).unwrap_or_default();
+            OneShotError { reason: format!("{error}{last_error}"), code: error.code() }
         })?;
         if let Some(written) = driver.client.summary().cloned() {
             if is_acks_none {
@@ -81,7 +84,7 @@ pub(super) async fn consume_until_done(
     while !driver.client.is_done() {
         let now = Instant::from_millis(driver.now_ms());
         driver.step(driver.client.next_poll_at().duration_since(now).min(POLL_TIMEOUT)).await;
-        let failure = driver.last_connection_failure().map(str::to_owned);
+        let failure = driver.last_error().map(str::to_owned);
         let now = Instant::from_millis(driver.now_ms());
         while let Some(fetched) = driver.client.take_fetched(now) {
             let texts = decode_records(fetched.clone(), filter_schemas).await;

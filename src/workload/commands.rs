@@ -77,9 +77,10 @@ pub fn audit_printed_records(ledger: &mut Ledger, consume: &ConsumeOptions, reco
 }
 
 /// The reply to a `produce` whose records were not acknowledged in its time.
-pub fn unacknowledged_reply(produce: &ProduceRecordsCommandArgs) -> Reply {
+pub fn unacknowledged_reply(produce: &ProduceRecordsCommandArgs, last_error: Option<&str>) -> Reply {
     let time = produce.within.map_or_else(|| "time".to_owned(), format_duration_arg);
-    Reply::timed_out(format!("{}: not acknowledged in {time}", produce.topic))
+    let cause = last_error.map(|error| format!(" ({error})")).unwrap_or_default();
+    Reply::timed_out(format!("{}: not acknowledged in {time}{cause}", produce.topic))
 }
 
 /// Says that writing has created a topic.

@@ -197,6 +197,12 @@ impl OneShotProducer {
         Ok(())
     }
 
+    /// The last error of a broker for the records that wait.
+    pub fn last_error(&self) -> Option<ErrorCode> {
+        let PlainOrHangingProducer::Plain(producer) = &self.producer else { return None };
+        producer.last_error()
+    }
+
     /// What was written, once all of it is.
     pub fn summary(&self) -> Option<&ProduceSummary> {
         let is_written = match &self.producer {

@@ -5,7 +5,9 @@
 /// Whether `printed` is the `expected` output. With `varies`, numbers and ids may differ.
 pub(crate) fn is_expected(expected: &[String], printed: &str, varies: bool) -> bool {
     let expected: Vec<String> = expected.iter().map(|line| normalize(line, varies)).collect();
-    let printed: Vec<String> = printed.lines().map(|line| normalize(line, varies)).collect();
+    // On a busy machine any command may report that it waits.
+    let printed: Vec<String> =
+        printed.lines().filter(|line| !line.starts_with("Waiting: ")).map(|line| normalize(line, varies)).collect();
     lines_match(&as_strs(&expected), &as_strs(&printed))
 }
 

@@ -30,7 +30,7 @@ use kafkarium_command::record_filter::{self, RecordFilter};
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_net::wall_ms;
 use kafkarium_tasks::transfer::CopyOrResendOutcome;
-use kafkarium_tasks::transfer::copy::{self, TopicCopyOptions, TopicCopyTaskStatus};
+use kafkarium_tasks::transfer::copy::{self, TopicCopyOptions};
 use lock::{TopicCopyLock, fetch_stored_progress};
 use patterns::{TopicRenameRule, WildcardNamePattern};
 use plan::{CrossClusterCopyPlan, TopicCopyPlan};
@@ -291,9 +291,9 @@ impl CopyArgs {
             options.transactional_id.clone_from(&lock.transactional_id);
             let mut copier = TopicCopier::new(self.build_partition_tasks(plan, groups, clusters)?);
             let before = sum_next_offsets(&copier);
-            let mut on_progress = |status: TopicCopyTaskStatus<'_>| {
-                progress.print_if_due(status, start, self.follow);
-                sync.iter().for_each(|sync| sync.translate_pending(|from| status.copier.partition_copy(from)));
+            let mut on_progress = |copier: &TopicCopier| {
+                progress.print_if_due(copier, start, self.follow);
+                sync.iter().for_each(|sync| sync.translate_pending(|from| copier.partition_copy(from)));
             };
             let end =
                 runtime.block_on(copy::run_copy(&options, &mut copier, &lock.topic_lock, &shutdown, &mut on_progress));

@@ -1,13 +1,11 @@
 //! The progress of a copy: one line that is updated in a terminal, and a line now and then elsewhere.
 
-use crate::cli::progress::{CliProgressPrinter, CliStallNotifier, format_eta, format_rate, reporting_interval};
-use kafkarium_client::copying::PartitionCopySpec;
-use kafkarium_tasks::transfer::copy::TopicCopyTaskStatus;
+use crate::cli::progress::{CliProgressPrinter, format_eta, format_rate, reporting_interval};
+use kafkarium_client::copying::{PartitionCopySpec, TopicCopier};
 
 /// Prints the progress of a copy to standard error.
 pub(crate) struct CopyProgressPrinter {
     timer: CliProgressPrinter,
-    stall: CliStallNotifier,
     /// The offsets that were already copied at the start.
     initial_done: u64,
 }
@@ -22,23 +20,21 @@ fn copied_and_total_offsets(copy: &PartitionCopySpec, start: i64) -> (u64, u64) 
 impl CopyProgressPrinter {
     /// Nothing was shown yet.
     pub(crate) fn new() -> CopyProgressPrinter {
-        let (timer, stall) = (CliProgressPrinter::new(reporting_interval()), CliStallNotifier::new("Nothing has come"));
-        CopyProgressPrinter { timer, stall, initial_done: u64::MAX }
+        CopyProgressPrinter { timer: CliProgressPrinter::new(reporting_interval()), initial_done: u64::MAX }
     }
 
     /// Prints the progress, if it is time. `start` is the first offset of each partition.
     pub(crate) fn print_if_due(
         &mut self,
-        status: TopicCopyTaskStatus<'_>,
+        copier: &TopicCopier,
         start: impl Fn(&PartitionCopySpec) -> i64,
         follows: bool,
     ) {
-        let copies = || status.copier.partition_copies().map(|(_, copy)| copy);
+        let copies = || copier.partition_copies().map(|(_, copy)| copy);
         let (done, all) = copies()
             .map(|copy| copied_and_total_offsets(copy, start(copy)))
             .fold((0, 0), |a, b| (a.0 + b.0, a.1 + b.1));
         self.initial_done = self.initial_done.min(done);
-        self.stall.report_if_stalled(status.received + done, || status.last_error.map(str::to_owned));
         self.timer.print_if_due(|elapsed| {
             let copied: u64 = copies().map(|copy| copy.progress.copied).sum();
             let rate = (done - self.initial_done) as f64 / elapsed.as_secs_f64();

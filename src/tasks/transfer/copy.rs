@@ -47,17 +47,6 @@ pub struct TopicCopyOptions {
     pub filter: RecordFilter,
 }
 
-/// The progress that is shown.
-#[derive(Debug, Clone, Copy)]
-pub struct TopicCopyTaskStatus<'a> {
-    /// How far it has come.
-    pub copier: &'a TopicCopier,
-    /// Bytes that the original's brokers have sent.
-    pub received: u64,
-    /// Why the last connection to the original, or to the copy, failed.
-    pub last_error: Option<&'a str>,
-}
-
 /// Copies until everything is done, it fails, or `is_ending` becomes true. What it writes is committed only while its
 /// `lock` holds. `on_progress` is called after every poll.
 pub async fn run_copy(
@@ -65,7 +54,7 @@ pub async fn run_copy(
     copier: &mut TopicCopier,
     lock: &GroupBackedTopicLock,
     is_ending: &AtomicBool,
-    on_progress: &mut dyn FnMut(TopicCopyTaskStatus<'_>),
+    on_progress: &mut dyn FnMut(&TopicCopier),
 ) -> CopyOrResendOutcome {
     let mut source = TcpClientDriver::from_config(new_source_consumer(copier), options.from.clone());
     let mut target = TcpClientDriver::from_config(new_transfer_producer(&options.transactional_id), options.to.clone());
@@ -124,8 +113,7 @@ pub async fn run_copy(
                 Err(reason) => return CopyOrResendOutcome::Failed(reason),
             }
         }
-        let last_error = source.last_connection_failure().or(target.last_connection_failure());
-        on_progress(TopicCopyTaskStatus { copier, received: source.received_bytes(), last_error });
+        on_progress(copier);
     }
 }
 

@@ -14,6 +14,7 @@ use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, ProduceRecordsCommandArgs, Reply,
 };
 use kafkarium_engine::time::Instant;
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::inventory::{ClusterInventory, WorkloadInventory};
 use kafkarium_view::ledger::WorkloadId;
@@ -109,12 +110,14 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         let timeout_ms = produce.within.and_then(|within| u64::try_from(within.as_millis()).ok());
         let timeout_ms = timeout_ms.unwrap_or(ONE_SHOT_TIMEOUT_MS).min(ONE_SHOT_TIMEOUT_MS);
         let Some(SimWorkloadClient::Writer(writer)) = run_until_client_done(self.0, id, timeout_ms) else {
-            return unacknowledged_reply(produce);
+            return unacknowledged_reply(produce, None);
         };
         match (writer.outcome.clone(), writer.client().summary()) {
             (Some(Ok(())), Some(written)) => written.to_reply(topic),
             (Some(Err(reason)), _) => Reply::failed(format!("{topic}: {reason}")),
-            _ if produce.within.is_some() => unacknowledged_reply(produce),
+            _ if produce.within.is_some() => {
+                unacknowledged_reply(produce, writer.client().last_error().map(ErrorCode::name))
+            }
             _ => Reply::timed_out(format!("{topic}: not acknowledged in {} s", COMMAND_TIMEOUT.as_secs())),
         }
     }
