@@ -8,7 +8,10 @@
 //! same data. No message contains a command's input, which may be a password.
 
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::{Cli, CliCommand, input, output};
+use super::init_progress::{CommandChecksums, CommandState, InitProgress};
+use super::own_clusters::CLUSTER_NOTICE;
+use super::progress::{WAIT_NOTICE, with_wait_notice};
+use super::{Cli, CliCommand, habits, input, output};
 use kafkarium_client::secret::Secret;
 use kafkarium_command::TopicCommand;
 use kafkarium_config::security::client_files::CA_FILE;
@@ -16,7 +19,6 @@ use kafkarium_live::LiveCluster;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_storage::durable_file;
 use kafkarium_text::FileSizeLimit;
-use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
@@ -26,11 +28,24 @@ use std::time::Duration;
 
 /// The file in the data folder with the checksums of the commands that have succeeded.
 const DONE_FILE: &str = "init.json";
-/// The commands that a file can have. The others start a cluster or need a terminal.
-const COMMANDS: [&str; 16] = [
-    "acl", "acls", "config", "copy", "ctl", "group", "groups", "produce", "quotas", "schema", "schemas", "sql",
-    "status", "topic", "topics", "users",
+/// The commands that a file cannot have: they start a cluster, need a terminal, or have no use for one.
+const REFUSED_COMMANDS: [&str; 13] = [
+    "up",
+    "serve",
+    "check",
+    "attach",
+    "open",
+    "sim",
+    "play",
+    "replay",
+    "data",
+    "lessons",
+    "handout",
+    "completions",
+    "man",
 ];
+/// How many records of a topic are searched for the input of a command.
+const SEARCHED_RECORDS: &str = "10000";
 /// How often a running command is checked for its end and for a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -47,20 +62,23 @@ pub(crate) struct InitTarget {
     pub keeps_data: bool,
 }
 
-/// The content of [`DONE_FILE`].
-#[derive(Default, Serialize, Deserialize)]
-struct InitProgress {
-    /// The CRC32C of the arguments of each command that has succeeded.
-    checksums: Vec<u32>,
-}
-
 struct InitCommand {
     /// Its first line, from 1.
     line: usize,
     args: Vec<String>,
     input: String,
-    /// Its subcommand of `topics`, if it is one for the cluster that starts.
-    topic_command: Option<TopicCommand>,
+    parsed: CliCommand,
+}
+
+impl InitCommand {
+    fn checksums(&self) -> CommandChecksums {
+        // The checksum of a password would help to guess it.
+        let input = if matches!(self.parsed, CliCommand::Users(_)) { "" } else { &self.input };
+        CommandChecksums {
+            args: crc32c::crc32c(self.args.join("\0").as_bytes()),
+            input: crc32c::crc32c(input.as_bytes()),
+        }
+    }
 }
 
 /// The commands of a file.
@@ -90,34 +108,72 @@ impl InitFile {
         let stored =
             if target.keeps_data { durable_file::read_json_or_backup(&done_path).map_err(failed)? } else { None };
         let mut done: InitProgress = stored.unwrap_or_default();
-        // A file may have the same command twice.
-        let mut earlier = done.checksums.clone();
-        for command in &self.commands {
-            let checksum = crc32c::crc32c(command.args.join("\0").as_bytes());
-            if let Some(index) = earlier.iter().position(|other| *other == checksum) {
-                earlier.swap_remove(index);
+        let save = |done: &InitProgress| match target.keeps_data {
+            true => durable_file::write_json_with_backup(&done_path, done).map_err(failed),
+            false => Ok(()),
+        };
+        let before = done.clone();
+        let checksums: Vec<_> = self.commands.iter().map(InitCommand::checksums).collect();
+        let states =
+            done.reconcile(&checksums, |index| self.has_written(&self.commands[index], target, cluster, shutdown));
+        if shutdown.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        if done != before {
+            save(&done)?;
+        }
+        for (command, state) in self.commands.iter().zip(states) {
+            let location = format!("{}, line {}", self.path.display(), command.line);
+            let doubt = match state {
+                CommandState::Done => continue,
+                CommandState::New => None,
+                CommandState::Edited => Some("it has run with another input"),
+                CommandState::Ambiguous => Some("it or a line with the same arguments has run"),
+            };
+            if let Some(doubt) = doubt {
+                output::print_notice(&format!(
+                    "kafkarium: warning: {location} is skipped, because {doubt}: if it is new, run it by hand"
+                ));
                 continue;
             }
-            let location = format!("{}, line {}", self.path.display(), command.line);
-            let ended = match command.topic_command.as_ref().and_then(|create| target.check_existing_topic(create)) {
+            let ended = match target.check_existing_topic(&command.parsed) {
                 Some(ended) => Ok(Some(ended)),
-                None => self.run_command(command, target, cluster, shutdown),
+                None => with_wait_notice(
+                    || format!("{location} has not ended"),
+                    || self.run_command(command, target, cluster, shutdown),
+                ),
             };
             let Some((code, printed)) = ended.map_err(|error| CliError::internal(format!("{location}: {error}")))?
             else {
                 return Ok(());
             };
+            let is_result = |line: &&str| !line.starts_with(CLUSTER_NOTICE) && !line.starts_with(WAIT_NOTICE);
+            let printed = printed.lines().filter(is_result).collect::<Vec<_>>().join("\n");
             let printed = printed.trim().trim_start_matches("kafkarium: ");
             if code != ExitStatus::Done {
                 return Err(CliError::new(code, format!("{location}: {printed}")));
             }
             output::print_notice(&format!("kafkarium: {location}: {}", printed.lines().next().unwrap_or("done")));
-            done.checksums.push(checksum);
-            if target.keeps_data {
-                durable_file::write_json_with_backup(&done_path, &done).map_err(failed)?;
-            }
+            done.push(command.checksums());
+            save(&done)?;
         }
         Ok(())
+    }
+
+    /// Whether a command is a `produce` whose topic has each line of its input as a record.
+    fn has_written(
+        &self,
+        command: &InitCommand,
+        target: &InitTarget,
+        cluster: &LiveCluster,
+        shutdown: &AtomicBool,
+    ) -> bool {
+        let CliCommand::Produce(produce) = &command.parsed else { return false };
+        let args = ["consume", &produce.topic, "--max", SEARCHED_RECORDS].map(str::to_owned).to_vec();
+        let Ok(Cli { verb: parsed }) = parse_command(&args) else { return false };
+        let consume = InitCommand { line: command.line, args, input: String::new(), parsed };
+        let Ok(Some((_, values))) = self.run_command(&consume, target, cluster, shutdown) else { return false };
+        command.input.lines().all(|line| values.lines().any(|value| value == line))
     }
 
     /// Returns the exit status and the output of a command. `None`: a shutdown has ended it.
@@ -136,6 +192,10 @@ impl InitFile {
         process.args(&command.args).current_dir(std::path::absolute(&self.path)?.parent().unwrap_or(Path::new("/")));
         process.stdin(stdin).stdout(Stdio::from(printed.try_clone()?)).stderr(printed.try_clone()?);
         target.export(&mut process);
+        if matches!(command.parsed, CliCommand::Ctl(_)) {
+            // The socket names the cluster. The servers may be those of an internal listener, which `ctl` does not know.
+            process.env_remove("KAFKARIUM_BOOTSTRAP");
+        }
         let mut child = process.spawn()?;
         cluster.admit_process(child.id());
         let status = loop {
@@ -162,7 +222,9 @@ fn own_program() -> io::Result<PathBuf> {
 
 impl InitTarget {
     /// The exit status and the output of a `topics create` whose topic exists. `None`: the command has to run.
-    fn check_existing_topic(&self, create: &TopicCommand) -> Option<(ExitStatus, String)> {
+    fn check_existing_topic(&self, command: &CliCommand) -> Option<(ExitStatus, String)> {
+        let CliCommand::Topics(topics) = command else { return None };
+        let create = (!topics.cluster.is_named()).then_some(&topics.verb)?;
         let TopicCommand::Create { name, .. } = create else { return None };
         let mut transport = TcpTransport::new(&self.bootstrap_servers, "kafkarium").ok()?;
         Some(match kafkarium_admin::find_topic_difference(create, &mut transport).ok()? {
@@ -209,11 +271,8 @@ fn parse_commands(text: &str) -> Result<Vec<InitCommand>, String> {
             }
         }
         if !args.is_empty() {
-            let topic_command = match parse_command(&args).map_err(invalid)?.verb {
-                CliCommand::Topics(topics) if !topics.cluster.is_named() => Some(topics.verb),
-                _ => None,
-            };
-            commands.push(InitCommand { line, args, input, topic_command });
+            let parsed = parse_command(&args).map_err(invalid)?.verb;
+            commands.push(InitCommand { line, args, input, parsed });
         }
     }
     Ok(commands)
@@ -231,13 +290,13 @@ fn take_input_marker(args: &mut Vec<String>) -> Option<String> {
 }
 
 fn parse_command(args: &[String]) -> Result<Cli, String> {
-    if !COMMANDS.contains(&args[0].as_str()) {
+    let grammar = super::build_clap_command();
+    let verb = habits::with_command_first(args.to_vec()).remove(0);
+    let command = grammar.find_subcommand(&verb).or_else(|| grammar.find_subcommand("ctl")?.find_subcommand(&verb));
+    if command.is_none_or(|command| REFUSED_COMMANDS.contains(&command.get_name())) {
         // The line may be a password below a command without `<<`.
-        return Err(
-            "write one of the commands acls, config, copy, ctl, group, produce, quotas, schemas, sql, status, topics \
-                    and users; the input of a command follows `<<END`"
-                .to_owned(),
-        );
+        let reason = "write one of the commands for a running cluster, such as topics, produce or kill";
+        return Err(format!("{reason}; the input of a command follows `<<END`"));
     }
     let line: Vec<OsString> =
         std::iter::once("kafkarium").chain(args.iter().map(String::as_str)).map(Into::into).collect();

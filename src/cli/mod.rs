@@ -27,6 +27,7 @@ mod host;
 mod http;
 mod incident;
 mod init_file;
+mod init_progress;
 mod input;
 mod lessons;
 pub mod manual;
