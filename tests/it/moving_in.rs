@@ -112,6 +112,23 @@ fn init_commands_run_once_and_before_the_cluster_is_ready() {
 }
 
 #[test]
+fn a_new_block_of_init_runs_and_one_of_an_earlier_version_does_not() {
+    let block = |value: &str| format!("produce orders <<END\n{value}\nEND\n");
+    let write = |folder: &Path, text: String| fs::write(folder.join("init"), text).expect("written");
+    let mut server = ServerProcess::start_on(1, &["--init=init"], |folder| write(folder, block("old")));
+    server.stop_process();
+    let earlier = format!(r#"{{"checksums": [{}]}}"#, crc32c::crc32c(b"produce\0orders"));
+    for name in ["data/init.json", "data/init.json.copy"] {
+        fs::write(server.folder().join(name), &earlier).expect("written");
+    }
+    write(server.folder(), block("new") + &block("old") + "kill 1\n");
+    server.start_process();
+    server.ctl("expect alive = 0");
+    server.ctl("start 1");
+    assert_eq!(server.ctl("consume orders"), "orders-0@0 old\norders-0@1 new");
+}
+
+#[test]
 fn a_failed_init_command_ends_the_start_with_its_line() {
     let home = tempfile::tempdir().expect("a folder");
     fs::write(home.path().join("init"), "# The shop\ntopics create orders --replicas 5\n").expect("written");

@@ -3,8 +3,10 @@
 mod environment;
 mod files;
 mod habits;
+mod target_cluster;
 mod teaching;
 mod text;
+mod waits;
 
 use crate::child_process::{ChildProcess, run_with_input};
 use kafkarium::cli::exit::ExitStatus;

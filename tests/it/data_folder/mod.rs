@@ -1,7 +1,9 @@
 //! The data folder of the real program: after each command that touches it, clients read what they wrote.
 
 pub mod compaction;
+mod demo;
 mod model;
+mod projects;
 
 use crate::support::{ServerProcess, eventually, kafkarium_command};
 

@@ -3,10 +3,16 @@
 //! `FOLDER_SEEDS` runs of `FOLDER_STEPS` steps each, from `FOLDER_SEED` on.
 
 use super::compaction::compact_without_checksums;
+use super::projects::{run_project, write_project};
 use super::run;
-use crate::child_process::ChildProcess;
+use crate::child_process::{ChildProcess, run_with_input};
 use crate::formats::{client_config, read_contents};
-use crate::support::{ServerProcess, TIMEOUT, env_number, eventually, free_ports, kafkarium_command};
+use crate::support::{
+    ServerProcess, SimulatedDisk, TIMEOUT, env_number, eventually, free_ports, kafkarium_command, open_data_dir,
+    start_live_cluster, tolerant_flags,
+};
+use kafkarium_command::{DEMO_TOPICS, parse_line};
+use kafkarium_config::options::ClusterOptions;
 use kafkarium_engine::prng::Prng;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
@@ -16,13 +22,17 @@ use std::collections::BTreeMap;
 use std::process::Stdio;
 use std::time::Duration;
 
-const TOPICS: [&str; 3] = ["orders", "payments", "clicks"];
+/// Two of them have the names of the demo's topics.
+const TOPICS: [&str; 3] = ["orders", "payments", "invoices"];
 const PARTITIONS: i32 = 2;
 /// The topic that the lines of `--init` write to.
 const INIT_TOPIC: &str = "init";
 const HOUR_MS: i64 = 3_600_000;
 /// The age of the first records, in hours. After each expiry new records are an hour younger.
 const FIRST_AGE_HOURS: i64 = 1_000;
+/// Without this option of a cluster's first start, all records are too old.
+const LONG_RETENTION: &str = "--set=log.retention.hours=2000";
+const MIB: u64 = 1024 * 1024;
 
 /// What a client finds in a partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -70,10 +80,17 @@ enum OfflineStep {
     AddInitLine,
     /// A cluster in memory runs in the folder.
     RunInMemory,
+    /// A compose project runs without `--data`, while the folder is the default one.
+    RunOtherProject,
+    RunDemo,
+    /// The next start has none of the earlier settings.
+    OmitSettings,
+    /// A compacted topic has filled the disk, and its compaction frees it.
+    CompactOnFullDisk,
     Reset,
 }
 
-const STEPS: [Step; 18] = [
+const STEPS: [Step; 22] = [
     Step::Produce,
     Step::CommitOffset,
     Step::DeleteTopic,
@@ -91,6 +108,10 @@ const STEPS: [Step; 18] = [
     Step::Restart(OfflineStep::AddLogDir),
     Step::Restart(OfflineStep::AddInitLine),
     Step::Restart(OfflineStep::RunInMemory),
+    Step::Restart(OfflineStep::RunOtherProject),
+    Step::Restart(OfflineStep::RunDemo),
+    Step::Restart(OfflineStep::OmitSettings),
+    Step::Restart(OfflineStep::CompactOnFullDisk),
     Step::Restart(OfflineStep::Reset),
 ];
 
@@ -110,7 +131,10 @@ struct FolderRun {
 impl FolderRun {
     fn start(seed: u64) -> FolderRun {
         FolderRun {
-            server: ServerProcess::start(&[]),
+            server: ServerProcess::start_on(3, &[LONG_RETENTION], |home| {
+                std::fs::create_dir_all(home.join(".local/share")).expect("created");
+                std::os::unix::fs::symlink(home.join("data"), home.join(".local/share/kafkarium")).expect("linked");
+            }),
             rng: Prng::new(seed),
             model: ClusterModel::new(),
             brokers: 3,
@@ -154,7 +178,7 @@ impl FolderRun {
     }
 
     fn produce(&mut self, topic: &str) {
-        let create = format!("topic create {topic} --partitions {PARTITIONS} --config retention.ms=-1");
+        let create = format!("topic create {topic} --partitions {PARTITIONS}");
         if !self.model.contains_key(topic)
             && let Err(reason) = self.server.try_ctl(&create)
         {
@@ -218,19 +242,30 @@ impl FolderRun {
     }
 
     fn restart(&mut self, offline: OfflineStep) {
+        if offline == OfflineStep::RunDemo {
+            self.produce(TOPICS[0]);
+        } else if offline == OfflineStep::CompactOnFullDisk {
+            self.server.ctl("topic create state --set cleanup.policy=compact --set segment.bytes=500000 --set min.compaction.lag.ms=3600000");
+            self.server.ctl("produce state --key one --size 100KiB --count 60");
+        }
         if self.rng.chance(1, 2) {
             self.server.kill_process()
         } else {
             self.server.stop_process()
         }
         self.change_folder(offline);
-        let options = ["--durability=sync", "--racks=a,b,c", "--set=log.retention.hours=2000", "--brokers=3"];
+        let options = ["--durability=sync", "--racks=a,b,c", LONG_RETENTION, "--brokers=3"];
         let mut flags: Vec<String> = options.into_iter().filter(|_| self.rng.chance(1, 3)).map(Into::into).collect();
         flags.extend(self.rng.chance(1, 3).then(|| format!("--secure={}", self.secure_port)));
         flags.extend((offline == OfflineStep::AddLogDir).then(|| format!("--log-dirs={}", self.log_dirs)));
         if offline == OfflineStep::AddInitLine || self.rng.chance(1, 2) {
             std::fs::write(self.server.folder().join("init"), self.init_lines.concat()).expect("written");
             flags.push("--init=init".to_owned());
+        }
+        match offline {
+            OfflineStep::Reset => flags.push(LONG_RETENTION.to_owned()),
+            OfflineStep::OmitSettings => flags = vec!["--set=log.retention.check.interval.ms=50".to_owned()],
+            _ => {}
         }
         println!("  starts with {flags:?}");
         self.server.start_process_with(self.brokers, flags);
@@ -265,6 +300,13 @@ impl FolderRun {
                 run(&self.server, &["produce", TOPICS[0], "-b", &self.server.bootstrap(), "--value", "in memory"]);
                 self.server.stop_process();
             }
+            OfflineStep::RunOtherProject => {
+                write_project(self.server.folder(), "other", "KAFKA_LOG_RETENTION_HOURS: 1");
+                run_project(self.server.folder(), "other", "produce orders --value other");
+            }
+            OfflineStep::RunDemo => self.run_demo(),
+            OfflineStep::OmitSettings => {}
+            OfflineStep::CompactOnFullDisk => self.compact_on_full_disk(),
             OfflineStep::Reset => {
                 run(&self.server, &["data", "reset", "--yes", "--data=data"]);
                 (self.brokers, self.log_dirs) = (3, 1);
@@ -272,6 +314,36 @@ impl FolderRun {
                 self.init_lines.clear();
             }
         }
+    }
+
+    /// Opens the console as the README does, and deletes the topics that the demo has created.
+    fn run_demo(&self) {
+        let created = DEMO_TOPICS.iter().filter(|(name, _)| !self.model.contains_key(*name));
+        let deletions: String = created.map(|(name, _)| format!("topic delete {name}\nyes\n")).collect();
+        let mut command = kafkarium_command(self.server.folder());
+        command.args(["up", "--plain", "--port", &self.server.port(1).to_string()]).args(tolerant_flags());
+        let output = run_with_input(&mut command, format!("wait acked > 50 --within 60s\nproduce stop\n{deletions}"));
+        assert!(output.status.success(), "{output:?}");
+    }
+
+    /// The brokers run in this process, because a real small disk needs privileges.
+    fn compact_on_full_disk(&self) {
+        // No other space can return afterwards.
+        run(&self.server, &["data", "compact", "--data=data"]);
+        let folder = self.server.folder().join("data").canonicalize().expect("a path");
+        // The reserve is a quarter of it.
+        let disk = SimulatedDisk::new(&folder, 96 * MIB);
+        disk.leave_free(22 * MIB);
+        let brokers = u8::try_from(self.brokers).expect("few");
+        let cluster = start_live_cluster(&folder, ClusterOptions { brokers, ..ClusterOptions::default() });
+        for line in ["topic alter state --set min.compaction.lag.ms=0", "produce state --key two", "topic delete state"]
+        {
+            let reply = cluster.execute(parse_line(line).expect("a command"));
+            assert!(reply.is_success(), "{line}: {reply:?}");
+        }
+        cluster.shut_down();
+        drop(cluster);
+        drop(open_data_dir(&folder).expect("it is released"));
     }
 
     fn read_cluster(&self) -> ClusterModel {
