@@ -14,7 +14,7 @@ use kafkarium_command::racks::Racks;
 use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
 use kafkarium_compose::{ComposeCluster, ComposeError, ComposeRequest};
 use kafkarium_config::options::{
-    ClusterOptions, DataDirLocation, Durability, ExtraAdvertisedListener, ExtraListenerOptions,
+    ClusterOptions, DataDirLocation, Durability, ExtraAdvertisedListener, ExtraListenerOptions, TOLERANT_TIMEOUTS_MS,
 };
 use kafkarium_config::project_folder::ProjectFolder;
 use kafkarium_config::server_config::{self, BrokerSettings, ContainerFiles};
@@ -31,8 +31,22 @@ const COMPOSE_REMEDY: &str = "\n--set VARIABLE=VALUE changes a variable of the b
 pub(crate) enum TimingArg {
     /// Short timeouts: a failover takes less than a second
     Lab,
+    /// The same for a busy machine: a failover takes three seconds
+    Tolerant,
     /// Kafka's defaults
     Kafka,
+}
+
+impl TimingArg {
+    /// Sets the preset. The settings of the options override it.
+    pub(crate) fn apply(self, options: &mut ClusterOptions) {
+        options.timing = if self == TimingArg::Kafka { Timing::Kafka } else { Timing::Lab };
+        if self == TimingArg::Tolerant {
+            let timeouts = TOLERANT_TIMEOUTS_MS
+                .map(|(key, timeout_ms)| KeyValueArg { key: key.to_owned(), value: timeout_ms.to_string() });
+            options.settings.splice(..0, timeouts);
+        }
+    }
 }
 
 /// `--durability`.
@@ -66,7 +80,7 @@ pub(crate) struct LiveClusterArgs {
     #[arg(value_parser = clap::value_parser!(u8).range(1..=8))]
     pub log_dirs: Option<u8>,
     /// The defaults of timeouts and intervals
-    #[arg(long, value_enum, default_value_t = TimingArg::Lab, help_heading = "Cluster")]
+    #[arg(long, value_enum, default_value_t = TimingArg::Lab, env = "KAFKARIUM_TIMING", help_heading = "Cluster")]
     pub timing: TimingArg,
     /// Speed of the cluster's clock: 0.1 to 1, for a simulated cluster 0.01 to 1000
     #[arg(long, value_name = "SPEED", default_value = "1", help_heading = "Cluster")]
@@ -252,6 +266,7 @@ impl LiveClusterArgs {
         let remedy = if self.compose.is_empty() { "" } else { COMPOSE_REMEDY };
         let options = server_config::apply_settings(options, imported);
         let mut options = options.map_err(|error| CliError::usage(format!("{error}{remedy}")))?;
+        self.timing.apply(&mut options);
         if let Some(folder) = project_folder {
             self.use_project_folder(folder, &mut options);
         }
@@ -282,10 +297,6 @@ impl LiveClusterArgs {
             None if self.ephemeral => Durability::Memory,
             None => Durability::Process,
         };
-        let timing = match self.timing {
-            TimingArg::Lab => Timing::Lab,
-            TimingArg::Kafka => Timing::Kafka,
-        };
         ClusterOptions {
             controllers: self.controllers,
             racks: self.racks.clone(),
@@ -297,7 +308,6 @@ impl LiveClusterArgs {
             listeners: self.secure.map(|port| ExtraListenerOptions::sasl_ssl(port, self.port)).into_iter().collect(),
             is_secure: self.secure.is_some(),
             durability,
-            timing,
             settings: self.settings.clone(),
             data_location,
             memory_limit: self.memory_limit,

@@ -8,6 +8,7 @@
 use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
+use super::host::TimingArg;
 use super::http::{HttpArgs, RegistryServerArgs};
 use super::input::{read_stdin_line, read_text_file};
 use super::open::OpenTarget;
@@ -66,6 +67,9 @@ pub(crate) struct PlayLessonArgs {
     /// Play on real brokers instead of a simulated cluster; with --check only lessons with `live: true`
     #[arg(long)]
     live: bool,
+    /// With --live, the defaults of timeouts and intervals [default: those of the lesson]
+    #[arg(long, value_enum, requires = "live")]
+    timing: Option<TimingArg>,
     /// Play on an existing cluster, such as Apache Kafka: only lessons that can run there, with topics of their own
     #[arg(long, requires = "check", conflicts_with = "live")]
     attached: bool,
@@ -137,7 +141,7 @@ impl PlayLessonArgs {
         if lesson.plan.is_some() {
             return Err(CliError::usage(format!("{}: the run of a seed is only simulated", lesson.file)));
         }
-        let options = ClusterOptions {
+        let mut options = ClusterOptions {
             brokers: lesson.brokers,
             racks: Some(kafkarium_player::lesson_racks(lesson)),
             timing: lesson.timing,
@@ -151,6 +155,9 @@ impl PlayLessonArgs {
             is_secure: lesson.is_secure,
             ..ClusterOptions::default()
         };
+        if let Some(timing) = self.timing {
+            timing.apply(&mut options);
+        }
         let data = DataDir::open(&options.data_location).map_err(CliError::from)?;
         let cluster =
             LiveCluster::start(options, data).map_err(|error| CliError::new(ExitStatus::Io, error.to_string()))?;

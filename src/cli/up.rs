@@ -2,7 +2,7 @@
 
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::host::LiveClusterArgs;
+use super::host::{LiveClusterArgs, TimingArg};
 use super::incident::ClassArgs;
 use super::ready_file::ReadyFile;
 use super::schema_files::SchemaFileArgs;
@@ -33,14 +33,13 @@ const READY_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Options without a use in a simulated cluster, which are refused.
-const SIM_CONFLICTS: [&str; 20] = [
+const SIM_CONFLICTS: [&str; 19] = [
     "incident",
     "data",
     "config",
     "compose",
     "ready_file",
     "controllers",
-    "timing",
     "settings",
     "port",
     "listen",
@@ -209,6 +208,10 @@ impl UpArgs {
     fn run_simulated(&self) -> CliResult {
         let seed = self.seed.unwrap_or_else(replay::random_seed);
         let racks = self.host.racks.clone().unwrap_or_default();
+        // A simulated cluster tolerates any machine, so the variable of a build server is no error.
+        if self.host.timing == TimingArg::Kafka {
+            return Err(CliError::usage("--timing kafka cannot be used with --sim"));
+        }
         if self.host.init.is_some() {
             return Err(CliError::usage("--init needs brokers with ports: a simulated cluster has none"));
         }

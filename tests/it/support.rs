@@ -7,7 +7,7 @@ use crate::child_process::ChildProcess;
 use kafkarium::kit::{Builder, Cluster};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_config::data_dir::{DataDir, DataDirError};
-use kafkarium_config::options::{ClusterOptions, DataDirLocation};
+use kafkarium_config::options::{ClusterOptions, DataDirLocation, TOLERANT_TIMEOUTS_MS};
 use kafkarium_live::LiveCluster;
 use kafkarium_storage::files::{self, DirectoryWatchGuard, DiskSpace};
 use rustix::process::Signal;
@@ -22,17 +22,6 @@ use std::time::{Duration, Instant};
 
 /// How long anything may take on a machine that has other things to do.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
-
-/// The timeouts of real brokers in tests, in milliseconds. With the defaults, a thread that waits 300 ms for a core causes an election,
-/// and 600 ms fence its broker. Heartbeats and retries keep their short intervals, so only the detection of a failure takes longer.
-const TOLERANT_TIMEOUTS_MS: [(&str, u64); 6] = [
-    ("broker.session.timeout.ms", 3_000),
-    ("controller.quorum.election.timeout.ms", 400),
-    ("controller.quorum.fetch.timeout.ms", 1_500),
-    ("controller.quorum.request.timeout.ms", 1_500),
-    ("replica.lag.time.max.ms", 5_000),
-    ("replica.socket.timeout.ms", 5_000),
-];
 
 /// The tolerant timeouts as options of `serve` and `up`.
 pub fn tolerant_flags() -> impl Iterator<Item = String> {

@@ -13,16 +13,6 @@ use std::sync::{Arc, Mutex};
 const ROWS: NonZero<u16> = NonZero::new(36).expect("not 0");
 const COLUMNS: NonZero<u16> = NonZero::new(120).expect("not 0");
 
-/// With the default timeouts, a thread that waits 300 ms for a core causes an election, and the pages would show other leaders.
-const TOLERANT_TIMEOUTS_MS: [(&str, u64); 6] = [
-    ("broker.session.timeout.ms", 3_000),
-    ("controller.quorum.election.timeout.ms", 400),
-    ("controller.quorum.fetch.timeout.ms", 1_500),
-    ("controller.quorum.request.timeout.ms", 1_500),
-    ("replica.lag.time.max.ms", 5_000),
-    ("replica.socket.timeout.ms", 5_000),
-];
-
 /// The command of a block, in one line and without its comment.
 pub(crate) struct CommandLine(String);
 
@@ -79,7 +69,8 @@ impl Terminal {
                 line += &format!(" --ready-file {ready_file:?}");
             }
             if !command.has("--timing") && !command.has("--incident") {
-                line.extend(TOLERANT_TIMEOUTS_MS.map(|(name, timeout_ms)| format!(" --set {name}={timeout_ms}")));
+                // An election that a busy machine causes would change the leaders that the pages show.
+                line += " --timing tolerant";
             }
         }
         let mut terminal = Terminal::spawn(home, &line);

@@ -18,6 +18,17 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
+/// The timeouts of `--timing tolerant`, in milliseconds. With the defaults, a thread that waits 300 ms for a core causes an election,
+/// and 600 ms fence its broker. Heartbeats and retries keep their short intervals, so only the detection of a failure takes longer.
+pub const TOLERANT_TIMEOUTS_MS: [(&str, u64); 6] = [
+    ("broker.session.timeout.ms", 3_000),
+    ("controller.quorum.election.timeout.ms", 400),
+    ("controller.quorum.fetch.timeout.ms", 1_500),
+    ("controller.quorum.request.timeout.ms", 1_500),
+    ("replica.lag.time.max.ms", 5_000),
+    ("replica.socket.timeout.ms", 5_000),
+];
+
 /// Where a cluster's data lie.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum DataDirLocation {
