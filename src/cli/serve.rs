@@ -259,7 +259,7 @@ impl ServeArgs {
         match &incident {
             Some(incident) if class.is_some() => incident::announce(incident, cluster),
             Some(_) => {}
-            None => cluster.spawn_preferred_leader_restore(),
+            None => drop(cluster.spawn_preferred_leader_restore()),
         }
         if shutdown.load(Ordering::Acquire) {
             cluster.shut_down();

@@ -1,7 +1,7 @@
 //! Our own brokers, attached to as a remote cluster: the picture agrees with that of their host, except for what clients cannot see.
 
 use crate::child_process::{ChildProcess, run_with_input};
-use crate::support::{ServerProcess, eventually, start_live_cluster};
+use crate::support::{ServerProcess, client_command, eventually, start_live_cluster};
 use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster, ClusterHealth};
 use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
 use kafkarium_config::options::ClusterOptions;
@@ -11,7 +11,7 @@ use kafkarium_view::{
     BrokerState, ClusterView, ConsoleBackend, GroupPartitionView, GroupsViewParameters, PartitionDetailRequest,
     PartitionName, ReplicaSyncStatus, TimelineEventKind, TopicConfigSourceView, TopicsViewRequest, ViewRequest,
 };
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 fn execute_ok(cluster: &LiveCluster, line: &str) -> String {
     match cluster.execute(parse_line(line).expect("a command")) {
@@ -245,7 +245,7 @@ fn a_throttled_move_of_one_process_is_shown_and_cleaned_up_by_another() {
 
 /// The exit code and output of `kafkarium status`.
 fn run_status(servers: &str) -> (Option<i32>, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
+    let mut command = client_command();
     let output = command.args(["status", "--output", "json", "-b", servers]).output().expect("it starts");
     (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
 }
@@ -268,8 +268,8 @@ fn status_reports_health_in_its_exit_code() {
 
 /// Runs kafkarium with these arguments and input. Returns its exit code and both outputs.
 fn run_binary(args: &[&str], lines: &str) -> (Option<i32>, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
-    command.args(args).env_remove("KAFKARIUM_BOOTSTRAP");
+    let mut command = client_command();
+    command.args(args);
     let output = run_with_input(&mut command, lines);
     (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
 }
@@ -335,7 +335,7 @@ fn reassignments_leave_no_throttle_config_behind() {
 }
 
 fn spawn_binary(args: &[&str]) -> ChildProcess {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
+    let mut command = client_command();
     command.args(args).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     ChildProcess::spawn(&mut command)
 }

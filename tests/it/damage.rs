@@ -301,12 +301,8 @@ struct ClusterImage {
 impl ClusterImage {
     /// One of so many brokers, stopped in order or killed.
     fn create(brokers: u16, is_stopped: bool) -> ClusterImage {
-        let mut server = ServerProcess::start_on(brokers, &["--timing=lab"], |_| ());
-        let create = format!("topic create orders --partitions 3 --replicas {brokers} --config retention.ms=-1");
-        // Where the first answer came too late, it was asked again, and the topic was there.
-        if let Err(reason) = server.try_ctl(&create) {
-            assert!(reason.contains("TOPIC_ALREADY_EXISTS"), "{reason}");
-        }
+        let mut server = ServerProcess::start_on(brokers, &[], |_| ());
+        server.ctl(&format!("topic create orders --partitions 3 --replicas {brokers} --config retention.ms=-1"));
         let producer: BaseProducer =
             client_config(&server.bootstrap()).set("linger.ms", "1").create().expect("a producer");
         for n in 0..3_000 {
@@ -379,7 +375,7 @@ fn assert_survives_damage(folder: &ClusterImage, seed: u64) {
     let damage = files.damage(&mut Prng::new(seed), is_data);
     let what = format!("seed {seed}, {} brokers: {damage}", folder.brokers);
     println!("{what}");
-    let server = ServerProcess::start_on(folder.brokers, &["--timing=lab"], |home| files.write(&home.join("data")));
+    let server = ServerProcess::start_on(folder.brokers, &[], |home| files.write(&home.join("data")));
     let now = read_contents(&server.bootstrap());
     for (partition, expected) in &folder.contents["orders"].partitions {
         let left = now.get("orders").and_then(|topic| topic.partitions.get(partition));

@@ -1,6 +1,6 @@
 //! Nodes that are only controllers, in the whole program.
 
-use crate::support::ServerProcess;
+use crate::support::{ServerProcess, timeout_error_with};
 
 fn assert_contains(text: &str, part: &str) {
     assert!(text.contains(part), "`{part}` is missing:\n{text}");
@@ -17,8 +17,9 @@ fn two_of_three_brokers_die_and_the_folder_keeps_its_roles() {
     server.ctl("produce orders --value kept");
     server.ctl("kill 2");
     server.ctl("wait isr orders-0 = 3 --within 60s");
-    let refusal = server.try_ctl("produce orders --value refused --within 4s").expect_err("one replica is in sync");
-    assert_contains(&refusal, "NOT_ENOUGH_REPLICAS");
+    timeout_error_with("NOT_ENOUGH_REPLICAS", |timeout| {
+        server.try_ctl(&format!("produce orders --value refused --within {timeout}"))
+    });
 
     server.kill_process();
     server.start_process_with(3, Vec::new());

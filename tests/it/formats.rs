@@ -1,6 +1,6 @@
 //! The data of earlier versions opens completely: `tests/formats` has a folder of each format, with a list of its contents.
 //!
-//! `KAFKARIUM_WRITE_FORMAT=NAME KAFKARIUM=PROGRAM cargo test --test it formats::write` makes one with a program, `NAME` being its commit.
+//! `docs/extending.md` has the command that adds a format.
 
 use crate::crash_points::{record_crash_points, sample_crash_points};
 use crate::live::crash_points::{reports_damage, start};
@@ -174,26 +174,40 @@ fn unpack(archive: &Path, into: &Path) -> ClusterContents {
     serde_json::from_slice(&std::fs::read(into.join("contents.json")).expect("there")).expect("contents")
 }
 
+fn formats_folder() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/formats")
+}
+
 fn archives() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/formats");
-    let archives = std::fs::read_dir(folder).expect("there").map(|entry| entry.expect("readable").path());
+    let archives = std::fs::read_dir(formats_folder()).expect("there").map(|entry| entry.expect("readable").path());
     let archives: Vec<PathBuf> =
         archives.filter(|path| path.extension().is_some_and(|ending| ending == "zst")).collect();
     assert!(archives.len() >= 2, "{archives:?}");
     archives
 }
 
+/// Starts a cluster on the folder in an archive, and compares what clients read with the archive's list.
+fn assert_opens_intact(archive: &Path) {
+    let mut expected = ClusterContents::new();
+    let mut server = ServerProcess::start_on(3, &[], |home| expected = unpack(archive, home));
+    let expected = after_compaction(expected);
+    assert_eq!(after_compaction(read_contents(&server.bootstrap())), expected, "{archive:?}");
+
+    // And once more as this version has stored it.
+    server.stop_process();
+    server.start_process();
+    assert_eq!(after_compaction(read_contents(&server.bootstrap())), expected, "{archive:?}, stored anew");
+}
+
+#[test]
+fn the_oldest_format_opens_intact() {
+    assert_opens_intact(&formats_folder().join("0adaa24-stopped.tar.zst"));
+}
+
 #[test]
 fn data_of_every_format_opens_intact() {
     for archive in archives() {
-        let mut expected = ClusterContents::new();
-        let mut server = ServerProcess::start_on(3, &[], |home| expected = unpack(&archive, home));
-        let expected = after_compaction(expected);
-        assert_eq!(after_compaction(read_contents(&server.bootstrap())), expected, "{archive:?}");
-        // And once more as this version has stored it.
-        server.stop_process();
-        server.start_process();
-        assert_eq!(after_compaction(read_contents(&server.bootstrap())), expected, "{archive:?}, stored anew");
+        assert_opens_intact(&archive);
     }
 }
 
@@ -276,11 +290,29 @@ fn populate(servers: &str) {
     consumer.commit(&read, rdkafka::consumer::CommitMode::Sync).expect("committed");
 }
 
-/// Makes the archives of a format, if it is asked for one.
+/// Packs the data folder of a server that has ended, with the contents that it should have.
+fn pack(server: &ServerProcess, expected: &ClusterContents, path: &Path) {
+    let list = server.folder().join("contents.json");
+    std::fs::write(&list, serde_json::to_vec(expected).expect("JSON")).expect("written");
+
+    let file = zstd::Encoder::new(File::create(path).expect("made"), 19).expect("an encoder").auto_finish();
+    let mut archive = tar::Builder::new(file);
+    archive.sparse(false);
+    archive.append_dir_all("data", server.folder().join("data")).expect("packed");
+    archive.append_path_with_name(list, "contents.json").expect("packed");
+    archive.into_inner().expect("whole");
+}
+
+/// With `KAFKARIUM_WRITE_FORMAT=NAME`, the archives are kept in `tests/formats`.
 #[test]
-fn write() {
-    let Ok(name) = std::env::var("KAFKARIUM_WRITE_FORMAT") else { return };
-    let mut server = ServerProcess::start_on(3, &["--timing=kafka"], |_| ());
+fn archives_of_the_present_format_open_intact() {
+    let temporary = tempfile::tempdir().expect("a folder");
+    let (folder, name) = match std::env::var("KAFKARIUM_WRITE_FORMAT") {
+        Ok(name) => (formats_folder(), name),
+        Err(_) => (temporary.path().to_owned(), "present".to_owned()),
+    };
+
+    let mut server = ServerProcess::start(&[]);
     populate(&server.bootstrap());
     for ending in ["stopped", "killed"] {
         let expected = read_contents(&server.bootstrap());
@@ -289,15 +321,10 @@ fn write() {
         } else {
             server.kill_process()
         }
-        std::fs::write(server.folder().join("contents.json"), serde_json::to_vec(&expected).expect("JSON"))
-            .expect("written");
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/formats/{name}-{ending}.tar.zst"));
-        let file = zstd::Encoder::new(File::create(&path).expect("made"), 19).expect("an encoder").auto_finish();
-        let mut archive = tar::Builder::new(file);
-        archive.sparse(false);
-        archive.append_dir_all("data", server.folder().join("data")).expect("packed");
-        archive.append_path_with_name(server.folder().join("contents.json"), "contents.json").expect("packed");
-        archive.into_inner().expect("whole");
+
+        let archive = folder.join(format!("{name}-{ending}.tar.zst"));
+        pack(&server, &expected, &archive);
+        assert_opens_intact(&archive);
         server.start_process();
     }
 }

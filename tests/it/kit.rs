@@ -1,7 +1,7 @@
 //! The kit for tests in Rust, as such tests use it: with a real client, on plain threads and in tokio's runtimes.
 
 use crate::http::http_request;
-use crate::support::{TIMEOUT, kit_builder};
+use crate::support::{TIMEOUT, isolated_command, kit_builder};
 use kafkarium::Cluster;
 use kafkarium::kit::{Error, Ledger, LostOffsetRange, NewRecord, RecordPosition};
 use rdkafka::ClientConfig;
@@ -243,14 +243,26 @@ fn random_faults_are_healed_and_report_their_seed() -> Result<(), Error> {
     Ok(())
 }
 
+/// The kit saves recordings in a folder that all users share, so this test runs itself again with a temporary folder of its own.
 #[test]
 fn a_recording_is_saved_under_any_test_name() -> Result<(), Error> {
-    let kafka = Cluster::start()?;
-    let (first, second) = (kafka.keep("shop/süß: 5 €")?, kafka.keep(&"試".repeat(300))?);
+    if std::env::var_os("HAS_OWN_TMPDIR").is_none() {
+        let home = tempfile::tempdir().expect("a folder");
+        let temporary = tempfile::tempdir().expect("a folder");
+        let mut command = isolated_command(&std::env::current_exe().expect("this program"), home.path());
+        command.env("HAS_OWN_TMPDIR", "1").env("TMPDIR", temporary.path());
+        let output = command.args(["--exact", "kit::a_recording_is_saved_under_any_test_name"]).output();
+        assert!(output.as_ref().is_ok_and(|output| output.status.success()), "{output:?}");
+        assert_eq!(std::fs::read_dir(temporary.path().join("kafkarium")).expect("the recordings").count(), 2);
+        return Ok(());
+    }
+
+    let kafka = kit_builder().start()?;
+    let first = kafka.keep("shop/süß: 5 €")?;
+    let second = kafka.keep(&"試".repeat(300))?;
     assert!(first.file_name().is_some_and(|name| name.to_string_lossy().starts_with("shop-süß--5---")));
     for path in [first, second] {
         assert!(std::fs::metadata(&path).is_ok_and(|kept| kept.len() > 0));
-        std::fs::remove_file(path).expect("it is ours");
     }
     Ok(())
 }

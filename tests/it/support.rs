@@ -84,6 +84,25 @@ pub fn eventually<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
     }
 }
 
+/// Returns the error of a command that has to time out, once that error contains `cause`.
+///
+/// On a busy machine a short timeout can expire before the command has had any response, and then it knows no cause. So `run`
+/// gets a timeout, such as `2s`, that doubles with each attempt.
+///
+/// # Panics
+/// If the command succeeds, or does not name the cause with a timeout of about a minute.
+#[track_caller]
+pub fn timeout_error_with(cause: &str, mut run: impl FnMut(&str) -> Result<String, String>) -> String {
+    let mut error = String::new();
+    for timeout_s in [1, 2, 4, 8, 16, 32, 64] {
+        error = run(&format!("{timeout_s}s")).expect_err("the command times out");
+        if error.contains(cause) {
+            return error;
+        }
+    }
+    panic!("`{cause}` is missing: {error}");
+}
+
 /// A number from the environment, or what it is without.
 pub fn env_number(variable: &str, default: u64) -> u64 {
     std::env::var(variable).map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{variable}={text}")))
@@ -307,13 +326,27 @@ impl Drop for ServerProcess {
     }
 }
 
-/// The program with nothing of the user's around it: the one that was built with the tests, unless `KAFKARIUM` names another.
-pub fn kafkarium_command(home: &Path) -> Command {
-    let path = std::env::var_os("KAFKARIUM").unwrap_or_else(|| env!("CARGO_BIN_EXE_kafkarium").into());
-    let mut command = Command::new(path);
+/// The program that was built with the tests, unless `TESTED_PROGRAM` names another.
+pub fn program_path() -> PathBuf {
+    std::env::var_os("TESTED_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_kafkarium").into()).into()
+}
+
+/// Runs a program in the folder `home`, without the variables and the files of the user.
+pub fn isolated_command(program: &Path, home: &Path) -> Command {
+    let mut command = Command::new(program);
     command.env_clear().env("HOME", home).env("XDG_RUNTIME_DIR", home).env("RUST_BACKTRACE", "1");
     command.current_dir(home).stdin(Stdio::null());
     command
+}
+
+/// Runs kafkarium in the folder `home`, without the variables and the files of the user.
+pub fn kafkarium_command(home: &Path) -> Command {
+    isolated_command(&program_path(), home)
+}
+
+/// The same for a client that gets its cluster from its arguments and writes no file, so it needs no folder of its own.
+pub fn client_command() -> Command {
+    kafkarium_command(Path::new(env!("CARGO_TARGET_TMPDIR")))
 }
 
 fn spawn(folder: &Path, brokers: u16, flags: &[String], first_port: u16) -> ChildProcess {

@@ -175,6 +175,18 @@ fn all_output_is_escaped_for_terminals() {
     assert_none("output that bypasses `kafkarium_text::escape`", &found);
 }
 
+/// Any other way to start it would pass on the variables of the user, such as `KAFKARIUM_DATA`.
+#[test]
+fn only_the_harness_names_the_program() {
+    let variable = ["CARGO_BIN", "_EXE_"].concat();
+    let files = ["tests/it", "tests/slow"].into_iter().flat_map(rust_files);
+    let found: Vec<String> = files
+        .filter(|(path, text)| text.contains(&variable) && !path.ends_with("support.rs"))
+        .map(|(path, _)| path.display().to_string())
+        .collect();
+    assert_none("tests that start the program without `kafkarium_command`", &found);
+}
+
 #[test]
 fn only_a_simulated_world_plants_bugs() {
     // The command language has their names; live hosts refuse the verb.

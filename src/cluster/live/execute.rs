@@ -319,17 +319,21 @@ impl ClusterCommandHost for LiveCluster {
     }
 
     fn wait_serving(&mut self, id: BrokerId) -> Result<(), CommandError> {
-        if LiveCluster::wait_broker_serving(self, id, START_TIMEOUT) {
-            return Ok(());
-        }
-        let phase = self.inner.lock_brokers().get(&id).map(|slot| slot.status.phase());
-        Err(match phase {
-            Some(BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message })) => {
-                CommandError::CrashedAtStart { broker: id, message }
+        // `None` while the broker is still starting.
+        let outcome = || {
+            let slots = self.inner.lock_brokers();
+            let Some(slot) = slots.get(&id) else { return Some(Err(CommandError::EndedAtStart(id))) };
+            match slot.status.phase() {
+                BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message }) => {
+                    Some(Err(CommandError::CrashedAtStart { broker: id, message }))
+                }
+                BrokerThreadLifecycleState::Ended(_) => Some(Err(CommandError::EndedAtStart(id))),
+                _ => slot.status.is_serving().then_some(Ok(())),
             }
-            Some(BrokerThreadLifecycleState::Ended(_)) | None => CommandError::EndedAtStart(id),
-            _ => CommandError::StillFenced { broker: id, after: START_TIMEOUT },
-        })
+        };
+
+        self.inner.wait_until(START_TIMEOUT, || outcome().is_some());
+        outcome().unwrap_or(Err(CommandError::StillFenced { broker: id, after: START_TIMEOUT }))
     }
 
     fn add_broker(&mut self) -> Result<BrokerId, String> {

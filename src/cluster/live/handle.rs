@@ -230,20 +230,6 @@ format!("the cluster in the data folder keeps its roles, with {kept}: for {wante
                 .any(|event| matches!(&event.kind, BrokerOrHostEvent::Broker(kind) if is_startup_progress(kind)))
     }
 
-    /// Waits until a broker answers on its port and is unfenced. False if that took longer than `limit`, or it has
-    /// ended.
-    pub(crate) fn wait_broker_serving(&self, id: BrokerId, limit: Duration) -> bool {
-        let is_serving = || self.inner.lock_brokers().get(&id).is_some_and(|slot| slot.status.is_serving());
-        let has_ended = || {
-            self.inner
-                .lock_brokers()
-                .get(&id)
-                .is_none_or(|slot| matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)))
-        };
-        self.inner.wait_until(limit, || is_serving() || has_ended());
-        is_serving()
-    }
-
     /// Events after a number (0: all that are kept), oldest first, and whether some in between are no longer kept.
     pub fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
         self.inner.host.history.events_after(number)

@@ -16,6 +16,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_storage::BrokerStore;
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Weak};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// A replica that is not in sync after this long is left to the user.
@@ -64,8 +65,8 @@ impl LiveCluster {
     }
 
     /// Restores the preferred leaders of a cluster that has just started, as soon as every replica is in sync. It does nothing while time is paused, and gives
-    /// up once a broker has ended. Returns at once, and keeps no handle of the cluster.
-    pub fn spawn_preferred_leader_restore(&self) {
+    /// up once a broker has ended. Returns at once with the thread that does it, which keeps no handle of the cluster.
+    pub fn spawn_preferred_leader_restore(&self) -> Option<JoinHandle<()>> {
         let (inner, until) = (Arc::downgrade(&self.inner), Instant::now() + RESTORE_TIMEOUT);
         let mut last_seen = self.events_after(0).0.last().map_or(0, |event| event.number);
         let waiting = move || {
@@ -79,7 +80,7 @@ impl LiveCluster {
             }
         };
         // Without a thread, the controller's periodic check does it later.
-        let _ = std::thread::Builder::new().name("leadership".to_owned()).spawn(waiting);
+        std::thread::Builder::new().name("leadership".to_owned()).spawn(waiting).ok()
     }
 
     /// Whether a broker has ended since the event `last_seen`, which is updated.

@@ -2,11 +2,12 @@
 
 use super::{home, kafkarium, run};
 use crate::child_process::ChildProcess;
-use crate::support::{ServerProcess, eventually, free_ports, tolerant_flags};
+use crate::support::{ServerProcess, eventually, free_ports, isolated_command, program_path, tolerant_flags};
 use kafkarium::cli::exit::ExitStatus;
 use rustix::process::Signal;
 use serde_json::Value;
 use std::io::Write;
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -43,12 +44,9 @@ fn an_unread_pipe_does_not_block_shutdown() {
 #[test]
 fn under_nohup_it_outlives_its_terminal() {
     let home = home();
-    let mut command = Command::new("/bin/sh");
-    command.env_clear().env("HOME", home.path()).current_dir(home.path()).stdout(Stdio::null()).stderr(Stdio::null());
-    command
-        .args(["-c", "trap '' HUP; exec \"$@\"", "sh", env!("CARGO_BIN_EXE_kafkarium")])
-        .args(SERVE_ARGS)
-        .arg("--port=0");
+    let mut command = isolated_command(Path::new("/bin/sh"), home.path());
+    command.args(["-c", "trap '' HUP; exec \"$@\"", "sh"]).arg(program_path()).args(SERVE_ARGS).arg("--port=0");
+    command.stdout(Stdio::null()).stderr(Stdio::null());
     let mut served = start_serve(command, home.path());
     served.signal(Signal::HUP);
     assert_eq!(run(home.path(), &["ctl", "--socket", "s", "expect", "alive = 3"]).0, ExitStatus::Done);
@@ -76,6 +74,15 @@ fn a_cluster_on_ipv6_is_found_with_brackets_and_without() {
     let first = free_ports(3);
     let mut command = kafkarium(home.path());
     command.args(SERVE_ARGS).args([port_arg(first).as_str(), "--listen=[::1]"]).stdout(Stdio::null());
+
+    // Many containers have no IPv6. There the start has to fail, and name the address.
+    if TcpListener::bind("[::1]:0").is_err() {
+        let output = command.output().expect("it starts");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && stderr.contains(&format!("[::1]:{first}")), "{stderr}");
+        return;
+    }
+
     let _served = start_serve(command, home.path());
     let output = std::fs::read_to_string(home.path().join("ready")).expect("there");
     assert!(output.starts_with(&format!("[::1]:{first},[::1]:")), "{output}");

@@ -2,12 +2,12 @@
 
 use super::{home, run};
 use crate::child_process::run_with_input;
-use crate::support::{ServerProcess, eventually, has_full_sweeps, kafkarium_command};
+use crate::support::{ServerProcess, eventually, kafkarium_command};
 use clap::error::ErrorKind as ClapErrorKind;
 use kafkarium::cli;
 use std::ffi::OsString;
 use std::fs;
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 use std::path::Path;
 use tokio::net::TcpSocket;
 
@@ -169,21 +169,22 @@ fn commands_find_the_cluster_without_its_first_broker() {
         let message = run_line(&server, Some(&dead), line).expect_err("it is dead");
         assert!([2, 3].iter().any(|id| message.contains(&format!("-b localhost:{}", server.port(*id)))), "{message}");
     }
-    let reserved = match has_full_sweeps() {
-        true => Some(eventually("port 9092 is free", reserve_default_port)),
-        false => reserve_default_port(),
-    };
-    if reserved.is_some() {
-        eventually("the topics", || run_line(&server, None, "topics").ok().filter(|out| out.contains("orders")));
-    } else {
-        // The test runner would hide the output of a print macro.
-        writeln!(std::io::stderr(), "NOT CHECKED, because port 9092 is taken: `topics` without -b").expect("written");
-    }
     let other = std::net::TcpListener::bind("127.0.0.1:0").expect("bound");
     let message = run_line(&server, Some(&other.local_addr().expect("an address").to_string()), "kill 2");
     assert!(message.expect_err("another cluster is named").contains("`kafkarium ctl kill 2`"));
     run_line(&server, Some(&dead), "heal").expect("healed");
     server.ctl("wait alive = 3 --within 60s");
+}
+
+/// Without an address a command tries the default port first, so no other cluster may use it.
+#[test]
+fn a_command_without_an_address_finds_the_cluster_without_its_first_broker() {
+    let server = ServerProcess::start(&[]);
+    server.ctl("topic create orders --assignment 2:3");
+    server.ctl("kill 1");
+
+    let _reserved = eventually("port 9092 is free", reserve_default_port);
+    eventually("the topics", || run_line(&server, None, "topics").ok().filter(|out| out.contains("orders")));
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod text;
 mod waits;
 
 use crate::child_process::{ChildProcess, run_with_input};
+use crate::support::kafkarium_command;
 use kafkarium::cli::exit::ExitStatus;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_command::{Command as Line, Reply};
@@ -25,8 +26,8 @@ use std::time::Duration;
 
 /// The program without the user's environment.
 fn kafkarium(home: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
-    command.env_clear().env("HOME", home).env("XDG_RUNTIME_DIR", home.join("run")).current_dir(home);
+    let mut command = kafkarium_command(home);
+    command.env("XDG_RUNTIME_DIR", home.join("run"));
     command
 }
 

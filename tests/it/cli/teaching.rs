@@ -47,7 +47,7 @@ fn a_served_incident_shows_its_symptom_to_an_attached_class() {
     let (home, port) = (tempfile::tempdir().expect("a folder"), free_ports(3).to_string());
     let args = ["serve", "--incident", "checkout-times-out", "--seed", "1", "--end-with-stdin", "--port", &port];
     let mut command = kafkarium_command(home.path());
-    command.args(args).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+    command.args(args).args(tolerant_flags()).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
     let mut server = ChildProcess::spawn(&mut command);
     let mut notices = BufReader::new(server.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
     let text = notices.by_ref().take_while(|line| !line.contains("ready at")).collect::<Vec<_>>().join("\n");

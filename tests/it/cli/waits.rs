@@ -1,7 +1,7 @@
 //! A command that waits says for what, and a timeout names the last error.
 
 use crate::child_process::ChildProcess;
-use crate::support::{ServerProcess, eventually, kafkarium_command};
+use crate::support::{ServerProcess, eventually, kafkarium_command, timeout_error_with};
 use kafkarium_admin::topic_copy::describe_cluster;
 use kafkarium_net::tcp_transport::TcpTransport;
 use std::fs::{self, File};
@@ -25,8 +25,6 @@ fn commands_name_the_partition_without_a_leader() {
         (&["consume", "orders"][..], "Waiting: orders-1 has no leader"),
         (&["sql", "select value from orders"], "orders-1"),
         (&["wait", "alive = 3", "--within=60s"], "Waiting: `wait alive = 3"),
-        (&["ctl", "produce", "orders", "--partition=1", "--within=4s"], "in 4s (orders-1 has no leader"),
-        (&["produce", "orders", "--partition=1", "--count=99000000", "--within=4s"], "(last: orders-1 has no leader"),
     ];
     let started = cases.map(|(args, expected)| {
         let errors = server.folder().join(args[0]);
@@ -41,4 +39,18 @@ fn commands_name_the_partition_without_a_leader() {
         });
         assert!(text.contains(expected), "{text}");
     }
+
+    let error = timeout_error_with("(orders-1 has no leader", |timeout| {
+        server.try_ctl(&format!("produce orders --partition=1 --within={timeout}"))
+    });
+    assert!(error.contains("s (orders-1 has no leader"), "the cause follows the timeout: {error}");
+
+    timeout_error_with("(last: orders-1 has no leader", |timeout| {
+        let mut command = kafkarium_command(server.folder());
+        command.env("KAFKARIUM_DATA", "data");
+        command.args(["produce", "orders", "--partition=1", "--count=99000000", "--within", timeout]);
+        let output = command.output().expect("it starts");
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        if output.status.success() { Ok(stderr) } else { Err(stderr) }
+    });
 }

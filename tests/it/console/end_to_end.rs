@@ -10,15 +10,10 @@ use std::process::{Command, Stdio};
 
 /// The program with its demo workload, on free ports, leaving nothing behind.
 pub(super) fn up_command(home: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
+    let mut command = kafkarium_command(home);
     command.args(["up", "--port", "0", "--reduced-motion"]);
     command.args(tolerant_flags()).args(arguments);
-    command.env("HOME", home);
-    command.env("XDG_RUNTIME_DIR", home);
     command.env("XDG_DATA_HOME", home);
-    for variable in ["NO_COLOR", "KAFKARIUM_DATA", "KAFKARIUM_SOCKET"] {
-        command.env_remove(variable);
-    }
     command
 }
 

@@ -1,7 +1,7 @@
 //! The Faults screen on a scripted cluster: a dead broker, a link cut one way, one that is slow both ways, and none.
 
 use super::fake::Scenario;
-use super::{FakeConsole, style_grid, theme};
+use super::{FakeConsole, dark, style_grid, theme};
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
@@ -29,10 +29,6 @@ macro_rules! assert_screen {
         let buffer = $console.buffer();
         insta::assert_snapshot!($name, format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
     };
-}
-
-fn dark() -> Theme {
-    theme(ThemeName::Dark)
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The Groups screen on a scripted cluster: a group whose coordinator died, a stable one of KIP-848, one without members, and many.
 
 use super::fake::Scenario;
-use super::{FakeConsole, style_grid, theme};
+use super::{FakeConsole, dark, style_grid, theme};
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -24,10 +24,6 @@ macro_rules! assert_screen {
         let buffer = $console.buffer();
         insta::assert_snapshot!($name, format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
     };
-}
-
-fn dark() -> Theme {
-    theme(ThemeName::Dark)
 }
 
 #[test]

@@ -4,7 +4,7 @@ use super::lesson_pictures::PictureCheck;
 use super::simulated::refresh_view;
 use super::style_grid;
 use super::terminal::PtyTerminal;
-use crate::support::{on_all_cores, sample};
+use crate::support::{kafkarium_command, on_all_cores, sample};
 use kafkarium_lessons::lessons;
 use kafkarium_player::{LessonBackend, build_interactive_sim};
 use kafkarium_sim::interactive::InteractiveSim;
@@ -24,7 +24,6 @@ use kafkarium_view::lesson_model::{Lesson, LessonSceneElement, ShownLessonPart};
 use kafkarium_view::{ConsoleBackend, LessonPage, LessonReaderAction, LessonState, LessonView};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -370,7 +369,8 @@ fn commands_change_a_lesson_cluster_only_after_try_out() {
 /// The program, a complete lesson by keys.
 #[test]
 fn a_whole_lesson_by_keys_in_a_terminal() {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
+    let home = tempfile::tempdir().expect("a folder");
+    let mut command = kafkarium_command(home.path());
     command.args(["play", "leader-failover"]);
     let mut terminal = PtyTerminal::start(command, 160, 45);
     terminal.wait_for_text("Every partition has one leader");

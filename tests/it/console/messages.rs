@@ -1,16 +1,12 @@
 //! The messages screen on a simulated cluster: conditions, offsets, times, following; records that are sent, and resent.
 
-use super::theme;
 use super::topics::SimulatedConsole;
+use super::{dark, theme};
 use kafkarium_command::{ProduceFormInput, RawRecordFields};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_view::TailStart;
-
-fn dark() -> Theme {
-    theme(ThemeName::Dark)
-}
 
 /// The records of `customers`, twelve of them written by hand, one a tombstone.
 fn records_console(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {

@@ -204,6 +204,10 @@ fn theme(name: ThemeName) -> Theme {
     Theme::new(name)
 }
 
+fn dark() -> Theme {
+    theme(ThemeName::Dark)
+}
+
 #[test]
 fn a_failover_at_every_breakpoint() {
     assert_screen!("failover_80x24", FakeConsole::dark(Scenario::Failover, 80, 24));

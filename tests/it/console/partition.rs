@@ -3,7 +3,7 @@
 
 use super::fake::Scenario;
 use super::simulated::SimConsoles;
-use super::{FakeConsole, style_grid, theme};
+use super::{FakeConsole, dark, style_grid, theme};
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
@@ -24,10 +24,6 @@ macro_rules! assert_screen {
         let buffer = $console.buffer();
         insta::assert_snapshot!($name, format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
     };
-}
-
-fn dark() -> Theme {
-    theme(ThemeName::Dark)
 }
 
 #[test]

@@ -1,13 +1,14 @@
 //! Plain mode: the lines about a simulated cluster with a kill, and the program in pipes, with commands as lines.
 
 use crate::child_process::run_with_input;
+use crate::support::kafkarium_command;
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_tui::plain::PlainModeReporter;
 use kafkarium_view::{ConsoleBackend, ViewRequest};
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 use std::time::Duration;
 
 /// A cluster in plain mode.
@@ -62,8 +63,8 @@ fn run_binary(args: &[&str], input: &str) -> Output {
 
 /// The same in a folder.
 fn run_binary_in(home: &Path, args: &[&str], input: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
-    command.args(args).env_clear().env("HOME", home).current_dir(home);
+    let mut command = kafkarium_command(home);
+    command.args(args);
     run_with_input(&mut command, input)
 }
 

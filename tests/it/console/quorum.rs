@@ -1,6 +1,6 @@
 //! The Quorum screen on a simulated cluster: healthy, an isolated controller, a split vote, a lost quorum, and no broker.
 
-use super::{style_grid, theme};
+use super::{dark, style_grid, theme};
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
@@ -117,10 +117,6 @@ fn buffer(model: &Model) -> Buffer {
     let mut buffer = Buffer::empty(model.area);
     draw_console(model, &model.view, &model.theme, model.area, &mut buffer);
     buffer
-}
-
-fn dark() -> Theme {
-    theme(ThemeName::Dark)
 }
 
 fn ascii() -> Theme {

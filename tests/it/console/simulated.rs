@@ -3,6 +3,7 @@
 
 use super::terminal::PtyTerminal;
 use super::topics::SimulatedConsole;
+use crate::support::kafkarium_command;
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
@@ -17,7 +18,6 @@ use kafkarium_tui::{commands, screenshot};
 use kafkarium_view::{BrokerId, ConsoleBackend, PartitionName, QuorumRoleView, TruncationStage};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -324,10 +324,8 @@ fn a_world_follows_the_mouse_that_was_pressed_on_the_timeline_and_no_other() {
 fn a_console_is_recorded() {
     let home = tempfile::tempdir().expect("a folder");
     let (first, second) = (home.path().join("first.cast"), home.path().join("second.cast"));
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
+    let mut command = kafkarium_command(home.path());
     command.args(["up", "--sim", "--seed", "7", "--record", &first.to_string_lossy()]);
-    command.env("HOME", home.path());
-    command.env_remove("NO_COLOR");
     let mut terminal = PtyTerminal::start(command, 100, 30);
     terminal.wait_for_text("HEALTHY");
     terminal.keys(" ");
@@ -356,11 +354,9 @@ fn a_console_is_recorded() {
 #[test]
 fn a_replay_is_stepped_rewound_branched_and_left() {
     let home = tempfile::tempdir().expect("a folder");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
+    let mut command = kafkarium_command(home.path());
     command.args(["replay", "3", "--seconds", "5"]);
-    command.env("HOME", home.path());
     command.env("XDG_CONFIG_HOME", home.path());
-    command.env_remove("NO_COLOR");
     let mut terminal = PtyTerminal::start(command, 160, 45);
     terminal.wait_for_text("PAUSED");
     terminal.wait_for_text("seed 3");

@@ -39,18 +39,6 @@ pub(crate) struct PtyTerminal {
 }
 
 impl PtyTerminal {
-    /// A terminal in which this test binary is the console of a scripted cluster.
-    fn open(what: &str, environment: &[(&str, &str)]) -> PtyTerminal {
-        let mut command = Command::new(std::env::current_exe().expect("this binary"));
-        command.args(["--exact", "console::terminal::the_terminal_is_given_back", "--nocapture", "--quiet"]);
-        command.env(CHILD_MODE_ENV, what);
-        command.env_remove("NO_COLOR");
-        for (name, value) in environment {
-            command.env(name, value);
-        }
-        PtyTerminal::start(command, 120, 36)
-    }
-
     /// A terminal with a program in it.
     pub(crate) fn start(mut command: Command, columns: u16, rows: u16) -> PtyTerminal {
         let (pty, inside) = blocking::open().expect("a pseudo-terminal");
@@ -205,12 +193,23 @@ fn run_child_console(what: &str) {
     println!("LEFT: {reason:?}");
 }
 
+/// A terminal in which this test binary is the console of a scripted cluster.
+fn open_fake_console(what: &str, environment: &[(&str, &str)]) -> PtyTerminal {
+    let mut command = Command::new(std::env::current_exe().expect("this binary"));
+    command.args(["--exact", "console::terminal::the_terminal_is_given_back", "--nocapture", "--quiet"]);
+    command.env_clear().env(CHILD_MODE_ENV, what);
+    for (name, value) in environment {
+        command.env(name, value);
+    }
+    PtyTerminal::start(command, 120, 36)
+}
+
 #[test]
 fn the_terminal_is_given_back() {
     if let Ok(what) = std::env::var(CHILD_MODE_ENV) {
         return run_child_console(&what);
     }
-    let mut quits = PtyTerminal::open("failover", &[]);
+    let mut quits = open_fake_console("failover", &[]);
     quits.wait_for_text("Broker 2 died 2.4 s ago");
     assert!(quits.screen.screen().alternate_screen());
     quits.keys("l");
@@ -226,14 +225,14 @@ fn the_terminal_is_given_back() {
     for (signal, reason) in
         [(rustix::process::Signal::TERM, "Ok(Terminated)"), (rustix::process::Signal::HUP, "Ok(TerminalGone)")]
     {
-        let mut signalled = PtyTerminal::open("failover", &[]);
+        let mut signalled = open_fake_console("failover", &[]);
         signalled.wait_for_text("Broker 2 died 2.4 s ago");
         signalled.signal(signal);
         signalled.wait_restored();
         assert!(signalled.screen.screen().contents().contains(reason), "{}", signalled.screen.screen().contents());
     }
 
-    let mut panics = PtyTerminal::open("panic", &[]);
+    let mut panics = open_fake_console("panic", &[]);
     panics.wait_restored();
     let contents = panics.screen.screen().contents();
     assert!(contents.contains("the console failed"), "the message is readable: {contents}");
@@ -242,7 +241,7 @@ fn the_terminal_is_given_back() {
 /// `NO_COLOR` takes the colours and nothing else: the selected row is still there, reversed.
 #[test]
 fn no_color_keeps_the_selection() {
-    let mut terminal = PtyTerminal::open("failover", &[("NO_COLOR", "1")]);
+    let mut terminal = open_fake_console("failover", &[("NO_COLOR", "1")]);
     terminal.wait_for_text("▍ ✕ clicks-1");
     terminal.wait_until("a whole frame", |terminal| terminal.screen.screen().contents().contains("? help"));
     let screen = terminal.screen.screen();
@@ -259,7 +258,7 @@ fn no_color_keeps_the_selection() {
 /// The console measures the width of a glyph by printing it: no row of the first picture may contain it.
 #[test]
 fn the_terminal_probe_leaves_nothing_on_the_screen() {
-    let mut terminal = PtyTerminal::open("ask", &[]);
+    let mut terminal = open_fake_console("ask", &[]);
     terminal.wait_for_text("It said true");
     assert_eq!(terminal.text().trim(), "It said true");
     terminal.keys("\r");

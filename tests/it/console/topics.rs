@@ -2,7 +2,7 @@
 //! cluster of many topics.
 
 use super::fake::Scenario;
-use super::{FakeConsole, style_grid, theme};
+use super::{FakeConsole, dark, style_grid, theme};
 use kafkarium_command::{ConsoleCommandOutcome, ProduceFormInput, parse_line};
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
@@ -147,10 +147,6 @@ impl SimulatedConsole {
 fn new_model(stage: &InteractiveSim, theme: Theme, columns: u16, rows: u16) -> Model {
     let palette = Arc::from(commands::palette_commands(stage.command_docs()));
     Model::new(theme, palette, Rect::new(0, 0, columns, rows))
-}
-
-fn dark() -> Theme {
-    theme(ThemeName::Dark)
 }
 
 /// The broker that leads `orders-0` is dead for three seconds.

@@ -3,7 +3,7 @@
 
 use super::{ConsumedRecord, client_config, plain_consumer};
 use crate::child_process::ChildProcess;
-use crate::support::{ServerProcess, TIMEOUT, eventually};
+use crate::support::{ServerProcess, TIMEOUT, client_command, eventually};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::message::{Header, Message, OwnedHeaders};
@@ -15,8 +15,8 @@ use std::time::Duration;
 const PARTITIONS: i32 = 3;
 
 fn command(args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
-    command.args(args).env_remove("KAFKARIUM_BOOTSTRAP").stdin(Stdio::null());
+    let mut command = client_command();
+    command.args(args);
     command
 }
 

@@ -2,7 +2,7 @@
 //!
 
 use super::{client_config, create_topic};
-use crate::support::{ServerProcess, TIMEOUT, eventually};
+use crate::support::{ServerProcess, TIMEOUT, client_command, eventually};
 use kafkarium_engine::group::{OFFSETS_TOPIC, hash_to_partition};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
@@ -148,7 +148,7 @@ fn a_group_shares_a_topic_and_resumes_at_its_committed_offsets() {
 
 /// The output of `kafkarium group …`, or why it fails.
 pub(super) fn group_command(server: &ServerProcess, args: &str) -> Result<String, String> {
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_kafkarium"));
+    let mut command = client_command();
     command.arg("group").args(args.split_whitespace()).args(["--bootstrap-server", &server.bootstrap()]);
     let output = command.output().expect("it starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();

@@ -4,14 +4,14 @@
 use super::groups::group_command;
 use super::{client_config, create_topic};
 use crate::child_process::ChildProcess;
-use crate::support::{ServerProcess, TIMEOUT, eventually};
+use crate::support::{ServerProcess, TIMEOUT, client_command, eventually};
 use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rustix::process::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ struct ConsumerProcess {
 
 impl ConsumerProcess {
     fn start(server: &ServerProcess, more: &[&str]) -> ConsumerProcess {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
+        let mut command = client_command();
         command.args(["consume", TOPIC, "--group", GROUP, "--with", "partition,offset", "--session-timeout", "6s"]);
         command.args(more).args(["--bootstrap-server", &server.bootstrap()]);
         let mut child = ChildProcess::spawn(command.stdout(Stdio::piped()).stderr(Stdio::inherit()));

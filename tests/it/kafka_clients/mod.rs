@@ -17,6 +17,7 @@ mod process_kills;
 mod replicas;
 mod timestamps;
 mod transactions;
+mod without_faults;
 
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};

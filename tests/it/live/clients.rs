@@ -1,16 +1,18 @@
 //! What clients may use, and what they measure of themselves, with real clients.
 
 use super::{execute, execute_ok, produce, read_correlation_id, send_api_versions, start};
-use crate::support::{TIMEOUT, eventually};
+use crate::support::{TIMEOUT, eventually, start_live_cluster};
 use kafkarium_command::Reply;
-use kafkarium_config::options::Durability;
+use kafkarium_config::options::{ClusterOptions, Durability};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_live::{BrokerOrHostEvent, LiveCluster};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use serde_json::Value;
+use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
-use std::time::{Duration, Instant};
+use std::path::Path;
+use std::time::Duration;
 
 fn reply_data(cluster: &LiveCluster, line: &str) -> Value {
     match execute(cluster, line) {
@@ -48,21 +50,60 @@ fn a_client_beyond_its_quota_is_slowed_and_the_quota_outlives_the_cluster() {
     eventually("it is gone", || (execute_ok(&cluster, "quota list") == "no quotas").then_some(()));
 }
 
-/// It does not know that it has to wait: its broker does not read what it sends.
+/// Sends ApiVersions 1, whose response ends with the throttle time, as the client `greedy`.
+fn send_as_greedy(stream: &mut TcpStream) {
+    stream.write_all(b"\0\0\0\x10\0\x12\0\x01\0\0\0\x07\0\x06greedy").expect("written");
+}
+
+/// Reads the response to [`send_as_greedy`], and returns its throttle time in milliseconds.
+fn read_throttle_time_ms(stream: &mut TcpStream) -> u32 {
+    stream.set_read_timeout(Some(TIMEOUT)).expect("set");
+    let mut length = [0; 4];
+    stream.read_exact(&mut length).expect("a response");
+    let mut response = vec![0; u32::from_be_bytes(length) as usize];
+    stream.read_exact(&mut response).expect("a whole response");
+    u32::from_be_bytes(*response.last_chunk().expect("a throttle time"))
+}
+
+/// Starts a cluster, and returns a connection to it that has just been throttled for one window of the quota.
+fn start_with_throttled_connection(folder: &Path, window_s: u32) -> (LiveCluster, TcpStream) {
+    let settings = vec![format!("quota.window.size.seconds={window_s}").parse().expect("KEY=VALUE")];
+    let cluster = start_live_cluster(folder, ClusterOptions { brokers: 1, settings, ..ClusterOptions::default() });
+    // Any request exceeds this quota by far, and a throttle for request time lasts at most one window.
+    execute_ok(&cluster, "quota set request_percentage=0.000000001 --client greedy");
+
+    let mut stream = TcpStream::connect(cluster.bootstrap_servers()).expect("connected");
+    let throttle_time_ms = eventually("a throttle time", || {
+        send_as_greedy(&mut stream);
+        Some(read_throttle_time_ms(&mut stream)).filter(|time_ms| *time_ms > 0)
+    });
+    assert_eq!(throttle_time_ms, window_s * 1_000);
+    (cluster, stream)
+}
+
+/// The broker does not read its requests, while it answers later ones of another client.
 #[test]
 fn a_client_that_ignores_the_throttle_time_is_delayed_anyway() {
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = start(folder.path(), Durability::Process);
-    let address = cluster.bootstrap_servers().split(',').next().expect("a broker").to_owned();
-    let mut stream = TcpStream::connect(address).expect("connected");
-    execute_ok(&cluster, "quota set request_percentage=0.0001 --user ANONYMOUS");
-    eventually("it waits", || {
-        let started = Instant::now();
-        send_api_versions(&mut stream, 7);
-        assert_eq!(read_correlation_id(&mut stream, TIMEOUT), Some(7));
-        (started.elapsed() > Duration::from_millis(900)).then_some(())
-    });
-    execute_ok(&cluster, "quota remove request_percentage --user ANONYMOUS");
+    let (cluster, mut throttled) = start_with_throttled_connection(folder.path(), 3_600);
+    send_as_greedy(&mut throttled);
+
+    let mut other = TcpStream::connect(cluster.bootstrap_servers()).expect("connected");
+    for correlation_id in 0..100 {
+        send_api_versions(&mut other, correlation_id);
+        assert_eq!(read_correlation_id(&mut other, TIMEOUT), Some(correlation_id));
+    }
+
+    throttled.set_nonblocking(true).expect("set");
+    assert_eq!(throttled.read(&mut [0]).map_err(|error| error.kind()), Err(ErrorKind::WouldBlock));
+}
+
+#[test]
+fn a_delayed_request_is_answered_after_the_throttle_time() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (_cluster, mut throttled) = start_with_throttled_connection(folder.path(), 1);
+    send_as_greedy(&mut throttled);
+    assert_eq!(read_throttle_time_ms(&mut throttled), 1_000, "it still exceeds its quota");
 }
 
 #[test]
@@ -73,9 +114,9 @@ fn an_address_that_opens_too_many_connections_is_held() {
     execute_ok(&cluster, "quota set connection_creation_rate=2 --ip 127.0.0.1");
     let is_served = || {
         let mut stream = TcpStream::connect(&address).expect("the system accepts it");
-        std::io::Write::write_all(&mut stream, &[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0xFF, 0xFF]).expect("written");
+        stream.write_all(&[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0xFF, 0xFF]).expect("written");
         stream.set_read_timeout(Some(TIMEOUT)).expect("set");
-        std::io::Read::read(&mut stream, &mut [0; 4]).is_ok_and(|read| read > 0)
+        stream.read(&mut [0; 4]).is_ok_and(|read| read > 0)
     };
     // Two a second, of eleven seconds at once.
     eventually("one is closed", || (!is_served()).then_some(()));

@@ -154,24 +154,49 @@ fn a_real_client_produces_and_consumes_and_the_data_outlive_a_stop() {
     produce(&cluster, "orders", 1_000);
     let before = consume(&cluster, "orders", 1, 1_000);
     assert_eq!(before.iter().map(|read| read.2).collect::<Vec<_>>(), (0..1_000).collect::<Vec<_>>());
-    // Nobody's patience has to run out for it. On a busy machine that shows in one of a few stops.
-    let is_at_once = |cluster: LiveCluster| {
-        let began = Instant::now();
-        cluster.shut_down();
-        began.elapsed() < Duration::from_secs(5)
-    };
-    let mut stopped = is_at_once(cluster);
-    for _ in 0..3 {
-        stopped = stopped || is_at_once(start(folder.path(), Durability::Process));
-    }
-    assert!(stopped, "every stop took five seconds");
+    cluster.shut_down();
+    assert_no_controlled_shutdown(&cluster);
+    drop(cluster);
+
     let cluster = start(folder.path(), Durability::Process);
     assert_eq!(consume(&cluster, "orders", 1, 1_000), before);
+    assert_eq!(count_clean_starts(&cluster), 3, "every store was closed cleanly");
+}
+
+/// While time is paused no timeout of a broker expires, so a stop that waited for one would never end.
+#[test]
+fn a_cluster_stops_without_waiting_for_a_timeout() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = start(folder.path(), Durability::Process);
+    execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
+    execute_ok(&cluster, "produce orders --count 10");
+    execute_ok(&cluster, "pause");
+
+    let stop = std::thread::spawn(move || {
+        cluster.shut_down();
+        assert_no_controlled_shutdown(&cluster);
+    });
+    eventually("the end of the stop", || stop.is_finished().then_some(()));
+    stop.join().expect("no panic");
+
+    assert_eq!(count_clean_starts(&start(folder.path(), Durability::Process)), 3);
+}
+
+/// The last brokers have no controller, so their controlled shutdown would last until the host's timeout.
+fn assert_no_controlled_shutdown(cluster: &LiveCluster) {
+    let events = cluster.events_after(0).0;
+    let stopping = events
+        .iter()
+        .find(|event| matches!(event.kind, BrokerOrHostEvent::Host(HostHistoryEvent::BrokerStopping { .. })));
+    assert!(stopping.is_none(), "{stopping:?}");
+}
+
+fn count_clean_starts(cluster: &LiveCluster) -> usize {
     let events = cluster.events_after(0).0;
     let clean = events
         .iter()
         .filter(|event| matches!(event.kind, BrokerOrHostEvent::Broker(EventKind::Started { was_clean: true })));
-    assert_eq!(clean.count(), 3, "every store was closed cleanly");
+    clean.count()
 }
 
 /// One thing after another happens to one broker at a time, under load.
@@ -222,6 +247,14 @@ fn run_faults_under_load(durability: Durability, steps: &[&str]) {
     let found: std::collections::BTreeSet<u64> = read.iter().map(|read| read.2).collect();
     assert!(expected.iter().all(|record| found.contains(&record.2)), "lost: {:?}", lost.len());
     assert_eq!(read.len(), expected.len(), "nothing came twice");
+}
+
+#[test]
+fn a_real_client_writes_through_a_failover_and_reads_every_record_once() {
+    run_faults_under_load(
+        Durability::Process,
+        &["kill leader of ordeal-0; wait under-replicated > 0 --within 60s; start killed"],
+    );
 }
 
 #[test]
@@ -650,18 +683,19 @@ fn a_broker_killed_right_after_the_start_does_not_get_its_leaders_back() {
     execute_ok(&cluster, "topic create orders --assignment 1:2:4");
     execute_ok(&cluster, "kill 4");
     execute_ok(&cluster, "wait isr orders-0 = 1,2 --within 60s");
-    cluster.spawn_preferred_leader_restore();
+    let restore = cluster.spawn_preferred_leader_restore().expect("a thread");
     execute_ok(&cluster, "kill 1");
     execute_ok(&cluster, "wait leader orders-0 = 2 --within 60s");
     execute_ok(&cluster, "start 1");
     execute_ok(&cluster, "start 4");
     execute_ok(&cluster, "wait isr orders-0 = 1,2,4 --within 60s");
-    // As long as the looks are apart, twice: it would have been given back by then.
-    let error = execute_err(&cluster, "wait leader orders-0 = 1 --within 600ms");
-    assert!(error.contains("orders-0"), "{error}");
+
+    // A restore that had not given up would now elect broker 1, and end after that.
+    restore.join().expect("no panic");
+    execute_ok(&cluster, "expect leader orders-0 = 2");
 }
 
-/// Nobody has to wait out the patience of a start to hear that a broker cannot come up.
+/// A start that ran into its timeout would report a broker that is still fenced, and not the crash.
 #[test]
 fn a_broker_that_cannot_open_its_store_is_reported_at_once() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -676,14 +710,8 @@ fn a_broker_that_cannot_open_its_store_is_reported_at_once() {
     };
     assert!(cluster.events_after(0).0.iter().any(|event| ended(&event.kind)));
     // A manual start reports the same, until the broker has a new disk.
-    let fails_fast = |_| {
-        let started = Instant::now();
-        let reason = execute_err(&cluster, "start 2");
-        assert!(reason.starts_with("broker 2 crashed: "), "{reason}");
-        started.elapsed() < Duration::from_secs(15)
-    };
-    // On a busy machine one of a few is enough.
-    assert!((0..4).any(fails_fast));
+    let reason = execute_err(&cluster, "start 2");
+    assert!(reason.starts_with("broker 2 crashed: "), "{reason}");
     execute_ok(&cluster, "wipe 2");
     execute_ok(&cluster, "start 2");
 }

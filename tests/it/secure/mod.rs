@@ -8,7 +8,7 @@ mod proxy;
 mod scram;
 
 use crate::child_process::run_with_input;
-use crate::support::{ServerProcess, eventually};
+use crate::support::{ServerProcess, eventually, kafkarium_command};
 use certificates::{TestCa, server_tls_config};
 use kafkarium_admin::Transport;
 use kafkarium_client::DestinationBroker;
@@ -19,7 +19,7 @@ use proxy::{ProxyConfig, SaslConfig, SecureProxy};
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -74,8 +74,8 @@ impl SecureFixture {
 }
 
 fn run(home: &Path, args: &[&str], input: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
-    command.env_clear().env("HOME", home).env("PATH", "/usr/bin:/bin").current_dir(home).args(args);
+    let mut command = kafkarium_command(home);
+    command.env("PATH", "/usr/bin:/bin").args(args);
     run_with_input(&mut command, input)
 }
 

@@ -2,7 +2,8 @@
 
 use super::{PASSWORD, SASL, SecureFixture};
 use crate::child_process::run_with_input;
-use std::process::{Command, Output};
+use crate::support::kafkarium_command;
+use std::process::Output;
 use std::sync::atomic::Ordering;
 
 const CHANGE_SCRIPT: &str = "topic list\ntopic create invoices --partitions 1\n";
@@ -15,8 +16,8 @@ fn run_with_password(
     input: &str,
 ) -> (Option<i32>, String) {
     let home = fixture.home.path();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
-    command.env_clear().env("HOME", home).env("KAFKARIUM_CLUSTERS", "clusters.toml").current_dir(home);
+    let mut command = kafkarium_command(home);
+    command.env("KAFKARIUM_CLUSTERS", "clusters.toml");
     command.envs(password.map(|password| ("LAB_PASSWORD", password))).args(args.split(' '));
     let Output { status, stdout, stderr } = run_with_input(&mut command, input);
     let output = String::from_utf8([stdout, stderr].concat()).expect("UTF-8");
