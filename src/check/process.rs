@@ -7,7 +7,8 @@
 use crate::options::CheckError;
 use crate::service_log::ServiceLog;
 use kafkarium_net::wall_ms;
-use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
+use rustix::process::{Pid, Signal, getpgid, kill_process_group};
+use std::collections::HashSet;
 use std::fs;
 use std::io::{self, Read, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -59,7 +60,8 @@ impl ProcessGroup {
         let mut leader = spawn_shell("read rest")?;
         let id = Pid::from_child(&leader);
         let value = format!("{}-{}-{}", std::process::id(), leader.id(), wall_ms());
-        let marked = format!("grep -lsxz {MARKER}={value} /proc/[0-9]*/environ | cut -d/ -f3");
+        // Each process with the variable, and the group that it may lead.
+        let marked = format!("grep -lsxz {MARKER}={value} /proc/[0-9]*/environ | cut -d/ -f3 | sed 's/.*/-& &/'");
         let script = format!("read child; read rest; kill -s KILL -- -{} ${{child:+-$child}} $({marked})", leader.id());
         let mut watchdog = spawn_shell(&script)?;
         command.env(MARKER, &value);
@@ -77,12 +79,15 @@ impl ProcessGroup {
     }
 
     pub(crate) fn signal(&self, signal: Signal) {
-        // Errors mean that a process has ended, or that the program leads no group.
-        let groups = [self.id, Pid::from_child(&self.child)];
-        groups.iter().for_each(|group| _ = kill_process_group(*group, signal));
+        let mut groups = HashSet::from([self.id, Pid::from_child(&self.child)]);
+        // The search misses a process that starts meanwhile, but the signal for the group of its parent reaches it.
         let marked = self.marker.iter().flat_map(|marker| processes_with_variable(marker));
-        let others = marked.filter(|pid| getpgid(Some(*pid)).is_ok_and(|group| !groups.contains(&group)));
-        others.for_each(|pid| _ = kill_process(pid, signal));
+        groups.extend(marked.filter_map(|pid| getpgid(Some(pid)).ok()));
+
+        for group in groups {
+            // An error means that its processes have ended, or that the program leads no group.
+            let _ = kill_process_group(group, signal);
+        }
     }
 
     /// The status of the program, if it has ended.
