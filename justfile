@@ -4,7 +4,11 @@
 check:
     .ci/run
 
-# Tests
+# The release build, packages, the page, services, mutants and new seeds
+full:
+    .ci/full
+
+# The quick tests
 test:
     cargo test
 

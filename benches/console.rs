@@ -1,6 +1,6 @@
 //! What a frame of the console costs: the aim is under 5 ms at 160 × 45, whatever the number of partitions.
 
-#[path = "../tests/it/console/fake.rs"]
+#[path = "../tests/support/console/fake/mod.rs"]
 #[allow(dead_code, reason = "the tests use the rest")]
 mod fake;
 

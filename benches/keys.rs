@@ -3,14 +3,11 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a benchmark has threads and a clock")]
 
-#[path = "../tests/it/child_process.rs"]
+#[path = "../tests/support/child_process.rs"]
 #[allow(dead_code, reason = "the tests use the rest")]
 mod child_process;
-#[path = "../tests/it/console/fake.rs"]
-#[allow(dead_code, reason = "the terminal's tests use it")]
-mod fake;
-#[path = "../tests/it/console/terminal.rs"]
-#[allow(dead_code, unused_imports, reason = "the tests use the rest")]
+#[path = "../tests/support/terminal.rs"]
+#[allow(dead_code, reason = "the tests use the rest")]
 mod terminal;
 
 use rdkafka::ClientConfig;

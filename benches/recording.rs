@@ -1,7 +1,7 @@
 //! The cost of a recording: the memory for ten minutes, and the time to store and to view a picture.
 #![allow(clippy::disallowed_types, reason = "a benchmark measures real time")]
 
-#[path = "../tests/it/recording/feed.rs"]
+#[path = "../tests/slow/recording/feed.rs"]
 mod feed;
 
 use feed::SnapshotFeed;

@@ -1,5 +1,5 @@
-# Publishes a version when its tag is pushed: v0.1.0 for the version 0.1.0 in Cargo.toml. It builds and checks the
-# packages, attaches them to a release, and publishes kafkarium.html with GitHub Pages.
+# Publishes a version when its tag is pushed: v0.1.0 for the version 0.1.0 in Cargo.toml. It runs .ci/run and
+# .ci/full, builds and checks the packages, attaches them to a release, and publishes kafkarium.html with GitHub Pages.
 #
 # This workflow has not run, because the project is not hosted. Only actionlint has checked it (.ci/lint-scripts).
 #
@@ -8,8 +8,8 @@
 # - Choose "GitHub Actions" as the source of Pages, and allow the tags `v*` in the environment `github-pages`.
 # - To upload the wheel to PyPI, add the secret PYPI_TOKEN. Without it, that step is skipped.
 #
-# It does not run the tests: tag a commit that has passed .ci/run. It does not publish to crates.io, which needs every
-# crate of the workspace, or to npm, where the package would hold the program for one processor only.
+# It does not publish to crates.io, which needs every crate of the workspace, or to npm, where the package would hold
+# the program for one processor only.
 name: publish
 
 on:
@@ -25,6 +25,11 @@ defaults:
     shell: bash
 
 jobs:
+  checks:
+    permissions:
+      contents: read
+    uses: ./.github/workflows/checks.yml
+
   packages:
     runs-on: ubuntu-24.04
     # The packages require the glibc of the system that builds them. docs/install.md names that of Debian 12.
@@ -90,7 +95,7 @@ jobs:
           if-no-files-found: error
 
   release:
-    needs: [check, page]
+    needs: [checks, check, page]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

@@ -6,7 +6,7 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "only the core has neither clock nor threads")]
 
-#[path = "../../tests/it/child_process.rs"]
+#[path = "../../tests/support/child_process.rs"]
 #[allow(dead_code, reason = "the tests use the rest")]
 mod child_process;
 mod churn;

@@ -670,6 +670,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "slow"]
     fn a_line_is_one_record_or_none() {
         let read = |input: Box<dyn Read + Send>| {
             let (send, mut receive) = mpsc::channel(10);

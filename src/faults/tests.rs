@@ -1,4 +1,4 @@
-//! Tests of the rules for requests. `tests/it/faults` runs every fault on both hosts.
+//! Tests of the rules for requests. `tests/slow/faults` runs every fault on both hosts.
 
 use crate::{FaultSet, fault_edits};
 use kafkarium_command::parse_line;

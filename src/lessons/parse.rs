@@ -603,6 +603,7 @@ mod tests {
         })]
 
         #[test]
+        #[ignore = "slow"]
         fn a_changed_lesson_is_parsed_or_refused(
             place in proptest::prelude::any::<proptest::sample::Index>(),
             word in "[-{}`#*:=.ß0-9a\n ]{0,22}",

@@ -233,6 +233,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn the_operators_return_what_sqlite_returns() {
         let (connections, paths) = (Connections::open(), paths());
         let config = Config { failure_persistence: None, ..Config::default() };

@@ -1,6 +1,6 @@
 //! Keeps text of clients from acting as a command: on a terminal, and in a spreadsheet.
 //!
-//! Invariants: all output goes through [`sanitized_stdout`], [`sanitized_stderr`] or [`escape_controls`] (`tests/it/tidy.rs` checks it). A terminal
+//! Invariants: all output goes through [`sanitized_stdout`], [`sanitized_stderr`] or [`escape_controls`] (`tests/slow/tidy.rs` checks it). A terminal
 //! gets no control character but line feed and tab from them. Pipes and files get the bytes unchanged.
 //!
 //! Not here: the screens of the console, whose buffer drops control characters.

@@ -105,6 +105,7 @@ impl TestPage {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_first_screen_kills_the_leader_in_slow_motion_and_starts_it_again() {
     let mut page = TestPage::open("", false);
     page.run_until(|page| page.sentence().starts_with("The leader takes"));
@@ -129,6 +130,7 @@ fn the_first_screen_kills_the_leader_in_slow_motion_and_starts_it_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_fault_that_the_scene_offers_has_an_effect_and_is_healed() {
     let mut page = TestPage::open("", true);
     let is_healthy =
@@ -148,6 +150,7 @@ fn every_fault_that_the_scene_offers_has_an_effect_and_is_healed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_link_restores_the_screen() {
     for (start, keys) in
         [("seed=1&do=0+demo", "4"), ("seed=1&do=0+demo", "v"), ("seed=1", "9"), ("lesson=leader-failover", "6")]
@@ -198,6 +201,7 @@ fn a_presenter_counts_hands_and_the_votes_stay_beside_the_revealed_answers() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_broker_that_the_first_button_kills_is_selected() {
     let mut dead_brokers = Vec::new();
     for seed in 1..=3 {
@@ -243,6 +247,7 @@ fn an_invalid_link_is_reported_and_the_first_screen_opens() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_page_has_the_text_of_a_lesson_and_the_scene_is_its_picture() {
     let mut page = TestPage::open("lesson=what-kafka-is-for", true);
     assert!(page.lesson_text().starts_with("A shop") && !page.screen().contains("A shop"), "{}", page.screen());
@@ -261,6 +266,7 @@ fn the_page_has_the_text_of_a_lesson_and_the_scene_is_its_picture() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_commands_in_the_hints_of_an_incident_are_buttons_that_repair_it_and_a_reload_keeps_the_progress() {
     let mut page = TestPage::open("incident=checkout-times-out&seed=3", true);
     let lesson = |page: &TestPage| page.state.lesson.clone().expect("an incident");
@@ -326,6 +332,7 @@ fn files_are_downloads_and_real_brokers_need_the_program() {
 
 /// The text of a lesson is HTML, which the browser wraps. Its picture shares the terminal with the ledger.
 #[test]
+#[ignore = "slow"]
 fn page_down_plays_each_lesson_and_no_picture_covers_the_ledger() {
     let step = if std::env::var_os("FULL_SWEEPS").is_some() { 1 } else { 13 };
     let mut ledger_rows = 0;

@@ -1,6 +1,6 @@
 //! What a cluster saw, kept in a file: written by `ctl`, over HTTP and by earlier versions, and opened again.
 
-use crate::child_process::run_with_input;
+use crate::support::child_process::run_with_input;
 use crate::support::{ServerProcess, TIMEOUT, kafkarium_command};
 use kafkarium_cluster::recorded::PlaybackBackend;
 use kafkarium_observer::observation::file::ClusterStateRecording;

@@ -1,6 +1,6 @@
 //! The kit for tests in Rust, as such tests use it: with a real client, on plain threads and in tokio's runtimes.
 
-use crate::http::http_request;
+use crate::support::http::http_request;
 use crate::support::{TIMEOUT, isolated_command, kit_builder};
 use kafkarium::Cluster;
 use kafkarium::kit::{Error, Ledger, LostOffsetRange, NewRecord, RecordPosition};

@@ -1,42 +1,31 @@
-//! The one integration-test binary: each module is an area.
+//! The integration tests of `cargo test`: each feature once, on its user's path. Each module is an area.
+//!
+//! A test here takes well below a second of processor time, unless it is the only one of its feature. The others are in `tests/slow`.
 // Nothing imports a test binary.
 #![allow(unreachable_pub)]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
+#[path = "../support/mod.rs"]
+#[allow(dead_code, reason = "the other tier uses the rest")]
+mod support;
+
 mod attached;
 mod check;
-mod child_process;
 mod cli;
-mod client_faults;
 mod console;
-mod crash_points;
-mod damage;
 mod data_folder;
 mod dedicated_controllers;
-mod docs;
-mod facts;
-mod faults;
-mod file_limits;
 mod formats;
-mod hosts;
 mod http;
 mod kafka_clients;
 mod kept;
 mod kit;
 mod live;
 mod moving_in;
-mod mutants;
 mod openapi;
 mod produced_batches;
-mod recording;
 mod schema_files;
 mod schemas;
 mod second_ports;
 mod secure;
-mod sim;
 mod sql;
-mod storage;
-mod support;
-mod tidy;
-mod tidy_comments;
-mod wire;

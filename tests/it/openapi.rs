@@ -1,7 +1,7 @@
 //! `openapi.json` against the rules of OpenAPI 3.1, and the program's real responses against its schemas. A missing field in a schema is an error,
 //! too: a generated client would not have it.
 
-use crate::http::{BackgroundProcess, get_json, http_request};
+use crate::support::http::{BackgroundProcess, get_json, http_request};
 use crate::support::{ServerProcess, eventually};
 use kafkarium_http::OPENAPI_JSON;
 use serde_json::{Map, Value, json};

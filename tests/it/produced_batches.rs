@@ -1,7 +1,7 @@
 //! Odd record batches over the wire, each with what Apache Kafka 4.3.1 answered to the same, or answers by its source: its
 //! code is ours, or `docs/compatibility.md` says why not.
 
-use crate::http::get_json;
+use crate::support::http::get_json;
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};

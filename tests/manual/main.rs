@@ -10,7 +10,7 @@
 //! | `KAFKARIUM=PATH` | tests this program instead of the built one |
 //! | `KAFKARIUM_WRITE_EXAMPLES=1` | writes the present output into `console` blocks that differ: read the difference |
 //!
-//! Not here: links, generated pages, and whether marked blocks parse (`tests/it/docs`).
+//! Not here: links, generated pages, and whether marked blocks parse (`tests/slow/docs.rs`).
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod blocks;

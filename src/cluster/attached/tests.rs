@@ -440,6 +440,7 @@ fn the_data_of_a_watched_predicate_is_polled_at_once_and_often() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_large_cluster_costs_no_more_than_the_budget() {
     let mut harness = PollerHarness::new(FakeCluster::new(100), 20);
     harness.advance(30_000);
@@ -455,6 +456,7 @@ fn a_large_cluster_costs_no_more_than_the_budget() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_large_cluster_opens_within_three_seconds() {
     let mut harness = PollerHarness::new(FakeCluster::with_partitions(100, 5_000), 20);
     let request = ViewRequest { row_count: 20, ..ViewRequest::default() };

@@ -243,6 +243,7 @@ services:
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_file_that_cannot_work_is_refused_with_its_cause() {
     let bomb: String =
         (0..30).map(|level| format!("x{}: &a{} [*a{level}, *a{level}]\n", level + 1, level + 1)).collect();

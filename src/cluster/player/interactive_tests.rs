@@ -94,6 +94,7 @@ fn a_script_without_text_plays_without_a_key() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_step_takes_long_to_watch() {
     // Those with the longest waits.
     let long = ["retention-overtakes", "compaction", "slow-not-dead", "rolling-restart"];

@@ -80,6 +80,7 @@ mod tests {
     const SET_UP: [&str; 2] = ["topic create orders --partitions 3 --replicas 3", "produce orders --rate 50/s"];
 
     #[test]
+    #[ignore = "slow"]
     fn a_command_history_becomes_a_lesson_that_passes_its_check() {
         let done = ["link cut 1 to 2", "kill 3", "topic list", "disk slow 1 200ms", "undo", "undo", "clock skew 2 +5s"];
         let history = history_of(&[&SET_UP[..], &done[..]].concat());
@@ -102,6 +103,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn idle_time_becomes_a_short_round_pause() {
         let mut history = history_of(&[&SET_UP[..], &["kill 3", "start 3"]].concat());
         let [.., kill, start] = &mut history.entries[..] else { panic!("two faults") };
@@ -126,6 +128,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn healed_faults_are_left_out_and_heal_starts_dead_brokers() {
         let before = ["link cut 1 to 2", "kill 3", "kill 9", "heal"];
         let history = history_of(&[&SET_UP[..], &before[..], &["disk slow 1 100ms"]].concat());
@@ -144,6 +147,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn what_was_just_healed_can_still_be_saved() {
         let history =
             history_of(&[&SET_UP[..], &["disk slow 1 100ms", "heal", "kill 3", "link cut 1 2", "heal"]].concat());

@@ -136,6 +136,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_link_restores_the_moment_after_commands_single_steps_and_a_rewind() {
         for start in [
             RunLink::demo(3).to_string(),
@@ -165,6 +166,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_link_restores_the_page_of_a_lesson_and_the_seed_of_an_incident() {
         let mut sim = open("lesson=what-kafka-is-for&page=4");
         let origin = sim.run_link().map(|link| link.origin);

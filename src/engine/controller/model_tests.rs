@@ -303,6 +303,7 @@ proptest! {
     #![proptest_config(proptest_config(400))]
 
     #[test]
+    #[ignore = "slow"]
     fn whatever_happens_the_invariants_hold_after_every_record(
         steps in vec(step(), 1..90),
         portion in prop_oneof![Just(1), Just(2), Just(500)],

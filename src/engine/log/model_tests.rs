@@ -331,6 +331,7 @@ proptest! {
     #![proptest_config(proptest_config(200))]
 
     #[test]
+    #[ignore = "slow"]
     fn the_log_agrees_with_its_model(steps in steps()) {
         let mut run = ModelChecker::new();
         for step in &steps {

@@ -67,6 +67,7 @@ fn a_new_schema_beyond_a_limit_is_refused_with_its_name() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stored_schema_with_too_many_types_is_still_used() {
     let avro = format!("[{}]", join(10_001, ",", |n| record(&format!("R{n}"), "")));
     let chain = join(10_001, "", |n| format!("message M{n} {{ optional M{} next = 1; }}", n + 1)) + "message M10001 {}";

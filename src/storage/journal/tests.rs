@@ -150,6 +150,7 @@ fn bounds(bytes: &[u8]) -> Vec<usize> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_the_damaged_record_is_lost_and_it_is_reported() {
     let (_directory, segment) = write_segment(&ops());
     let bytes = std::fs::read(segment.path()).expect("readable");
@@ -234,6 +235,7 @@ fn another_format_is_refused_and_a_damaged_mark_is_not_one() {
 
 proptest! {
     #[test]
+    #[ignore = "slow"]
     fn a_damaged_range_loses_only_its_records(from in 0_usize..9_000, length in 1_usize..6_000, with in any::<u8>()) {
         let (_directory, segment) = write_segment(&ops());
         let mut bytes = std::fs::read(segment.path()).expect("readable");

@@ -1,7 +1,7 @@
 //! The environment of the program: closed pipes and terminals, addresses of the other IP version, secrets of other users.
 
-use super::{home, kafkarium, run};
-use crate::child_process::ChildProcess;
+use crate::support::child_process::ChildProcess;
+use crate::support::cli::{home, kafkarium, run};
 use crate::support::{ServerProcess, eventually, free_ports, isolated_command, program_path, tolerant_flags};
 use kafkarium::cli::exit::ExitStatus;
 use rustix::process::Signal;

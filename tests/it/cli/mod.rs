@@ -1,16 +1,12 @@
 //! The program as a user or a script runs it: what is written where, and how it ends.
 
 mod environment;
-mod files;
-mod habits;
-mod stories;
 mod target_cluster;
 mod teaching;
 mod text;
-mod waits;
 
-use crate::child_process::{ChildProcess, run_with_input};
-use crate::support::kafkarium_command;
+use crate::support::child_process::{ChildProcess, run_with_input};
+use crate::support::cli::{home, kafkarium, run};
 use kafkarium::cli::exit::ExitStatus;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_command::{Command as Line, Reply};
@@ -19,29 +15,9 @@ use kafkarium_config::options::DataDirLocation;
 use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use serde_json::{Value, json};
 use std::io::Read;
-use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
-
-/// The program without the user's environment.
-fn kafkarium(home: &Path) -> Command {
-    let mut command = kafkarium_command(home);
-    command.env("XDG_RUNTIME_DIR", home.join("run"));
-    command
-}
-
-fn run(home: &Path, args: &[&str]) -> (ExitStatus, String, String) {
-    let Output { status, stdout, stderr } = kafkarium(home).args(args).output().expect("it starts");
-    let code = status.code().unwrap_or_else(|| panic!("{args:?} was ended by a signal"));
-    let exit = ExitStatus::from_code(u8::try_from(code).expect("an exit code has 8 bits"));
-    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
-    (exit, text(stdout), text(stderr))
-}
-
-fn home() -> tempfile::TempDir {
-    tempfile::tempdir().expect("a temporary folder")
-}
 
 /// Has one broker, 2.
 struct OneBroker;

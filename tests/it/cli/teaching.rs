@@ -1,24 +1,11 @@
-//! Incidents as lines and for a class, and handouts.
+//! An incident as lines of text, and a handout.
 
-use crate::child_process::ChildProcess;
-use crate::support::{eventually, free_ports, kafkarium_command, tolerant_flags};
-use std::io::{BufRead, BufReader, Write};
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
-
-/// Runs the program with this input. Returns its exit code, and its output and errors.
-pub(super) fn run(home: &Path, args: &[&str], input: &str) -> (Option<i32>, String) {
-    let file = home.join("input");
-    std::fs::write(&file, input).expect("a file");
-    let stdin = std::fs::File::open(file).expect("the file");
-    let output = kafkarium_command(home).args(args).current_dir(home).stdin(stdin).output().expect("it runs");
-    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).expect("text"))
-}
+use crate::support::cli::run_with_stdin;
 
 #[test]
 fn an_incident_is_solved_with_lines_of_text() {
     let home = tempfile::tempdir().expect("a folder");
-    let play = |input| run(home.path(), &["play", "nothing-can-change", "--plain", "--seed", "3"], input);
+    let play = |input| run_with_stdin(home.path(), &["play", "nothing-can-change", "--plain", "--seed", "3"], input);
     let (code, text) = play("hint\ncheck\na\nb\nc\nd\ncheck\nstart killed\ncheck\n");
     assert_eq!(code, Some(0), "{text}");
     let expected = [
@@ -39,77 +26,7 @@ fn an_incident_is_solved_with_lines_of_text() {
         code == Some(1) && text.contains("an operator has no such command") && text.contains("not solved"),
         "{text}"
     );
-    assert_eq!(run(home.path(), &["play", "leader-failover", "--seed", "3"], "").0, Some(2));
-}
-
-#[test]
-fn a_served_incident_shows_its_symptom_to_an_attached_class() {
-    let (home, port) = (tempfile::tempdir().expect("a folder"), free_ports(3).to_string());
-    let args = ["serve", "--incident", "checkout-times-out", "--seed", "1", "--end-with-stdin", "--port", &port];
-    let mut command = kafkarium_command(home.path());
-    command.args(args).args(tolerant_flags()).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut server = ChildProcess::spawn(&mut command);
-    let mut notices = BufReader::new(server.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
-    let text = notices.by_ref().take_while(|line| !line.contains("ready at")).collect::<Vec<_>>().join("\n");
-    assert!(text.contains("Checkout gets timeouts") && text.contains("handout checkout-times-out --seed 1"), "{text}");
-    let servers = text.split("-b ").nth(1).and_then(|rest| rest.split('`').next()).expect("the addresses");
-    let (_, status) = run(home.path(), &["status", "-b", servers], "");
-    assert!(status.contains("1 without a leader"), "{status}");
-    let (_, page) = run(home.path(), &["attach", "-b", servers], "hint\n");
-    assert!(page.contains("Checkout writes to the topic") && page.contains("Hint 1 of 2"), "{page}");
-    drop(server.stdin.take());
-    assert!(server.wait_exit().success());
-}
-
-/// A console in plain mode, which a test types into.
-struct PlainConsole {
-    process: ChildProcess,
-    output: PathBuf,
-}
-
-impl PlainConsole {
-    fn open(home: &Path, name: &str, args: &[&str]) -> PlainConsole {
-        let (output, mut command) = (home.join(name), kafkarium_command(home));
-        let file = std::fs::File::create(&output).expect("a file");
-        command.args(args).stdin(Stdio::piped()).stderr(file.try_clone().expect("a file")).stdout(file);
-        PlainConsole { process: ChildProcess::spawn(&mut command), output }
-    }
-
-    /// Types lines, and returns all output once it has a text.
-    fn type_until(&mut self, lines: &str, expected: &str) -> String {
-        self.process.stdin.as_ref().expect("a pipe").write_all(lines.as_bytes()).expect("it reads");
-        let output = || std::fs::read_to_string(&self.output).expect("a file");
-        eventually(expected, || Some(output()).filter(|text| text.contains(expected)))
-    }
-}
-
-#[test]
-fn a_class_of_two_finds_the_cause_and_sees_the_ending_when_the_teacher_has_repaired_it() {
-    let (home, port) = (tempfile::tempdir().expect("a folder"), free_ports(5));
-    let args = ["up", "--incident", "writes-are-refused", "--seed", "1", "--port", &port.to_string()];
-    let flags: Vec<String> = tolerant_flags().collect();
-    let args: Vec<&str> = args.into_iter().chain(flags.iter().map(String::as_str)).collect();
-    let mut teacher = PlainConsole::open(home.path(), "teacher", &args);
-    let page = teacher.type_until("", "Where is the cause?");
-    let topic =
-        ["orders", "payments", "bookings", "carts"].into_iter().find(|name| page.contains(&format!("{name}-0")));
-    let (topic, servers) = (topic.expect("a topic"), format!("127.0.0.1:{port}"));
-    let mut students =
-        ["ann", "ben"].map(|name| PlainConsole::open(home.path(), name, &["attach", "-b", &servers, "--operate"]));
-    for student in &mut students {
-        student.type_until("", "Where is the cause?");
-        student.type_until("broker metrics\n", "DISK: how long a write takes");
-        student.type_until("status --why\n", "the cause is yours to find");
-        student.type_until("topic create mine\n", "only the teacher changes it");
-        let page = student.type_until(&format!("why\npartition {topic}-0\n"), "Found it.");
-        assert!(!page.contains("not hosted") && !page.contains("min.insync"), "{page}");
-    }
-    students[0].type_until("hint\na\nb\nc\nd\n", "Now propose a repair.");
-    let repair = format!("config alter topic {topic} --set min.insync.replicas");
-    teacher.type_until(&format!("a\nb\nc\nd\n{repair}=1\ncheck\n"), "One more failure can lose confirmed orders.");
-    teacher.type_until(&format!("{repair}=2\ncheck\n"), "1 failed check");
-    students[0].type_until("", "Your result: 1 hint");
-    students[1].type_until("", "Repair on Kafka:");
+    assert_eq!(run_with_stdin(home.path(), &["play", "leader-failover", "--seed", "3"], "").0, Some(2));
 }
 
 #[test]
@@ -117,7 +34,8 @@ fn a_handout_has_pictures_keeps_text_as_text_and_has_the_answers_last() {
     let home = tempfile::tempdir().expect("a folder");
     let own = "---\ntitle: a <script> & b\n---\n```kafkarium\nproduce t --value <img>\nconsume t\n```\n";
     std::fs::write(home.path().join("own.md"), own).expect("a file");
-    let (code, page) = run(home.path(), &["handout", "what-kafka-is-for", "own.md", "a-long-night", "--seed", "2"], "");
+    let (code, page) =
+        run_with_stdin(home.path(), &["handout", "what-kafka-is-for", "own.md", "a-long-night", "--seed", "2"], "");
     assert_eq!(code, Some(0), "{page}");
     let (body, answers) = page.split_once("<h1>Answers</h1>").expect("the answers");
     assert!(

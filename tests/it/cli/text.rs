@@ -1,6 +1,6 @@
 //! Text of clients stays text: on a terminal, and in CSV for a spreadsheet.
 
-use crate::child_process::ChildProcess;
+use crate::support::child_process::ChildProcess;
 use crate::support::{ServerProcess, kafkarium_command};
 use std::io::Read;
 use std::process::{Command, Output};

@@ -1,7 +1,7 @@
 //! The Access screen: what it asks, how the answers look, and what its forms send.
 
-use super::fake::Scenario;
-use super::{FakeConsole, style_grid};
+use crate::support::console::fake::Scenario;
+use crate::support::console::{FakeConsole, style_grid};
 use kafkarium_command::Reply;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;

@@ -1,9 +1,9 @@
 //! The console on a remote cluster: it always shows whether changes are allowed and which data is missing, and no single key destroys
 //! anything.
 
-use super::fake::Scenario;
-use super::fake::fake_attached::missing_sizes;
-use super::{FakeConsole, style_grid, theme};
+use crate::support::console::fake::Scenario;
+use crate::support::console::fake::attached::missing_sizes;
+use crate::support::console::{FakeConsole, style_grid, theme};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;

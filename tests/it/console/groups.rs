@@ -1,7 +1,7 @@
 //! The Groups screen on a scripted cluster: a group whose coordinator died, a stable one of KIP-848, one without members, and many.
 
-use super::fake::Scenario;
-use super::{FakeConsole, dark, style_grid, theme};
+use crate::support::console::fake::Scenario;
+use crate::support::console::{FakeConsole, dark, style_grid, theme};
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};

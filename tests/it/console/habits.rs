@@ -1,7 +1,7 @@
 //! Expectations of any console: no active control is hidden, everything that looks like a button is one, and input can be left.
 
-use super::fake::Scenario;
-use super::{FakeConsole, theme};
+use crate::support::console::fake::Scenario;
+use crate::support::console::{FakeConsole, patch_view, theme};
 use kafkarium_tui::headline;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
@@ -9,42 +9,7 @@ use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::overlays::Dialog;
 use kafkarium_tui::text_input::INPUT_CHARS_MAX;
 use kafkarium_tui::theme::{ColorDepth, ThemeName};
-use kafkarium_view::{ActiveFault, ClusterHostView, ClusterView, FaultKind, SimulationInfo};
-use std::sync::Arc;
-
-fn patch_view(console: &mut FakeConsole, change: impl FnOnce(&mut ClusterView)) {
-    let mut view = ClusterView::clone(&console.model.view);
-    change(&mut view);
-    console.model.view = Arc::new(view);
-}
-
-#[test]
-fn the_fault_count_is_shown_at_every_width() {
-    for columns in 60..=200 {
-        for count in [1, 2, 12] {
-            let mut console = FakeConsole::dark(Scenario::Healthy, columns, 30);
-            let fault = ActiveFault {
-                ids: Vec::new(),
-                kind: FaultKind::ClockSkew,
-                label: "+5 s".into(),
-                badges: Vec::new(),
-                text: "clock of 2 +5 s".into(),
-                since_ms: 0,
-                undo: "clock skew 2 +0s".into(),
-                consumer: None,
-                links: Vec::new(),
-            };
-            patch_view(&mut console, |view| {
-                view.faults = vec![fault; count];
-                view.host.notice = Some("machine stalled 1.2 s".into());
-            });
-            let text = console.text();
-            let header = text.lines().next().expect("a header");
-            let chip = if count == 1 { " 1 fault ".to_owned() } else { format!(" {count} faults ") };
-            assert!(header.contains(&chip), "{columns}\n{header}");
-        }
-    }
-}
+use kafkarium_view::{ClusterHostView, SimulationInfo};
 
 #[test]
 fn a_click_on_a_tab_opens_it() {
@@ -188,7 +153,10 @@ fn every_screen_has_a_picture_at_the_smallest_and_the_usual_size() {
             let mut console = FakeConsole::dark(Scenario::Healthy, columns, rows);
             console.keys(screen.tab_key());
             let name = format!("every_{}_{columns}x{rows}", screen.name().to_lowercase());
-            insta::assert_snapshot!(name, format!("{}\n{}", console.text(), super::style_grid(&console.buffer())));
+            insta::assert_snapshot!(
+                name,
+                format!("{}\n{}", console.text(), crate::support::console::style_grid(&console.buffer()))
+            );
         }
     }
 }

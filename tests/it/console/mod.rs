@@ -1,133 +1,39 @@
-//! The console on a scripted cluster: the screen at every size and theme, and the commands that keys send to the
+//! The console on a scripted cluster: the screen at every breakpoint and theme, and the commands that keys send to the
 //! cluster; its loop in a pseudo-terminal ([`terminal`]); and the program with brokers of its own ([`end_to_end`]).
 
 mod access;
 mod accidents;
 mod attached;
-mod controllers;
-mod dashboard;
 mod end_to_end;
-mod fake;
 mod faults;
-mod first_jobs;
 mod groups;
 mod habits;
-mod incidents;
 mod learn;
-mod lesson_markdown;
-mod lesson_pictures;
-mod messages;
 mod partition;
 mod past;
 mod pictures;
 mod pipelines;
 mod plain;
-mod presenter;
 mod query;
 mod quorum;
-mod saving;
-mod scene;
 mod simulated;
 mod terminal;
 mod topics;
-mod traps;
 mod wire;
 
-use crate::support::sample;
-use fake::{FakeCluster, Scenario};
-use kafkarium_tui::draw::draw_console;
-use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
+use crate::support::console::fake::Scenario;
+use crate::support::console::{FakeConsole, style_grid, theme};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium_tui::model::{Model, Screen};
+use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::overlays::Dialog;
 use kafkarium_tui::overlays::toast::Toast;
+use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
-use kafkarium_tui::update::update;
-use kafkarium_tui::{commands, screenshot};
 use kafkarium_view::{ConsoleBackend, ExplanationSubject, PartitionName};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
-use ratatui::style::{Color, Modifier};
-use std::collections::BTreeMap;
-use std::fmt::Write;
-use std::sync::Arc;
-
-/// A console without a terminal.
-struct FakeConsole {
-    model: Model,
-    cluster: FakeCluster,
-    /// What it asked of the terminal.
-    terminal_cmds: Vec<Cmd>,
-}
-
-impl FakeConsole {
-    fn new(scene: Scenario, theme: Theme, columns: u16, rows: u16) -> FakeConsole {
-        let cluster = FakeCluster::new(scene);
-        let commands = Arc::from(commands::palette_commands(cluster.command_docs()));
-        let model = Model::new(theme, commands, Rect::new(0, 0, columns, rows));
-        let mut console = FakeConsole { model, cluster, terminal_cmds: Vec::new() };
-        console.refresh();
-        console
-    }
-
-    fn dark(scene: Scenario, columns: u16, rows: u16) -> FakeConsole {
-        FakeConsole::new(scene, Theme::new(ThemeName::Dark), columns, rows)
-    }
-
-    /// Asks for pictures until the window is stable.
-    fn refresh(&mut self) {
-        for _ in 0..3 {
-            let view = self.cluster.view(&self.model.view_request());
-            self.send(Msg::View(view));
-        }
-    }
-
-    fn send(&mut self, msg: Msg) {
-        let mut queue = vec![msg];
-        while let Some(msg) = queue.pop() {
-            for cmd in update(&mut self.model, msg) {
-                match execute_on_backend(&mut self.cluster, cmd) {
-                    CmdDispatchOutcome::Handled(response) => queue.extend(response),
-                    CmdDispatchOutcome::Unhandled(cmd) => self.terminal_cmds.push(cmd),
-                }
-            }
-        }
-        for reply in self.cluster.take_replies() {
-            self.send(Msg::Reply(reply));
-        }
-    }
-
-    fn press(&mut self, code: KeyCode) {
-        self.send(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
-        self.refresh();
-    }
-
-    /// Selects a partition on the Cluster screen, and expands its topic.
-    fn select(&mut self, topic: &str, partition: i32) {
-        self.model.cluster.expanded_topics.insert(topic.into());
-        self.model.cluster.list.selected = Some(kafkarium_view::PartitionName::new(topic, partition));
-        self.refresh();
-    }
-
-    /// Presses one key a character.
-    fn keys(&mut self, text: &str) {
-        for character in text.chars() {
-            self.press(KeyCode::Char(character));
-        }
-    }
-
-    fn buffer(&self) -> Buffer {
-        let mut buffer = Buffer::empty(self.model.area);
-        draw_console(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
-        buffer
-    }
-
-    fn text(&self) -> String {
-        screenshot::to_text(&self.buffer())
-    }
-}
 
 /// Runs a line in the palette.
 fn run_in_palette(console: &mut FakeConsole, line: &str) {
@@ -151,45 +57,6 @@ fn parse_asciicast(text: &str) -> Vec<(String, String)> {
     lines.map(event).collect()
 }
 
-/// Every cell's style as a grid of letters, with the meaning of each letter. `.` is plain text on the canvas.
-fn style_grid(buffer: &Buffer) -> String {
-    let mut letters: BTreeMap<String, char> = BTreeMap::new();
-    let mut order = Vec::new();
-    let names = ('a'..='z').chain('A'..='Z').chain('0'..='9').chain('α'..='ω');
-    let mut free = names.collect::<Vec<_>>().into_iter();
-    let mut grid = String::new();
-    for row in buffer.area.rows() {
-        let mut line = String::new();
-        for position in row.positions() {
-            let cell = &buffer[position];
-            let style = if cell.symbol() == " " && !cell.modifier.contains(Modifier::REVERSED) {
-                format!("on {}", hex(cell.bg))
-            } else {
-                format!("{} on {} {:?}", hex(cell.fg), hex(cell.bg), cell.modifier)
-            };
-            let letter = *letters.entry(style.clone()).or_insert_with(|| {
-                let letter = if order.is_empty() { '.' } else { free.next().unwrap_or('?') };
-                order.push((letter, style));
-                letter
-            });
-            line.push(letter);
-        }
-        grid.push_str(line.trim_end_matches('.'));
-        grid.push('\n');
-    }
-    for (letter, style) in order {
-        let _ = writeln!(grid, "{letter} {style}");
-    }
-    grid
-}
-
-fn hex(color: Color) -> String {
-    match color {
-        Color::Rgb(red, green, blue) => format!("{red:02x}{green:02x}{blue:02x}"),
-        other => other.to_string(),
-    }
-}
-
 macro_rules! assert_screen {
     ($name:literal, $console:expr) => {
         let buffer = $console.buffer();
@@ -198,14 +65,6 @@ macro_rules! assert_screen {
             screenshot::to_text(&buffer).replace(&format!(" of {} │", $console.model.commands.len()), " of 99 │");
         insta::assert_snapshot!($name, format!("{text}\n{}", style_grid(&buffer)));
     };
-}
-
-fn theme(name: ThemeName) -> Theme {
-    Theme::new(name)
-}
-
-fn dark() -> Theme {
-    theme(ThemeName::Dark)
 }
 
 #[test]
@@ -290,30 +149,6 @@ fn a_port_that_is_taken() {
             let area = Rect::new(0, 0, columns, rows);
             let mut buffer = Buffer::empty(area);
             draw_port_in_use(&mut Pen { buffer: &mut buffer, theme: &theme }, area, &page);
-        }
-    }
-}
-
-/// Around every breakpoint and far from them, each state and each dialog must be drawn without leaving the buffer.
-#[test]
-fn no_size_is_too_odd() {
-    const COLUMNS: [u16; 17] = [1, 2, 5, 30, 59, 60, 61, 79, 80, 99, 100, 119, 139, 140, 179, 180, 210];
-    const ROWS: [u16; 14] = [1, 2, 5, 15, 16, 17, 23, 24, 29, 30, 39, 40, 60, 70];
-    let mut consoles: Vec<FakeConsole> =
-        Scenario::ALL.into_iter().map(|scene| FakeConsole::dark(scene, 80, 24)).collect();
-    for keys in [":k", "?", "w", "x", "X", "D", "n", "p", "z", "/or", "c"] {
-        let mut console = FakeConsole::dark(Scenario::Failover, 80, 24);
-        console.keys(keys);
-        console.send(Msg::Notice {
-            is_ok: false,
-            text: "It did not work, and this is a rather long reason for it".into(),
-        });
-        consoles.push(console);
-    }
-    for console in &mut consoles {
-        for (columns, rows) in sample(COLUMNS.into_iter().flat_map(|columns| ROWS.map(|rows| (columns, rows))), 5) {
-            console.send(Msg::Resize(columns, rows));
-            console.buffer();
         }
     }
 }
@@ -697,37 +532,6 @@ fn an_event_is_explained_only_while_it_is_selected() {
     let mut console = select_event();
     console.press(KeyCode::Enter);
     assert_eq!(explained(&mut console), "payments-2", "it is looked into");
-}
-
-/// A long walk of arbitrary keys over arbitrary sizes, in every state: nothing panics.
-#[test]
-fn no_keys_are_too_odd() {
-    let keys: Vec<KeyCode> = " .-=+{}'ZkjhlgGKRSOXHupcnDszd1:/?wxyq#éW3"
-        .chars()
-        .map(KeyCode::Char)
-        .chain([KeyCode::Enter, KeyCode::Esc, KeyCode::Tab, KeyCode::BackTab, KeyCode::Up, KeyCode::Down])
-        .chain([KeyCode::PageDown, KeyCode::PageUp, KeyCode::End, KeyCode::Home, KeyCode::Backspace, KeyCode::Delete])
-        .collect();
-    let mut state = 0x2545_f491_4f6c_dd1d_u64;
-    let mut next = move |below: usize| {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        (state % below as u64) as usize
-    };
-    for scene in Scenario::ALL {
-        let mut console = FakeConsole::dark(scene, 100, 30);
-        for step in 0..400 {
-            console.press(keys[next(keys.len())]);
-            if step % 40 == 0 {
-                console.send(Msg::Resize(next(220) as u16 + 1, next(70) as u16 + 1));
-                console.refresh();
-            }
-            if step % 10 == 0 {
-                console.buffer();
-            }
-        }
-    }
 }
 
 /// Nothing but the theme names a colour, so that every theme reaches every cell.

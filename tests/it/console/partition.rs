@@ -1,23 +1,12 @@
-//! The Partition screen: on a scripted cluster at every size and theme, by key and by mouse; and on a simulated one, where an isolated
-//! leader truncates its own records.
+//! The Partition screen on a scripted cluster: at every breakpoint and theme, by key and by mouse.
 
-use super::fake::Scenario;
-use super::simulated::SimConsoles;
-use super::{FakeConsole, dark, style_grid, theme};
+use crate::support::console::fake::Scenario;
+use crate::support::console::{dark, partition_console, style_grid, theme};
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
-use kafkarium_view::TruncationStage;
-
-fn partition_console(scene: Scenario, theme: Theme, columns: u16, rows: u16) -> FakeConsole {
-    let mut console = FakeConsole::new(scene, theme, columns, rows);
-    console.select("orders", 0);
-    console.press(KeyCode::Enter);
-    console.refresh();
-    console
-}
 
 macro_rules! assert_screen {
     ($name:literal, $console:expr) => {
@@ -44,23 +33,6 @@ fn a_partition_at_every_breakpoint_and_theme() {
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
     assert_screen!("partition_no_colour_ascii", partition_console(Scenario::Failover, ascii, 80, 24));
     assert_screen!("partition_healthy", partition_console(Scenario::Healthy, dark(), 160, 45));
-}
-
-#[test]
-fn no_size_is_too_odd_for_a_partition() {
-    for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
-        for scene in Scenario::ALL {
-            let mut console = partition_console(scene, dark(), columns, rows);
-            if console.model.view.partition_detail.is_none() {
-                continue;
-            }
-            for key in ["", "\t", "t", "z", "z", "g", "G"] {
-                console.keys(key);
-                let text = console.text();
-                assert!(text.contains("orders-0") && text.contains("broker 3"), "{columns}x{rows} {scene:?}\n{text}");
-            }
-        }
-    }
 }
 
 #[test]
@@ -121,29 +93,4 @@ fn the_mouse_selects_replicas_scrolls_and_zooms() {
     let row = console.text().lines().position(|line| line.contains("● broker 1")).expect("a row") as u16;
     console.send(mouse(MouseEventKind::Down(MouseButton::Left), 60, row, KeyModifiers::NONE));
     assert_eq!(console.model.cluster.broker.map(|broker| broker.0), Some(1));
-}
-
-/// An isolated leader accepts records that no follower gets, and truncates them when it hears of its successor.
-#[test]
-fn a_zombie_truncates_in_a_simulated_world() {
-    let mut watched = SimConsoles::new(7);
-    let leader = watched.leader_of("orders", 0);
-    watched.open_partition("orders", 0);
-    let others = (1..=3).filter(|id| *id != leader).map(|id| id.to_string()).collect::<Vec<_>>().join(",");
-    watched.advance(300);
-    insta::assert_snapshot!("simulated_truncation_0_before", watched.screens());
-    watched.execute(&format!("link cut {leader} {others}"));
-    watched.execute("produce orders --partition 0 --value lie --acks 1 --count 14");
-    watched.advance_to_stage(TruncationStage::Diverged);
-    insta::assert_snapshot!("simulated_truncation_1_extra", watched.screens());
-    watched.execute(&format!("link heal {leader} {others}"));
-    watched.advance_to_stage(TruncationStage::Truncated);
-    insta::assert_snapshot!("simulated_truncation_3_cut", watched.screens());
-    watched.advance_to_stage(TruncationStage::Rejoining);
-    watched.advance(3_000);
-    insta::assert_snapshot!("simulated_truncation_4_rejoined", watched.screens());
-    let before = watched.at_ms();
-    watched.execute("rewind 6s");
-    assert!(watched.at_ms() < before);
-    insta::assert_snapshot!("simulated_truncation_5_rewound", watched.screens());
 }

@@ -1,8 +1,11 @@
 //! The past of a live cluster in the console: which moment each key views, what every screen looks like then, and what cannot be done.
 
-use super::fake::NOW_MS;
-use super::*;
+use crate::support::console::fake::{NOW_MS, Scenario};
+use crate::support::console::{FakeConsole, style_grid};
 use kafkarium_command::DisplayRecord;
+use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use kafkarium_tui::msg::Msg;
+use kafkarium_tui::screenshot;
 use kafkarium_view::{TailUpdate, ViewTimeMode};
 
 /// A failover that is recorded.

@@ -3,8 +3,9 @@
 //! `KAFKARIUM_WRITE_PICTURE=1` updates them.
 
 use super::attached::attached_console;
-use super::fake::Scenario;
-use super::{FakeConsole, faults, learn, pipelines, theme};
+use super::{learn, pipelines};
+use crate::support::console::fake::Scenario;
+use crate::support::console::{FakeConsole, faults_console, theme};
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
 use ratatui::buffer::Buffer;
@@ -25,7 +26,7 @@ fn screenshots() -> [(&'static str, Buffer); 8] {
         ("topics.svg", screen("5")),
         ("pipelines.svg", pipelines::console_with_records(120, 36).buffer()),
         ("pipelines-lesson.svg", learn::pipelines_screenshot()),
-        ("faults.svg", faults::faults_console(theme(ThemeName::Dark), 120, 36, "lll").buffer()),
+        ("faults.svg", faults_console(theme(ThemeName::Dark), 120, 36, "lll").buffer()),
     ]
 }
 

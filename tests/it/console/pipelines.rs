@@ -1,7 +1,7 @@
 //! The Pipelines screen: how it looks, and where its keys lead.
 
-use super::fake::Scenario;
-use super::{FakeConsole, style_grid, theme};
+use crate::support::console::fake::Scenario;
+use crate::support::console::{FakeConsole, style_grid, theme};
 use kafkarium_command::Reply;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Screen;

@@ -1,6 +1,6 @@
 //! Plain mode: the lines about a simulated cluster with a kill, and the program in pipes, with commands as lines.
 
-use crate::child_process::run_with_input;
+use crate::support::child_process::run_with_input;
 use crate::support::kafkarium_command;
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;

@@ -1,8 +1,9 @@
 //! A question in SQL on a scripted cluster: what keys ask, and how answers look.
 
-use super::{FakeConsole, screenshot, style_grid, theme};
+use crate::support::console::{FakeConsole, style_grid, theme};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
+use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::{SqlCell, SqlQueryState, SqlResult};
 use std::sync::Arc;
@@ -25,7 +26,8 @@ fn sql_result(rows: &[[&str; 2]]) -> SqlResult {
 
 /// A console with a question that was answered.
 fn console_with_result(columns: u16, rows: u16, result: SqlResult) -> FakeConsole {
-    let mut console = FakeConsole::new(super::Scenario::Healthy, theme(ThemeName::Dark), columns, rows);
+    let mut console =
+        FakeConsole::new(crate::support::console::fake::Scenario::Healthy, theme(ThemeName::Dark), columns, rows);
     super::run_in_palette(&mut console, "sql select value->>'city' city, count(*) from orders group by 1");
     assert_eq!(
         console.cluster.sql_query.as_deref(),

@@ -1,6 +1,6 @@
 //! The Quorum screen on a simulated cluster: healthy, an isolated controller, a split vote, a lost quorum, and no broker.
 
-use super::{dark, style_grid, theme};
+use crate::support::console::{dark, style_grid, theme};
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;

@@ -1,6 +1,6 @@
 //! The Wire screen on a simulated cluster: messages of a load, a dropped message, a held link, a killed broker, and rewinding.
 
-use super::{style_grid, theme};
+use crate::support::console::{style_grid, theme};
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;

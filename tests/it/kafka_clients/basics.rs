@@ -1,6 +1,6 @@
 //! What a client does every day: topics, configurations, records of every kind, reading from anywhere.
 
-use super::{
+use crate::support::kafka_clients::{
     ConsumedRecord, admin, admin_options, block_on, client_config, create_topic, plain_consumer, read_partition,
 };
 use crate::support::{ServerProcess, TIMEOUT, eventually};

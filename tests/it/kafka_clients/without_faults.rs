@@ -1,6 +1,6 @@
 //! Groups, transactions and `kafkarium copy`, once each on a healthy cluster. The slow tests have them under faults.
 
-use super::{client_config, create_topic};
+use crate::support::kafka_clients::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, client_command, eventually};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};

@@ -1,11 +1,10 @@
-//! What clients may use, and what they measure of themselves, with real clients.
+//! Quotas on sockets, and the metrics that a real client pushes.
 
-use super::{execute, execute_ok, produce, read_correlation_id, send_api_versions, start};
+use super::{read_correlation_id, send_api_versions};
+use crate::support::live::{execute_ok, produce, reply_data, start};
 use crate::support::{TIMEOUT, eventually, start_live_cluster};
-use kafkarium_command::Reply;
 use kafkarium_config::options::{ClusterOptions, Durability};
-use kafkarium_engine::observe::EventKind;
-use kafkarium_live::{BrokerOrHostEvent, LiveCluster};
+use kafkarium_live::LiveCluster;
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use serde_json::Value;
@@ -13,42 +12,6 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::time::Duration;
-
-fn reply_data(cluster: &LiveCluster, line: &str) -> Value {
-    match execute(cluster, line) {
-        Reply::Done { data, .. } => data,
-        Reply::Failed { reason, .. } => panic!("`{line}`: {reason}"),
-    }
-}
-
-#[test]
-fn a_client_beyond_its_quota_is_slowed_and_the_quota_outlives_the_cluster() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let cluster = start(folder.path(), Durability::Process);
-    execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
-    execute_ok(&cluster, "quota set producer_byte_rate=50000 --client kafkarium-loud");
-    execute_ok(&cluster, "produce orders --rate 200/s --size 20KiB --name loud");
-    let is_it = |kind: &BrokerOrHostEvent| match kind {
-        BrokerOrHostEvent::Broker(EventKind::ClientThrottled { client_id, .. }) => client_id == "kafkarium-loud",
-        _ => false,
-    };
-    eventually("it is throttled", || cluster.events_after(0).0.iter().any(|event| is_it(&event.kind)).then_some(()));
-    let waits =
-        || reply_data(&cluster, "pipelines")["applications"][0]["throttle_ms"].as_u64().filter(|wait| *wait > 0);
-    eventually("pipelines tell it", waits);
-    // Another client with the same load has no quota.
-    execute_ok(&cluster, "topic create others --partitions 1 --replicas 3");
-    execute_ok(&cluster, "produce others --rate 200/s --size 20KiB --name calm");
-    execute_ok(&cluster, "wait log-end others-0 >= 600 --within 60s");
-    execute_ok(&cluster, "expect log-end orders-0 < 300");
-    execute_ok(&cluster, "produce stop");
-    cluster.shut_down();
-    drop(cluster);
-    let cluster = start(folder.path(), Durability::Process);
-    assert_eq!(reply_data(&cluster, "quota list")[0]["value"], 50_000.0);
-    execute_ok(&cluster, "quota remove producer_byte_rate --client kafkarium-loud");
-    eventually("it is gone", || (execute_ok(&cluster, "quota list") == "no quotas").then_some(()));
-}
 
 /// Sends ApiVersions 1, whose response ends with the throttle time, as the client `greedy`.
 fn send_as_greedy(stream: &mut TcpStream) {

@@ -1,6 +1,14 @@
 //! The console's data of a live cluster.
 
-use super::*;
+use crate::support::eventually;
+use crate::support::live::{execute_ok, produce, start};
+use kafkarium_command::ConsoleCommandOutcome;
+use kafkarium_config::options::Durability;
+use kafkarium_live::LiveBackend;
+use kafkarium_view::{
+    BrokerState, CapturedMessageEndpoint, ConsoleBackend, NetworkMessageRow, NetworkMessageState,
+    NetworkMessagesRequest, ViewRequest,
+};
 
 #[test]
 fn the_console_shows_a_kill() {

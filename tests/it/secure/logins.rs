@@ -1,6 +1,6 @@
 //! Logins on the sockets of our brokers: raw SASL frames, limits before a login, unsigned tokens, and rotated keys.
 
-use super::run;
+use crate::support::secure::run;
 use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;

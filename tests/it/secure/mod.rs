@@ -1,94 +1,20 @@
 //! Clusters that are not ours to walk into: TLS, logins, and slow lines, as a user of the command line meets them.
 
-mod certificates;
 mod hosted;
 mod logins;
-mod named;
-mod proxy;
-mod scram;
 
-use crate::child_process::run_with_input;
-use crate::support::{ServerProcess, eventually, kafkarium_command};
-use certificates::{TestCa, server_tls_config};
+use crate::support::eventually;
+use crate::support::secure::certificates::{TestCa, server_tls_config};
+use crate::support::secure::proxy::{ProxyConfig, SaslConfig};
+use crate::support::secure::{PASSWORD, SASL, SecureFixture, java_config};
 use kafkarium_admin::Transport;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties};
 use kafkarium_net::tcp_transport::TcpTransport;
-use proxy::{ProxyConfig, SaslConfig, SecureProxy};
-use serde_json::Value;
 use std::io::{Read, Write};
-use std::path::{Path, PathBuf};
-use std::process::Output;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-
-const PASSWORD: &str = "correct horse; \"battery\" staple";
-const SASL: SaslConfig = SaslConfig { mechanisms: &["SCRAM-SHA-512"], user: "ada", secret: PASSWORD, session: None };
-
-/// A broker, a folder of the user's, and an authority whose certificate is in it.
-struct SecureFixture {
-    broker: ServerProcess,
-    home: tempfile::TempDir,
-    authority: TestCa,
-}
-
-impl SecureFixture {
-    fn new() -> SecureFixture {
-        let broker = ServerProcess::start_on(1, &["--ephemeral"], |_| ());
-        let (home, authority) = (tempfile::tempdir().expect("a folder"), TestCa::new());
-        let fixture = SecureFixture { broker, home, authority };
-        fixture.write("ca.pem", fixture.authority.certificate.pem());
-        fixture
-    }
-
-    fn write(&self, name: &str, text: impl AsRef<[u8]>) -> PathBuf {
-        let path = self.home.path().join(name);
-        std::fs::write(&path, text).expect("written");
-        path
-    }
-
-    fn proxy(&self, config: ProxyConfig) -> SecureProxy {
-        SecureProxy::start(self.broker.port(1), config)
-    }
-
-    /// A front that is `localhost`, with this door.
-    fn tls_proxy(&self, sasl: Option<SaslConfig>) -> SecureProxy {
-        self.proxy(ProxyConfig {
-            tls: Some(server_tls_config(&self.authority.issue("localhost"), None)),
-            sasl,
-            ..ProxyConfig::default()
-        })
-    }
-
-    fn run(&self, args: &[&str], input: &str) -> Output {
-        run(self.home.path(), args, input)
-    }
-
-    /// Its output on both streams, and its exit code.
-    fn run_for_output(&self, args: &[&str]) -> (Option<i32>, String) {
-        let Output { status, stdout, stderr } = self.run(args, "");
-        let text = [stdout, stderr].concat();
-        (status.code(), String::from_utf8(text).expect("UTF-8"))
-    }
-}
-
-fn run(home: &Path, args: &[&str], input: &str) -> Output {
-    let mut command = kafkarium_command(home);
-    command.env("PATH", "/usr/bin:/bin").args(args);
-    run_with_input(&mut command, input)
-}
-
-/// A configuration as Java's clients have it.
-fn java_config(proxy: &SecureProxy, mechanism: &str, password: &str) -> String {
-    let password = password.replace('"', "\\\\\"");
-    format!(
-        "bootstrap.servers={}\nsecurity.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n\
-         sasl.mechanism={mechanism}\nsasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \\\n  \
-         username=\"ada\" password=\"{password}\";\n",
-        proxy.address()
-    )
-}
 
 #[test]
 fn records_go_through_tls_and_a_login_and_come_back() {
@@ -107,62 +33,6 @@ fn records_go_through_tls_and_a_login_and_come_back() {
     assert_eq!(proxy.stats.rejected.load(Ordering::SeqCst), 0);
     let (_, listed) = fixture.run_for_output(&["clusters", "list"]);
     assert_eq!(listed, format!("prod  {}\n", proxy.address()));
-}
-
-#[test]
-fn clusters_test_reports_the_failing_step() {
-    let fixture = SecureFixture::new();
-    let unknown_ca = TestCa::new();
-    let open = fixture.tls_proxy(None);
-    let sasl = fixture.tls_proxy(Some(SASL));
-    let vouched = ProxyConfig {
-        tls: Some(server_tls_config(&fixture.authority.issue("elsewhere"), None)),
-        ..ProxyConfig::default()
-    };
-    let misnamed = fixture.proxy(vouched);
-    let unknown = fixture.proxy(ProxyConfig {
-        tls: Some(server_tls_config(&unknown_ca.issue("localhost"), None)),
-        ..ProxyConfig::default()
-    });
-    let picky = ProxyConfig {
-        tls: Some(server_tls_config(&fixture.authority.issue("localhost"), Some(&fixture.authority))),
-        ..ProxyConfig::default()
-    };
-    let picky = fixture.proxy(picky);
-    let plain = fixture.proxy(ProxyConfig::default());
-    let guarded = fixture.proxy(ProxyConfig { sasl: Some(SASL), ..ProxyConfig::default() });
-    let tls = "security.protocol=SSL\nssl.ca.location=ca.pem\n";
-    let login = |password: &str| java_config(&sasl, "SCRAM-SHA-512", password);
-    for (proxy, config, exit, step, reason) in [
-        (&open, tls.to_owned(), 0, "", "TLSv1.3"),
-        (&plain, String::new(), 0, "", "everything is sent in plain text"),
-        (&misnamed, tls.to_owned(), 68, "TLS", "its certificate is not for localhost, but for elsewhere"),
-        (&misnamed, format!("{tls}ssl.endpoint.identification.algorithm=\n"), 0, "", "TLSv1.3"),
-        (&unknown, tls.to_owned(), 68, "TLS", "an authority that is not trusted here"),
-        (&unknown, format!("{tls}enable.ssl.certificate.verification=false\n"), 0, "", "was not checked"),
-        (&picky, tls.to_owned(), 68, "TLS", "it requires a client certificate"),
-        (&plain, tls.to_owned(), 68, "TLS", "TLS"),
-        (&open, String::new(), 68, "version", "TLS"),
-        (&guarded, String::new(), 1, "login", "it may want a login"),
-        (&sasl, login(PASSWORD), 0, "", "ada, by SCRAM-SHA-512"),
-        (&sasl, login("wrong"), 1, "login", "login refused: Authentication failed"),
-        (
-            &sasl,
-            java_config(&sasl, "SCRAM-SHA-256", PASSWORD),
-            1,
-            "login",
-            "it does not offer SCRAM-SHA-256, but SCRAM-SHA-512",
-        ),
-    ] {
-        fixture.write("client.properties", &config);
-        let args = ["clusters", "test", "-b", &proxy.address(), "--command-config", "client.properties"];
-        let (code, output) = fixture.run_for_output(&args);
-        assert_eq!(code, Some(exit), "{config}{output}");
-        assert!(output.contains(reason), "{config}{output}");
-        let failed = output.lines().find_map(|line| Some(line.split_once("FAILS")?.0.trim()));
-        assert_eq!(failed.unwrap_or_default(), step, "{config}{output}");
-        assert!(!output.contains("wrong") && !output.contains("horse"), "{output}");
-    }
 }
 
 #[test]
@@ -266,20 +136,4 @@ fn an_oauth_token_is_fetched_from_an_endpoint_or_a_command() {
     fixture.write("wrong.conf", config("sasl.oauthbearer.token.command=echo other"));
     let (code, output) = fixture.run_for_output(&["topics", "list", "--command-config", "wrong.conf"]);
     assert!(code == Some(1) && output.contains("invalid_token") && !output.contains("other"), "{output}");
-}
-
-#[test]
-fn over_a_slow_link_all_records_arrive_and_are_counted() {
-    let fixture = SecureFixture::new();
-    let proxy = fixture.proxy(ProxyConfig { bytes_per_s: Some(150_000), ..ProxyConfig::default() });
-    let address = proxy.address();
-    assert_eq!(fixture.run_for_output(&["topics", "create", "slow", "--partitions", "4", "-b", &address]).0, Some(0));
-    // More than ten seconds of the line, which is longer than an answer may keep anybody waiting.
-    let made = ["--size", "16KiB", "--count", "110"];
-    let written = fixture.run(&[&["produce", "slow", "-b", &address], &made[..]].concat(), "");
-    let stderr = String::from_utf8_lossy(&written.stderr).into_owned();
-    assert!(written.status.success() && stderr.contains("110 of 110 records written to slow"), "{stderr}");
-    let read = fixture.run(&["consume", "slow", "-b", &address, "--output", "json"], "");
-    let records: Vec<Value> = read.stdout.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice).collect();
-    assert_eq!((read.status.code(), records.len()), (Some(0), 110), "{}", String::from_utf8_lossy(&read.stderr));
 }

@@ -20,6 +20,7 @@ fn assert_headlines(simulation: &mut ObservedSimulation, chip: &str, text: &str)
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_broker_that_can_lead_is_named_and_an_unclean_election_is_a_loss() {
     let mut simulation = observe(&[
         "topic create t --assignment 2:3 --set min.insync.replicas=1",
@@ -45,6 +46,7 @@ fn a_wiped_last_replica_needs_an_unclean_election() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn brokers_that_answer_without_a_quorum_are_not_healthy() {
     let mut simulation = observe(&["topic create t --assignment 1:2:3", "link cut 1 2,3\nlink cut 2 3"]);
     simulation.run_for(9_000);
@@ -55,6 +57,7 @@ fn brokers_that_answer_without_a_quorum_are_not_healthy() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_ledger_tells_lost_from_unavailable_and_unacknowledged_records() {
     let load = "topic create t --assignment 1:2:3\nproduce t --rate 10/s --acks 1 --name one\nproduce t --rate 10/s --acks 0 --name zero";
     let mut simulation = observe(&[load, "link cut 1 2,3", "produce stop\nheal"]);
@@ -75,6 +78,7 @@ fn the_ledger_tells_lost_from_unavailable_and_unacknowledged_records() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_a_quorum_the_own_link_is_a_suspect_unless_the_host_refuses_connections() {
     let mut simulation =
         observe(&["topic create t --assignment 1:2:3", "link cut 1 2,3\nlink cut 2 3", "link cut 2 clients\nkill 3"]);

@@ -166,16 +166,19 @@ fn check_broker_faults(roles: impl Fn([BrokerId; 3]) -> [BrokerId; 3]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_fault_of_a_leader_is_named() {
     check_broker_faults(|[leader, follower, controller]| [leader, follower, controller]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_fault_of_a_follower_is_named() {
     check_broker_faults(|[leader, follower, controller]| [follower, leader, controller]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_fault_of_the_controller_is_named() {
     check_broker_faults(|[leader, follower, controller]| [controller, leader, follower]);
 }
@@ -193,6 +196,7 @@ fn reading_group(options: &str) -> ObservedSimulation {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_cause_of_lag_is_named() {
     use DiagnosisCause::{HotPartition, NoMember, OpenTransaction, Quota, Rebalances, SlowConsumer};
     let (group, client) =
@@ -226,6 +230,7 @@ fn every_cause_of_lag_is_named() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reset_is_no_growing_lag() {
     let mut simulation = reading_group("");
     simulation.run_for(12_000);
@@ -237,6 +242,7 @@ fn a_reset_is_no_growing_lag() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_partition_without_a_leader_is_named_as_the_cause_of_a_lag() {
     let mut simulation = ObservedSimulation::new(7, true);
     simulation.execute(
@@ -252,6 +258,7 @@ fn a_partition_without_a_leader_is_named_as_the_cause_of_a_lag() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_broker_that_clients_do_not_reach_is_named() {
     let check = |broker: BrokerId| {
         let text = format!("clients do not reach broker {broker}");
@@ -281,6 +288,7 @@ const REGRESSION_SEEDS: [u64; 10] = [
 
 /// `ATTACHED_SEEDS` sets the number of further seeds.
 #[test]
+#[ignore = "slow"]
 fn the_findings_of_an_attached_console_are_true_under_random_faults() {
     let seeds = std::env::var("ATTACHED_SEEDS").map_or(0, |count| count.parse().expect("a number of seeds"));
     let regressions =

@@ -142,6 +142,7 @@ fn what_is_unknown_is_named_with_its_line() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn endless_scripts_end_with_a_remark() {
     let nested = |open: &str, close: &str| format!("x {}{}", open.repeat(2_000), close.repeat(2_000));
     for script in [
@@ -157,6 +158,7 @@ fn endless_scripts_end_with_a_remark() {
 
 proptest! {
     #[test]
+    #[ignore = "slow"]
     fn a_script_has_the_calls_of_bash_or_a_remark(script in any_script()) {
         let script = with_prelude(&script);
         let (found, remarks) = calls(&script);

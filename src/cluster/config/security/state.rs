@@ -190,11 +190,13 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_first_start_can_be_killed_at_any_point() {
         start_after_each_crash(&FolderSnapshot::new(), &[]);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_start_that_adds_users_and_restricts_permissions_can_be_killed_at_any_point() {
         let mut before = started_with("passwords.json", r#"{"app": "kept"}"#);
         before.retain(|path, _| !path.starts_with("secure/reader"));
@@ -204,6 +206,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn the_renewal_of_an_expired_ca_can_be_killed_at_any_point() {
         let (key, mut params) = (rcgen::KeyPair::generate().expect("a key"), rcgen::CertificateParams::default());
         params.not_after = rcgen::date_time_ymd(1999, 1, 1);

@@ -47,6 +47,7 @@ fn assert_found(run: SimRun, rule: &str, what: &str, bug: PlantedBug) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_omitted_loss_is_found() {
     assert_found(seeded(24), COMPLETE, "records are lost", |findings, _| {
         findings.retain(|one| !matches!(one.problem, Problem::RecordsLost(_)))
@@ -54,6 +55,7 @@ fn an_omitted_loss_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_omitted_loss_of_the_controller_is_found() {
     assert_found(planned("1.000000 kill 101"), COMPLETE, "NoController", |findings, _| {
         findings.retain(|one| !matches!(one.problem, Problem::NoController { .. }))
@@ -71,6 +73,7 @@ fn a_leader_that_clients_do_not_reach_needs_a_finding() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stuck_consumer_without_a_lag_is_found() {
     assert_found(seeded(5), SOUND, "group_stuck", |findings, world| {
         let running = world.nodes.values().filter(|node| node.power == SimProcessState::On);
@@ -89,6 +92,7 @@ fn a_stuck_consumer_without_a_lag_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn catching_up_without_a_leader_is_found() {
     assert_found(planned(ALL_BROKERS_STOP), SOUND, "catching_up", |findings, _| {
         let replica = findings.iter().find_map(|one| match &one.problem {
@@ -113,6 +117,7 @@ fn internal_partitions_in_the_count_of_users_are_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_remedy_that_does_not_help_is_found() {
     assert_found(planned(ALL_BROKERS_STOP), REMEDY_WORKS, "no_leader", |findings, _| {
         for finding in findings.iter_mut().filter(|one| matches!(one.problem, Problem::NoLeader { .. })) {
@@ -124,6 +129,7 @@ fn a_remedy_that_does_not_help_is_found() {
 
 /// 955 compacts a log before an election. In 1433, a heartbeat unfences a broker whose metadata has not arrived.
 #[test]
+#[ignore = "slow"]
 fn seeds_that_had_false_findings_pass() {
     for seed in [955, 1433] {
         let report = assess_seed(SimOptions::for_seed(seed));

@@ -165,6 +165,7 @@ mod tests {
 
     /// `DAMAGED_SEEDS=100` runs more of them.
     #[test]
+    #[ignore = "slow"]
     fn seeds_with_damaged_disks_keep_every_rule() {
         let seed_count =
             std::env::var("DAMAGED_SEEDS").ok().map_or(2, |count| count.parse().expect("a number of seeds"));

@@ -28,6 +28,7 @@ fn history_len(sim: &mut InteractiveSim) -> usize {
 const SHORT_TOPIC: &str = "topic create orders --replicas 3 --config retention.ms=2000 --config segment.ms=500";
 
 #[test]
+#[ignore = "slow"]
 fn the_rules_forget_deleted_records_also_while_a_broker_is_down() {
     let mut sim = sim_after(&[SHORT_TOPIC, "produce orders --rate 20/s", "run 3s", "kill 3", "run 30s"]);
     let kept = history_len(&mut sim);
@@ -40,6 +41,7 @@ fn the_rules_forget_deleted_records_also_while_a_broker_is_down() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_rules_forget_compacted_records() {
     let topic = "topic create prices --replicas 3 --config cleanup.policy=compact --config segment.ms=500";
     let mut sim = sim_after(&[topic, "produce prices --key a --rate 20/s", "run 20s", "kill 3", "run 8s"]);
@@ -50,6 +52,7 @@ fn the_rules_forget_compacted_records() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn after_many_deletions_rewind_is_refused_with_the_earliest_time() {
     let mut sim = sim_after(&[SHORT_TOPIC, "produce orders --rate 4/s --size 100000", "run 75s"]);
     let limit = sim.timeline().rewind_limit().expect("checkpoints have expired").at;
@@ -66,6 +69,7 @@ fn after_many_deletions_rewind_is_refused_with_the_earliest_time() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_topics_of_the_demo_and_of_its_offsets_stay_short() {
     let sim = sim_after(&["demo", "run 3s"]);
     let image = sim.timeline().world().newest_image().expect("metadata");

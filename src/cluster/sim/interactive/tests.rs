@@ -22,6 +22,7 @@ fn advance(sim: &mut InteractiveSim, seconds: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn virtual_time_passes_with_real_time_times_the_speed_and_not_while_paused() {
     let mut sim = loaded_sim(1);
     advance(&mut sim, 1);
@@ -40,6 +41,7 @@ fn virtual_time_passes_with_real_time_times_the_speed_and_not_while_paused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_same_history_gives_the_same_view_however_often_it_is_viewed() {
     let request = ViewRequest::default();
     let final_view = |is_viewed: bool| {
@@ -60,6 +62,7 @@ fn the_same_history_gives_the_same_view_however_often_it_is_viewed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_killed_broker_is_shown_dead_and_the_ledger_loses_nothing() {
     let mut sim = loaded_sim(3);
     advance(&mut sim, 2);
@@ -87,6 +90,7 @@ fn position(sim: &InteractiveSim) -> (u64, u64, u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stepping_and_rewinding_return_to_the_same_state() {
     let mut sim = loaded_sim(5);
     advance(&mut sim, 3);
@@ -107,6 +111,7 @@ fn stepping_and_rewinding_return_to_the_same_state() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_command_in_the_past_and_branch_forget_what_came_after() {
     let mut sim = loaded_sim(5);
     advance(&mut sim, 2);
@@ -125,6 +130,7 @@ fn a_command_in_the_past_and_branch_forget_what_came_after() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_form_writes_and_a_tail_reads_without_changing_the_world() {
     let mut sim = loaded_sim(6);
     advance(&mut sim, 2);

@@ -53,6 +53,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn messages_for_a_suspended_broker_expire_and_it_recovers_without_them() {
         let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
         for line in ["topic create orders --replicas 3", "produce orders --rate 1/s", "suspend leader of orders-0"] {

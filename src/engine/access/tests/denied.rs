@@ -226,6 +226,7 @@ fn send_with_rights(
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removed_right_ends_at_the_next_request() {
     let mut cluster = populated_cluster();
     cluster.connect_as(7, "app");

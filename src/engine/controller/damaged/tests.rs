@@ -222,6 +222,7 @@ fn run_random_history(cluster: &mut ControllerHarness, id: PartitionId, rng: &mu
 }
 
 #[test]
+#[ignore = "slow"]
 fn there_is_a_leader_after_all_restart_with_any_damage_on_one_broker() {
     for seed in 0..4_000 {
         let mut rng = Prng::new(seed);

@@ -185,6 +185,7 @@ impl RandomGroupHistory {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_partition_has_two_members_and_replay_equals_live() {
     for seed in 0..24 {
         let rng = Prng::new(seed);

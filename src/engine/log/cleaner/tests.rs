@@ -383,6 +383,7 @@ fn latest_values(records: &[Record]) -> BTreeMap<Bytes, (i64, Option<Bytes>)> {
 
 proptest! {
     #[test]
+    #[ignore = "slow"]
     fn compaction_preserves_the_last_value_of_each_key(actions in actions()) {
         let mut fixture = TestLog::with_config(compacted_config());
         let (mut written, mut cleaning): (Vec<Record>, Option<CleaningPass>) = (Vec::new(), None);

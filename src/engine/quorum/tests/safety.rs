@@ -176,6 +176,7 @@ fn heal_and_check(world: &mut World) {
 const SEEDS: u64 = 400;
 
 #[test]
+#[ignore = "slow"]
 fn random_runs_keep_all_invariants_and_recover() {
     for seed in (0..SEEDS).chain([12_855]) {
         let outcome = std::panic::catch_unwind(|| run_seed(seed));

@@ -293,6 +293,7 @@ fn run_steps(mut run: RandomReplicaRun, seed: u64, steps: u32) -> RandomReplicaR
 }
 
 #[test]
+#[ignore = "slow"]
 fn nothing_acknowledged_is_lost_and_replicas_agree_whatever_happens() {
     let mut acknowledged = 0;
     for seed in 0..150 {
@@ -302,6 +303,7 @@ fn nothing_acknowledged_is_lost_and_replicas_agree_whatever_happens() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn replicas_that_move_between_directories_keep_the_same_rules() {
     let mut moved = 0;
     for seed in 0..60 {

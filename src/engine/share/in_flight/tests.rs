@@ -218,6 +218,7 @@ fn the_stored_state_is_loaded_up_to_the_log_end_offset() {
 
 /// Members acquire, accept, release and lose records at random: each record is accepted exactly once.
 #[test]
+#[ignore = "slow"]
 fn every_record_is_accepted_once_whatever_happens() {
     for seed in 0..200 {
         let mut rng = Prng::new(seed);

@@ -171,6 +171,7 @@ impl TransferWorkload {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_transfer_is_atomic_whichever_broker_crashes() {
     for seed in 0..12 {
         let mut workload = TransferWorkload::new(seed);

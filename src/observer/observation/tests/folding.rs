@@ -96,6 +96,7 @@ fn topics_keep_their_order_and_the_unhealthy_one_gets_the_rows() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_window_in_a_large_topic_costs_only_its_rows() {
     let mut host = FakeHost::new(10_000);
     let request =

@@ -693,6 +693,7 @@ fn a_change_is_of_state_or_progress_or_nothing() {
 
 /// With 10,000 partitions a view touches only the rows in its window, also during a failover.
 #[test]
+#[ignore = "slow"]
 fn a_view_touches_only_the_rows_in_its_window() {
     let mut host = FakeHost::new(10_000);
     let request = ViewRequest { first_row: 4_000, row_count: 40, ..ViewRequest::default() };

@@ -283,6 +283,7 @@ fn what_frames_share_is_in_a_file_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason() {
     let recorded = failover();
     let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");

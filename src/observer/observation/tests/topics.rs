@@ -3,6 +3,7 @@
 use super::*;
 
 #[test]
+#[ignore = "slow"]
 fn a_topic_adds_up_its_partitions_as_they_change() {
     let mut host = FakeHost::new(10_000);
     let request =

@@ -44,6 +44,7 @@ fn a_schema_beyond_a_limit_parses_but_cannot_be_registered() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_long_chain_of_types_is_validated_and_compared() {
     let list = |last: &str| schema(&chain(3_000, r#"{"items":NEXT}"#, last));
     let (integers, numbers) = (list(r#"{"type":"integer"}"#), list(r#"{"type":"number"}"#));
@@ -56,6 +57,7 @@ fn a_long_chain_of_types_is_validated_and_compared() {
 
 /// The path through `patternProperties` takes the most stack.
 #[test]
+#[ignore = "slow"]
 fn a_comparison_ends_at_its_depth() {
     let link = r#"{"patternProperties":{"a":"#.repeat(50) + "NEXT" + &"}}".repeat(50);
     let deep = schema(&chain(250, &link, "false"));
@@ -75,6 +77,7 @@ fn many_alternatives_are_compared_in_any_order() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn long_wide_and_deep_records_are_valid() {
     let list = schema(r#"{"items":{"anyOf":[{"type":"null"},{"type":"number"}]}}"#);
     assert_eq!(error_of(&list, &format!("[{}1]", "1,".repeat(400_000))), "");
@@ -97,6 +100,7 @@ fn the_alternatives_of_a_recursive_schema_share_their_results() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_check_of_a_record_ends_at_its_limits() {
     let deep = "[".repeat(128) + &"]".repeat(128);
     for (text, record, reason) in [

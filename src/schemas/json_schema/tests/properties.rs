@@ -64,6 +64,7 @@ proptest! {
 
     /// The graph, the flat document and the custom keywords change no verdict of the crate on the original schema.
     #[test]
+    #[ignore = "slow"]
     fn the_validator_agrees_with_the_crate(source in schemas(), values in vec(values(), 10)) {
         let (ours, theirs) = (schema(&source.to_string()), jsonschema::validator_for(&source).expect("a schema"));
         prop_assert_eq!(ours.registration_error(), None);

@@ -573,6 +573,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_rewound_run_comes_to_the_same_state_again() {
         let mut timeline = SimTimeline::new(SimRun::new(SimOptions::for_seed(5), None));
         timeline.go_to_time(at(4_000));

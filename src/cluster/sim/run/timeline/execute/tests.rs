@@ -34,6 +34,7 @@ const SETUP: &str = "topic create orders --partitions 1 --replicas 3 --config mi
     wait isr orders-0 = 1,2,3 --within 10s\n";
 
 #[test]
+#[ignore = "slow"]
 fn records_are_written_and_read_by_hand() {
     run_script(
         1,
@@ -81,6 +82,7 @@ fn the_last_records_are_counted_without_markers_and_aborted_records() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_quota_slows_its_client_and_no_other() {
     run_script(
         6,
@@ -142,6 +144,7 @@ fn a_broker_is_drained_and_a_topic_is_spread() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_throttled_move_takes_its_time_and_leaves_nothing_behind() {
     run_script(
         11,
@@ -202,6 +205,7 @@ fn a_load_keeps_its_rate_and_its_ledger() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn members_stay_in_groups_are_stopped_killed_paused_and_slowed() {
     run_script(
         9,
@@ -403,6 +407,7 @@ fn topics_settings_moves_and_elections_are_the_cluster_s_own() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn losses_beyond_kafkas_guarantees_are_reported_and_break_no_rule() {
     run_script_on(
         5,
@@ -464,6 +469,7 @@ fn losses_beyond_kafkas_guarantees_are_reported_and_break_no_rule() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn aligned_timers_split_the_vote() {
     let split_votes = |seed: u64, aligns: bool| {
         let mut timeline = SimTimeline::new(SimRun::interactive(seed, 3));

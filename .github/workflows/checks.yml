@@ -1,0 +1,45 @@
+# Runs .ci/run for every change. Each night, on request, and before a release (publish.yml) it also runs .ci/full.
+#
+# This workflow has not run, because the project is not hosted. Only actionlint has checked it (.ci/lint-scripts).
+name: checks
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: tests/clients/go/go.mod
+          cache: false
+      - run: .ci/run
+
+  full:
+    # A called workflow has the event of its caller, which is the push of a tag.
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: tests/clients/go/go.mod
+          cache: false
+      - run: .ci/full

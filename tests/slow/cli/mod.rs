@@ -1,0 +1,7 @@
+//! The command line with many spellings, encodings and scripts, and commands that wait.
+
+mod files;
+mod habits;
+mod stories;
+mod teaching;
+mod waits;

@@ -1,0 +1,155 @@
+//! Scripts for a talk: the well-known failover stories, recordings and screenshots.
+
+use crate::support::cli::run_with_stdin;
+use crate::support::{ServerProcess, env_number, eventually, on_all_cores};
+use std::fs;
+
+/// Each story's lesson and step.
+const STORIES: [(&str, &str); 6] = [
+    ("price-of-acks", "All three under load"),
+    ("exactly-once", "Duplicates in a failover"),
+    ("power-cut", "The last replica standing"),
+    ("leader-epochs", "The rule that finds it"),
+    ("slow-follower", "A slow network"),
+    ("zombie-leader", "A zombie under load"),
+];
+
+fn script(header: &str, commands: &str) -> String {
+    format!("---\ntitle: A <b>story</b>\n{header}\n---\n```kafkarium\n{commands}\n```\nThat is all.\n")
+}
+
+/// The exit code and the output of `play --check`.
+fn check(header: &str, commands: &str) -> (Option<i32>, String) {
+    let home = tempfile::tempdir().expect("a folder");
+    fs::write(home.path().join("story.md"), script(header, commands)).expect("written");
+    run_with_stdin(home.path(), &["play", "--check", "story.md"], "")
+}
+
+#[test]
+fn each_story_is_short_and_holds_alone_on_other_seeds() {
+    on_all_cores(&STORIES, |(name, title)| {
+        let lesson = kafkarium_lessons::lesson(name).expect("it ships");
+        let step = lesson.source.split("\n## ").find(|step| step.starts_with(title)).expect(title);
+        let blocks = step.split("```").filter_map(|block| block.strip_prefix("kafkarium\n"));
+        let commands = Vec::from_iter(blocks.flat_map(str::lines).filter(|line| !line.starts_with("focus")));
+        assert!((5..=15).contains(&commands.len()), "{commands:?}");
+        for seed in 1..=env_number("STORY_SEEDS", 1) {
+            let header = format!("seed: {seed}\ndedicated-controllers: {}", lesson.dedicated_controllers);
+            let (code, text) = check(&header, &commands.join("\n"));
+            assert_eq!(code, Some(0), "{title}: {text}");
+        }
+    });
+}
+
+#[test]
+fn a_script_fails_if_the_rule_that_it_expects_to_break_holds() {
+    let (code, text) = check("seed: 1", "run 1s\nexpect broken");
+    assert!(code == Some(1) && text.contains("expect broken"), "{text}");
+}
+
+#[test]
+fn an_unclean_election_breaks_no_rule_however_it_is_spelt() {
+    let commands =
+        "topic create t --assignment 1:2 --set min.insync.replicas=1 --set unclean.leader.election.enable=TRUE
+stop 2
+produce t --count 3
+kill 1
+start 2
+wait leader t-0 = 2 --within 30s
+expect log-end t-0 on 2 = 0";
+    let (code, text) = check("dedicated-controllers: 1", commands);
+    assert_eq!(code, Some(0), "{text}");
+}
+
+#[test]
+fn a_script_is_recorded_without_a_terminal_and_writes_only_where_it_is_told() {
+    let home = tempfile::tempdir().expect("a folder");
+    let play = |name: &str, options: &[&str]| {
+        let commands = format!("topic create t --partitions 1\nkill follower of t-0\nrun 1s\nscreenshot {name}");
+        fs::write(home.path().join("story.md"), script("seed: 1", &commands)).expect("written");
+        run_with_stdin(home.path(), &[&["play", "story.md"], options].concat(), "")
+    };
+    let read = |file: &str| fs::read_to_string(home.path().join(file)).expect(file);
+    assert_eq!(play("dead.svg", &["--record=story.cast"]).0, Some(0));
+    let events: Vec<serde_json::Value> = read("story.cast").lines().map(|line| line.parse().expect("JSON")).collect();
+    assert!(events.iter().any(|event| event[2].as_str().is_some_and(|text| text.contains('✕'))));
+    assert!(!home.path().join("dead.svg").exists());
+
+    assert_eq!(play("dead.svg", &["--record=story.svg", "--screenshots=slides"]).0, Some(0));
+    assert!(read("story.svg").contains("&lt;b") && !read("story.svg").contains("<b>"));
+    assert!(read("slides/dead.svg").contains('✕'));
+
+    assert_ne!(play("../dead.svg", &["--screenshots=slides"]).0, Some(0));
+    assert!(!home.path().join("dead.svg").exists());
+}
+
+#[test]
+fn if_not_exists_keeps_the_topic_that_exists() {
+    let commands = "topic create t --assignment 2 --if-not-exists
+! topic create t --assignment 3
+topic create t --assignment 3 --if-not-exists
+wait leader t-0 = 2";
+    let (code, text) = check("seed: 1", commands);
+    assert_eq!(code, Some(0), "{text}");
+}
+
+#[test]
+fn a_leader_that_has_fetched_a_compacted_log_has_lost_nothing() {
+    let commands = "topic create p --assignment 1:2 --set min.insync.replicas=1 --set cleanup.policy=compact
+config alter topic p --set segment.ms=1000 --set min.cleanable.dirty.ratio=0.01
+stop 2
+produce p --key a --value 1
+produce p --key a --value 2
+produce p --key a --value 3
+run 2s
+produce p --key b --value 3
+run 3s
+config alter topic p --set min.compaction.lag.ms=100000
+start 2
+wait isr p-0 = 1,2
+stop 1
+run 1s
+expect lost = 0";
+    let (code, text) = check("seed: 1", commands);
+    assert_eq!(code, Some(0), "{text}");
+}
+
+#[test]
+fn a_lost_record_stays_lost_after_the_log_start_has_passed_it() {
+    let commands = "topic create p --assignment 1:2 --set min.insync.replicas=1
+stop 2
+produce p --key a --value 1
+stop 1
+start 2
+elect unclean p-0
+run 1s
+expect lost = 1
+produce p --key a --value 1 -n 5
+start 1
+wait isr p-0 = 1,2
+topic delete-records p-0
+stop 2
+run 1s
+expect lost = 1";
+    let (code, text) = check("seed: 1", commands);
+    assert_eq!(code, Some(0), "{text}");
+}
+
+#[test]
+fn commands_for_any_cluster_take_brokers_by_their_role() {
+    let server = ServerProcess::start(&["--racks", "a,b,c"]);
+    server.ctl("topic create t --assignment 2:1");
+    server.ctl("produce t --count 1");
+    let execute = |words: &[&str]| run_with_stdin(server.folder(), &[words, &["-b", &server.bootstrap()]].concat(), "");
+    let (code, text) = eventually("every broker knows the topic", || {
+        Some(execute(&["config", "alter", "broker", "leader of t-0", "--set", "message.max.bytes=777777"]))
+            .filter(|(_, text)| !text.contains("no partition"))
+    });
+    assert!(code == Some(0) && text.contains("broker 2: 1 setting changed"), "{text}");
+    eventually("the setting", || server.ctl("config describe broker rack b").contains("777777").then_some(()));
+    assert!(!server.ctl("config describe broker follower of t-0").contains("777777"));
+
+    let (code, text) = execute(&["reassign", "start", "t-0", "--to", "rack c,follower of t-0"]);
+    assert_eq!(code, Some(0), "{text}");
+    server.ctl("wait replicas t-0 = 3,1 --within 60s");
+}

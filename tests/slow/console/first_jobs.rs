@@ -1,0 +1,124 @@
+//! The first jobs of a new user, on the real program in a terminal, with only the keys that the screen shows at that moment.
+
+use crate::support::console::demo::up_command;
+use crate::support::terminal::PtyTerminal;
+
+/// Presses a key once the screen shows a hint with it.
+fn press(terminal: &mut PtyTerminal, key: &str, hint: &str) {
+    assert!(hint.split(' ').any(|word| word == key), "{hint} does not show {key}");
+    terminal.wait_for_text(hint);
+    terminal.keys(match key {
+        "↵" => "\r",
+        "Esc" => "\x1b",
+        "Tab" => "\t",
+        key => key,
+    });
+}
+
+/// Waits for a row with all of these texts.
+fn wait_for_row(terminal: &mut PtyTerminal, texts: &[&str]) -> String {
+    let find = |terminal: &PtyTerminal| {
+        terminal.text().lines().find(|row| texts.iter().all(|text| row.contains(text))).map(str::to_owned)
+    };
+    terminal.wait_until(&format!("a row with {texts:?}"), |terminal| find(terminal).is_some());
+    find(terminal).expect("it was waited for")
+}
+
+/// The first word of the selected row.
+fn selected_name(terminal: &PtyTerminal) -> Option<String> {
+    let (_, row) = terminal.row_with("▍")?;
+    row.split([' ', '▍']).find(|word| word.starts_with(char::is_alphabetic)).map(str::to_owned)
+}
+
+/// Moves down to a row of the first screen.
+fn select_row(terminal: &mut PtyTerminal, name: &str) {
+    terminal.wait_for_text("j k row");
+    while let before = selected_name(terminal)
+        && before.as_deref() != Some(name)
+    {
+        press(terminal, "j", "j k row");
+        terminal.wait_until("the next row", |terminal| selected_name(terminal).is_some_and(|now| Some(now) != before));
+    }
+}
+
+/// The broker in whose column a row has a text.
+fn broker_with(row: &str, text: &str) -> usize {
+    row.split('│').position(|cell| cell.contains(text)).expect("a cell has it")
+}
+
+fn write_and_read_a_new_topic(terminal: &mut PtyTerminal) {
+    press(terminal, "n", "n new topic");
+    terminal.keys("notes");
+    press(terminal, "↵", "↵ create");
+    wait_for_row(terminal, &["▍", "notes"]);
+    press(terminal, "p", "p produce");
+    terminal.keys("hello");
+    press(terminal, "↵", "↵ send");
+    wait_for_row(terminal, &["✓", "notes-"]);
+    press(terminal, "Esc", "Esc close");
+    terminal.wait_until("no form", |terminal| !terminal.text().contains("Esc close"));
+    press(terminal, "c", "c consume");
+    press(terminal, "↵", "↵ read");
+    terminal.wait_for_text("hello");
+    press(terminal, "Esc", "Esc close");
+    terminal.wait_until("no records", |terminal| !terminal.text().contains("Esc close"));
+}
+
+fn kill_and_start_a_leader(terminal: &mut PtyTerminal) {
+    let leader = broker_with(&wait_for_row(terminal, &["orders-0", "3/3", "◆ leader"]), "leader");
+    for broker in 2..=leader {
+        press(terminal, "l", "h l broker");
+        terminal.wait_for_text(&format!("[● broker {broker}]"));
+    }
+    if leader == 1 {
+        press(terminal, "K", "K kill");
+    }
+    press(terminal, "K", &format!("K to kill {leader}"));
+    let row = wait_for_row(terminal, &["orders-0", "2/3", "leader, new", "✕ ▆"]);
+    assert_eq!((broker_with(&row, "✕ ▆"), broker_with(&row, "leader") == leader), (leader, false), "{row}");
+    press(terminal, "R", "R start");
+    wait_for_row(terminal, &["orders-0", "3/3"]);
+}
+
+fn let_a_lag_grow_and_recover(terminal: &mut PtyTerminal) {
+    wait_for_row(terminal, &["orders-app", "keeps up"]);
+    select_row(terminal, "orders-app");
+    press(terminal, "↵", "↵ open");
+    press(terminal, "Tab", "Tab pane");
+    press(terminal, "p", "p pause");
+    terminal.wait_for_text("1 fault");
+    press(terminal, "j", "j k member");
+    press(terminal, "p", "p pause");
+    terminal.wait_for_text("2 faults");
+    press(terminal, "1", "1 Cluster");
+    wait_for_row(terminal, &["LAG GROWS", "orders-app"]);
+    wait_for_row(terminal, &["orders-app", "grows: "]);
+    press(terminal, "u", "u undo");
+    wait_for_row(terminal, &["orders-app", "keeps up"]);
+    terminal.wait_for_text("HEALTHY");
+}
+
+fn play_first_jobs(columns: u16, rows: u16) {
+    let home = tempfile::tempdir().expect("a folder");
+    let terminal = &mut PtyTerminal::start(up_command(home.path(), &["--ephemeral"]), columns, rows);
+    wait_for_row(terminal, &["HEALTHY", "14 partitions"]);
+    terminal.wait_for_text("LAG IN RECORDS");
+    write_and_read_a_new_topic(terminal);
+    select_row(terminal, "orders");
+    if terminal.text().contains("▸ orders") {
+        press(terminal, "↵", "↵ open");
+    }
+    wait_for_row(terminal, &["orders-5", "◆ leader"]);
+    kill_and_start_a_leader(terminal);
+    let_a_lag_grow_and_recover(terminal);
+}
+
+#[test]
+fn the_screen_shows_the_keys_of_each_job_at_80x24() {
+    play_first_jobs(80, 24);
+}
+
+#[test]
+fn the_screen_shows_the_keys_of_each_job_at_120x35() {
+    play_first_jobs(120, 35);
+}

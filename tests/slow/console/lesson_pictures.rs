@@ -1,0 +1,163 @@
+//! The picture beside a lesson shows what the page names.
+
+use crate::support::console::lesson::LessonConsole;
+use kafkarium_command::values::LinkSelector;
+use kafkarium_command::{BrokerCommand, BrokerSelector, ClusterPredicate, Command, GroupCommand, resolve_selector};
+use kafkarium_tui::input::KeyCode;
+use kafkarium_tui::screens::learn::cluster_pane_layout;
+use kafkarium_tui::screenshot;
+use kafkarium_tui::theme::ThemeName;
+use kafkarium_view::LessonState;
+use kafkarium_view::lesson_model::{LessonScriptAction, LessonTextSpan, ShownLessonPart};
+
+/// Something that a command or claim names.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Named {
+    Broker(i32),
+    PartitionOrGroup(String),
+}
+
+impl Named {
+    fn is_in(&self, picture: &str) -> bool {
+        let words: Vec<&str> =
+            picture.split_whitespace().map(|word| word.trim_matches([',', ':', '▍', '│', '[', ']'])).collect();
+        match self {
+            // A broker follows the word, or the glyph of its state.
+            Named::Broker(id) => {
+                let is_label =
+                    |word: &str| word.eq_ignore_ascii_case("broker") || word.chars().count() == 1 && !word.is_ascii();
+                words.windows(2).any(|pair| is_label(pair[0]) && pair[1] == id.to_string())
+            }
+            Named::PartitionOrGroup(name) => words.contains(&name.as_str()),
+        }
+    }
+}
+
+fn named_by_predicate(predicate: &ClusterPredicate) -> Vec<Named> {
+    let names = predicate.partition().map(ToString::to_string).into_iter().chain(predicate.group().map(str::to_owned));
+    names.map(Named::PartitionOrGroup).collect()
+}
+
+fn named_by_command(command: &Command) -> Vec<Named> {
+    let mut named = match command {
+        Command::Wait { predicate, .. } | Command::Expect { predicate } => named_by_predicate(predicate),
+        Command::Group(GroupCommand::Describe { name, .. }) => vec![Named::PartitionOrGroup(name.clone())],
+        // The picture shows that it is gone.
+        Command::Broker(BrokerCommand::Remove { .. }) => return Vec::new(),
+        Command::Link(link) => {
+            // Several far ends stand for the rest of the cluster.
+            let LinkSelector { from, to, .. } = link.link_selector();
+            let ends = from.iter().chain(to.iter().filter(|_| to.len() == 1));
+            ends.filter(|end| end.0 > 0).map(|end| Named::Broker(end.0)).collect()
+        }
+        _ => Vec::new(),
+    };
+    let _ = resolve_selector(command.clone(), |selector| {
+        match selector {
+            BrokerSelector::Ids(ids) => named.extend(ids.iter().map(|id| Named::Broker(id.0))),
+            BrokerSelector::LeaderOf(partition) => named.push(Named::PartitionOrGroup(partition.to_string())),
+            _ => {}
+        }
+        Ok(Vec::new())
+    });
+    named
+}
+
+fn named_by_part(part: &ShownLessonPart) -> Vec<Named> {
+    match part {
+        ShownLessonPart::Command { line, .. } => match &line.action {
+            LessonScriptAction::Command(command) => named_by_command(command),
+            _ => Vec::new(),
+        },
+        ShownLessonPart::Text(paragraph) => {
+            let claims = paragraph.spans.iter().filter_map(|span| match span {
+                LessonTextSpan::Claim(claim, _) => Some(claim),
+                _ => None,
+            });
+            claims.flat_map(named_by_predicate).collect()
+        }
+        ShownLessonPart::LessonScene(_) | ShownLessonPart::Question(_) => Vec::new(),
+    }
+}
+
+/// The rows of the screen from the title of the picture to its end.
+fn picture(reader: &mut LessonConsole) -> String {
+    let steps = reader.model.view.lesson.as_ref().expect("a lesson").lesson.scenes.len();
+    let pane = cluster_pane_layout(reader.model.layout().expect("large enough"), steps).body;
+    let screen = screenshot::to_text(&reader.buffer());
+    screen.lines().skip(usize::from(pane.y) - 1).take(usize::from(pane.height) + 1).collect::<Vec<_>>().join("\n")
+}
+
+/// Checks the pictures of a lesson while it is read.
+#[derive(Default)]
+pub(super) struct PictureCheck {
+    scene: usize,
+    /// The number of checked pages of that scene.
+    page_count: usize,
+    /// What a page names and its picture lacks, and the errors of clients without a diagnosis.
+    pub(super) problems: Vec<String>,
+}
+
+impl PictureCheck {
+    pub(super) fn check_new_pages(&mut self, reader: &mut LessonConsole) {
+        let lesson = reader.model.view.lesson.clone().expect("a lesson");
+        let name = &lesson.lesson.name;
+        let pages = &lesson.pages[if self.scene == lesson.scene { self.page_count } else { 0 }..];
+        self.scene = lesson.scene;
+        self.page_count = lesson.pages.len();
+        let mut missing = Vec::from_iter(pages.iter().flat_map(|page| named_by_part(&page.part)));
+        let picture = picture(reader);
+        missing.retain(|named| !named.is_in(&picture));
+        missing.sort();
+        missing.dedup();
+        if !missing.is_empty() {
+            self.problems
+                .push(format!("{name}, “{}”: {missing:?}\n{picture}", lesson.lesson.scenes[lesson.scene].title));
+        }
+        let errors = reader.model.view.health.client_errors.iter().map(|error| &error.key.kind);
+        let unknown = errors.filter(|kind| kind.known_meaning().is_none());
+        self.problems.extend(unknown.map(|kind| format!("{name}: the table of errors lacks {}", kind.name())));
+    }
+}
+
+#[test]
+fn the_picture_of_a_group_has_every_member_on_a_small_terminal() {
+    let mut reader = LessonConsole::new("one-to-four-consumers", ThemeName::Dark, 80, 24);
+    let mut most_members = 0;
+    while reader.state() != LessonState::Finished {
+        reader.press(KeyCode::Enter);
+        reader.wait_for_step();
+        let (picture, view) = (picture(&mut reader), reader.model.view.clone());
+        let members = view.groups.iter().flat_map(|groups| &groups.detail).flat_map(|group| &group.members);
+        let clients: Vec<&str> = members.map(|member| &*member.client).collect();
+        assert!(clients.iter().all(|client| picture.contains(client)), "{clients:?}\n{picture}");
+        most_members = most_members.max(clients.len());
+    }
+    assert_eq!(most_members, 4);
+}
+
+#[test]
+fn the_first_lesson_shows_the_record_the_death_and_the_new_leader() {
+    for is_presenting in [false, true] {
+        let mut reader = LessonConsole::new("what-kafka-is-for", ThemeName::Dark, 80, 24);
+        reader.model.is_presenting = is_presenting;
+        let mut states: Vec<String> = Vec::new();
+        while reader.state() != LessonState::Finished {
+            reader.press(KeyCode::Enter);
+            reader.wait_for_step();
+            let screen = screenshot::to_text(&reader.buffer());
+            // A broker is a row, or a box with its records in one of the next two rows.
+            let rows: Vec<&str> = screen.lines().collect();
+            let brokers = rows.iter().enumerate().filter_map(|(index, row)| {
+                let border = row.split_once(" broker ")?.0.chars().last().filter(|border| "│╎╭".contains(*border))?;
+                let text = rows[index..][..if border == '╭' { 3 } else { 1 }].concat();
+                Some(text.chars().filter(|symbol| "✕◆■".contains(*symbol)).collect::<String>())
+            });
+            states.push(brokers.collect::<Vec<_>>().join("|"));
+        }
+        states.retain(|glyphs| !glyphs.is_empty());
+        states.dedup();
+        let expected = ["|◆|", "■|◆■|■", "■|✕◆■|■", "■|✕■|◆■", "■■|✕■|◆■■", "■■|■■|◆■■"];
+        assert_eq!(states, expected, "presenting: {is_presenting}");
+    }
+}

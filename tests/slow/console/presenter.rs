@@ -1,0 +1,84 @@
+//! A lesson for an audience: whole sentences, the keys of a remote, and clicks.
+
+use crate::support::console::lesson::LessonConsole;
+use crate::support::{on_all_cores, sample};
+use font8x8::{BASIC_FONTS, UnicodeFonts};
+use kafkarium_lessons::lessons;
+use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use kafkarium_tui::model::Screen;
+use kafkarium_tui::msg::Msg;
+use kafkarium_tui::screenshot;
+use kafkarium_tui::theme::ThemeName;
+use kafkarium_view::lesson_model::ShownLessonPart;
+use kafkarium_view::{LessonState, LessonView};
+use ratatui::layout::Rect;
+
+/// Whether the screen has the four rows of a word in large letters.
+fn has_large_word(screen: &str, word: &str) -> bool {
+    let quadrants = Vec::from_iter(" ▘▝▀▖▌▞▛▗▚▐▜▄▙▟█".chars());
+    [0, 2, 4, 6].into_iter().all(|row| {
+        let cells = word.chars().filter_map(|letter| BASIC_FONTS.get(letter)).flat_map(|points| {
+            [0, 2, 4, 6]
+                .map(|shift| quadrants[usize::from(points[row] >> shift & 3 | (points[row + 1] >> shift & 3) << 2)])
+        });
+        screen.contains(String::from_iter(cells).trim())
+    })
+}
+
+/// The last question with its choices, or the first sentence of the last paragraph.
+fn expected_text(lesson: &LessonView) -> Option<String> {
+    lesson.pages.iter().rev().find_map(|page| match &page.part {
+        ShownLessonPart::Question(question) => {
+            Some(question.choices.iter().fold(question.text.clone(), |text, choice| text + " " + &choice.text))
+        }
+        ShownLessonPart::Text(paragraph) => {
+            paragraph.text().replace(['?', '!'], ".").split(". ").next().map(str::to_owned)
+        }
+        _ => None,
+    })
+}
+
+/// A picture that covered the text would remove words too.
+#[test]
+fn page_down_presents_each_lesson_in_whole_sentences() {
+    on_all_cores(&sample(lessons(), 15), |definition| {
+        let mut reader = LessonConsole::new(&definition.name, ThemeName::Dark, 160, 45);
+        reader.model.is_presenting = true;
+        for _ in 0..1000 {
+            let lesson = reader.model.view.lesson.clone().expect("a lesson");
+            if let Some(text) = expected_text(&lesson).filter(|_| !matches!(lesson.state, LessonState::Running(_))) {
+                for (columns, rows) in [(80, 24), (120, 36), (160, 45)] {
+                    reader.model.area = Rect::new(0, 0, columns, rows);
+                    let screen = screenshot::to_text(&reader.buffer());
+                    // A page in the reader's layout scrolls, and has a test of its own.
+                    let is_presented = !screen.lines().next().is_some_and(|header| header.contains("kafkarium"));
+                    let mut words = text.split(|letter: char| !letter.is_ascii_alphanumeric());
+                    let missing =
+                        words.find(|word| is_presented && !screen.contains(word) && !has_large_word(&screen, word));
+                    assert_eq!(missing, None, "{}: {text}\n{screen}", definition.name);
+                }
+            }
+            if lesson.state == LessonState::Finished {
+                return;
+            }
+            reader.press(KeyCode::PageDown);
+        }
+        panic!("{} does not end: {:?}", definition.name, reader.state());
+    });
+}
+
+#[test]
+fn a_click_in_the_key_bar_returns_to_the_lesson() {
+    let mut reader = LessonConsole::new("leader-failover", ThemeName::Dark, 80, 24);
+    reader.press(KeyCode::Char('2'));
+    assert_ne!(reader.model.screen, Screen::Learn);
+    let screen = screenshot::to_text(&reader.buffer());
+    let (before, _) = screen.lines().last().and_then(|bar| bar.split_once("back to lesson")).expect(&screen);
+    reader.send(Msg::Mouse(MouseEvent {
+        kind: MouseEventKind::Down(MouseButton::Left),
+        column: u16::try_from(before.chars().count()).expect("a column"),
+        row: 23,
+        modifiers: KeyModifiers::NONE,
+    }));
+    assert_eq!(reader.model.screen, Screen::Learn);
+}

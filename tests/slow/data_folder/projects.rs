@@ -1,0 +1,29 @@
+//! Compose projects in the default folder of an earlier version.
+
+use crate::support::projects::{run, run_project, write_project};
+use serde_json::Value;
+use std::fs;
+
+#[test]
+fn the_default_folder_of_an_earlier_version_stays_shared_and_keeps_its_records() {
+    let temporary = tempfile::tempdir().expect("a folder");
+    let home = temporary.path();
+    write_project(home, "shop", "KAFKA_LOG_RETENTION_HOURS: 1");
+    // An earlier version ran no controller for ZooKeeper.
+    run_project(home, "shop --dedicated-controllers 0 --data .local/share/kafkarium", "produce invoices --value first");
+    for name in ["cluster.json", "cluster.json.copy"] {
+        let path = home.join(".local/share/kafkarium").join(name);
+        let mut roster: serde_json::Map<String, Value> =
+            serde_json::from_slice(&fs::read(&path).expect("read")).expect("JSON");
+        roster.retain(|field, _| ["cluster_id", "brokers", "voters"].contains(&field.as_str()));
+        fs::write(path, Value::from(roster).to_string()).expect("written");
+    }
+    for _ in 0..2 {
+        let printed = run_project(home, "shop", "consume invoices\nconfig describe topic invoices --all");
+        assert!(printed.contains("invoices-0@0 first") && printed.contains("\nretention.ms = -1"), "{printed}");
+        assert_eq!(printed.matches("warning: all compose projects share").count(), 1, "{printed}");
+    }
+    assert!(run(home, "data reset --yes --compose shop", "").1.contains("without --compose"));
+    assert_eq!(run(home, "data reset --yes", "").0, 0);
+    assert!(run_project(home, "shop", "status").contains("compose-projects/shop-"));
+}

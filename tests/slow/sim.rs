@@ -1,0 +1,224 @@
+//! The simulator: a seed repeats its run to the byte, and the rules hold under faults that really happened.
+
+use crate::support::{has_full_sweeps, sample};
+use kafkarium_command::parse_line;
+use kafkarium_engine::mutant::Mutant;
+use kafkarium_engine::time::Instant;
+use kafkarium_player::{LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_sim::faults::SimFault;
+use kafkarium_sim::interactive::InteractiveSim;
+use kafkarium_sim::run::plan_file::FaultPlanFile;
+use kafkarium_sim::run::timeline::SimTimeline;
+use kafkarium_sim::run::{ASSERTION_RULE, SimOptions, SimPhase, SimRun, run_seed};
+use kafkarium_sim::world::ScheduledSimEvent;
+use std::sync::Arc;
+
+/// Planted bugs, each with a seed that shows it and the rule that it breaks there.
+const MUTANTS: [(Mutant, u64, &str); 3] = [
+    (Mutant::AckBeforeIsr, 1, "NoCommittedRecordLost"),
+    (Mutant::ProgressWiped, 1, "Liveness"),
+    (Mutant::NoPreVote, 2, "NoDisruptiveCandidate"),
+];
+
+fn options(seed: u64) -> SimOptions {
+    SimOptions::for_seed(seed)
+}
+
+#[test]
+fn the_same_seed_gives_the_same_trace() {
+    let options = |seed| SimOptions { seconds: (!has_full_sweeps()).then_some(3), ..options(seed) };
+    let (first, second) = (run_seed(options(7)), run_seed(options(7)));
+    assert_eq!((first.hash, first.trace_lines), (second.hash, second.trace_lines));
+    assert_ne!(first.hash, run_seed(options(8)).hash);
+}
+
+#[test]
+fn the_codec_changes_nothing() {
+    let with = run_seed(SimOptions { uses_codec: true, ..options(8) });
+    assert!(with.failure.is_none(), "kafkarium sim --seed 8 --codec");
+    assert_eq!(with.hash, run_seed(options(8)).hash);
+}
+
+#[test]
+fn a_plan_that_was_written_gives_the_run_of_its_seed() {
+    for seed in 11..13 {
+        let options = SimOptions { seconds: Some(seed - 8), has_transfers: seed % 2 == 0, ..options(seed) };
+        let file = FaultPlanFile::from_seed(options);
+        let read = FaultPlanFile::parse(&file.to_text()).expect("what was written can be read");
+        assert_eq!(read.to_run().run_and_report().hash, run_seed(options).hash, "seed {seed}");
+    }
+}
+
+/// The result of `play --check` for the lesson that `sim --emit-demo` writes.
+fn play_emitted_lesson(options: SimOptions) -> Option<LessonMismatch> {
+    let file = FaultPlanFile::from_seed(options);
+    let ended = file.to_run().run_and_report();
+    let text = file.to_lesson(&ended);
+    let lesson = kafkarium_player::parse_lesson("seed.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    let mut host = initial_timeline(&lesson);
+    let mut player = LessonPlayer::new(Arc::new(lesson));
+    let mismatch = std::iter::from_fn(|| player.play_next(&mut host)).find_map(Result::err);
+    // It stops where the rule was broken, or at the end of the run.
+    assert_eq!(host.elapsed().as_millis(), u128::from(ended.virtual_ms), "{options:?}");
+    mismatch
+}
+
+#[test]
+fn the_lesson_of_a_seed_replays_its_run_and_reports_the_violation() {
+    assert_eq!(play_emitted_lesson(SimOptions { seconds: Some(3), ..options(7) }), None);
+    for (mutant, seed, rule) in sample(MUTANTS, 3) {
+        let mismatch =
+            play_emitted_lesson(SimOptions { mutant: Some(mutant), ..options(seed) }).expect("a rule is broken");
+        assert!(mismatch.actual.starts_with(rule), "{mismatch}");
+        assert_eq!(mismatch.seed, Some(seed));
+    }
+}
+
+#[test]
+fn a_plan_loses_records_only_with_may_lose_records() {
+    let plan = "seed 7\nbrokers 3\nseconds 6\n\
+        4.000000 powerloss 1\n4.000000 powerloss 2\n4.000000 powerloss 3\n\
+        4.100000 start 1\n4.200000 start 2\n4.300000 start 3\n";
+    let ended = |plan: &str| FaultPlanFile::parse(plan).expect("a plan").to_run().run_and_report();
+    let careful = ended(plan);
+    assert!(careful.failure.is_none() && careful.counts["faults refused"] > 0, "{:?}", careful.counts);
+    let careless = ended(&format!("may-lose-records\n{plan}"));
+    assert!(careless.failure.is_none(), "{:?}", careless.failure);
+    assert_eq!((careless.counts["power losses"], careless.counts.get("faults refused")), (3, None));
+    assert!(careless.ledger.expect("clients write").counts.lost > 0);
+}
+
+#[test]
+fn an_assertion_of_the_engine_ends_its_line_of_history_before_it() {
+    let at = |ms| Instant::from_millis(ms);
+    let mut run = SimRun::interactive(3, 3);
+    // There is no such broker.
+    run.world.schedule(at(3_000), ScheduledSimEvent::Fault(Arc::new(SimFault::Resume(BrokerId(9)))));
+    let mut timeline = SimTimeline::with_observer(run);
+    let execute =
+        |timeline: &mut SimTimeline, line| timeline.execute(parse_line(line).expect("a command")).is_success();
+    assert!(execute(&mut timeline, "topic create orders --partitions 1 --replicas 3"));
+    timeline.run_to_time(at(9_000));
+    let broken = timeline.first_violation().expect("the panic is noted").clone();
+    assert_eq!((broken.violation.rule, broken.step), (ASSERTION_RULE, timeline.step_count() + 1));
+    assert!(timeline.phase() == SimPhase::Done && timeline.now() < at(3_000) && !timeline.is_in_the_past());
+    let (steps, hash) = (timeline.step_count(), timeline.world().trace.hash());
+    timeline.go_to_time(at(1_000));
+    timeline.run_to_time(at(9_000));
+    assert_eq!((timeline.step_count(), timeline.world().trace.hash()), (steps, hash));
+    assert!(execute(&mut timeline, "expect leader orders-0 != none"), "it can be asked");
+    assert!(!execute(&mut timeline, "wait alive = 1 --within 5s"), "a command gets as far as the assertion");
+    assert_eq!((timeline.step_count(), timeline.now() < at(3_000)), (steps, true));
+}
+
+#[test]
+fn a_failed_rewind_to_a_violation_changes_nothing() {
+    let options = SimOptions { seconds: Some(1), ..options(7) };
+    let mut stage = InteractiveSim::new_paused(SimRun::new(options, None), 7);
+    let mut execute = |line| stage.execute(parse_line(line).expect("a command")).is_success();
+    assert!(execute("run 500ms") && !execute("rewind --violation"));
+    assert!(!stage.timeline().is_in_the_past() && stage.timeline().now() <= Instant::from_millis(501));
+    assert!(stage.execute(parse_line("kill 3").expect("a command")).is_success());
+    assert_eq!(stage.timeline().branch_count(), 0);
+}
+
+/// So many of the seeds that failed last run here, where nothing is optimised. `.ci/full` has them all.
+const RECENT_SEEDS: usize = 2;
+
+#[test]
+fn no_seed_that_failed_lately_fails_again() {
+    let path = std::path::PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/seeds.txt");
+    let text = std::fs::read_to_string(path).expect("tests/seeds.txt can be read");
+    let seeds = text.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty());
+    for line in seeds.rev().take(RECENT_SEEDS) {
+        let (seed, description) = line.split_once(": ").expect("a seed and its story");
+        let report = run_seed(parse_seed_line(seed));
+        assert!(
+            report.failure.is_none(),
+            "kafkarium sim --seed {seed} ({description}) fails again: {:?}",
+            report.failure
+        );
+    }
+}
+
+/// What seeds draw changes; a plan keeps the faults that it took. `.ci/simulator` runs all plans.
+#[test]
+fn a_plan_that_failed_passes() {
+    let plan = FaultPlanFile::parse(include_str!("../plans/79000214.plan")).expect("a plan");
+    let report = plan.to_run().run_and_report();
+    assert!(report.failure.is_none(), "{:?}", report.failure);
+}
+
+#[test]
+fn without_its_fix_a_plan_fails_again() {
+    let mut file = FaultPlanFile::parse(include_str!("../plans/79000214.plan")).expect("a plan");
+    file.options.mutant = Some(Mutant::LossNotCompared);
+    let broken = file.to_run().run_and_report().failure.expect("a rule is broken");
+    assert_eq!(broken.violation.rule, "MetadataLeaderCompleteness");
+}
+
+/// A seed, and the other options of `kafkarium sim`.
+fn parse_seed_line(seed: &str) -> SimOptions {
+    let mut args = seed.split(' ');
+    let mut options = options(args.next().and_then(|seed| seed.parse().ok()).expect("a seed"));
+    while let Some(option) = args.next() {
+        let mut value = || args.next().expect("an option with a value");
+        match option {
+            "--brokers" => options.brokers = Some(value().parse().expect("a number")),
+            "--seconds" => options.seconds = Some(value().parse().expect("a number")),
+            "--shares" => options.has_shares = true,
+            "--jbod" => options.has_log_dirs = true,
+            _ => panic!("{option} is not for seeds that are recorded"),
+        }
+    }
+    options
+}
+
+/// So many seeds hold the rules at least, and so many at most until everything has happened.
+const SEEDS: std::ops::RangeInclusive<u64> = 4..=12;
+
+#[test]
+fn the_rules_hold_and_the_faults_really_happened() {
+    let brokers = ["kills", "power losses", "suspends", "restarts", "leader elections", "ISR shrinks", "truncations"];
+    let others = ["cuts", "slow disks", "full disks", "failing disks", "torn tails", "logs compacted"];
+    let mut missing = sample(brokers.into_iter().chain(others), 4);
+    for seed in 1..=*SEEDS.end() {
+        let report = run_seed(options(seed));
+        if let Some(failure) = report.failure {
+            panic!("kafkarium sim --seed {seed} --seeds 1\n{failure}");
+        }
+        assert!(report.acked > 0, "seed {seed} acknowledged nothing");
+        missing.retain(|what| report.counts.get(what).is_none_or(|count| *count == 0));
+        if missing.is_empty() && (seed >= *SEEDS.start() || !has_full_sweeps()) {
+            break;
+        }
+    }
+    assert!(missing.is_empty(), "these never happened: {missing:?}");
+}
+
+/// `.ci/full` holds 300 seeds to `tests/sim_covers.txt`: a fact or a fault that is counted and not in there would never be missed.
+#[test]
+fn whatever_the_simulator_counts_has_to_happen() {
+    let read = |path: &str| {
+        std::fs::read_to_string(std::path::PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(path))
+            .expect("a file of ours")
+    };
+    let covers = read("tests/sim_covers.txt");
+    let demanded: Vec<&str> = covers.lines().filter(|line| !line.starts_with('#')).collect();
+    let tables = [
+        ("world/names.rs", "fn event_counter_name("),
+        ("faults/mod.rs", "fn summary_label("),
+        ("faults/disks.rs", "fn summary_label("),
+        ("faults/links.rs", "fn summary_label("),
+    ];
+    for (file, table) in tables {
+        let source = read(&format!("src/cluster/sim/{file}"));
+        let (_, after) = source.split_once(table).expect("a table of names");
+        let (body, _) = after.split_once("\n}").expect("a function ends");
+        let names: Vec<&str> = body.lines().filter_map(|line| line.split_once("=> \"")?.1.split('"').next()).collect();
+        assert!(names.len() > 3, "{file} has a table of names");
+        let missing: Vec<&&str> = names.iter().filter(|name| !demanded.contains(name)).collect();
+        assert!(missing.is_empty(), "tests/sim_covers.txt does not demand {missing:?} of {file}");
+    }
+}
