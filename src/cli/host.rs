@@ -329,17 +329,17 @@ impl LiveClusterArgs {
 mod tests {
     use super::*;
     use crate::cli::exit::ExitStatus;
-    use clap::Parser;
+    use clap::FromArgMatches;
 
-    #[derive(Parser)]
-    struct TestCli {
-        #[command(flatten)]
-        host: LiveClusterArgs,
+    /// Parses options without the variables of the user who runs the tests, such as `KAFKARIUM_DATA`.
+    fn parse(line: &[&str]) -> Result<LiveClusterArgs, clap::Error> {
+        let grammar = LiveClusterArgs::augment_args(clap::Command::new("test").no_binary_name(true));
+        let matches = grammar.mut_args(|arg| arg.env(None)).try_get_matches_from(line)?;
+        LiveClusterArgs::from_arg_matches(&matches)
     }
 
     fn options(line: &[&str]) -> Result<ClusterOptions, CliError> {
-        let args = std::iter::once("test").chain(line.iter().copied());
-        TestCli::try_parse_from(args).unwrap_or_else(|error| panic!("{error}")).host.build_options(false)
+        parse(line).unwrap_or_else(|error| panic!("{error}")).build_options(false)
     }
 
     #[test]
@@ -417,7 +417,7 @@ mod tests {
             "--also-advertise=lab",
             "--also-advertise=:1",
         ] {
-            assert!(TestCli::try_parse_from(["test", wrong]).is_err(), "{wrong}");
+            assert!(parse(&[wrong]).is_err(), "{wrong}");
         }
     }
 
