@@ -4,6 +4,8 @@
 # shellcheck shell=bash
 
 export CARGO_TERM_COLOR=never
+# The checks must not reach the user's own cluster or data through a variable such as KAFKARIUM_DATA.
+unset "${!KAFKARIUM_@}"
 script=.ci/$(basename "$0")
 durations=()
 
