@@ -5,7 +5,8 @@
 //! no rack has two more replicas than another one with free brokers. In each round of as many partitions as there are unfenced
 //! brokers, each of them leads one.
 //!
-//! Brokers that are shutting down get no replicas. Load and disk usage are not considered, as in Kafka.
+//! A broker gets no replicas while it shuts down. Once it is fenced, it counts like any broker that is down
+//! (`BrokerHeartbeatManager.touch`). Load and disk usage are not considered, as in Kafka.
 
 use crate::controller::image::MetadataImage;
 use crate::prng::Prng;
@@ -56,7 +57,8 @@ impl<'r> ReplicaPlacer<'r> {
     /// For the brokers of an image.
     pub fn new(image: &MetadataImage, rng: &'r mut Prng) -> ReplicaPlacer<'r> {
         let mut racks: BTreeMap<Option<&str>, RackBrokers> = BTreeMap::new();
-        for (id, broker) in image.brokers.iter().filter(|(_, broker)| !broker.in_controlled_shutdown) {
+        // The registration keeps `in_controlled_shutdown` after the broker has stopped, until it registers again.
+        for (id, broker) in image.brokers.iter().filter(|(_, broker)| broker.fenced || !broker.in_controlled_shutdown) {
             let rack = racks.entry(broker.rack.as_deref()).or_default();
             if broker.fenced { rack.fenced.push(*id) } else { rack.unfenced.push(*id) }
         }
@@ -225,6 +227,16 @@ mod tests {
                 assert_eq!(replicas.len(), 3);
             }
         }
+    }
+
+    #[test]
+    fn a_broker_gets_no_replicas_while_it_shuts_down_and_gets_them_again_when_it_has_stopped() {
+        let mut image = image(&[(1, None, false), (2, None, false), (3, None, false)]);
+        image.brokers.get_mut(&BrokerId(2)).expect("registered").in_controlled_shutdown = true;
+        assert!(place(&image, 1, 6, 2).iter().all(|replicas| !replicas.contains(&BrokerId(2))));
+
+        image.brokers.get_mut(&BrokerId(2)).expect("registered").fenced = true;
+        assert!(place(&image, 1, 6, 3).iter().all(|replicas| replicas[2] == BrokerId(2)));
     }
 
     #[test]

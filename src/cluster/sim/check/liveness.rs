@@ -12,11 +12,9 @@ use crate::world::{SimBroker, SimProcessState, World};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::group::OFFSETS_TOPIC;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::{BrokerSnapshotScope, ReplicaRole};
 use kafkarium_engine::share::{ShareCoordinators, SharePartitionKey};
-use kafkarium_engine::txn::TRANSACTIONS_TOPIC;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
 
@@ -36,7 +34,7 @@ pub(crate) fn find_blocker_with_broker_down(world: &World, down: BrokerId) -> Op
     if let Some(missing) = find_partition_blocker(world, &image, Some(down)) {
         return Some(missing);
     }
-    if needs_down_broker(&image, Some(down)) || lacks_coordinators(world, &image, down) {
+    if needs_down_broker(&image, Some(down)) {
         return None;
     }
     // An operator waits for a broker that is down, if it is a preferred leader.
@@ -47,25 +45,6 @@ pub(crate) fn find_blocker_with_broker_down(world: &World, down: BrokerId) -> Op
 /// Whether a partition waits for the broker that is down: its transactions, clients and groups can wait too.
 fn needs_down_broker(image: &MetadataImage, down: Option<BrokerId>) -> bool {
     down.is_some_and(|down| image.partitions().any(|(_, _, state)| is_only_leader_candidate(state, down)))
-}
-
-/// Whether clients wait for a coordinator's topic that cannot be created: no replica is placed on a broker in
-/// controlled shutdown (`ClusterControlManager.UsableBrokerIterator`), and too few others are left.
-fn lacks_coordinators(world: &World, image: &MetadataImage, down: BrokerId) -> bool {
-    let lacks = |name: &str| image.topic_by_name(name).is_none();
-    let waits = |client: &SimClient| match client.role {
-        SimClientRole::TransferProducer(_) => lacks(TRANSACTIONS_TOPIC) || lacks(OFFSETS_TOPIC),
-        SimClientRole::GroupMember(_) => lacks(OFFSETS_TOPIC) || (client.is_processor() && lacks(TRANSACTIONS_TOPIC)),
-        SimClientRole::OffsetCommitter(_) => lacks(OFFSETS_TOPIC),
-        SimClientRole::TopicCreator(_)
-        | SimClientRole::Producer(_)
-        | SimClientRole::Consumer(_)
-        | SimClientRole::ShareMember(_)
-        | SimClientRole::Command(_)
-        | SimClientRole::Operator(_) => false,
-    };
-    let was_stopped = image.brokers.get(&down).is_some_and(|broker| broker.in_controlled_shutdown);
-    was_stopped && world.clients.values().any(waits)
 }
 
 /// Whether no other broker is in a partition's ISR or ELR.

@@ -500,3 +500,17 @@ fn aligned_timers_split_the_vote() {
     let left_alone = seeds.filter(|seed| split_votes(*seed, false) > 0).count();
     assert!(aligned >= 8 && left_alone <= 4, "{aligned} and {left_alone} of 10");
 }
+
+#[test]
+fn a_topic_and_the_first_group_can_be_created_after_a_controlled_shutdown() {
+    run_script(
+        1,
+        "topic create orders --assignment 2:1:3
+        produce orders --value hello
+        stop 2
+        topic create payments --replicas 3 => 3 replicas
+        expect isr payments-0 = 1,3
+        consume orders --group billing --name reader
+        wait members billing = 1 --within 10s",
+    );
+}
