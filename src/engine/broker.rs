@@ -315,7 +315,7 @@ impl Broker {
             broker: self.config.broker,
             at: now,
             broker_epoch: self.lifecycle.broker_epoch(),
-            is_fenced: self.lifecycle.is_fenced() || !self.is_serving && !self.config.is_dedicated_controller,
+            is_fenced: self.is_fenced_or_starting(),
             is_shutting_down: self.lifecycle.is_shutting_down(),
             quorum: self.quorum.status(),
             sessions: self.controller.as_ref().map_or_else(Vec::new, ActiveControllerDriver::broker_session_expiries),
@@ -394,6 +394,11 @@ impl Broker {
     /// Whether the controller has this broker fenced, as far as the broker knows.
     pub fn is_fenced(&self) -> bool {
         self.lifecycle.is_fenced()
+    }
+
+    /// Whether it is fenced, or has not applied the record that unfences it, which clients have to wait for.
+    pub fn is_fenced_or_starting(&self) -> bool {
+        self.is_fenced() || !self.is_serving && !self.config.is_dedicated_controller
     }
 
     /// Whether a controlled shutdown is in progress.
@@ -591,7 +596,7 @@ impl Broker {
             RpcPurpose::AlterPartition => self.with_replica_manager(cx, |replicas, cx, rpc, env| {
                 replicas.on_alter_partition_result(cx, rpc, env, result);
             }),
-            RpcPurpose::ReplicaFetch => {
+            RpcPurpose::ReplicaFetch | RpcPurpose::ReplicaFetchProbe => {
                 self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.on_fetch_result(cx, rpc, env, result));
             }
         }

@@ -8,7 +8,7 @@
 use crate::io::{Ctx, Effect, Input};
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::PeerSendStamp;
+use kafkarium_protocol::peer::{PeerConnection, PeerMessage, PeerMessageBody, PeerResponse, PeerSendStamp};
 use std::collections::{BTreeMap, VecDeque};
 
 /// The measurements of one broker since its start. Times are milliseconds of the cluster's monotonic clock.
@@ -32,8 +32,10 @@ pub struct PeerMessageArrivalMetrics {
     pub newest: PeerSendStamp,
     /// When that message arrived.
     pub arrived_at_ms: u64,
-    /// How many messages before it have not arrived.
+    /// How many messages before it have not arrived, or had to be retransmitted.
     pub missing: u64,
+    /// When the last successful response to a follower's fetch was sent, and when it arrived. On a throttled link only these are slow.
+    pub last_fetch_response_ms: Option<(u64, u64)>,
 }
 
 /// Measures the inputs and effects of a broker's steps.
@@ -42,6 +44,10 @@ pub(crate) struct BrokerIoMeter {
     metrics: BrokerIoMetrics,
     /// The sequence number and start of writes that are not persisted: only the first of each millisecond.
     pending_writes: VecDeque<(u64, u64)>,
+    /// The sequence number of the last message on each connection to another broker.
+    sent_seqs: BTreeMap<(BrokerId, PeerConnection), u64>,
+    /// The stamp of the newest message on each connection from another broker.
+    received_stamps: BTreeMap<(BrokerId, PeerConnection), PeerSendStamp>,
 }
 
 impl BrokerIoMeter {
@@ -50,7 +56,7 @@ impl BrokerIoMeter {
             Input::Request { request: Request::Produce(_) | Request::Fetch(_) | Request::ShareFetch(_), .. } => {
                 self.metrics.last_data_request_ms = Some(now_ms);
             }
-            Input::Peer { from, message } => self.record_peer_message(now_ms, *from, message.stamp),
+            Input::Peer { from, message } => self.record_peer_message(now_ms, *from, message),
             Input::Persisted { seq } => {
                 let persisted = self.pending_writes.partition_point(|(pending, _)| pending <= seq);
                 if let Some((_, started_ms)) = self.pending_writes.drain(..persisted).next() {
@@ -61,18 +67,38 @@ impl BrokerIoMeter {
         }
     }
 
-    fn record_peer_message(&mut self, now_ms: u64, from: BrokerId, stamp: PeerSendStamp) {
-        let first = PeerMessageArrivalMetrics { newest: stamp, arrived_at_ms: now_ms, missing: 0 };
-        let known = self.metrics.received.entry(from).or_insert(first);
-        if stamp.seq > known.newest.seq {
-            *known = PeerMessageArrivalMetrics { missing: known.missing + (stamp.seq - known.newest.seq - 1), ..first };
-        } else if stamp.sent_at_ms > known.newest.sent_at_ms {
-            // The sender has restarted.
-            *known = first;
-        } else {
-            // A later message has overtaken it.
-            known.missing = known.missing.saturating_sub(1);
+    fn record_peer_message(&mut self, now_ms: u64, from: BrokerId, message: &PeerMessage) {
+        let stamp = message.stamp;
+        let first = PeerMessageArrivalMetrics {
+            newest: stamp,
+            arrived_at_ms: now_ms,
+            missing: 0,
+            last_fetch_response_ms: None,
+        };
+        let arrivals = self.metrics.received.entry(from).or_insert(first);
+        if stamp.sent_at_ms >= arrivals.newest.sent_at_ms {
+            arrivals.newest = stamp;
+            arrivals.arrived_at_ms = now_ms;
         }
+        if let PeerMessageBody::Response(PeerResponse::ReplicaFetch(response)) = &message.body
+            && response.error.is_none()
+        {
+            arrivals.last_fetch_response_ms = Some((stamp.sent_at_ms, now_ms));
+        }
+
+        let newest = self.received_stamps.entry((from, message.connection())).or_insert(stamp);
+        if stamp.seq > newest.seq {
+            arrivals.missing += stamp.seq - newest.seq - 1;
+            *newest = stamp;
+        } else if stamp.sent_at_ms > newest.sent_at_ms {
+            // The sender has restarted.
+            arrivals.missing = 0;
+            *newest = stamp;
+        } else if stamp.seq < newest.seq {
+            // A later message has overtaken it.
+            arrivals.missing = arrivals.missing.saturating_sub(1);
+        }
+        arrivals.missing += u64::from(stamp.retransmissions);
     }
 
     /// Stamps the messages of a step, and notes its write.
@@ -83,9 +109,10 @@ impl BrokerIoMeter {
         }
         for effect in cx.effects_mut() {
             if let Effect::Send { to, message } = effect {
-                let last = self.metrics.sent.entry(*to).or_default();
-                *last = PeerSendStamp { seq: last.seq + 1, sent_at_ms: now_ms };
-                message.stamp = *last;
+                let seq = self.sent_seqs.entry((*to, message.connection())).or_default();
+                *seq += 1;
+                message.stamp = PeerSendStamp { seq: *seq, sent_at_ms: now_ms, retransmissions: 0 };
+                self.metrics.sent.insert(*to, message.stamp);
             }
         }
     }
@@ -99,17 +126,47 @@ impl BrokerIoMeter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kafkarium_protocol::error::ErrorCode;
+    use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerRequest, ReplicaFetchResponse};
+
+    fn control_message(seq: u64, sent_at_ms: u64) -> PeerMessage {
+        let request = PeerRequest::BeginQuorumEpoch(BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(2) });
+        let stamp = PeerSendStamp { seq, sent_at_ms, retransmissions: 0 };
+        PeerMessage { stamp, ..PeerMessage::new(seq, PeerMessageBody::Request(request)) }
+    }
+
+    fn arrivals_after(messages: impl IntoIterator<Item = PeerMessage>) -> PeerMessageArrivalMetrics {
+        let mut meter = BrokerIoMeter::default();
+        for message in messages {
+            meter.record_peer_message(100, BrokerId(2), &message);
+        }
+        meter.snapshot().received[&BrokerId(2)]
+    }
 
     fn missing_after(stamps: &[(u64, u64)]) -> u64 {
-        let mut meter = BrokerIoMeter::default();
-        for (seq, sent_at_ms) in stamps.iter().copied() {
-            meter.record_peer_message(100, BrokerId(2), PeerSendStamp { seq, sent_at_ms });
-        }
-        meter.snapshot().received[&BrokerId(2)].missing
+        arrivals_after(stamps.iter().map(|(seq, sent_at_ms)| control_message(*seq, *sent_at_ms))).missing
     }
 
     #[test]
-    fn only_a_gap_in_the_sequence_counts_as_loss() {
+    fn a_fetch_response_that_heartbeats_overtake_is_slow_and_not_lost() {
+        let response = ReplicaFetchResponse { error: ErrorCode::None, session_id: 1, partitions: Vec::new() };
+        let body = PeerMessageBody::Response(PeerResponse::ReplicaFetch(response));
+        let late = PeerMessage { body, ..control_message(1, 10) };
+
+        let arrivals = arrivals_after([control_message(1, 20), control_message(2, 90), late]);
+        assert_eq!((arrivals.missing, arrivals.newest.sent_at_ms), (0, 90));
+        assert_eq!(arrivals.last_fetch_response_ms, Some((10, 100)));
+    }
+
+    #[test]
+    fn retransmissions_count_as_loss() {
+        let mut message = control_message(2, 20);
+        message.stamp.retransmissions = 3;
+        assert_eq!(arrivals_after([control_message(1, 10), message]).missing, 3);
+    }
+
+    #[test]
+    fn a_gap_in_the_sequence_counts_as_loss() {
         assert_eq!(missing_after(&[(1, 10), (2, 11), (5, 12)]), 2);
         assert_eq!(missing_after(&[(1, 10), (3, 12), (2, 11)]), 0, "reordered");
         assert_eq!(missing_after(&[(70, 10), (71, 11)]), 0, "the receiver has restarted");

@@ -23,6 +23,8 @@ pub enum RpcPurpose {
     AutoCreate,
     /// A follower's fetch from a leader.
     ReplicaFetch,
+    /// An empty fetch behind one that is overdue, to find out whether that one is lost.
+    ReplicaFetchProbe,
     /// Transaction markers, by their number.
     TxnMarkers(u64),
     /// The verification of a transaction for a leader, by its number.
@@ -88,11 +90,17 @@ impl RpcTracker {
         assert!(to != cx.broker, "a broker sends no request to itself");
         self.last_id += 1;
         let id = self.last_id;
-        let deadline = cx.now.plus_millis(timeout_ms);
-        self.in_flight.insert(id, InFlightRpc { id, to, purpose, deadline });
-        self.deadlines.insert((deadline, id));
-        cx.send_to_peer(to, PeerMessage::new(id, PeerMessageBody::Request(request)));
+        self.track(InFlightRpc { id, to, purpose, deadline: cx.now.plus_millis(timeout_ms) });
+
+        let message = PeerMessage::new(id, PeerMessageBody::Request(request));
+        cx.send_to_peer(to, PeerMessage { timeout_ms: Some(timeout_ms), ..message });
         id
+    }
+
+    /// Waits for the response to a request until its deadline. A request that has timed out can be tracked again.
+    pub(crate) fn track(&mut self, request: InFlightRpc) {
+        self.deadlines.insert((request.deadline, request.id));
+        self.in_flight.insert(request.id, request);
     }
 
     /// Responds to another broker's request.

@@ -1,8 +1,12 @@
 //! Decides what happens to a message between brokers, or between a broker and a client, with the active faults.
 //!
-//! A link has one direction and behaves like a TCP connection: messages keep their order when they are delayed. If a
-//! link reorders, the sender opens a new connection: messages on the old one arrive late, after newer ones, and a
-//! repeated request arrives twice. This module only decides; the host delivers the message, now, later or never.
+//! A link has one direction, and its connections behave like those of TCP. Messages keep their order when they are
+//! delayed. A lost packet is sent again, so a cut or a loss makes messages late, and a request is lost only if its sender
+//! gives up first. Retransmissions after a cut follow at once, without TCP's backoff.
+//!
+//! Records and all other messages between brokers have separate connections ([`PeerConnection`]). If a link reorders, the
+//! sender opens a new connection: messages on the old one arrive late, after newer ones, and a repeated request arrives
+//! twice. This module only decides; the host delivers the message, now, later or never.
 //!
 //! Invariants: the same calls with the same random numbers return the same decisions. Without faults a message is
 //! delivered at once.
@@ -12,7 +16,7 @@
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
+use kafkarium_protocol::peer::{PeerConnection, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -20,16 +24,17 @@ use std::time::Duration;
 /// A directed link: sender and receiver.
 pub type Link = (BrokerId, BrokerId);
 
-/// A packet lost on a client's connection is sent again after this time, then after twice that, and so on: the
-/// connection is TCP (the least that Linux waits, `TCP_RTO_MIN`).
+/// A lost packet is sent again after this time, then after twice that, and so on (the least that Linux waits, `TCP_RTO_MIN`).
 const RETRANSMIT_TIMEOUT: Duration = Duration::from_millis(200);
-/// The most consecutive losses: after 25 seconds every packet arrives.
+/// The most consecutive losses, which take 25 seconds. Then a client's packet arrives, and a broker gives up its message.
 const MAX_LOSSES: u32 = 7;
-/// The longest delay of a message on a throttled link: a connection's buffers hold no more, and the sender of further messages waits
-/// for space.
+/// The longest delay of a message on a throttled link, unless it is a follower's fetch: a connection's buffers hold no more, and the
+/// sender of further messages waits for space.
 const BACKLOG_MAX: Duration = Duration::from_secs(5);
+/// The same for the fetches of followers. It only limits the number of probes that wait behind a response.
+const REPLICATION_BACKLOG_MAX: Duration = Duration::from_secs(3_600);
 
-/// The most messages that wait on a held link: those of minutes. The senders of older ones have given up.
+/// The most messages that wait on a held or cut link: those of minutes. The senders of older ones have given up.
 const HELD_MAX: usize = 1_024;
 
 /// How long an overtaken message takes, in milliseconds: from less than any timeout to more than most.
@@ -42,13 +47,13 @@ const MESSAGE_OVERHEAD_BYTES: u64 = 100;
 /// The faults of a link.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkFaults {
-    /// Every message is lost.
+    /// Every packet is lost.
     pub is_cut: bool,
     /// The delay of every message.
     pub delay: Duration,
     /// The most random delay in addition.
     pub jitter: Duration,
-    /// How many of a million messages are lost.
+    /// How many of a million packets are lost.
     pub loss_per_million: u32,
     /// How many of a million messages are overtaken by later ones.
     pub reordered_per_million: u32,
@@ -69,6 +74,7 @@ pub enum LinkDeliveryDecision {
     Overtaken(Instant, PeerMessage),
     /// The link holds it until it is released.
     Held,
+    /// It does not arrive, unless [`LinkFaultTable::take_retransmissions`] returns it after a cut.
     Lost,
 }
 
@@ -76,6 +82,12 @@ impl LinkFaults {
     /// Whether no bytes pass on a connection: it keeps them, and continues when the fault has ended.
     pub fn is_blocked(&self) -> bool {
         self.is_cut || self.is_held
+    }
+
+    /// How often the next packet is lost before it arrives.
+    fn sample_losses(&self, rng: &mut Prng) -> u32 {
+        let share = u64::from(self.loss_per_million);
+        (0..MAX_LOSSES).find(|_| share == 0 || rng.next_below(1_000_000) >= share).unwrap_or(MAX_LOSSES)
     }
 
     /// The extra delay of the next message if later ones overtake it.
@@ -86,16 +98,26 @@ impl LinkFaults {
     }
 }
 
-/// The faults of one link, the messages that it holds, and the earliest arrival of the next one.
-#[derive(Debug, Clone, Default)]
-struct NetworkLinkQueue {
-    faults: LinkFaults,
-    held: VecDeque<PeerMessage>,
+/// The messages in flight on a connection.
+#[derive(Debug, Clone, Copy, Default)]
+struct ConnectionBacklog {
     /// No message arrives before this moment, so that the order is kept.
     not_before: Instant,
     /// The end of the current transmission on a throttled link.
     busy_until: Instant,
-    /// Messages lost since the link was last healthy.
+}
+
+/// The faults of one link, the messages that it holds, and the earliest arrival of the next ones.
+#[derive(Debug, Clone, Default)]
+struct NetworkLinkQueue {
+    faults: LinkFaults,
+    held: VecDeque<PeerMessage>,
+    /// The messages that a cut has lost, each with the time at which it was sent.
+    unacknowledged: VecDeque<(Instant, PeerMessage)>,
+    replication: ConnectionBacklog,
+    /// All other messages, and those of clients.
+    control: ConnectionBacklog,
+    /// Packets lost since the link was last healthy.
     lost: u64,
 }
 
@@ -108,7 +130,9 @@ pub struct LinkFaultTable {
 impl LinkFaultTable {
     /// Whether every message is delivered at once: then the host need not call this module.
     pub fn are_all_links_healthy(&self, now: Instant) -> bool {
-        self.states.values().all(|state| state.faults == LinkFaults::default() && state.not_before <= now)
+        self.states.values().all(|state| {
+            state.faults == LinkFaults::default() && state.replication.not_before.max(state.control.not_before) <= now
+        })
     }
 
     pub fn faults(&self, link: Link) -> LinkFaults {
@@ -126,7 +150,7 @@ impl LinkFaultTable {
         self.states.get(&link).map_or(0, |state| state.held.len())
     }
 
-    /// The number of messages lost on a link since it was last healthy.
+    /// The number of packets lost on a link since it was last healthy.
     pub fn lost_message_count(&self, link: Link) -> u64 {
         self.states.get(&link).map_or(0, |state| state.lost)
     }
@@ -134,26 +158,44 @@ impl LinkFaultTable {
     /// Sets the faults of a link. Returns the messages that it no longer holds; a cut link loses them.
     pub fn set_faults(&mut self, link: Link, faults: LinkFaults) -> Vec<PeerMessage> {
         let state = self.states.entry(link).or_default();
-        state.faults = faults;
-        if state.faults == LinkFaults::default() {
+        let before = std::mem::replace(&mut state.faults, faults);
+        if faults == LinkFaults::default() {
             state.lost = 0;
         }
-        let released = if state.faults.is_held { Vec::new() } else { state.held.drain(..).collect() };
-        if state.faults.is_cut { Vec::new() } else { released }
+        if (before.bytes_per_s, before.loss_per_million) != (faults.bytes_per_s, faults.loss_per_million) {
+            // A response in flight may take minutes. The follower's next probe overtakes it, and the follower fetches again.
+            state.replication = ConnectionBacklog::default();
+        }
+
+        let released = if faults.is_held { Vec::new() } else { state.held.drain(..).collect() };
+        if faults.is_cut { Vec::new() } else { released }
+    }
+
+    /// The messages that a link has lost during a cut that has ended, in order. The host sends them again.
+    pub fn take_retransmissions(&mut self, link: Link, now: Instant) -> Vec<PeerMessage> {
+        let Some(state) = self.states.get_mut(&link).filter(|state| !state.faults.is_cut) else { return Vec::new() };
+        let awaited = state.unacknowledged.drain(..).filter(|(sent_at, message)| is_awaited(message, *sent_at, now));
+        let restamped = awaited.map(|(sent_at, mut message)| {
+            // The receiver must not take the duration of the cut for a delay of the link.
+            message.stamp.sent_at_ms += now.as_millis().saturating_sub(sent_at.as_millis());
+            message
+        });
+        restamped.collect()
     }
 
     /// Later messages on a link arrive after this moment: behind a message that the host delayed.
     pub fn delay_later_messages(&mut self, link: Link, at: Instant) {
         let state = self.states.entry(link).or_default();
-        state.not_before = state.not_before.max(at);
+        for backlog in [&mut state.replication, &mut state.control] {
+            backlog.not_before = backlog.not_before.max(at);
+        }
     }
 
     /// Resets a broker's connections: messages in transit are lost.
     pub fn reset_broker_connections(&mut self, broker: BrokerId) {
         for ((from, to), state) in &mut self.states {
             if *from == broker || *to == broker {
-                state.held.clear();
-                (state.not_before, state.busy_until) = (Instant::ZERO, Instant::ZERO);
+                *state = NetworkLinkQueue { faults: state.faults, lost: state.lost, ..NetworkLinkQueue::default() };
             }
         }
     }
@@ -168,8 +210,11 @@ impl LinkFaultTable {
     ) -> LinkDeliveryDecision {
         let Some(state) = self.states.get_mut(&link) else { return LinkDeliveryDecision::Now(message) };
         let faults = state.faults;
-        let is_lost = faults.loss_per_million > 0 && rng.next_below(1_000_000) < u64::from(faults.loss_per_million);
-        if faults.is_cut || is_lost {
+        if faults.is_cut {
+            if state.unacknowledged.len() == HELD_MAX {
+                state.unacknowledged.pop_front();
+            }
+            state.unacknowledged.push_back((now, message));
             state.lost += 1;
             return LinkDeliveryDecision::Lost;
         }
@@ -184,44 +229,84 @@ impl LinkFaultTable {
         if let Some(late) = faults.sample_reorder_delay(rng) {
             return LinkDeliveryDecision::Overtaken(now + late, message);
         }
-        let at = state.reserve_arrival(estimated_size(&message), now, rng).max(state.not_before);
-        state.not_before = at;
-        if at <= now { LinkDeliveryDecision::Now(message) } else { LinkDeliveryDecision::At(at, message) }
+        state.transmit(message, now, rng)
     }
 
     /// The arrival of a frame with this many bytes on a client's connection. Cuts and holds are ignored here: the
     /// connection keeps its bytes.
     pub fn reserve_arrival(&mut self, link: Link, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
         let Some(state) = self.states.get_mut(&link) else { return now };
-        let mut at = state.reserve_arrival(bytes, now, rng);
-        let share = u64::from(state.faults.loss_per_million);
-        for losses in 0..MAX_LOSSES {
-            if share == 0 || rng.next_below(1_000_000) >= share {
-                break;
-            }
-            at = at + RETRANSMIT_TIMEOUT * (1 << losses);
-        }
+        let at = state.reserve_arrival(PeerConnection::Control, bytes, now, rng);
+        let at = at + retransmission_delay(state.faults.sample_losses(rng));
         // The connection keeps its order. Its client closes it, and the next one is faster.
         at + state.faults.sample_reorder_delay(rng).unwrap_or_default()
     }
 }
 
 impl NetworkLinkQueue {
+    fn backlog(&mut self, connection: PeerConnection) -> &mut ConnectionBacklog {
+        match connection {
+            PeerConnection::Replication => &mut self.replication,
+            PeerConnection::Control => &mut self.control,
+        }
+    }
+
+    /// Decides when a message between brokers arrives on a link that is neither cut nor held.
+    fn transmit(&mut self, mut message: PeerMessage, now: Instant, rng: &mut Prng) -> LinkDeliveryDecision {
+        let losses = self.faults.sample_losses(rng);
+        let lost_time = retransmission_delay(losses);
+        self.lost += u64::from(losses);
+        if losses == MAX_LOSSES || losses > 0 && !is_awaited(&message, now, now + lost_time) {
+            return LinkDeliveryDecision::Lost;
+        }
+        message.stamp.retransmissions = losses;
+
+        let connection = message.connection();
+        let bytes = match connection {
+            PeerConnection::Replication => estimated_size(&message),
+            // The metadata log is JSON here, and the quorum's timeouts are short. Its real size would stop a quorum that works on Kafka.
+            PeerConnection::Control => MESSAGE_OVERHEAD_BYTES,
+        };
+        let first_attempt = self.reserve_arrival(connection, bytes, now, rng);
+
+        let backlog = self.backlog(connection);
+        let at = (first_attempt + lost_time).max(backlog.not_before);
+        backlog.not_before = match connection {
+            PeerConnection::Replication => at,
+            // Kafka has a connection for each purpose, so a retransmission delays no other message.
+            PeerConnection::Control => first_attempt.max(backlog.not_before),
+        };
+        if at <= now { LinkDeliveryDecision::Now(message) } else { LinkDeliveryDecision::At(at, message) }
+    }
+
     /// When a message arrives that is not lost, without regard to the order.
-    fn reserve_arrival(&mut self, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
+    fn reserve_arrival(&mut self, connection: PeerConnection, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
         let mut at = now + self.faults.delay;
         let jitter_ns = u64::try_from(self.faults.jitter.as_nanos()).unwrap_or(u64::MAX);
         if jitter_ns > 0 {
             at = at + Duration::from_nanos(rng.next_between(0, jitter_ns));
         }
-        if let Some(rate) = self.faults.bytes_per_s {
-            let nanoseconds = bytes.saturating_mul(1_000_000_000) / rate.max(1);
-            let busy_until = self.busy_until.max(now) + Duration::from_nanos(nanoseconds);
-            self.busy_until = busy_until.min(now + BACKLOG_MAX);
-            at = at.max(self.busy_until);
-        }
-        at
+        let Some(rate) = self.faults.bytes_per_s else { return at };
+
+        let backlog_max = match connection {
+            PeerConnection::Replication => REPLICATION_BACKLOG_MAX,
+            PeerConnection::Control => BACKLOG_MAX,
+        };
+        let transmission = Duration::from_nanos(bytes.saturating_mul(1_000_000_000) / rate.max(1));
+        let backlog = self.backlog(connection);
+        backlog.busy_until = (backlog.busy_until.max(now) + transmission.min(backlog_max)).min(now + backlog_max);
+        at.max(backlog.busy_until)
     }
+}
+
+/// How much later a packet arrives that was lost so many times.
+fn retransmission_delay(losses: u32) -> Duration {
+    RETRANSMIT_TIMEOUT * ((1 << losses) - 1)
+}
+
+/// Whether the connection of a message is still open at a moment. The receiver of a response drops it if it is too late.
+fn is_awaited(message: &PeerMessage, sent_at: Instant, at: Instant) -> bool {
+    message.timeout_ms.is_none_or(|timeout_ms| at < sent_at.plus_millis(timeout_ms))
 }
 
 /// The approximate size of a message on the network, in bytes.
@@ -247,7 +332,7 @@ pub fn estimated_size(message: &PeerMessage) -> u64 {
 mod tests {
     use super::*;
     use crate::CLIENTS;
-    use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerRequest};
+    use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerRequest, ReplicaFetchResponse};
 
     const LINK: Link = (BrokerId(1), BrokerId(2));
 
@@ -306,6 +391,64 @@ mod tests {
             links.decide_delivery((LINK.1, LINK.0), message(4), at(0), &mut rng),
             LinkDeliveryDecision::Now(message(4))
         );
+    }
+
+    #[test]
+    fn messages_are_sent_again_after_a_cut_unless_their_sender_has_given_up_or_ended() {
+        let mut links = LinkFaultTable::default();
+        let mut rng = Prng::new(1);
+        links.set_faults(LINK, LinkFaults { is_cut: true, ..LinkFaults::default() });
+        for (n, timeout_ms) in [(1, Some(5_000)), (2, Some(1_000)), (3, None)] {
+            links.decide_delivery(LINK, PeerMessage { timeout_ms, ..message(n) }, at(0), &mut rng);
+        }
+        assert_eq!(links.take_retransmissions(LINK, at(500)), [], "it is still cut");
+
+        links.set_faults(LINK, LinkFaults::default());
+        let mut after_a_kill = links.clone();
+        after_a_kill.reset_broker_connections(LINK.0);
+        assert_eq!(after_a_kill.take_retransmissions(LINK, at(2_000)), []);
+
+        let resent = links.take_retransmissions(LINK, at(2_000));
+        let resent = resent.iter().map(|message| (message.correlation_id, message.stamp.sent_at_ms));
+        assert_eq!(Vec::from_iter(resent), [(1, 2_000), (3, 2_000)]);
+        assert_eq!(links.take_retransmissions(LINK, at(2_000)), []);
+    }
+
+    #[test]
+    fn a_lossy_link_delays_messages_and_loses_those_that_time_out() {
+        let mut links = LinkFaultTable::default();
+        let mut rng = Prng::new(1);
+        links.set_faults(LINK, LinkFaults { loss_per_million: 500_000, ..LinkFaults::default() });
+
+        let request = PeerMessage { timeout_ms: Some(1_000), ..message(1) };
+        let arrivals = (0..100).map(|_| match links.decide_delivery(LINK, request.clone(), at(0), &mut rng) {
+            LinkDeliveryDecision::Now(_) => Some(0),
+            LinkDeliveryDecision::At(arrival, _) => Some(arrival.as_millis()),
+            _ => None,
+        });
+        assert_eq!(
+            Vec::from_iter(std::collections::BTreeSet::from_iter(arrivals)),
+            [None, Some(0), Some(200), Some(600)]
+        );
+    }
+
+    #[test]
+    fn only_fetches_wait_behind_fetches_and_only_until_the_throttle_ends() {
+        let mut links = LinkFaultTable::default();
+        let mut rng = Prng::new(1);
+        let error = kafkarium_protocol::error::ErrorCode::None;
+        let response =
+            PeerResponse::ReplicaFetch(ReplicaFetchResponse { error, session_id: 1, partitions: Vec::new() });
+        let fetch = PeerMessage::new(1, PeerMessageBody::Response(response));
+
+        links.set_faults(LINK, LinkFaults { bytes_per_s: Some(25), ..LinkFaults::default() });
+        for (message, arrival_ms) in [(fetch.clone(), 4_000), (fetch.clone(), 8_000), (message(2), 4_000)] {
+            let decision = links.decide_delivery(LINK, message.clone(), at(0), &mut rng);
+            assert_eq!(decision, LinkDeliveryDecision::At(at(arrival_ms), message));
+        }
+
+        links.set_faults(LINK, LinkFaults::default());
+        assert_eq!(links.decide_delivery(LINK, fetch.clone(), at(1), &mut rng), LinkDeliveryDecision::Now(fetch));
     }
 
     #[test]

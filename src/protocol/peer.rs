@@ -44,24 +44,46 @@ pub struct PeerMessage {
     pub cause: Option<CausalEventId>,
     /// The sending broker sets it at the end of its step.
     pub stamp: PeerSendStamp,
+    /// How long the sender of a request waits for the response, in milliseconds. Then it closes the connection.
+    pub timeout_ms: Option<u64>,
     /// The request or response.
     pub body: PeerMessageBody,
 }
 
 impl PeerMessage {
-    /// A message without a cause or a stamp.
+    /// A message without a cause, a stamp or a timeout.
     pub fn new(correlation_id: u64, body: PeerMessageBody) -> PeerMessage {
-        PeerMessage { correlation_id, cause: None, stamp: PeerSendStamp::default(), body }
+        PeerMessage { correlation_id, cause: None, stamp: PeerSendStamp::default(), timeout_ms: None, body }
     }
+
+    /// The connection that carries it.
+    pub fn connection(&self) -> PeerConnection {
+        match self.body {
+            PeerMessageBody::Request(PeerRequest::ReplicaFetch(_))
+            | PeerMessageBody::Response(PeerResponse::ReplicaFetch(_)) => PeerConnection::Replication,
+            _ => PeerConnection::Control,
+        }
+    }
+}
+
+/// The connections between two brokers. Replica fetchers have their own, as in Kafka, so that no heartbeat waits behind records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PeerConnection {
+    /// The fetches of followers.
+    Replication,
+    /// All other messages.
+    Control,
 }
 
 /// The sequence number and send time of a message, from which its receiver measures loss and delay, as TCP does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct PeerSendStamp {
-    /// Counts the messages of the sender's process to this receiver, from 1.
+    /// Counts the messages of the sender's process on this connection, from 1.
     pub seq: u64,
     /// The cluster's monotonic time, in milliseconds.
     pub sent_at_ms: u64,
+    /// How often a lossy link has made the connection send the message again.
+    pub retransmissions: u32,
 }
 
 /// A request or a response.

@@ -158,7 +158,7 @@ impl LiveHostState {
         drop(peers);
         self.lock_faults().links.reset_broker_connections(broker);
         for other in others {
-            other.drop_delayed_from(broker);
+            drop(other.take_delayed_from(broker));
             if with_reset {
                 other.push(BrokerMailboxItem::LinkDown { peer: broker, cause });
             }
@@ -235,21 +235,28 @@ impl LiveHostState {
         self.peer_mailboxes().running.keys().copied().collect()
     }
 
-    /// Gives a link its active faults; what it held arrives if it holds no longer.
+    /// Gives a link its active faults. What it held arrives if it holds no longer, and what a cut has lost is sent again.
     pub(crate) fn apply_link_faults(&self, link: Link) {
+        let (from, to) = link;
         let mut guard = self.lock_faults();
         let faults = guard.faults.link_faults(link);
         let released = guard.links.set_faults(link, faults);
+        let mut to_resend = guard.links.take_retransmissions(link, self.clock.now());
         self.has_faults.store(true, Ordering::Release);
-        if faults.is_cut
-            && let Some(mailbox) = self.mailbox(link.1)
-        {
-            mailbox.drop_delayed_from(link.0);
-        }
-        if let Some(mailbox) = self.mailbox(link.1) {
-            for message in released {
-                mailbox.push_peer_message(link.0, message, &self.clock);
+
+        if let Some(mailbox) = self.mailbox(to) {
+            if faults.is_cut {
+                // Messages in flight do not arrive before the cut ends either.
+                to_resend = mailbox.take_delayed_from(from);
             }
+            for message in released {
+                mailbox.push_peer_message(from, message, &self.clock);
+            }
+        }
+        drop(guard);
+
+        for message in to_resend {
+            self.send_to_peer(from, to, message);
         }
     }
 

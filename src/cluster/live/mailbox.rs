@@ -288,11 +288,17 @@ impl BrokerMailbox {
         self.notify(inner);
     }
 
-    /// Drops the delayed messages of a peer.
-    pub(crate) fn drop_delayed_from(&self, peer: BrokerId) {
-        self.lock()
-            .delayed
-            .retain(|Reverse(delayed)| !matches!(&delayed.item, BrokerMailboxItem::Peer { from, .. } if *from == peer));
+    /// Removes the messages of a peer that are still in flight, and returns them in the order of their arrival.
+    pub(crate) fn take_delayed_from(&self, peer: BrokerId) -> Vec<PeerMessage> {
+        let mut inner = self.lock();
+        let mut taken = Vec::new();
+        for Reverse(delayed) in std::mem::take(&mut inner.delayed).into_sorted_vec().into_iter().rev() {
+            match delayed.item {
+                BrokerMailboxItem::Peer { from, message } if from == peer => taken.push(message),
+                _ => inner.delayed.push(Reverse(delayed)),
+            }
+        }
+        taken
     }
 
     /// Returns new controls without waiting, between two steps.

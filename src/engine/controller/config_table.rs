@@ -526,7 +526,7 @@ pub static BROKER_CONFIGS: &[ConfigDef] = &[
     define_without_default("replica.selector.class", ConfigType::String, OneOf(&["", RACK_SELECTOR]), ReadOnly,
         "Which replica a consumer reads from: the one in its rack, or without a class the leader; --racks sets it."),
     define_broker_config("replica.socket.timeout.ms", Int, "30000", AtLeast(1), ReadOnly,
-        "After this long an unanswered request between brokers counts as lost."),
+        "After this long an unanswered request between brokers counts as lost. A follower's fetch may take longer."),
     define_broker_config("request.timeout.ms", Int, "30000", AtLeast(1), ReadOnly,
         "After this long a broker gives up on the controller's answer."),
     define_broker_config("sasl.oauthbearer.clock.skew.seconds", Int, "30", AtLeast(0), ReadOnly,

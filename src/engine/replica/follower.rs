@@ -15,6 +15,10 @@
 //! do so only when the records are persisted. And if there is a new position while a request waits at the leader, the
 //! follower sends a second request, which completes the first: new partitions and new leaders need not wait for
 //! `replica.fetch.wait.max.ms`.
+//!
+//! A fetch has no timeout, because a slow link may need any time for a large response, and repeating the fetch would only
+//! make it slower. While a response is overdue, the follower sends probes: empty fetches that the leader refuses at once.
+//! The connection keeps its order, so the response is lost if that of a later probe arrives first.
 
 use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
@@ -22,7 +26,7 @@ use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::observe::TruncationReason;
-use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
+use crate::rpc::{InFlightRpc, PeerRequestResult, RpcFailure, RpcPurpose, RpcTracker};
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
@@ -30,6 +34,13 @@ use kafkarium_protocol::peer::{
     PeerRequest, PeerResponse, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse, ReplicaFetchResult,
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The longest time between two probes, in milliseconds, unless fetches may wait longer at the leader.
+const PROBE_INTERVAL_MS_MAX: u64 = 1_000;
+/// How long the response to a probe counts, in milliseconds (`replica.socket.timeout.ms` in Kafka).
+const PROBE_TIMEOUT_MS: u64 = 30_000;
+/// The session epoch of a probe. No session has it, so a probe changes none.
+const PROBE_SESSION_EPOCH: i32 = -1;
 
 /// A position as the leader's session has it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -204,23 +215,41 @@ impl ReplicaManager {
             forgotten: std::mem::take(&mut fetcher.to_forget).into_iter().collect(),
         };
         let request = PeerRequest::ReplicaFetch(request);
-        let id = rpc.send_request(cx, leader, RpcPurpose::ReplicaFetch, request, fetch_timeout_ms(env));
+        let id = rpc.send_request(cx, leader, RpcPurpose::ReplicaFetch, request, probe_interval_ms(env));
         fetcher.in_flight.push_back((id, fetcher.session_epoch));
         fetcher.session_epoch = fetcher.session_epoch.checked_add(1).unwrap_or(1);
         true
     }
 
-    /// The response to a fetch, or its failure.
-    pub(super) fn handle_fetch_result(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, result: PeerRequestResult) {
+    /// The response to a fetch or a probe, or its failure.
+    pub(super) fn handle_fetch_result(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        env: &ReplicaManagerContext,
+        result: PeerRequestResult,
+    ) {
         let leader = result.request.to;
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
-        let Some(at) = fetcher.in_flight.iter().position(|(id, _)| *id == result.request.id) else { return };
+        // Correlation ids rise, so a request before the oldest pending one belongs to an earlier session.
+        let Some(&(oldest, _)) = fetcher.in_flight.front().filter(|(id, _)| *id <= result.request.id) else { return };
         self.touched_fetchers.insert(leader);
-        if at > 0 && result.outcome.is_ok() {
-            // The previous response is lost: starts a new session.
+
+        if result.outcome.is_ok() && result.request.id != oldest {
+            // The response to the oldest request is lost.
             fetcher.reset_session();
             return;
         }
+        let Some(at) = fetcher.in_flight.iter().position(|(id, _)| *id == result.request.id) else { return };
+
+        if matches!(result.outcome, Err(RpcFailure::TimedOut)) && !fetcher.partitions.is_empty() {
+            rpc.track(InFlightRpc { deadline: cx.now.plus_millis(probe_interval_ms(env)), ..result.request });
+            if at == 0 {
+                send_probe(cx, rpc, env, leader);
+            }
+            return;
+        }
+
         let (_, request_epoch) = fetcher.in_flight.remove(at).expect("just found");
         match result.outcome {
             Ok(PeerResponse::ReplicaFetch(ReplicaFetchResponse { error: ErrorCode::None, session_id, partitions })) => {
@@ -469,8 +498,24 @@ fn backoff_ms(errors: u32, longest_ms: u64) -> u64 {
     2u64.saturating_pow(errors.saturating_add(1)).min(longest_ms)
 }
 
-/// A lost fetch must not cost a follower its place in the ISR, so it times out well within the lag time.
-fn fetch_timeout_ms(env: &ReplicaManagerContext) -> u64 {
-    let (wait, lag) = (env.config.replica_fetch_wait_max_ms, env.config.replica_lag_time_max_ms);
-    env.config.peer_request_timeout_ms.min((lag / 2).max(wait * 2))
+/// When a response is overdue, in milliseconds. A lost fetch must not cost a follower its place in the ISR, so this is well within
+/// the lag time.
+fn probe_interval_ms(env: &ReplicaManagerContext) -> u64 {
+    let within_lag_time = (env.config.replica_lag_time_max_ms / 2).min(PROBE_INTERVAL_MS_MAX);
+    within_lag_time.max(env.config.replica_fetch_wait_max_ms * 2).max(1)
+}
+
+fn send_probe(cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext, leader: BrokerId) {
+    let probe = ReplicaFetchRequest {
+        replica: env.broker,
+        broker_epoch: env.broker_epoch.unwrap_or(-1),
+        session_id: 0,
+        session_epoch: PROBE_SESSION_EPOCH,
+        max_wait_ms: 0,
+        min_bytes: 0,
+        max_bytes: 0,
+        partitions: Vec::new(),
+        forgotten: Vec::new(),
+    };
+    rpc.send_request(cx, leader, RpcPurpose::ReplicaFetchProbe, PeerRequest::ReplicaFetch(probe), PROBE_TIMEOUT_MS);
 }

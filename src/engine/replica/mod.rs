@@ -174,7 +174,7 @@ impl ReplicaManager {
         result: PeerRequestResult,
     ) {
         self.begin_step(cx, env);
-        self.handle_fetch_result(cx, env, result);
+        self.handle_fetch_result(cx, rpc, env, result);
         self.finish_step(cx, rpc, env);
     }
 

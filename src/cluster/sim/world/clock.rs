@@ -61,6 +61,10 @@ impl World {
         for (sender, received) in &mut io.received {
             convert(*sender, &mut received.newest.sent_at_ms);
             convert(*broker, &mut received.arrived_at_ms);
+            if let Some((sent_at_ms, arrived_at_ms)) = &mut received.last_fetch_response_ms {
+                convert(*sender, sent_at_ms);
+                convert(*broker, arrived_at_ms);
+            }
         }
         let sends = io.sent.values_mut().map(|stamp| &mut stamp.sent_at_ms);
         let writes = io

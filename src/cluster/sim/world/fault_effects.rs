@@ -25,6 +25,9 @@ impl World {
                 for message in released {
                     self.schedule_delivery(link.0, link.1, self.now, message);
                 }
+                for message in self.links.take_retransmissions(link, self.now) {
+                    self.send_peer_message(link.0, link.1, message);
+                }
                 self.send_stalled_messages(link);
             }
             FaultTarget::Disk(id) => {

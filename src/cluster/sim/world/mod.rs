@@ -285,7 +285,6 @@ impl World {
     }
 
     /// Drops the planned faults and their ends, so that the present faults last.
-    #[cfg(not(target_family = "wasm"))]
     pub(crate) fn cancel_planned_faults(&mut self) {
         self.queue.retain(|_, event| !matches!(event, ScheduledSimEvent::Fault(_)));
     }
@@ -742,6 +741,7 @@ impl World {
         let outcome = disk(node, &mut self.rng);
         self.count_lossy_crash(outcome);
         self.drop_requests(id);
+        self.links.reset_broker_connections(id);
         self.observe_faults();
     }
 

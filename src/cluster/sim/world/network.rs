@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 /// One direction between two brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SimLink {
-    /// Messages are lost without an error.
+    /// Messages are lost without an error. Unlike after `link cut`, no connection sends them again: seeds test that loss too.
     pub is_cut: bool,
     /// The least delay, in microseconds.
     pub delay_us_min: u64,

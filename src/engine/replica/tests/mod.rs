@@ -112,7 +112,9 @@ impl Fixture for ReplicaFixture {
         let now = world.now;
         for result in rpc_results(&mut world.process_mut(id).rpc, now, &input) {
             world.step(id, |replicas, cx, rpc, env| match result.request.purpose {
-                RpcPurpose::ReplicaFetch => replicas.on_fetch_result(cx, rpc, env, result),
+                RpcPurpose::ReplicaFetch | RpcPurpose::ReplicaFetchProbe => {
+                    replicas.on_fetch_result(cx, rpc, env, result)
+                }
                 RpcPurpose::AlterPartition => replicas.on_alter_partition_result(cx, rpc, env, result),
                 other => panic!("replicas do not send {other:?}"),
             });

@@ -167,6 +167,20 @@ fn detect_disk_anomaly(
     (took_ms >= SLOW_MS).then_some((DiskOrNetworkAnomalyKind::Slow(took_ms), started_ms))
 }
 
+/// The longest transit time that describes the present, and its start, in milliseconds.
+fn slowest_transit(received: &PeerMessageArrivalMetrics, valid_since_ms: u64, now_ms: u64) -> Option<(u64, u64)> {
+    let newest = (received.newest.sent_at_ms, received.arrived_at_ms);
+    let newest = Some(newest).filter(|(_, arrived_ms)| now_ms < arrived_ms + CURRENT_MS);
+
+    // On a throttled link, the next response with records takes as long again.
+    let fetch_response = received.last_fetch_response_ms.filter(|(sent_ms, arrived_ms)| {
+        *sent_ms >= valid_since_ms && now_ms < arrived_ms + CURRENT_MS + arrived_ms.saturating_sub(*sent_ms)
+    });
+
+    let transits = newest.into_iter().chain(fetch_response);
+    transits.map(|(sent_ms, arrived_ms)| (arrived_ms.saturating_sub(sent_ms), sent_ms)).max()
+}
+
 impl ObservedLinkDeliveryState {
     /// Compares the sender's last message with what the receiver has. Returns the anomaly and its start.
     fn detect_anomaly(
@@ -181,18 +195,16 @@ impl ObservedLinkDeliveryState {
         self.undelivered_since_ms = oldest_ms.or(sent_ms.filter(is_undelivered));
         let received = received.filter(|received| received.newest.sent_at_ms >= valid_since_ms);
         let lost = received.map_or(0, |received| self.count_recent_losses(received, now_ms));
-        let current = received.filter(|received| now_ms < received.arrived_at_ms + CURRENT_MS);
-        let transit_ms = current.map_or(0, |one| one.arrived_at_ms.saturating_sub(one.newest.sent_at_ms));
+        let (transit_ms, transit_start_ms) =
+            received.and_then(|received| slowest_transit(received, valid_since_ms, now_ms)).unwrap_or_default();
         // On a slow link, messages are in flight for as long as the last one took.
         let overdue_ms = self.undelivered_since_ms.filter(|sent_ms| now_ms >= sent_ms + SILENT_MS + 2 * transit_ms);
-        match (overdue_ms, current) {
-            (Some(sent_ms), _) if lost < LOST_MIN || now_ms >= sent_ms + CURRENT_MS => {
+        match overdue_ms {
+            Some(sent_ms) if lost < LOST_MIN || now_ms >= sent_ms + CURRENT_MS => {
                 Some((DiskOrNetworkAnomalyKind::Silent, sent_ms))
             }
             _ if lost >= LOST_MIN => Some((DiskOrNetworkAnomalyKind::Loss(lost), self.last_loss_ms)),
-            (_, Some(one)) if transit_ms >= SLOW_MS => {
-                Some((DiskOrNetworkAnomalyKind::Slow(transit_ms), one.newest.sent_at_ms))
-            }
+            _ if transit_ms >= SLOW_MS => Some((DiskOrNetworkAnomalyKind::Slow(transit_ms), transit_start_ms)),
             _ => None,
         }
     }
