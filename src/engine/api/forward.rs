@@ -14,8 +14,9 @@ use kafkarium_protocol::codec::{AdminRequest, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::{ForwardRequest, ForwardResponse, PeerRequest, PeerResponse};
 
-/// How long an admin request may wait for a controller, in milliseconds (`request.timeout.ms` of Kafka's brokers).
-const FORWARD_TIMEOUT_MS: u64 = 30_000;
+/// How long an admin request may wait for a controller, in milliseconds. Kafka retries for 60 s (`retryTimeoutMs` in
+/// `BrokerServer`), and its last attempt can take 30 s more.
+const FORWARD_TIMEOUT_MS: u64 = 90_000;
 
 impl Broker {
     /// Accepts a client's request for the controller.

@@ -1,9 +1,9 @@
 //! Responses that wait for a coordinator's records to be committed, and their errors.
 
 use kafka_protocol::messages::{
-    AddOffsetsToTxnResponse, ConsumerGroupHeartbeatResponse, EndTxnResponse, InitProducerIdResponse, JoinGroupResponse,
-    LeaveGroupResponse, OffsetCommitResponse, OffsetDeleteResponse, ShareGroupHeartbeatResponse, SyncGroupResponse,
-    TxnOffsetCommitResponse,
+    AddOffsetsToTxnResponse, ConsumerGroupHeartbeatResponse, EndTxnResponse, HeartbeatResponse, InitProducerIdResponse,
+    JoinGroupResponse, LeaveGroupResponse, OffsetCommitResponse, OffsetDeleteResponse, ShareGroupHeartbeatResponse,
+    SyncGroupResponse, TxnOffsetCommitResponse,
 };
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -45,6 +45,7 @@ macro_rules! define_deferred_responses {
 define_deferred_responses! {
     OffsetCommit, OffsetCommitResponse;
     JoinGroup, JoinGroupResponse;
+    Heartbeat, HeartbeatResponse;
     LeaveGroup, LeaveGroupResponse;
     SyncGroup, SyncGroupResponse;
     InitProducerId, InitProducerIdResponse;

@@ -15,7 +15,7 @@ pub mod image;
 pub(crate) mod member;
 mod membership;
 pub mod offsets;
-mod outcome;
+pub(crate) mod outcome;
 mod rebalance;
 pub mod record;
 pub(crate) mod responses;

@@ -5,8 +5,8 @@ use crate::group::member::WaitingGroupRequest;
 use bytes::Bytes;
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafka_protocol::messages::{
-    ConsumerGroupHeartbeatResponse, JoinGroupResponse, LeaveGroupResponse, OffsetCommitResponse, OffsetDeleteResponse,
-    ShareGroupHeartbeatResponse, SyncGroupResponse, TxnOffsetCommitResponse,
+    ConsumerGroupHeartbeatResponse, HeartbeatResponse, JoinGroupResponse, LeaveGroupResponse, OffsetCommitResponse,
+    OffsetDeleteResponse, ShareGroupHeartbeatResponse, SyncGroupResponse, TxnOffsetCommitResponse,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
@@ -111,6 +111,12 @@ impl FallibleResponse for JoinGroupResponse {
 }
 
 impl FallibleResponse for LeaveGroupResponse {
+    fn set_error(&mut self, error: ErrorCode) {
+        self.error_code = error.code();
+    }
+}
+
+impl FallibleResponse for HeartbeatResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
     }

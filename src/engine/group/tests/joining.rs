@@ -225,6 +225,8 @@ fn an_assignment_is_returned_only_when_it_is_committed() {
     let syncs = cluster.sync(0, &member, generation, &[(&member, b"more")]);
     cluster.advance(5_100);
     assert_eq!(cluster.sync_response(syncs).0, ErrorCode::CoordinatorNotAvailable);
+    cluster.set_disk_slow(false);
+    cluster.run_until_idle();
     assert_eq!(cluster.heartbeat(&member, generation), ErrorCode::RebalanceInProgress);
 }
 

@@ -168,6 +168,27 @@ fn an_unreplicated_commit_is_neither_acknowledged_nor_fetched() {
 }
 
 #[test]
+fn a_heartbeat_fails_while_an_earlier_commit_is_unreplicated() {
+    let mut cluster = Cluster::new();
+    let (member, _) = cluster.join_two_members();
+    cluster.set_disk_slow(true);
+    assert_eq!(cluster.heartbeat(&member, 1), ErrorCode::None, "nothing is uncommitted yet");
+
+    cluster.send(8, Request::OffsetCommit(commit(TOPIC, 2, &member, 1)));
+    let heartbeat = m::HeartbeatRequest::default()
+        .with_group_id(group())
+        .with_member_id(to_str_bytes(&member))
+        .with_generation_id(1);
+    let token = cluster.send(4, Request::Heartbeat(heartbeat));
+    cluster.advance(1_000);
+    assert!(cluster.responses.is_empty());
+
+    cluster.advance(5_000);
+    let Some(Response::Heartbeat(response)) = cluster.responses.remove(&token) else { panic!("no response") };
+    assert_eq!(response.error_code, ErrorCode::CoordinatorNotAvailable.code());
+}
+
+#[test]
 fn metadata_has_a_limit_and_topics_must_exist() {
     let mut cluster = Cluster::with_config(|config| config.offset_metadata_max_bytes = 3);
     assert_eq!(cluster.commit(8, 1, "", -1), ErrorCode::OffsetMetadataTooLarge);
