@@ -81,6 +81,7 @@ pub enum Mutant {
     ShareStateAnsweredAtOnce,
     ShareLocksIgnored,
     MovedTooEarly,
+    StoppedBrokerNotCounted,
 }
 
 /// The description of a mutant.
@@ -617,6 +618,13 @@ pub const MUTANTS: &[MutantInfo] = &[
             "ReplayEqualsLive",
         ],
     ),
+    define_mutant(
+        Mutant::StoppedBrokerNotCounted,
+        "stopped-broker-not-counted",
+        "a broker gets no replicas after its controlled shutdown, so a topic that needs all brokers cannot be created",
+        "`BrokerHeartbeatManager.touch`",
+        &["UserActionsSucceed"],
+    ),
 ];
 
 #[cfg(test)]
@@ -627,7 +635,7 @@ mod tests {
     #[test]
     fn every_mutant_has_one_description_and_a_unique_name() {
         // The last value of the enum: a value that is added after it without a story is seen here.
-        let count = Mutant::MovedTooEarly as usize + 1;
+        let count = Mutant::StoppedBrokerNotCounted as usize + 1;
         let mutants: BTreeSet<Mutant> = Mutant::all().collect();
         let names: BTreeSet<&str> = MUTANTS.iter().map(|info| info.name).collect();
         assert_eq!((mutants.len(), names.len(), MUTANTS.len()), (count, count, count));

@@ -9,7 +9,8 @@ const FUNCTION_LINES_MAX: usize = 70;
 const COLUMNS_MAX: usize = 160;
 
 /// The modules of the simulator. Each imports only those before it, except in tests.
-const SIM_MODULES: [&str; 8] = ["clients", "world", "faults", "check", "run", "assessment", "interactive", "backend"];
+const SIM_MODULES: [&str; 9] =
+    ["clients", "world", "faults", "user_actions", "check", "run", "assessment", "interactive", "backend"];
 
 /// Crates and modules that the pure core must not name.
 const IMPURE: &[&str] = &[

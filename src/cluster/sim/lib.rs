@@ -12,4 +12,5 @@ mod clients;
 pub mod faults;
 pub mod interactive;
 pub mod run;
+pub mod user_actions;
 pub mod world;

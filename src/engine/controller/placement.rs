@@ -8,7 +8,7 @@
 //! A broker gets no replicas while it shuts down. Once it is fenced, it counts like any broker that is down
 //! (`BrokerHeartbeatManager.touch`). Load and disk usage are not considered, as in Kafka.
 
-use crate::controller::image::MetadataImage;
+use crate::controller::image::{BrokerImage, MetadataImage};
 use crate::prng::Prng;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -56,9 +56,18 @@ pub struct ReplicaPlacer<'r> {
 impl<'r> ReplicaPlacer<'r> {
     /// For the brokers of an image.
     pub fn new(image: &MetadataImage, rng: &'r mut Prng) -> ReplicaPlacer<'r> {
-        let mut racks: BTreeMap<Option<&str>, RackBrokers> = BTreeMap::new();
         // The registration keeps `in_controlled_shutdown` after the broker has stopped, until it registers again.
-        for (id, broker) in image.brokers.iter().filter(|(_, broker)| broker.fenced || !broker.in_controlled_shutdown) {
+        ReplicaPlacer::for_usable(image, |broker| broker.fenced || !broker.in_controlled_shutdown, rng)
+    }
+
+    /// For those brokers of an image that `is_usable` accepts.
+    pub(super) fn for_usable(
+        image: &MetadataImage,
+        is_usable: fn(&BrokerImage) -> bool,
+        rng: &'r mut Prng,
+    ) -> ReplicaPlacer<'r> {
+        let mut racks: BTreeMap<Option<&str>, RackBrokers> = BTreeMap::new();
+        for (id, broker) in image.brokers.iter().filter(|(_, broker)| is_usable(broker)) {
             let rack = racks.entry(broker.rack.as_deref()).or_default();
             if broker.fenced { rack.fenced.push(*id) } else { rack.unfenced.push(*id) }
         }

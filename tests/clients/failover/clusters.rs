@@ -1,4 +1,4 @@
-//! The two clusters that a series runs on.
+//! The clusters that a series runs on: Apache Kafka, and the simulator.
 
 use kafkarium_client::max_request_version;
 use kafkarium_command::parse_line;
@@ -16,49 +16,87 @@ pub(crate) const BROKERS: [i32; 3] = [1, 2, 3];
 pub(crate) const CONTROLLER: i32 = 101;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Three brokers and a dedicated controller. A method panics if the cluster does not respond.
+/// Where the controllers of a cluster with three brokers run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Layout {
+    /// One controller is a node of its own.
+    Dedicated,
+    /// Each broker is a voter too.
+    Combined,
+}
+
+impl Layout {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Layout::Dedicated => "dedicated",
+            Layout::Combined => "combined",
+        }
+    }
+}
+
+/// Three brokers and their controllers.
 pub(crate) trait FailoverCluster {
-    fn send(&mut self, broker: i32, request: Request) -> Response;
-    /// Kills, stops or starts a node.
+    /// `None`: the broker has not responded in time.
+    fn send_within(&mut self, broker: i32, request: Request, timeout: Duration) -> Option<Response>;
+    /// Panics if the broker does not respond.
+    fn send(&mut self, broker: i32, request: Request) -> Response {
+        self.send_within(broker, request, RESPONSE_TIMEOUT).expect("a response")
+    }
+    /// `verb` is `kill`, `stop`, `start`, `suspend` or `resume`, or else `isolate` or `rejoin` for the links to all other nodes.
     fn control_node(&mut self, verb: &str, id: i32);
     fn wait_for_next_poll(&mut self);
     fn wait_for_session_timeout(&mut self);
 }
 
-/// The cluster of `tests/clients/kafka`, with the settings of the script `record`.
+/// A cluster of Apache Kafka, with the settings of the script `record`.
 pub(crate) struct ApacheKafka {
     /// In the order of [`BROKERS`].
     addresses: Vec<String>,
+    /// The script that controls its nodes.
+    script: &'static str,
 }
 
 impl ApacheKafka {
-    pub(crate) fn new(servers: &str) -> ApacheKafka {
-        ApacheKafka { addresses: servers.split(',').map(str::to_owned).collect() }
+    /// The running cluster of `tests/clients/kafka`. It cannot isolate a node.
+    pub(crate) fn on_loopback(servers: &str) -> ApacheKafka {
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/kafka");
+        ApacheKafka { addresses: servers.split(',').map(str::to_owned).collect(), script }
+    }
+
+    /// Starts a new cluster with the script `nodes`, which removes the one before.
+    pub(crate) fn start_in_namespaces(layout: Layout) -> ApacheKafka {
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/failover/nodes");
+        let kafka = ApacheKafka { addresses: BROKERS.map(|id| format!("10.77.0.{id}:9092")).to_vec(), script };
+        kafka.run_script(&["up", layout.name()]);
+        kafka
+    }
+
+    fn run_script(&self, arguments: &[&str]) {
+        let status = Command::new(self.script).args(arguments).status();
+        assert!(status.expect("the script starts").success(), "{arguments:?}");
     }
 }
 
 impl FailoverCluster for ApacheKafka {
-    fn send(&mut self, broker: i32, request: Request) -> Response {
+    fn send_within(&mut self, broker: i32, request: Request, timeout: Duration) -> Option<Response> {
         let api = request.api();
         let version = max_request_version(api);
         let header = RequestHeader { api, version, correlation_id: 0, client_id: None, client_host: None };
+
         let index = BROKERS.iter().position(|id| *id == broker).expect("a broker");
-        let mut socket = TcpStream::connect(&self.addresses[index]).expect("the broker listens");
-        socket.set_read_timeout(Some(RESPONSE_TIMEOUT)).expect("a valid timeout");
-        socket.write_all(&codec::encode_request(&header, &request).expect("a valid request").to_bytes()).expect("sent");
+        let mut socket = TcpStream::connect(&self.addresses[index]).ok()?;
+        socket.set_read_timeout(Some(timeout)).expect("a valid timeout");
+        socket.write_all(&codec::encode_request(&header, &request).expect("a valid request").to_bytes()).ok()?;
+
         let mut length = [0; 4];
-        socket.read_exact(&mut length).expect("a response");
+        socket.read_exact(&mut length).ok()?;
         let mut frame = vec![0; u32::from_be_bytes(length) as usize];
-        socket.read_exact(&mut frame).expect("a whole response");
-        codec::decode_response(api, version, frame.into()).expect("a valid response").1
+        socket.read_exact(&mut frame).ok()?;
+        Some(codec::decode_response(api, version, frame.into()).expect("a valid response").1)
     }
 
     fn control_node(&mut self, verb: &str, id: i32) {
-        let status = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/kafka"))
-            .arg(verb)
-            .arg(id.to_string())
-            .status();
-        assert!(status.expect("the script starts").success(), "{verb} {id}");
+        self.run_script(&[verb, &id.to_string()]);
     }
 
     fn wait_for_next_poll(&mut self) {
@@ -74,8 +112,9 @@ impl FailoverCluster for ApacheKafka {
 pub(crate) struct SimulatedCluster(SimTimeline);
 
 impl SimulatedCluster {
-    pub(crate) fn new(seed: u64) -> SimulatedCluster {
-        let mut run = SimRun::interactive(seed, NodeCounts { brokers: 3, dedicated_controllers: 1 });
+    pub(crate) fn new(seed: u64, layout: Layout) -> SimulatedCluster {
+        let dedicated_controllers = u8::from(layout == Layout::Dedicated);
+        let mut run = SimRun::interactive(seed, NodeCounts { brokers: 3, dedicated_controllers });
         // A series has unclean elections.
         run.world.may_lose_records = true;
         let mut cluster = SimulatedCluster(SimTimeline::new(run));
@@ -90,17 +129,24 @@ impl SimulatedCluster {
 }
 
 impl FailoverCluster for SimulatedCluster {
-    fn send(&mut self, broker: i32, request: Request) -> Response {
+    fn send_within(&mut self, broker: i32, request: Request, timeout: Duration) -> Option<Response> {
         let id = self.0.run_mut().world.send_admin_request(BrokerId(broker), request);
-        let response = (0..RESPONSE_TIMEOUT.as_millis()).find_map(|_| {
+        let response = (0..timeout.as_millis()).find_map(|_| {
             self.advance(1);
             self.0.run_mut().world.take_admin_response(id)
         });
-        response.flatten().expect("a response")
+        response.flatten()
     }
 
     fn control_node(&mut self, verb: &str, id: i32) {
-        let reply = self.0.execute(parse_line(&format!("{verb} {id}")).expect("a command"));
+        let others = self.0.world().nodes.keys().filter(|other| other.0 != id);
+        let others = Vec::from_iter(others.map(ToString::to_string)).join(",");
+        let line = match verb {
+            "isolate" => format!("link cut {id} {others}"),
+            "rejoin" => format!("link heal {id} {others}"),
+            _ => format!("{verb} {id}"),
+        };
+        let reply = self.0.execute(parse_line(&line).expect("a command"));
         assert!(reply.is_success(), "{verb} {id}: {reply:?}");
     }
 

@@ -2,14 +2,16 @@
 //!
 //! A seed gives a series of kills, stops, starts, elections and reassignments on three brokers and a dedicated controller.
 //! `answers/` has what Kafka has answered after each step, and the script `record` writes it with the same client.
+//! In the series of `user_actions`, a user also works with the cluster after each fault.
 //!
 //! Left out, because they vary on Kafka: the order of an ISR, the high watermark after a crash, and all durations.
 
 mod client;
 mod clusters;
 mod series;
+mod user_actions;
 
-use clusters::{ApacheKafka, SimulatedCluster};
+use clusters::{ApacheKafka, Layout, SimulatedCluster};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -43,7 +45,7 @@ fn first_difference(kafka: &str, ours: &str) -> Option<String> {
 #[test]
 fn failovers_have_the_answers_of_kafka() {
     if let Ok(servers) = std::env::var("RECORD_SERVERS") {
-        let mut kafka = ApacheKafka::new(&servers);
+        let mut kafka = ApacheKafka::on_loopback(&servers);
         for seed in (1..=SERIES_COUNT).filter(|seed| !answers_path(*seed).exists()) {
             fs::write(answers_path(seed), series::run(seed, &mut kafka)).expect("the answers are written");
         }
@@ -53,7 +55,7 @@ fn failovers_have_the_answers_of_kafka() {
             let kafka = fs::read_to_string(answers_path(seed)).expect("the series is recorded");
             let compared = kafka.lines().position(waits_for_removed_replica).unwrap_or(usize::MAX);
             let kafka = kafka.lines().take(compared).map(without_removed_eligible).collect::<Vec<_>>().join("\n");
-            let ours = series::run(seed, &mut SimulatedCluster::new(seed));
+            let ours = series::run(seed, &mut SimulatedCluster::new(seed, Layout::Dedicated));
             let ours = ours.lines().take(compared).collect::<Vec<_>>().join("\n");
             first_difference(&kafka, &ours).map(|difference| format!("series {seed}: {difference}"))
         })

@@ -32,6 +32,7 @@ mod replay_equals_live;
 mod replication_quorum_superset;
 pub(crate) mod share_groups;
 mod strong_isr;
+pub(crate) mod user_actions_succeed;
 mod valid_isr_and_elr;
 
 use crate::clients::SimClient;

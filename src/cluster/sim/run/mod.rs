@@ -10,6 +10,7 @@ pub(crate) mod probe;
 pub mod shrink;
 pub mod timeline;
 
+use crate::check::user_actions_succeed::{self, UserActionChecker};
 use crate::check::{InvariantViolation, SimInvariantCheckers, liveness, no_hanging_transaction, share_groups};
 use crate::faults;
 use crate::faults::disks::EnabledDiskFaults;
@@ -203,6 +204,7 @@ pub struct SimRun {
     pub plan: FaultPlan,
     nemesis: Option<Nemesis>,
     fetch_probe: Option<ReadConsistencyProbe>,
+    user_actions: Option<UserActionChecker>,
     phase: SimPhase,
     end_of_faults: Instant,
     /// A rule that was broken outside a step; the next step returns it.
@@ -299,6 +301,10 @@ impl SimRun {
         let ids: Vec<BrokerId> = run.world.nodes.keys().copied().collect();
         let rng = run.world.rng().fork("plan");
         run.fetch_probe = Some(ReadConsistencyProbe::new(choices.fork("reader"), choices.next_between(10, 100)));
+        // Another planted bug may break this rule first, which would hide it from its own.
+        if options.mutant.is_none_or(|mutant| mutant.info().checkers.contains(&user_actions_succeed::RULE)) {
+            run.user_actions = Some(UserActionChecker::new(stream("user actions")));
+        }
         if plan.is_none() {
             let forgetting = stream("forgetting");
             run.nemesis = Some(Nemesis::random(choices.fork("nemesis"), forgetting, run.end_of_faults));
@@ -360,6 +366,7 @@ impl SimRun {
             plan: FaultPlan::default(),
             nemesis: None,
             fetch_probe: None,
+            user_actions: None,
             phase: SimPhase::Interactive,
             end_of_faults: Instant::ZERO,
             pending_violation: None,
@@ -416,6 +423,9 @@ impl SimRun {
                 let has_lost = self.checkers.committed_history().was_reset();
                 if let Some(reader) = self.fetch_probe.as_mut().filter(|_| !has_lost) {
                     reader.poll(&mut self.world, self.checkers.committed_history())?;
+                }
+                if let Some(checker) = self.user_actions.as_mut().filter(|_| !self.checkers.is_interactive) {
+                    checker.poll(&mut self.world)?;
                 }
                 Ok(Some(outcome))
             }

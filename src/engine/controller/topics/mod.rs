@@ -13,6 +13,7 @@ use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::image::TopicImage;
 use crate::controller::placement::ReplicaPlacer;
 use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
+use crate::mutant::Mutant;
 use crate::observe::{EventKind, PartitionElectionReason};
 use crate::prng::Prng;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
@@ -253,7 +254,11 @@ fn place_partitions(
         let message = format!("Unable to replicate the partition {factor} time(s): {reason}");
         (ErrorCode::InvalidReplicationFactor, message)
     };
-    let mut placer = ReplicaPlacer::new(draft.image, rng);
+    let mut placer = if draft.config.has_mutant(Mutant::StoppedBrokerNotCounted) {
+        ReplicaPlacer::for_usable(draft.image, |broker| !broker.in_controlled_shutdown, rng)
+    } else {
+        ReplicaPlacer::new(draft.image, rng)
+    };
     placer.validate_replication_factor(factor).map_err(refused)?;
     let mut partitions = Vec::with_capacity(count);
     for _ in 0..count {
