@@ -18,7 +18,7 @@ use std::fmt::{Display, Write};
 pub enum MetricType {
     /// It goes up and down.
     Gauge,
-    /// It grows until the broker starts again.
+    /// It grows until the broker starts again, or the program if it has no label `broker`.
     Counter,
 }
 
@@ -324,6 +324,30 @@ pub static METRICS: &[PrometheusMetric] = &[
         |seen, out| write_counts_by_leader(seen, out, |one| Some(one.isr.len() == one.min_isr? as usize)),
     ),
     define_counter(
+        "kafka_server_replicamanager_isrshrinks_total",
+        &[],
+        "How often replicas have left an ISR, also because their broker was fenced",
+        |seen, out| out.add_if_known(&[], seen.report.failovers.map(|counts| counts.isr_shrinks)),
+    ),
+    define_counter(
+        "kafka_server_replicamanager_isrexpands_total",
+        &[],
+        "How often replicas have joined an ISR",
+        |seen, out| out.add_if_known(&[], seen.report.failovers.map(|counts| counts.isr_expansions)),
+    ),
+    define_counter(
+        "kafka_controller_controllerstats_cleanleaderelections_total",
+        &[],
+        "Elections of a leader that was in sync or eligible",
+        |seen, out| out.add_if_known(&[], seen.report.failovers.map(|counts| counts.clean_elections)),
+    ),
+    define_counter(
+        "kafka_controller_controllerstats_uncleanleaderelections_total",
+        &[],
+        "Elections of a leader that may lack acknowledged records",
+        |seen, out| out.add_if_known(&[], seen.report.failovers.map(|counts| counts.unclean_elections)),
+    ),
+    define_counter(
         "kafka_server_brokertopicmetrics_messagesin_total",
         BROKER_LABELS,
         "Records from producers",
@@ -512,7 +536,7 @@ mod tests {
             brokers: vec![broker(1, true), broker(2, true), broker(3, false)],
             partitions: vec![partition("lost", None, &[3]), partition("orders", Some(2), &[2])],
             groups: vec![group],
-            ledger: None,
+            ..ClusterReport::default()
         }
     }
 

@@ -168,6 +168,21 @@ pub struct ClusterReport {
     pub groups: Vec<GroupReport>,
     /// The counts of the records of the host's own loads.
     pub ledger: Option<LedgerView>,
+    /// `None` before any metadata is known.
+    pub failovers: Option<FailoverCounts>,
+}
+
+/// The changes of ISRs and leaders in all partitions, since the observation began.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct FailoverCounts {
+    /// How often replicas have left an ISR.
+    pub isr_shrinks: u64,
+    /// How often replicas have joined one.
+    pub isr_expansions: u64,
+    /// Elections of a replica that was in sync or eligible.
+    pub clean_elections: u64,
+    /// Elections of a replica that may lack acknowledged records.
+    pub unclean_elections: u64,
 }
 
 /// The state and the load of a broker.

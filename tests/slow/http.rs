@@ -104,6 +104,14 @@ fn an_attached_cluster_has_metrics_too() {
     assert_eq!((&refused["ok"], &refused["exit_code"]), (&json!(false), &json!(3)), "it is read-only: {refused}");
     server.ctl("kill 2");
     eventually("a broker is missing", || metric(&url, "kafka_brokers").filter(|brokers| *brokers == 2.0));
+    for counter in ["server_replicamanager_isrshrinks", "controller_controllerstats_cleanleaderelections"] {
+        eventually(counter, || metric(&url, &format!("kafka_{counter}_total")).filter(|count| *count > 0.0));
+    }
+    server.ctl("start 2");
+    eventually("it rejoins", || {
+        metric(&url, "kafka_server_replicamanager_isrexpands_total").filter(|count| *count > 0.0)
+    });
+    assert_eq!(metric(&url, "kafka_controller_controllerstats_uncleanleaderelections_total"), Some(0.0));
 }
 
 #[test]

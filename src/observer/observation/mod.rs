@@ -35,6 +35,7 @@ mod tests;
 pub use crate::pipelines::client_traffic;
 pub use clients::{groups, shares};
 pub use kafkarium_view::ClusterTime;
+use kafkarium_view::cluster_api::FailoverCounts;
 pub use recording::{file, recorder};
 
 use brokers::{broker, disk_loss, quorum};
@@ -219,6 +220,8 @@ pub struct Observer {
     disk_losses: disk_loss::ObservedDiskRecordLosses,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     unclean_elections: BTreeMap<PartitionId, health::ObservedUncleanElection>,
+    #[serde(skip)]
+    failovers: FailoverCounts,
     /// An attached cluster has reported that it has no client quota.
     #[serde(default)]
     is_without_quotas: bool,
@@ -290,6 +293,7 @@ impl Observer {
             disk_losses: disk_loss::ObservedDiskRecordLosses::default(),
             io: diagnosis::BrokerIoAnomalyDetector::default(),
             unclean_elections: BTreeMap::new(),
+            failovers: FailoverCounts::default(),
             is_without_quotas: false,
             refusing_brokers: Vec::new(),
             revision: 0,

@@ -48,6 +48,7 @@ impl Observer {
             partitions: partitions.map(|partition| self.partition_report(partition)).collect(),
             groups: groups.map(|group| self.group_report(&group)).collect(),
             ledger: self.ledger.as_ref().map(|report| report.counts),
+            failovers: Some(self.failovers).filter(|_| !self.image.brokers.is_empty()),
         }
     }
 

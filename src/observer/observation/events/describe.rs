@@ -7,6 +7,7 @@
 
 use super::super::numbers::format_thousands;
 use super::super::partition::{BrokerAvailability, EventIdAndTime, liveness_of};
+use super::super::partitions::failover_counts::{count_election, count_isr_change};
 use super::super::{LedgerReport, Observer};
 use super::event_ring::NewClusterEvent;
 use kafkarium_command::access::AclResource;
@@ -364,6 +365,7 @@ impl Observer {
             self.ahead.entry(PartitionId::new(id.topic, 0)).or_insert(self.time.at_ms);
             return None;
         }
+        count_election(&mut self.failovers, reason);
         let deposed = self.update_partition(id, |partition| {
             partition.election = Some((mark, reason));
             Some(partition.set_leader(mark.at_ms, leader, epoch))
@@ -411,7 +413,9 @@ impl Observer {
         let before = self.update_partition(id, |partition| {
             partition.isr_change = Some(mark);
             Some(std::mem::replace(&mut partition.last_event_isr, isr.to_vec()))
-        })?;
+        });
+        count_isr_change(&mut self.failovers, before.as_deref(), isr, shrunk);
+        let before = before?;
         let name = self.partitions.get(id)?.name.clone();
         let kind = if shrunk { TimelineKind::IsrShrunk } else { TimelineKind::IsrExpanded };
         let text = format!("{name} ISR {} → {}", format_broker_ids(&before), format_broker_ids(isr));

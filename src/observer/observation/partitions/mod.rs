@@ -7,6 +7,7 @@
 //! Not here: events and their causes (`events`).
 
 pub(super) mod detail;
+pub(super) mod failover_counts;
 pub(super) mod partition;
 pub(super) mod ranked_set;
 mod topic_tree;

@@ -64,6 +64,7 @@ impl Observer {
             xray: self.xray.clone(),
             disk_losses: self.disk_losses.clone(),
             unclean_elections: self.unclean_elections.clone(),
+            failovers: self.failovers,
             is_without_quotas: self.is_without_quotas,
             refusing_brokers: self.refusing_brokers.clone(),
             io: self.io.clone_for_recording(),
