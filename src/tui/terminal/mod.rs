@@ -183,7 +183,7 @@ pub struct TerminalFeatures {
 
 /// Queries the background (OSC 11) and the width of a symbol (prints it, and queries the cursor). Every terminal
 /// answers the second query, which ends the wait. The symbol is in the first row, and is erased.
-pub fn probe_features() -> TerminalFeatures {
+pub fn probe_features(timeout: Duration) -> TerminalFeatures {
     let mut out = io::stdout();
     let started = Instant::now();
     if write!(out, "\x1b]11;?\x07\x1b[H◆\x1b[6n").and_then(|()| out.flush()).is_err() {
@@ -192,8 +192,8 @@ pub fn probe_features() -> TerminalFeatures {
     let stdin = io::stdin();
     let mut response = Vec::new();
     let mut result = TerminalFeatures::default();
-    while let Some(left) = PROBE_TIMEOUT.checked_sub(started.elapsed()) {
-        let limit = Timespec { tv_sec: 0, tv_nsec: left.subsec_nanos().into() };
+    while let Some(left) = timeout.checked_sub(started.elapsed()) {
+        let limit = Timespec { tv_sec: left.as_secs().cast_signed(), tv_nsec: left.subsec_nanos().into() };
         let mut fds = [PollFd::new(&stdin, PollFlags::IN)];
         if !matches!(poll(&mut fds, Some(&limit)), Ok(1)) {
             break;

@@ -188,7 +188,7 @@ fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalFeatures) {
     let variable = |name: &str| std::env::var(name).unwrap_or_default();
     let term = variable("TERM");
     let is_basic = matches!(&term[..], "linux" | "dumb" | "");
-    let probe = if is_basic { TerminalFeatures::default() } else { terminal::probe_features() };
+    let probe = if is_basic { TerminalFeatures::default() } else { terminal::probe_features(terminal::PROBE_TIMEOUT) };
     let locale = [variable("LC_ALL"), variable("LC_CTYPE"), variable("LANG")].into_iter().find(|name| !name.is_empty());
     let utf8 = locale.is_none_or(|name| name.to_lowercase().replace('-', "").contains("utf8"));
     // GNU screen passes COLORTERM on, but reads colours of 24 bits as other attributes.

@@ -27,7 +27,7 @@ fn run_child_console(what: &str) {
         // The cursor is in the last row, as it is after a shell's prompt.
         kafkarium_tui::terminal::enter_raw_mode(false).expect("a terminal");
         print!("\x1b[36;1H");
-        let probe = kafkarium_tui::terminal::probe_features();
+        let probe = kafkarium_tui::terminal::probe_features(crate::support::TIMEOUT);
         print!("\x1b[3;1HIt said {:?}", probe.latency_ms.is_some());
         std::io::stdout().flush().expect("a terminal");
         let _ = std::io::stdin().read(&mut [0]);
