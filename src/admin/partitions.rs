@@ -13,17 +13,20 @@ use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, DeleteRecordsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
 };
 use kafkarium_client::DestinationBroker;
-use kafkarium_client::metadata::to_topic_name;
+use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{PartitionArg, Reply};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// Kafka's `ElectionType`.
 pub(super) const PREFERRED: i8 = 0;
 pub(super) const UNCLEAN: i8 = 1;
+/// How often an unclean election is requested while it waits for the fencing of a leader.
+const FENCING_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 fn group_by_topic(partitions: &[PartitionArg]) -> BTreeMap<&str, Vec<i32>> {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
@@ -131,11 +134,65 @@ pub(super) fn fetch_moving_partitions(transport: &mut dyn Transport) -> Result<B
 }
 
 /// Elects leaders; no partitions means all.
+///
+/// For the controller, a broker that has just failed still leads until its session expires. An unclean election waits for that.
 pub(super) fn elect_leaders(
     partitions: &[PartitionArg],
     kind: i8,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
+    let mut elected = Vec::new();
+    let unchanged = loop {
+        // This comes first: if the fencing came between the election and this check, neither would notice it.
+        let waiting = if kind == UNCLEAN { find_silent_leaders(partitions, transport)? } else { Vec::new() };
+        let elected_before = elected.len();
+        let unchanged = request_elections(partitions, kind, &mut elected, transport)?;
+
+        let Some((name, leader)) = waiting.into_iter().find(|(name, _)| !elected.contains(name)) else {
+            break unchanged.saturating_sub(elected_before);
+        };
+        if !transport.wait_before_retry(FENCING_POLL_INTERVAL) {
+            return Err(AdminError::new(format!(
+                "{name}: its leader {leader} does not answer, but the controller has not fenced it, so it elects no other"
+            )));
+        }
+    };
+
+    let message = match elected.len() {
+        0 => "no election was needed".to_owned(),
+        number if number <= 5 => format!("{}: new leader.", elected.join(", ")),
+        number => format!("{} have new leaders.", format_counted_noun(number, "partition")),
+    };
+    Ok(Reply::success_with_data(message, json!({"elected": elected, "unchanged": unchanged})))
+}
+
+/// The names of the partitions whose leader in the metadata does not answer, each with that leader.
+fn find_silent_leaders(
+    partitions: &[PartitionArg],
+    transport: &mut dyn Transport,
+) -> Result<Vec<(String, BrokerId)>, AdminError> {
+    let topics: Vec<String> = group_by_topic(partitions).into_keys().map(str::to_owned).collect();
+    let leaders = super::topics::fetch_leaders(&topics, transport)?;
+
+    let mut answers = BTreeMap::new();
+    let mut silent = Vec::new();
+    for (partition, leader) in leaders.into_iter().filter(|(partition, _)| partitions.contains(partition)) {
+        let has_answered = *answers.entry(leader).or_insert_with(|| {
+            let request = ClientMetadataCache::build_request(Some(&[]), false);
+            transport.send_best_effort(DestinationBroker::Broker(leader), request).is_ok()
+        });
+        silent.extend((!has_answered).then(|| (partition.to_string(), leader)));
+    }
+    Ok(silent)
+}
+
+/// Sends one ElectLeaders request. Adds the partitions with a new leader to `elected`, and returns the number of the others.
+fn request_elections(
+    partitions: &[PartitionArg],
+    kind: i8,
+    elected: &mut Vec<String>,
+    transport: &mut dyn Transport,
+) -> Result<usize, AdminError> {
     let topics = group_by_topic(partitions)
         .into_iter()
         .map(|(name, numbers)| TopicPartitions::default().with_topic(to_topic_name(name)).with_partitions(numbers));
@@ -146,7 +203,8 @@ pub(super) fn elect_leaders(
         .with_topic_partitions((!topics.is_empty()).then_some(topics));
     let response = send_request!(transport, DestinationBroker::Any, ElectLeaders, request)?;
     check_error("elect", response.error_code, None)?;
-    let (mut elected, mut unchanged) = (Vec::new(), 0_usize);
+
+    let mut unchanged = 0;
     for topic in &response.replica_election_results {
         for part in &topic.partition_result {
             let name = format!("{}-{}", topic.topic.0, part.partition_id);
@@ -158,12 +216,7 @@ pub(super) fn elect_leaders(
             elected.push(name);
         }
     }
-    let message = match elected.len() {
-        0 => "no election was needed".to_owned(),
-        number if number <= 5 => format!("{}: new leader.", elected.join(", ")),
-        number => format!("{} have new leaders.", format_counted_noun(number, "partition")),
-    };
-    Ok(Reply::success_with_data(message, json!({"elected": elected, "unchanged": unchanged})))
+    Ok(unchanged)
 }
 
 pub(super) fn delete_records(

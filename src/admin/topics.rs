@@ -18,7 +18,7 @@ use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::{
-    BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
+    BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, CreateTopicsResponse, DeleteTopicsRequest,
     DescribeTopicPartitionsRequest, ListOffsetsRequest,
 };
 use kafkarium_client::DestinationBroker;
@@ -296,13 +296,35 @@ pub(super) fn create(
         }
     };
     let (partitions, replicas) = (topic.partitions.len(), replication_factor(&topic));
-    let output = format!(
+    let mut output = format!(
         "{name} is created: {}, {}.",
         format_counted_noun(partitions, "partition"),
         format_counted_noun(replicas, "replica")
     );
-    let data = json!({"name": name, "id": topic.topic_id.to_string(), "partitions": partitions, "replicas": replicas});
+
+    // A partition with one replica is offline without its broker, whatever the setting is.
+    let min_isr = created_min_isr(&response);
+    if let Some(min_isr) = min_isr.filter(|min_isr| replicas > 1 && *min_isr >= replicas) {
+        output.push_str(&format!(
+            " With min.insync.replicas={min_isr}, it refuses writes with acks=all while one of its brokers is down."
+        ));
+    }
+
+    let data = json!({
+        "name": name,
+        "id": topic.topic_id.to_string(),
+        "partitions": partitions,
+        "replicas": replicas,
+        "min_insync_replicas": min_isr,
+    });
     Ok(Reply::success_with_data(output, data))
+}
+
+/// The `min.insync.replicas` of a new topic. The response lacks it before Kafka 2.4, and without the right to describe settings.
+fn created_min_isr(response: &CreateTopicsResponse) -> Option<usize> {
+    let settings = response.topics.first()?.configs.as_ref()?;
+    let setting = settings.iter().find(|setting| setting.name.as_str() == "min.insync.replicas")?;
+    setting.value.as_ref()?.parse().ok()
 }
 
 /// Increases the partitions of a topic to `wanted`, or only validates this.

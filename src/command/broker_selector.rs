@@ -33,12 +33,40 @@ pub enum BrokerSelector {
     Controller,
     /// `controllers`: every voter of the metadata quorum.
     Controllers,
-    /// `coordinator of GROUP`: its coordinator when the command runs.
+    /// `coordinator of NAME`: the coordinator of a group or a transactional id when the command runs.
     CoordinatorOf(String),
     /// `rack a`, `outside rack a`.
     Rack(RackBrokersArg),
     /// `killed`: every broker that does not run, however it went down.
     Killed,
+}
+
+/// What the coordinators of one kind, for groups or for transactions, know of a name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CoordinatorLookup {
+    /// Their topic does not exist yet.
+    NoTopic,
+    /// The name's partition of that topic has no leader that answers.
+    NoLeader,
+    /// This broker would coordinate the name, and does not know it.
+    Unknown(BrokerId),
+    Known(BrokerId),
+}
+
+/// The broker that `coordinator of NAME` means. A name is that of a group, unless only a transaction coordinator knows it.
+///
+/// # Errors
+/// If there is no such coordinator, or only a missing leader could say which kind of name it is.
+pub fn choose_coordinator(
+    name: &str,
+    group: CoordinatorLookup,
+    transaction: CoordinatorLookup,
+) -> Result<BrokerId, String> {
+    use CoordinatorLookup::{Known, NoTopic, Unknown};
+    match (group, transaction) {
+        (Known(broker), _) | (_, Known(broker)) | (Unknown(broker), NoTopic | Unknown(_)) => Ok(broker),
+        _ => Err(format!("{name} has no coordinator now")),
+    }
 }
 
 /// Some replicas of a partition.
@@ -138,7 +166,9 @@ impl FromStr for BrokerSelector {
             ["replica", ..] => Err("write replica 1 of orders-0".to_owned()),
             ["leader", "of", partition] => partition.parse().map(BrokerSelector::LeaderOf),
             ["coordinator", "of", group] => Ok(BrokerSelector::CoordinatorOf((*group).to_owned())),
-            ["coordinator", ..] => Err("the group is missing: write coordinator of GROUP".to_owned()),
+            ["coordinator", ..] => {
+                Err("the group or transactional id is missing: write coordinator of GROUP".to_owned())
+            }
             [role @ ("leader" | "follower" | "followers"), ..] => {
                 Err(format!("the partition is missing: write {role} of orders-0"))
             }

@@ -64,9 +64,9 @@ pub enum ConsoleCommand {
         /// on or off
         state: OnOff,
     },
-    /// Open the Partition screen
+    /// Show the batches and leader epochs of a partition's replicas
     Xray {
-        /// The partition; the default is the selected one
+        /// The partition; in the console the default is the selected one
         partition: Option<PartitionArg>,
         /// The first offset to show
         #[arg(long, value_name = "N", value_parser = parse_offset)]
@@ -162,14 +162,14 @@ impl Command {
         ConsoleCommand::augment_subcommands(clap::Command::default()).find_subcommand(verb).is_some()
     }
 
-    /// Whether `ctl` has this console command too: it writes the file where it is called.
+    /// Whether `ctl` has this console command too. It writes the file of `keep` where it is called, and prints what `xray` shows.
     pub fn is_shared_with_ctl(verb: &str) -> bool {
-        verb == "keep"
+        matches!(verb, "keep" | "xray")
     }
 
     /// Whether the command is about the console itself: no host executes it.
     pub fn is_console_local(&self) -> bool {
-        matches!(self, Command::Console(_))
+        matches!(self, Command::Console(command) if !matches!(command, ConsoleCommand::Xray { .. }))
     }
 
     /// The error for a command of the console that is sent to a cluster, with what does the same elsewhere.
@@ -177,7 +177,6 @@ impl Command {
         let elsewhere = match self {
             Command::Console(ConsoleCommand::Sql { .. }) => ", and in a shell use `kafkarium sql`",
             Command::Console(ConsoleCommand::Learn { .. }) => ", and in a shell use `kafkarium play`",
-            Command::Console(ConsoleCommand::Xray { .. }) => ", and in a shell use `kafkarium ctl topic describe`",
             _ => "",
         };
         format!("`{self}` works only in the console: type it at its `:` prompt{elsewhere}")

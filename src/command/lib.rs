@@ -22,6 +22,7 @@ pub mod decimal;
 mod display;
 mod documentation;
 mod help;
+mod help_texts;
 mod json_reply;
 pub mod manual;
 mod multiword_args;
@@ -42,7 +43,7 @@ pub mod timeouts;
 pub mod values;
 
 pub use access::{AclCommand, QuotaCommand, ScramUserCommand};
-pub use broker_selector::{BrokerSelector, resolve_selector};
+pub use broker_selector::{BrokerSelector, CoordinatorLookup, choose_coordinator, resolve_selector};
 pub use common_flags::add_common_flags;
 pub use completion::{CommandCompletionSource, CompletionCandidate, LineCompletion, complete};
 pub use console::{ClientLibrary, ConsoleCommand, PartitionSortArg};
@@ -390,6 +391,7 @@ impl Command {
             Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. } | Command::Quorum(_) => true,
             planned if planned.is_dry_run() => true,
             Command::ClientFault(command) => matches!(command, ClientFaultCommand::Requests { .. }),
+            Command::Console(command) => matches!(command, ConsoleCommand::Xray { .. }),
             Command::Broker(broker) => matches!(broker, BrokerCommand::List | BrokerCommand::Metrics),
             Command::Topic(topic) => matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),
             Command::Config(config) => !matches!(config, ConfigCommand::Alter { .. }),

@@ -32,7 +32,10 @@ pub const SECTIONS: &[ManualSection] = &[
     ManualSection { title: "Groups and transactions", commands: &["group", "transaction"] },
     ManualSection { title: "Access", commands: &["acl", "user", "quota", "cert"] },
     ManualSection { title: "Records and loads", commands: &["produce", "consume", "demo"] },
-    ManualSection { title: "State and conditions", commands: &["status", "pipelines", "wait", "expect", "keep"] },
+    ManualSection {
+        title: "State and conditions",
+        commands: &["status", "pipelines", "xray", "wait", "expect", "keep"],
+    },
     ManualSection {
         title: "Console only",
         commands: &[
@@ -45,7 +48,6 @@ pub const SECTIONS: &[ManualSection] = &[
             "sort",
             "legend",
             "motion",
-            "xray",
             "sql",
             "learn",
             "copy",

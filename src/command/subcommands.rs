@@ -49,7 +49,7 @@ pub enum RunCommandDuration {
 /// Verbs about links between brokers.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum LinkFaultCommand {
-    /// Cut a link: everything sent over it is lost
+    /// Cut a link: no packet passes
     Cut {
         #[command(flatten)]
         link: LinkSelector,
@@ -65,7 +65,7 @@ pub enum LinkFaultCommand {
         #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
         jitter: Option<Duration>,
     },
-    /// Lose a share of the messages on a link
+    /// Lose a share of the packets on a link
     Lose {
         #[command(flatten)]
         link: LinkSelector,

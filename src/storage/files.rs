@@ -223,6 +223,11 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     run_observed_change(to, || fs::rename(from, to))
 }
 
+/// Copies a file.
+pub(super) fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
+    run_observed_change(to, || fs::copy(from, to).map(drop))
+}
+
 /// Removes a file, if it exists.
 pub fn remove_file(path: &Path) -> io::Result<()> {
     match run_removal(path, || fs::remove_file(path)) {

@@ -24,6 +24,7 @@ pub mod files;
 mod flush;
 mod flush_thread;
 mod full_segment;
+mod inspection;
 mod journal;
 mod load_meter;
 mod memory;
@@ -39,6 +40,7 @@ mod tail;
 pub use compaction::{compact_log_dir, used_log_dirs};
 pub use disk_space::DiskShortage;
 pub use faults::{CorruptedBatch, corrupt_flushed_batch, corrupt_journal_tail};
+pub use inspection::inspect_closed_store;
 pub use memory::MemoryStore;
 pub use redb::DatabaseError;
 

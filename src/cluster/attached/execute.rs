@@ -16,8 +16,8 @@ use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_cluster::published_incident::MEASUREMENTS;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{
-    BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsumeCommand, ElectCommand, ProduceOrStopCommand,
-    Reply, UserLoginFaultCommand, resolve_selector,
+    BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand, ElectCommand,
+    ProduceOrStopCommand, Reply, UserLoginFaultCommand, resolve_selector,
 };
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -48,6 +48,9 @@ pub fn unsupported_reason(command: &Command) -> Option<&'static str> {
         | Command::Disk(_)
         | Command::Clock(_) => "that takes the machines that its brokers run on",
         Command::Broker(BrokerCommand::Metrics) => "its brokers do not report their disks and links to clients",
+        Command::Console(ConsoleCommand::Xray { .. }) => {
+            "its brokers do not report the batches of a replica to clients"
+        }
         Command::ClientFault(_) => "only its brokers see and answer the requests of its clients",
         Command::Link(_) | Command::Drop(_) | Command::Message(_) | Command::Break { .. } => {
             "clients do not see the messages between its brokers"

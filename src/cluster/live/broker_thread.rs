@@ -659,7 +659,7 @@ impl BrokerThread {
             self.quotas = quotas;
         }
         let broker = self.broker();
-        if self.status.set_running(broker.is_fenced(), broker.is_active_controller()) {
+        if self.status.set_running(broker.is_fenced_or_starting(), broker.is_active_controller()) {
             self.host.history.mark_changed();
         }
     }

@@ -29,7 +29,9 @@ use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::ClusterReportScope;
 use kafkarium_view::command_history::CommandHistoryEntry;
-use kafkarium_view::{BrokerCard, NewScramCredential, PipelineGraph, TopicTailRequest};
+use kafkarium_view::{
+    BrokerCard, NewScramCredential, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TopicTailRequest,
+};
 use kafkarium_workload::commands::WorkloadLauncher;
 use serde_json::Value;
 use std::sync::{Arc, PoisonError};
@@ -177,8 +179,11 @@ impl ClusterCommandHost for LiveCluster {
         };
         let timeout = if is_elected { ELECTION_TIMEOUT } else { Duration::ZERO };
         let ids = self.poll_until(timeout, |cluster| {
-            if !matches!(selector, BrokerSelector::Ids(_)) {
-                cluster.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
+            match selector {
+                BrokerSelector::Ids(_) => {}
+                // Only snapshots with all groups have the transactional ids.
+                BrokerSelector::CoordinatorOf(_) => cluster.inner.refresh_group_snapshots(None),
+                _ => cluster.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS),
             }
             let found = cluster.inner.host.lock_observer().observer.resolve_brokers(selector);
             (found.is_ok() || cluster.inner.host.clock.is_paused(), found)
@@ -236,6 +241,13 @@ impl ClusterCommandHost for LiveCluster {
             let watch = cluster.inner.host.lock_observer();
             (watch.observer.has_client_rates(), watch.observer.pipeline_graph(0))
         })
+    }
+
+    fn partition_detail(
+        &mut self,
+        request: &PartitionDetailRequest,
+    ) -> Result<Option<Box<PartitionDetailView>>, CommandError> {
+        Ok(self.inner.read_partition_detail(request))
     }
 
     fn read_records(&mut self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {

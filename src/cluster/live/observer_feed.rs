@@ -9,10 +9,10 @@ use crate::client_processes::ClientProcessResolver;
 use crate::clock::LiveClock;
 use crate::history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveClusterEventHistory};
 use crate::status::BrokerThreadLifecycleState;
-use crate::supervisor::Supervisor;
+use crate::supervisor::{Supervisor, is_broker_alive};
 use kafkarium_config::options::Durability;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::StoreLogSummary;
+use kafkarium_engine::io::{LogReader, StoreLogSummary};
 use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshotScope, EventKind as BrokerEventKind};
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_observer::observation::file::ClusterStateRecording;
@@ -20,8 +20,11 @@ use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_observer::observation::{ClusterTime, DiskUsage, HostEventDescription, Observer, active_faults};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
+use kafkarium_storage::inspect_closed_store;
 use kafkarium_view::cluster_api::ClusterReportScope;
-use kafkarium_view::{BrokerState, ClusterView, TimelineEventKind, ViewRequest, ViewTimeMode};
+use kafkarium_view::{
+    BrokerState, ClusterView, PartitionDetailRequest, PartitionDetailView, TimelineEventKind, ViewRequest, ViewTimeMode,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -209,6 +212,49 @@ impl Supervisor {
         let wider = self.host.lock_observer().observer.snapshot_scope_for_report(report_scope);
         if scope.partitions.is_some() && wider != scope {
             self.refresh_snapshots_with(|_, _| wider.clone());
+        }
+    }
+
+    /// The replicas of a partition in detail. A copy of the observer gets them, so that a console keeps its own selection.
+    pub(super) fn read_partition_detail(&self, request: &PartitionDetailRequest) -> Option<Box<PartitionDetailView>> {
+        self.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
+        let mut observer = self.host.lock_observer().observer.clone_for_recording();
+        observer.select_partition_for_report(request);
+        let range = observer.refresh_detail_range()?;
+
+        let scope = BrokerSnapshotScope {
+            partitions: Some(vec![range.partition]),
+            log_range: Some(range),
+            groups: Some(Vec::new()),
+        };
+        let replicas = observer.metadata_image().partition(range.partition)?.replicas.clone();
+        let scopes = self.lock_brokers().keys().map(|id| (*id, scope.clone())).collect();
+        observer.apply_snapshots(&self.fetch_snapshots(&scopes));
+
+        for id in replicas {
+            self.inspect_store_if_down(id, |store| observer.read_selected_from_store(id, store));
+        }
+        observer.partition_detail_view(request)
+    }
+
+    /// Calls `inspect` if a broker is down and its store can be read.
+    fn inspect_store_if_down(&self, id: BrokerId, inspect: impl FnOnce(&dyn LogReader)) {
+        let slots = self.lock_brokers();
+        let Some(slot) = slots.get(&id).filter(|slot| !is_broker_alive(slot)) else { return };
+        if self.options.durability == Durability::Memory {
+            if let Some(store) = &slot.memory {
+                inspect(store);
+            }
+            return;
+        }
+        drop(slots);
+
+        // A disk that was replaced has no folder yet.
+        let directory = self.broker_directory(id);
+        if directory.exists()
+            && let Err(error) = inspect_closed_store(&directory, self.config.log_dirs, inspect)
+        {
+            self.emit(HostHistoryEvent::Warning { text: format!("the logs of broker {id} cannot be read: {error}") });
         }
     }
 

@@ -72,7 +72,7 @@ pub(super) struct BrokerHandle {
     pub(super) service: Option<Arc<SocketServer>>,
     thread: Option<JoinHandle<BrokerThreadResult>>,
     /// Its store while it is down, in mode `memory`.
-    memory: Option<MemoryStore>,
+    pub(super) memory: Option<MemoryStore>,
     seqs: WriteAndEventSequences,
     pub(super) skew_ms: Arc<AtomicI64>,
     /// When its state changed last.

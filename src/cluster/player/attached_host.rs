@@ -26,6 +26,8 @@ use std::time::{Duration, Instant};
 
 /// How long a lesson waits for anything: sessions of brokers last 9 s with Kafka's own settings, and its processes start slowly.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
+/// How long `restart` waits until a broker is back in its ISRs.
+const ISR_TIMEOUT: &str = "30s";
 /// Kafka's default of `group.min.session.timeout.ms`.
 const MIN_SESSION_TIMEOUT: Duration = Duration::from_secs(6);
 /// States of groups that last as long as a few requests.
@@ -265,18 +267,30 @@ impl AttachedLessonHost {
             BrokerSelector::Killed => self.downed.keys().copied().collect(),
             selector => self.cluster.resolve_brokers(selector)?,
         };
+        let is_restart = actions.len() > 1;
+        let mut warnings = String::new();
         for broker in &brokers {
             // `restart` starts one that is down.
-            let is_down = actions.len() > 1 && self.downed.contains_key(broker);
+            let is_down = is_restart && self.downed.contains_key(broker);
+            let awaits_isrs = is_restart && (is_down && self.downed.len() == 1 || self.is_fully_replicated("1s"));
             actions
                 .iter()
                 .skip(usize::from(is_down))
                 .try_for_each(|action| self.apply_process_action(*action, *broker))?;
+            if awaits_isrs && !self.is_fully_replicated(ISR_TIMEOUT) {
+                warnings += &format!("\nwarning: after {ISR_TIMEOUT}, broker {broker} was not back in every ISR");
+            }
         }
         let names = brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let verb = actions.last().map_or("", |action| action.verb());
         let ids: Vec<i32> = brokers.iter().map(|broker| broker.0).collect();
-        Ok(Reply::success_with_data(format!("{verb}: {names}"), json!({ "brokers": ids })))
+        Ok(Reply::success_with_data(format!("{verb}: {names}{warnings}"), json!({ "brokers": ids })))
+    }
+
+    /// Whether every replica is in sync, now or within a time of the command language.
+    fn is_fully_replicated(&self, within: &str) -> bool {
+        let wait = parse_line(&format!("wait under-replicated = 0 --within {within}")).expect("a command");
+        self.cluster.execute_command(wait).is_success()
     }
 
     /// Executes a command, and repeats it as long as members of a group are still leaving.

@@ -13,12 +13,16 @@ use kafkarium_command::predicate::{
     ReplicaListKind,
 };
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_command::{BrokerSelector, CommandCompletionSource, CompletionCandidate, PartitionArg, TopicCommand};
+use kafkarium_command::{
+    BrokerSelector, CommandCompletionSource, CompletionCandidate, CoordinatorLookup, PartitionArg, TopicCommand,
+    choose_coordinator,
+};
 use kafkarium_engine::config::TopicConfig;
 use kafkarium_engine::controller::config_table;
 use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_engine::group::partition_of;
+use kafkarium_engine::txn::TransactionCoordinators;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::is_internal;
 use kafkarium_view::{
@@ -68,11 +72,7 @@ impl Observer {
             BrokerSelector::Controller => {
                 self.controller.map(|broker| vec![broker]).ok_or_else(|| "there is no controller now".to_owned())
             }
-            BrokerSelector::CoordinatorOf(group) => {
-                let led_by = partition_of(&self.image, group)
-                    .and_then(|id| self.partitions.get(id)?.reachable_leader(&self.liveness));
-                led_by.map(|broker| vec![broker]).ok_or_else(|| format!("{group} has no coordinator now"))
-            }
+            BrokerSelector::CoordinatorOf(name) => self.find_coordinator(name).map(|broker| vec![broker]),
             BrokerSelector::Rack(rack) => rack.select(self.brokers.keys().map(|id| (*id, self.node_rack(*id)))),
             BrokerSelector::ReplicasOf(replicas, partition) => replicas.select(partition, self),
             BrokerSelector::Nodes => Ok(self.brokers.keys().copied().collect()),
@@ -82,6 +82,24 @@ impl Observer {
                 Ok(down.map(|broker| broker.id).collect())
             }
         }
+    }
+
+    fn find_coordinator(&self, name: &str) -> Result<BrokerId, String> {
+        let look_up = |partition: Option<PartitionId>, is_known: bool| {
+            let Some(partition) = partition.and_then(|id| self.partitions.get(id)) else {
+                return CoordinatorLookup::NoTopic;
+            };
+            match partition.reachable_leader(&self.liveness) {
+                Some(leader) if is_known => CoordinatorLookup::Known(leader),
+                Some(leader) => CoordinatorLookup::Unknown(leader),
+                None => CoordinatorLookup::NoLeader,
+            }
+        };
+        let is_transactional_id = self.coordinated.transaction(&self.liveness, name).is_some();
+
+        let group = look_up(partition_of(&self.image, name), self.groups.contains(name));
+        let transaction = look_up(TransactionCoordinators::partition_of(&self.image, name), is_transactional_id);
+        choose_coordinator(name, group, transaction)
     }
 
     pub(super) fn find_partition(&self, partition: &PartitionArg) -> Option<&ObservedPartition> {

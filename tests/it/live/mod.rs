@@ -3,7 +3,9 @@
 mod clients;
 mod console;
 
-use crate::support::live::{consume, execute, execute_err, execute_ok, produce, run_faults_under_load, start};
+use crate::support::live::{
+    consume, execute, execute_err, execute_ok, produce, reply_data, run_faults_under_load, start,
+};
 use crate::support::{TIMEOUT, eventually, spawn_live_cluster, start_live_cluster};
 use kafkarium_command::values::ByteSize;
 use kafkarium_config::options::{ClusterOptions, Durability};
@@ -351,4 +353,28 @@ fn hostile_frames_cost_their_own_connection() {
         .filter(|event| matches!(event.kind, BrokerOrHostEvent::Host(HostHistoryEvent::ClientRefused { .. })));
     assert_eq!(refused.count(), hostile.len());
     produce(&cluster, "orders", 10);
+}
+
+#[test]
+fn xray_reads_the_batches_of_running_brokers_and_of_one_that_is_down() {
+    for durability in [Durability::Process, Durability::Memory] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let cluster = start(folder.path(), durability);
+        execute_ok(&cluster, "topic create dump --assignment 1:2:3");
+        execute_ok(&cluster, "produce dump --value first");
+        execute_ok(&cluster, "stop 1");
+        execute_ok(&cluster, "produce dump --value second");
+        execute_ok(&cluster, "kill 3");
+
+        let replicas = reply_data(&cluster, "xray dump-0")["replicas"].clone();
+        let epochs = |index: usize| {
+            let batches = replicas[index]["batches"].as_array().unwrap_or_else(|| panic!("{replicas}"));
+            Vec::from_iter(batches.iter().filter_map(|batch| batch["leader_epoch"].as_i64()))
+        };
+        assert_eq!([epochs(0), epochs(1), epochs(2)], [vec![0], vec![0, 1], vec![0, 1]], "{durability:?}");
+
+        execute_ok(&cluster, "start 1 3");
+        execute_ok(&cluster, "wait log-end dump-0 on 1 = 2 --within 60s");
+        cluster.shut_down();
+    }
 }

@@ -8,10 +8,11 @@
 //! As in the simulator, each seed leaves out some kinds of faults, so that rare combinations of the others occur. Only
 //! the simulator can inject a fault within microseconds of a vote or a write (`sim/faults`).
 
+use super::undo::undo_fault;
 use super::{ClusterCommandHost, CommandError, CommandResult, execute};
 use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::values::format_duration_arg;
-use kafkarium_command::{Reply, parse_line};
+use kafkarium_command::{Command, Reply, parse_line};
 use kafkarium_engine::prng::Prng;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::ClusterReportScope;
@@ -29,7 +30,7 @@ const FAULT_KINDS: [(&str, &str); 11] = [
     ("link delay ONE ANOTHER 100ms --jitter 200ms", "link heal ONE ANOTHER"),
     ("link cut ONE clients", "link heal ONE clients"),
     ("link delay ONE clients 100ms --jitter 200ms", "link heal ONE clients"),
-    ("drop next response of Produce", ""),
+    ("drop next response of Produce", "undo drop next response of Produce"),
     ("disk slow ONE 100ms", "disk heal ONE"),
 ];
 /// The pause before each fault, and its duration, in milliseconds.
@@ -49,7 +50,6 @@ struct ChaosFault {
     pause: Duration,
     inject_command: String,
     duration: Duration,
-    /// Empty: it ends by itself.
     heal_command: String,
 }
 
@@ -112,7 +112,7 @@ pub(super) fn run_chaos(host: &mut impl ClusterCommandHost, seed: Option<u64>, t
             continue;
         }
         let continues = host.sleep_unless_healed(duration, heals);
-        let healed = if heal_command.is_empty() { Ok(()) } else { execute_line(host, &heal_command) };
+        let healed = heal_fault(host, &heal_command);
         done.push((at, inject_command));
         if !continues {
             break;
@@ -126,6 +126,16 @@ pub(super) fn run_chaos(host: &mut impl ClusterCommandHost, seed: Option<u64>, t
     match refusal.filter(|_| done.is_empty()) {
         Some(reason) => Err(CommandError::Failed(format!("seed {seed}: no fault could be injected: {reason}"))),
         None => Ok(build_report(seed, total, &done)),
+    }
+}
+
+fn heal_fault(host: &mut impl ClusterCommandHost, line: &str) -> Result<(), String> {
+    let command = parse_line(line).map_err(|error| error.to_string())?;
+    let Command::Undo { fault } = &command else { return execute_line(host, line) };
+    match undo_fault(host, &command, fault) {
+        // A rule that has dropped its message has ended by itself.
+        Ok(_) | Err(CommandError::NotActive(_)) => Ok(()),
+        Err(error) => Err(error.to_string()),
     }
 }
 
@@ -144,20 +154,33 @@ fn wait_for_recovery(
     seed: u64,
     after: &str,
 ) -> Result<(), CommandError> {
-    let polls = RECOVERY_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
-    for _ in 0..polls {
-        let counts = [ClusterMetric::Leaderless, ClusterMetric::UnderReplicated];
-        let is_recovered = host.query_state(&ClusterReportScope::BROKERS, |cluster| {
-            counts.iter().all(|count| cluster.cluster_metric(*count) == Some(0))
+    let started_at = host.cluster_time();
+    let mut polls_left = RECOVERY_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
+    loop {
+        let [leaderless, under_replicated] = host.query_state(&ClusterReportScope::BROKERS, |cluster| {
+            [ClusterMetric::Leaderless, ClusterMetric::UnderReplicated].map(|metric| cluster.cluster_metric(metric))
         });
-        if is_recovered || !host.sleep_unless_healed(POLL_INTERVAL, heals) {
+        if (leaderless, under_replicated) == (Some(0), Some(0)) {
+            return Ok(());
+        }
+
+        // The polls end the wait if time is paused, so the error has the time that has really passed.
+        let waited = host.cluster_time().duration_since(started_at);
+        if polls_left == 0 || waited >= RECOVERY_TIMEOUT {
+            let count = |count: Option<u64>| count.map_or("an unknown number".to_owned(), |count| count.to_string());
+            return Err(CommandError::TimedOut(format!(
+                "seed {seed}: {} after {after} partitions still lack leaders or in-sync replicas ({} without a leader, {} \
+                 under-replicated)",
+                format_duration_arg(Duration::from_secs(waited.as_secs())),
+                count(leaderless),
+                count(under_replicated),
+            )));
+        }
+        polls_left -= 1;
+        if !host.sleep_unless_healed(POLL_INTERVAL, heals) {
             return Ok(());
         }
     }
-    let timeout = format_duration_arg(RECOVERY_TIMEOUT);
-    Err(CommandError::TimedOut(format!(
-        "seed {seed}: {timeout} after {after} partitions still lack leaders or in-sync replicas"
-    )))
 }
 
 fn build_report(seed: u64, total: Duration, done: &[(Duration, String)]) -> Reply {
@@ -194,7 +217,7 @@ mod tests {
         let mut seen = BTreeSet::new();
         for seed in 0..60 {
             for fault in fault_schedule(seed, &three_brokers()).take(20) {
-                for line in [&fault.inject_command, &fault.heal_command].into_iter().filter(|line| !line.is_empty()) {
+                for line in [&fault.inject_command, &fault.heal_command] {
                     parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
                 }
                 seen.insert(

@@ -17,7 +17,7 @@ pub enum CommandError {
     UnknownBroker(BrokerId),
     #[error("broker {0} is suspended: resume it first")]
     Suspended(BrokerId),
-    #[error("broker {broker} runs and is still fenced after {} s: is there a controller?", after.as_secs())]
+    #[error("broker {broker} runs and is still fenced after {} s", after.as_secs())]
     StillFenced { broker: BrokerId, after: Duration },
     #[error("broker {broker} crashed: {message}")]
     CrashedAtStart { broker: BrokerId, message: String },

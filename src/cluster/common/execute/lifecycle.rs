@@ -12,6 +12,7 @@ use kafkarium_faults::Fault;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::BrokerState;
+use kafkarium_view::cluster_api::ClusterReportScope;
 use serde_json::json;
 
 /// Executes `start`, `stop`, `kill` and other commands for a broker.
@@ -29,12 +30,12 @@ pub(super) fn execute_lifecycle(
     }
     let state = match command {
         Command::Start { .. } => return start_brokers(host, &ids),
+        Command::Restart { .. } => return super::restart::execute_restart(host, &ids),
         Command::Stop { .. } => "stopped",
         Command::Kill { .. } => "dead",
         Command::Powerloss { .. } => "without power",
         Command::Suspend { .. } => "suspended",
         Command::Resume { .. } => "running again",
-        Command::Restart { .. } => "up",
         _ => "down, with an empty disk",
     };
     for id in &ids {
@@ -50,11 +51,6 @@ pub(super) fn execute_lifecycle(
                 host.replace_disk(*id)?;
                 remove_faults(host, |fault| matches!(fault, Fault::Disk(broker, _) if broker == id))?;
             }
-            Command::Restart { .. } => {
-                host.stop_broker(*id, BrokerStopMode::Stop);
-                host.start_broker(*id)?;
-                host.wait_serving(*id)?;
-            }
             _ => host.stop_broker(*id, BrokerStopMode::Stop),
         }
     }
@@ -67,9 +63,30 @@ pub(super) fn start_brokers(host: &mut impl ClusterCommandHost, ids: &[BrokerId]
         host.start_broker(*id)?;
     }
     for id in ids {
-        host.wait_serving(*id)?;
+        wait_until_up(host, *id)?;
     }
     Ok(Reply::success_with_data(format!("{} up.", format_nodes_are(host, ids)), brokers_json(ids)))
+}
+
+/// Waits until a broker that has started serves clients. The error has what is known about the reason.
+pub(super) fn wait_until_up(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(), CommandError> {
+    host.wait_serving(id).map_err(|error| match error {
+        CommandError::StillFenced { .. } => CommandError::TimedOut(format!("{error}: {}", describe_quorum(host))),
+        other => other,
+    })
+}
+
+/// Whether there is a controller that could unfence a broker, and if not, which voters are missing.
+fn describe_quorum(host: &mut impl ClusterCommandHost) -> String {
+    if let Some(controller) = host.query_state(&ClusterReportScope::BROKERS, |cluster| cluster.controller().flatten()) {
+        return format!("node {controller} is the controller, and `status --why` shows what is wrong between them");
+    }
+    let mut voters = host.resolve_brokers(&BrokerSelector::Controllers).unwrap_or_default();
+    voters.retain(|id| host.process_state(*id) != Some(BrokerProcessRunState::Running));
+    if voters.is_empty() {
+        return "there is no active controller, although every voter runs".to_owned();
+    }
+    format!("there is no active controller, and {} down", format_nodes_are(host, &voters).to_lowercase())
 }
 
 /// Whether a broker is in a state in which the command makes sense.
@@ -113,7 +130,7 @@ pub(super) fn execute_broker_command(host: &mut impl ClusterCommandHost, command
     match command {
         BrokerCommand::Add => {
             let id = host.add_broker()?;
-            host.wait_serving(id)?;
+            wait_until_up(host, id)?;
             Ok(Reply::success_with_data(format!("{} up.", format_nodes_are(host, &[id])), brokers_json(&[id])))
         }
         BrokerCommand::Remove { who } => {

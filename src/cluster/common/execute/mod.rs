@@ -14,8 +14,10 @@ mod faults;
 mod lifecycle;
 pub mod pipelines;
 mod record_sample;
+mod restart;
 mod status;
 mod undo;
+mod xray;
 
 pub use demo::start_demo;
 pub use error::{CommandError, CommandResult};
@@ -29,8 +31,8 @@ use kafkarium_command::client_faults::{ClientFaultCommand, ClientRequestCounts};
 use kafkarium_command::predicate::{ClusterPredicateValueSource, GroupMetric, PredicateResult};
 use kafkarium_command::values::capitalize;
 use kafkarium_command::{
-    BrokerSelector, CertCommand, ClusterPredicate, Command, ConsumeCommand, DiskFaultCommand, DisplayRecord,
-    GroupProtocolArg, PartitionArg, ProduceOrStopCommand, Reply, TopicCommand,
+    BrokerSelector, CertCommand, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand, DiskFaultCommand,
+    DisplayRecord, GroupProtocolArg, PartitionArg, ProduceOrStopCommand, Reply, TopicCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::time::Instant;
@@ -38,7 +40,7 @@ use kafkarium_faults::{CLIENTS, FaultSet, FaultTarget, UndoStack, fault_edits};
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::{ClusterReportScope, ReportItemSelection};
-use kafkarium_view::{BrokerState, PipelineGraph, TopicTailRequest};
+use kafkarium_view::{BrokerState, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TopicTailRequest};
 use kafkarium_workload::commands::{self, WorkloadLauncher};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -114,6 +116,14 @@ pub trait ClusterCommandHost {
     }
     /// What clients do with topics.
     fn pipeline_graph(&mut self) -> PipelineGraph;
+    /// The replicas of a partition as the Partition screen shows them, without a change of any console. `None`: there is no such partition.
+    ///
+    /// # Errors
+    /// If nothing observes this cluster.
+    fn partition_detail(
+        &mut self,
+        request: &PartitionDetailRequest,
+    ) -> Result<Option<Box<PartitionDetailView>>, CommandError>;
     /// Reads existing records, `max` at most, and waits for none.
     ///
     /// # Errors
@@ -285,6 +295,9 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
             let observed = host.pipeline_graph();
             let read = &mut |request: &TopicTailRequest, max| host.read_records(request, max);
             pipelines::execute_pipelines(&observed, name.as_deref(), tapping, read)
+        }
+        Command::Console(ConsoleCommand::Xray { partition, offset }) => {
+            xray::execute_xray(host, partition.as_ref(), *offset)
         }
         other => execute_admin_command(host, other),
     }

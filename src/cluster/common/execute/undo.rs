@@ -93,7 +93,7 @@ fn revert(host: &mut impl ClusterCommandHost, command: &Command, change: &FaultC
 }
 
 /// Executes `undo FAULT`, where `words` are the command of an active fault.
-fn undo_fault(host: &mut impl ClusterCommandHost, undo: &Command, words: &[String]) -> CommandResult {
+pub(super) fn undo_fault(host: &mut impl ClusterCommandHost, undo: &Command, words: &[String]) -> CommandResult {
     let command = parse_words(words).map_err(|error| CommandError::Usage(error.to_string()))?;
     let command = resolve_selector(command, |selector| host.resolve_brokers(selector))?;
     let removal = |edit| match edit {

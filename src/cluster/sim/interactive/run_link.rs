@@ -1,9 +1,9 @@
 //! [`RunLink`]: the part of an address after `#`, which names a simulated run and a moment of it.
 //!
 //! ```text
-//! v=0.1.0-r2&lesson=leader-failover&page=4
-//! v=0.1.0-r2&incident=checkout-timeouts&seed=7&input=12.5_20113+hint&input=20_31007+%3Astart+2&screen=groups
-//! v=0.1.0-r2&seed=7&brokers=3&do=0+demo&do=5.25_9114+kill+2&at=8_14302
+//! v=0.1.0-r3&lesson=leader-failover&page=4
+//! v=0.1.0-r3&incident=checkout-timeouts&seed=7&input=12.5_20113+hint&input=20_31007+%3Astart+2&screen=groups
+//! v=0.1.0-r3&seed=7&brokers=3&do=0+demo&do=5.25_9114+kill+2&at=8_14302
 //! ```
 //! A time is in virtual seconds. The number after `_` is the step, which orders the events of one instant.
 //!
@@ -25,7 +25,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 /// The version of the program, and the revision of its runs. Raise the revision when the pinned hashes change.
-const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "-r2");
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "-r3");
 /// The longest link, in bytes.
 const BYTES_MAX: usize = 16 << 10;
 /// The latest moment of a link, and the longest time of a command in it.

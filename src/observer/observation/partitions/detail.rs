@@ -177,6 +177,13 @@ impl Observer {
         self.last_request.partition_detail = request.cloned();
     }
 
+    /// The same for a copy of the observer, which must not show what brokers have reported for a console's earlier range.
+    pub fn select_partition_for_report(&mut self, request: &PartitionDetailRequest) {
+        self.xray.reports.clear();
+        self.xray.read.clear();
+        self.select_partition(Some(request));
+    }
+
     /// The range of a log that brokers report in detail. Details of other partitions are ignored from now on.
     pub fn refresh_detail_range(&mut self) -> Option<PartitionOffsetRange> {
         let found = self.last_request.partition_detail.as_ref().and_then(|request| {
@@ -224,7 +231,7 @@ impl Observer {
     }
 
     /// The details of a partition; `None` if it does not exist.
-    pub(crate) fn partition_detail_view(&self, request: &PartitionDetailRequest) -> Option<Box<PartitionDetailView>> {
+    pub fn partition_detail_view(&self, request: &PartitionDetailRequest) -> Option<Box<PartitionDetailView>> {
         let partition = self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
         let row = partition.row(&self.liveness);
         let report = |broker: BrokerId| {

@@ -19,7 +19,7 @@ use crate::run::{self, SimPhase, SimRun};
 use crate::world::{NodeCounts, SimStepOutcome, World};
 use checkpoints::SimCheckpoint;
 use kafkarium_cluster::execute::ExecutedCommand;
-use kafkarium_command::{BrokerCommand, Command, Reply, resolve_selector};
+use kafkarium_command::{BrokerCommand, Command, ConsoleCommand, Reply, resolve_selector};
 use kafkarium_engine::panics::catch_expected;
 use kafkarium_engine::time::Instant;
 use kafkarium_faults::UndoStack;
@@ -343,6 +343,11 @@ impl SimTimeline {
     /// Advances time to a moment, with all events that are due by then.
     pub fn run_to_time(&mut self, end: Instant) {
         self.run_until(end, |_, _| false);
+        self.skip_idle_time(end);
+    }
+
+    /// Advances time to a moment before which no event is due. The phases of a seed's run decide their own time.
+    fn skip_idle_time(&mut self, end: Instant) {
         if self.phase() == SimPhase::Interactive {
             self.run.world.advance_to(end.max(self.now()));
             self.update_latest_position();
@@ -422,7 +427,10 @@ impl SimTimeline {
     pub fn execute(&mut self, command: Command) -> Reply {
         let is_read_only =
             matches!(command, Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. });
-        if is_read_only || matches!(command, Command::Broker(BrokerCommand::List | BrokerCommand::Metrics)) {
+        if is_read_only
+            || matches!(command, Command::Broker(BrokerCommand::List | BrokerCommand::Metrics))
+            || matches!(command, Command::Console(ConsoleCommand::Xray { .. }))
+        {
             return execute::execute(self, &command).reply;
         }
         let command =

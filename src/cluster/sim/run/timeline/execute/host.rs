@@ -23,7 +23,9 @@ use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_view::cluster_api::ClusterReportScope;
-use kafkarium_view::{BrokerState, PipelineGraph, TailUpdate, TopicTailRequest};
+use kafkarium_view::{
+    BrokerState, PartitionDetailRequest, PartitionDetailView, PipelineGraph, TailUpdate, TopicTailRequest, ViewTimeMode,
+};
 use kafkarium_workload::commands::WorkloadLauncher;
 use std::sync::Arc;
 use std::time::Duration;
@@ -98,6 +100,18 @@ impl ClusterCommandHost for SimTimeline {
 
     fn pipeline_graph(&mut self) -> PipelineGraph {
         build_pipeline_graph(self.world())
+    }
+
+    fn partition_detail(
+        &mut self,
+        request: &PartitionDetailRequest,
+    ) -> Result<Option<Box<PartitionDetailView>>, CommandError> {
+        let mut feed = self.observer.clone().ok_or(CommandError::NoObserver)?;
+        // The first round brings the metadata of a topic that was just created.
+        feed.refresh_for_view(self.world(), ViewTimeMode::default());
+        feed.observer.select_partition_for_report(request);
+        feed.refresh_for_view(self.world(), ViewTimeMode::default());
+        Ok(feed.observer.partition_detail_view(request))
     }
 
     /// Reads records without a trace in the run, and without virtual time.
@@ -200,10 +214,12 @@ impl ClusterCommandHost for SimTimeline {
     }
 
     fn wait_serving(&mut self, id: BrokerId) -> Result<(), CommandError> {
-        let serves = |world: &World| world.nodes[&id].broker.as_ref().is_some_and(|broker| !broker.is_fenced());
+        let serves =
+            |world: &World| world.nodes[&id].broker.as_ref().is_some_and(|broker| !broker.is_fenced_or_starting());
         let has_ended = |world: &World| world.nodes[&id].power == SimProcessState::Off;
+        let started_at = self.now();
         if !advance_until(self, COMMAND_TIMEOUT_MS, |world| serves(world) || has_ended(world)) {
-            return Err(CommandError::StillFenced { broker: id, after: Duration::from_millis(COMMAND_TIMEOUT_MS) });
+            return Err(CommandError::StillFenced { broker: id, after: self.now().duration_since(started_at) });
         }
         match self.exit_state(id) {
             _ if serves(self.world()) => Ok(()),

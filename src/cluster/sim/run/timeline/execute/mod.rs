@@ -6,6 +6,8 @@
 //! (`interactive`).
 
 mod clients;
+#[cfg(test)]
+mod failure_tests;
 mod host;
 mod query;
 pub(crate) mod tail;
@@ -16,7 +18,7 @@ use kafkarium_client::ClientRequestError;
 use kafkarium_cluster::execute::{ExecutedCommand, execute_undoable};
 use kafkarium_command::values::KeyValueArg;
 pub(crate) use query::newest_image;
-use query::{group_coordinator, has_offsets_topic};
+use query::{awaits_coordinator, find_coordinator};
 
 use crate::run::timeline::SimTimeline;
 use crate::world::{SimProcessState, World, wall_time};
@@ -117,10 +119,7 @@ pub(crate) fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Resul
             Some(broker) => vec![broker],
             None => return Err("there is no controller now".to_owned()),
         },
-        BrokerSelector::CoordinatorOf(group) => match group_coordinator(world, group) {
-            Some(broker) => vec![broker],
-            None => return Err(format!("{group} has no coordinator now")),
-        },
+        BrokerSelector::CoordinatorOf(name) => vec![find_coordinator(world, name)?],
         BrokerSelector::Rack(rack) => {
             rack.select(world.nodes.iter().map(|(id, node)| (*id, node.config.rack.as_deref())))?
         }
@@ -163,9 +162,7 @@ pub(crate) fn awaits_election(world: &World, command: &Command) -> bool {
         awaits |= match selector {
             BrokerSelector::Controller => world.controller().flatten().is_none(),
             BrokerSelector::LeaderOf(partition) => world.leader(partition) == Some(None),
-            BrokerSelector::CoordinatorOf(group) => {
-                group_coordinator(world, group).is_none() && has_offsets_topic(world)
-            }
+            BrokerSelector::CoordinatorOf(name) => awaits_coordinator(world, name),
             BrokerSelector::Ids(_)
             | BrokerSelector::Rack(_)
             | BrokerSelector::ReplicasOf(..)
@@ -185,7 +182,12 @@ fn advance_until(timeline: &mut SimTimeline, milliseconds: u64, condition: impl 
         if condition(timeline.world()) {
             return true;
         }
-        if timeline.next_event_at().is_none_or(|at| at > end) || timeline.advance().is_none() {
+        if timeline.next_event_at().is_none_or(|at| at > end) {
+            // Time passes without events too. Otherwise a series of short waits would never reach the next event.
+            timeline.skip_idle_time(end);
+            return false;
+        }
+        if timeline.advance().is_none() {
             return false;
         }
     }

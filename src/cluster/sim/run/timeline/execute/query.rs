@@ -9,7 +9,7 @@ use kafkarium_command::predicate::{
     ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric, PipelinePredicateDirection,
     ReplicaListKind,
 };
-use kafkarium_command::{BrokerSelector, PartitionArg};
+use kafkarium_command::{BrokerSelector, CoordinatorLookup, PartitionArg, choose_coordinator};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::TopicConfig;
 use kafkarium_engine::controller::configs::{min_insync_replicas, topic_config};
@@ -18,6 +18,7 @@ use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group;
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
+use kafkarium_engine::txn::TransactionCoordinators;
 use kafkarium_observer::observation::groups::{group_predicate_stats, group_state};
 use kafkarium_observer::observation::{ClusterTime, shares};
 use kafkarium_observer::pipelines::{PipelineConsumerGroup, PipelineGraphInput, build_pipelines};
@@ -63,14 +64,46 @@ pub(super) fn resolve_partition_id(world: &World, partition: &PartitionArg) -> O
 }
 
 /// The coordinator of a group: the leader of its partition.
-pub(super) fn group_coordinator(world: &World, group: &str) -> Option<BrokerId> {
+fn group_coordinator(world: &World, group: &str) -> Option<BrokerId> {
     let image = newest_image(world)?;
     serving_leader(world, image.partition(group::partition_of(image, group)?)?)
 }
 
-/// Whether `__consumer_offsets` exists.
-pub(super) fn has_offsets_topic(world: &World) -> bool {
-    newest_image(world).is_some_and(|image| group::partition_of(image, "").is_some())
+/// What the group coordinator and the transaction coordinator know of a name.
+fn look_up_coordinators(world: &World, name: &str) -> [CoordinatorLookup; 2] {
+    let look_up = |partition: Option<PartitionId>, knows: &dyn Fn(&Broker) -> bool| {
+        let Some(state) = partition.and_then(|id| newest_image(world)?.partition(id)) else {
+            return CoordinatorLookup::NoTopic;
+        };
+        let leader = serving_leader(world, state).and_then(|id| Some((id, world.nodes[&id].broker.as_ref()?)));
+        match leader {
+            Some((id, broker)) if knows(broker) => CoordinatorLookup::Known(id),
+            Some((id, _)) => CoordinatorLookup::Unknown(id),
+            None => CoordinatorLookup::NoLeader,
+        }
+    };
+    let knows_transaction = |broker: &Broker| {
+        broker.transaction_coordinators().shards().any(|shard| shard.latest_states().any(|(id, _)| **id == *name))
+    };
+
+    let image = newest_image(world);
+    [
+        look_up(image.and_then(|image| group::partition_of(image, name)), &|broker| {
+            broker.group_snapshot(name).is_some()
+        }),
+        look_up(image.and_then(|image| TransactionCoordinators::partition_of(image, name)), &knows_transaction),
+    ]
+}
+
+/// The broker that `coordinator of NAME` means now.
+pub(super) fn find_coordinator(world: &World, name: &str) -> Result<BrokerId, String> {
+    let [group, transaction] = look_up_coordinators(world, name);
+    choose_coordinator(name, group, transaction)
+}
+
+/// Whether that depends on an election.
+pub(super) fn awaits_coordinator(world: &World, name: &str) -> bool {
+    find_coordinator(world, name).is_err() && look_up_coordinators(world, name).contains(&CoordinatorLookup::NoLeader)
 }
 
 /// What clients do with topics.

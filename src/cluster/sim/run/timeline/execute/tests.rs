@@ -13,7 +13,10 @@ fn run_script(seed: u64, lines: &str) {
 }
 
 fn run_script_on(brokers: i32, seed: u64, lines: &str) {
-    let mut timeline = SimTimeline::new(SimRun::interactive(seed, brokers));
+    run_script_in(&mut SimTimeline::new(SimRun::interactive(seed, brokers)), lines);
+}
+
+pub(super) fn run_script_in(timeline: &mut SimTimeline, lines: &str) {
     for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
         if let Some(time) = line.strip_prefix("pass ") {
             let time: Duration = humantime::parse_duration(time).expect("a duration");
