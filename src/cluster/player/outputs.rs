@@ -82,7 +82,8 @@ mod tests {
     #[test]
     #[ignore = "slow"]
     fn a_command_history_becomes_a_lesson_that_passes_its_check() {
-        let done = ["link cut 1 to 2", "kill 3", "topic list", "disk slow 1 200ms", "undo", "undo", "clock skew 2 +5s"];
+        let done =
+            ["link cut 1 to 2,3", "kill 3", "topic list", "disk slow 1 200ms", "undo", "undo", "clock skew 2 +5s"];
         let history = history_of(&[&SET_UP[..], &done[..]].concat());
         let text =
             fill_in_outputs("saved.md", &kafkarium_lessons::lesson_from_history(&history, "saved").expect("faults"))
@@ -90,14 +91,14 @@ mod tests {
         let lines = commands(&text);
         assert_eq!(
             lines[2..],
-            ["link cut 1 to 2", "kill 3", "disk slow 1 200ms", "disk heal 1", "start 3", "clock skew 2 +5s"]
+            ["link cut 1 to 2,3", "kill 3", "disk slow 1 200ms", "disk heal 1", "start 3", "clock skew 2 +5s"]
         );
         assert!(lines[0].starts_with("topic create orders") && lines[1].starts_with("produce orders"), "{text}");
         assert!(
             text.contains("seed: 6") && text.contains("needs: 3 brokers") && !text.contains(OUTPUT_PLACEHOLDER),
             "{text}"
         );
-        // What broker 1 sends never reaches broker 2: the controller fences it.
+        // What broker 1 sends reaches no other broker, so whichever is the controller fences it.
         assert!(text.contains("expect alive = 2") && text.contains("expect lost = 0"), "{text}");
         check_lesson(&text);
     }
@@ -130,7 +131,7 @@ mod tests {
     #[test]
     #[ignore = "slow"]
     fn healed_faults_are_left_out_and_heal_starts_dead_brokers() {
-        let before = ["link cut 1 to 2", "kill 3", "kill 9", "heal"];
+        let before = ["link cut 1 to 2,3", "kill 3", "kill 9", "heal"];
         let history = history_of(&[&SET_UP[..], &before[..], &["disk slow 1 100ms"]].concat());
         let text = kafkarium_lessons::lesson_from_history(&history, "after").expect("a fault");
         assert_eq!(commands(&text)[2..], ["disk slow 1 100ms"], "{text}");
