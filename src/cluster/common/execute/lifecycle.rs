@@ -69,7 +69,7 @@ pub(super) fn start_brokers(host: &mut impl ClusterCommandHost, ids: &[BrokerId]
 }
 
 /// Waits until a broker that has started serves clients. The error has what is known about the reason.
-pub(super) fn wait_until_up(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(), CommandError> {
+fn wait_until_up(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(), CommandError> {
     host.wait_serving(id).map_err(|error| match error {
         CommandError::StillFenced { .. } => CommandError::TimedOut(format!("{error}: {}", describe_quorum(host))),
         other => other,

@@ -1,6 +1,6 @@
 //! `restart`: a rolling restart, which takes one broker at a time out of the ISRs.
 
-use super::lifecycle::wait_until_up;
+use super::lifecycle::start_brokers;
 use super::{
     BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError, CommandResult, brokers_json,
     format_nodes_are,
@@ -8,7 +8,9 @@ use super::{
 use kafkarium_command::Reply;
 use kafkarium_command::values::{format_counted_noun, format_duration_arg};
 use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use serde::Serialize;
 use serde_json::json;
 use std::time::Duration;
 
@@ -18,50 +20,80 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Restarts brokers one after the other. The reply warns of each that has not returned to its ISRs in time.
 pub(super) fn execute_restart(host: &mut impl ClusterCommandHost, ids: &[BrokerId]) -> CommandResult {
-    // Brokers that do not run come first, or the first restart would be a second failure.
-    let mut order = ids.to_vec();
-    order.sort_by_key(|id| host.process_state(*id) == Some(BrokerProcessRunState::Running));
+    let (running, down): (Vec<BrokerId>, Vec<BrokerId>) =
+        ids.iter().partition(|id| host.process_state(**id) == Some(BrokerProcessRunState::Running));
 
-    let mut lines = vec![format!("{} up.", format_nodes_are(host, ids))];
-    let mut out_of_sync = Vec::new();
-    for id in order {
-        let missing = restart_broker(host, id)?;
-        let Some(first) = missing.first() else { continue };
-        lines.push(format!(
-            "warning: after {}, broker {id} was not back in the ISR of {} ({first}{})",
-            format_duration_arg(ISR_TIMEOUT),
-            format_counted_noun(missing.len(), "partition"),
-            if missing.len() > 1 { ", …" } else { "" },
-        ));
-        out_of_sync.push(json!({ "broker": id.0, "partitions": missing }));
+    // Brokers that do not run come first, or the first restart would be a second failure. They start together, because the
+    // quorum may need several of them.
+    let mut out_of_sync = restart_together(host, &down, |state| &state.replicas)?;
+    for id in running {
+        out_of_sync.extend(restart_together(host, &[id], |state| &state.isr)?);
     }
 
+    let mut lines = vec![format!("{} up.", format_nodes_are(host, ids))];
+    lines.extend(out_of_sync.iter().map(OutOfSyncBroker::warning));
     let mut data = brokers_json(ids);
     data["out_of_sync"] = json!(out_of_sync);
     Ok(Reply::success_with_data(lines.join("\n"), data))
 }
 
-/// Restarts a broker, and waits for its replicas. Returns the names of the partitions whose ISR it has not joined in time.
-fn restart_broker(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<Vec<String>, CommandError> {
+/// A restarted broker that has not returned to all of its ISRs in time.
+#[derive(Serialize)]
+struct OutOfSyncBroker {
+    broker: i32,
+    /// The names of these partitions; at least one.
+    partitions: Vec<String>,
+}
+
+impl OutOfSyncBroker {
+    fn warning(&self) -> String {
+        format!(
+            "warning: after {}, broker {} was not back in the ISR of {} ({}{})",
+            format_duration_arg(ISR_TIMEOUT),
+            self.broker,
+            format_counted_noun(self.partitions.len(), "partition"),
+            self.partitions[0],
+            if self.partitions.len() > 1 { ", …" } else { "" },
+        )
+    }
+}
+
+/// Restarts brokers, and waits until each is in the ISR of the partitions whose `members` had it before.
+fn restart_together(
+    host: &mut impl ClusterCommandHost,
+    ids: &[BrokerId],
+    members: fn(&PartitionState) -> &Vec<BrokerId>,
+) -> Result<Vec<OutOfSyncBroker>, CommandError> {
     let before = host.metadata_image().unwrap_or_default();
-    // One that does not run has left its ISRs earlier, so all of its replicas count.
-    let was_running = host.process_state(id) == Some(BrokerProcessRunState::Running);
-    let left = before
-        .partitions()
-        .filter(|(_, _, state)| if was_running { &state.isr } else { &state.replicas }.contains(&id));
-    let left: Vec<PartitionId> = left.map(|(partition, ..)| partition).collect();
+    for id in ids {
+        host.stop_broker(*id, BrokerStopMode::Stop);
+    }
+    start_brokers(host, ids)?;
 
-    host.stop_broker(id, BrokerStopMode::Stop);
-    host.start_broker(id)?;
-    wait_until_up(host, id)?;
+    let mut out_of_sync = Vec::new();
+    for id in ids {
+        let left = before.partitions().filter(|(_, _, state)| members(state).contains(id));
+        let left: Vec<PartitionId> = left.map(|(partition, ..)| partition).collect();
+        let partitions = wait_for_isrs(host, &before, *id, &left);
+        out_of_sync.extend((!partitions.is_empty()).then_some(OutOfSyncBroker { broker: id.0, partitions }));
+    }
+    Ok(out_of_sync)
+}
 
+/// Returns the names of the partitions whose ISR a restarted broker has not joined in time.
+fn wait_for_isrs(
+    host: &mut impl ClusterCommandHost,
+    before: &MetadataImage,
+    id: BrokerId,
+    partitions: &[PartitionId],
+) -> Vec<String> {
     let mut polls_left = ISR_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
     let started_at = host.cluster_time();
     loop {
-        let missing = find_missing_replicas(&before, &host.metadata_image().unwrap_or_default(), id, &left);
+        let missing = find_missing_replicas(before, &host.metadata_image().unwrap_or_default(), id, partitions);
         // The polls end the wait if time is paused meanwhile.
         if missing.is_empty() || polls_left == 0 || host.cluster_time().duration_since(started_at) >= ISR_TIMEOUT {
-            return Ok(missing);
+            return missing;
         }
         polls_left -= 1;
         let heals = host.heal_count();

@@ -142,6 +142,15 @@ fn a_rolling_restart_waits_for_the_isrs_and_begins_with_brokers_that_are_down() 
 }
 
 #[test]
+fn a_restart_brings_back_a_cluster_without_a_quorum() {
+    let script = "topic create t --assignment 3:1:2
+        kill 1 2 3
+        restart killed => Brokers 1, 2, 3 are up.
+        expect isr t-0 = 1,2,3";
+    run_script(COMBINED, Timing::Lab, script);
+}
+
+#[test]
 #[ignore = "slow"]
 fn a_rolling_restart_warns_of_a_broker_that_stays_out_of_sync_and_continues() {
     let script = "topic create t --assignment 3:1:2
