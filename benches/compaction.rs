@@ -27,7 +27,8 @@ struct Bench {
 impl Bench {
     fn step<T>(&mut self, run: impl FnOnce(&mut Ctx<'_>) -> T) -> T {
         let mut out = Vec::new();
-        let (now, wall) = (time::Instant::ZERO, WallTime(1_704_067_200_000));
+        let now = time::Instant::ZERO;
+        let wall = WallTime(1_704_067_200_000);
         let Bench { store, rng, sequences } = self;
         let mut cx = Ctx::new(BrokerId(1), now, wall, None, rng, store, sequences, &mut out);
         let result = run(&mut cx);

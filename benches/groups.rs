@@ -184,7 +184,8 @@ impl Connection {
 /// A member of the consumer protocol: it gives back revoked partitions at once, and reports this.
 fn run_consumer_member(mut bench_member: BenchMember) {
     let id = format!("member-{:03}", bench_member.number);
-    let (mut epoch, mut owned): (i32, Option<m::consumer_group_heartbeat_response::Assignment>) = (0, None);
+    let mut epoch: i32 = 0;
+    let mut owned: Option<m::consumer_group_heartbeat_response::Assignment> = None;
     while !bench_member.is_over() {
         let mut request = m::ConsumerGroupHeartbeatRequest::default()
             .with_group_id(m::GroupId(text(&bench_member.group)))

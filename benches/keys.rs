@@ -35,7 +35,9 @@ fn produce_load(servers: &str, is_over: &AtomicBool) -> f64 {
         .create()
         .expect("a producer");
     let payload = vec![7_u8; RECORD_BYTES];
-    let (started, mut slices, mut refused) = (Instant::now(), 0_u32, 0_usize);
+    let started = Instant::now();
+    let mut slices = 0_u32;
+    let mut refused = 0_usize;
     while !is_over.load(Ordering::Relaxed) {
         slices += 1;
         for _ in 0..SLICE_BYTES / RECORD_BYTES {

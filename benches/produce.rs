@@ -40,7 +40,8 @@ fn main() {
             let batch = batch(compression, records, value_bytes);
             let frame = frame(&batch);
             let count = megabytes * MB / ROUNDS / (records * value_bytes);
-            let (mut without, mut with) = (0.0, 0.0);
+            let mut without = 0.0;
+            let mut with = 0.0;
             for _ in 0..ROUNDS {
                 without += run(&frame, count, false);
                 with += run(&frame, count, true);
@@ -65,7 +66,8 @@ fn batch(compression: Compression, records: usize, value_bytes: usize) -> Batch 
     for number in 0..records {
         let mut value = String::new();
         while value.len() < value_bytes {
-            let (customer, cents) = (random.next_below(100_000), random.next_below(1_000_000));
+            let customer = random.next_below(100_000);
+            let cents = random.next_below(1_000_000);
             value.push_str(&format!(r#"{{"customer":{customer},"total":{cents},"currency":"EUR","state":"paid"}},"#));
         }
         builder.push(NOW_MS, Some(number.to_string().as_bytes()), Some(&value.as_bytes()[..value_bytes]), &[]);
@@ -94,13 +96,17 @@ fn run(frame: &Bytes, count: usize, validate: bool) -> f64 {
     let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
     let options = StoreOptions { durability: Durability::Process, ..StoreOptions::default() };
     let mut store = BrokerStore::open(directory.path(), options, notify).expect("opens");
-    let (mut random, mut sequences, config) = (Prng::new(1), WriteAndEventSequences::default(), TopicConfig::default());
+    let mut random = Prng::new(1);
+    let mut sequences = WriteAndEventSequences::default();
+    let config = TopicConfig::default();
     let mut out = Vec::new();
-    let (mut persisted, mut bytes) = (0, 0);
+    let mut persisted = 0;
+    let mut bytes = 0;
     let start = cpu_seconds();
     let mut log = None;
     for number in 0..count {
-        let (now, wall) = (Instant::from_millis(0), WallTime(NOW_MS));
+        let now = Instant::from_millis(0);
+        let wall = WallTime(NOW_MS);
         let mut cx = Ctx::new(BrokerId(1), now, wall, None, &mut random, &mut store, &mut sequences, &mut out);
         let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), 0);
         let log = log.get_or_insert_with(|| PartitionLog::create(&mut cx, LogId(1), partition, "orders"));

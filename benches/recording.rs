@@ -59,7 +59,8 @@ fn micros(time: Duration) -> f64 {
 fn main() {
     for (brokers, partitions, busy) in [(5, 28, 28), (3, 64, 14), (5, 100, 100), (5, 600, 600), (9, 10_000, 500)] {
         let before = HELD.load(Ordering::Relaxed);
-        let (mut feed, mut recorder) = (SnapshotFeed::new(brokers, partitions, busy), ClusterStateRecorder::default());
+        let mut feed = SnapshotFeed::new(brokers, partitions, busy);
+        let mut recorder = ClusterStateRecorder::default();
         let mut taken = Vec::new();
         for _ in 0..FRAMES {
             feed.advance(FRAME_INTERVAL_MS);
@@ -68,7 +69,8 @@ fn main() {
             taken.push(started.elapsed());
         }
         let held = HELD.load(Ordering::Relaxed) - before;
-        let (from_ms, now_ms) = (feed.now_ms.saturating_sub(600_000), feed.now_ms);
+        let from_ms = feed.now_ms.saturating_sub(600_000);
+        let now_ms = feed.now_ms;
         let mut sought = Vec::new();
         for step in 0..500 {
             let at_ms = from_ms + (now_ms - from_ms) * (step * 7 % 500) / 500;

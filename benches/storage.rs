@@ -38,7 +38,8 @@ fn measure(durability: Durability, size: usize, megabytes: usize) -> (Duration, 
     let count = megabytes * MB / size;
     // What clients send is read into fresh buffers: the three brokers share them.
     let body = Bytes::from(vec![7_u8; size - 61]);
-    let (cpu, start) = (cpu_seconds(), Instant::now());
+    let cpu = cpu_seconds();
+    let start = Instant::now();
     std::thread::scope(|scope| {
         for broker in 0..3 {
             let directory = directory.path().join(broker.to_string());
@@ -62,7 +63,9 @@ fn write(durability: Durability, directory: &std::path::Path, body: &Bytes, coun
         let partition = PartitionId::new(TopicId::METADATA, 0);
         store.write(StorageOp::CreateLog { log: LogId(log), partition, topic: "bench".to_owned() });
     }
-    let (mut seq, mut persisted, mut bytes) = (0, 0, 0);
+    let mut seq = 0;
+    let mut persisted = 0;
+    let mut bytes = 0;
     for n in 0..count {
         let offset = i64::try_from(n).expect("an offset");
         let batch = Batch::from_parts(header(), body.clone()).with_offset_and_epoch(offset, 1);

@@ -174,7 +174,9 @@ fn measure(size: ClusterSize) {
     let frame = console.frame_time();
     // The higher limit at the start no longer applies.
     std::thread::sleep(Duration::from_secs(5));
-    let (mut total, mut most, rest_begun) = (0, 0, Instant::now());
+    let mut total = 0;
+    let mut most = 0;
+    let rest_begun = Instant::now();
     let mut before = cluster_process.request_count();
     while rest_begun.elapsed() < IDLE_TIME {
         let second = Instant::now();
@@ -183,7 +185,9 @@ fn measure(size: ClusterSize) {
             std::thread::sleep(POLL_INTERVAL);
         }
         let now = cluster_process.request_count();
-        (total, most, before) = (total + now - before, most.max(now - before), now);
+        total = total + now - before;
+        most = most.max(now - before);
+        before = now;
     }
     let a_second = total as f64 / rest_begun.elapsed().as_secs_f64();
     let groups = console.open(Screen::Groups, has_groups);

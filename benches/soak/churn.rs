@@ -40,7 +40,8 @@ pub(crate) fn run(length: Duration) -> (UsageSamples, u64) {
     let serve = ["serve", "--brokers=3", "--port=0", "--http=127.0.0.1:0", "--data=data", "--ready-file=ready"];
     let mut server = MeasuredProcess::start(&[&serve[..], &SHORT_RETENTION].concat());
     let endpoints = wait_until_ready(&server);
-    let (rounds, until) = (AtomicU64::new(0), Instant::now() + length);
+    let rounds = AtomicU64::new(0);
+    let until = Instant::now() + length;
     let usage = thread::scope(|scope| {
         for _ in 0..WORKERS {
             let round = || endpoints.run_round(rounds.fetch_add(1, Ordering::Relaxed));
@@ -103,7 +104,8 @@ impl Endpoints {
     }
 
     fn produce(&self, topic: &str, round: u64) {
-        let (id, is_transactional) = (format!("producer-{round}"), round.is_multiple_of(2));
+        let id = format!("producer-{round}");
+        let is_transactional = round.is_multiple_of(2);
         let mut config = self.client_config(&id);
         config.set("enable.idempotence", "true");
         if is_transactional {
@@ -131,7 +133,8 @@ impl Endpoints {
         config.set("group.protocol", if round % 4 < 2 { "classic" } else { "consumer" });
         let consumer: BaseConsumer = config.set("fetch.wait.max.ms", "50").create().expect("a consumer");
         consumer.subscribe(&[topic]).expect("subscribed");
-        let (started, mut read) = (Instant::now(), 0);
+        let started = Instant::now();
+        let mut read = 0;
         while read < RECORDS_PER_ROUND {
             assert!(started.elapsed() < TIMEOUT, "{topic}: only {read} records were read");
             // An error is temporary: a broker does not know the new topic yet.

@@ -116,7 +116,8 @@ fn soak_handouts(_: Duration) -> Vec<Figure> {
         std::fs::write(&path, lesson).expect("written");
         MeasuredProcess::start(&["handout", path.to_str().expect("a path of UTF-8")]).peak_mb_at_exit()
     };
-    let ([few, many], [short_mb, long_mb]) = (HANDOUT_STEPS, HANDOUT_STEPS.map(peak_mb));
+    let [few, many] = HANDOUT_STEPS;
+    let [short_mb, long_mb] = HANDOUT_STEPS.map(peak_mb);
     let budget = MEMORY_MAX_MB.min(short_mb * f64::from(many) / f64::from(few));
     vec![
         Figure::new(&format!("peak memory of {few} steps"), short_mb, "MB", None),

@@ -54,7 +54,8 @@ impl MeasuredProcess {
 
     /// Takes a sample each second, and prints one each minute.
     pub(crate) fn sample_for(&mut self, length: Duration) -> UsageSamples {
-        let (started, mut samples) = (Instant::now(), Vec::new());
+        let started = Instant::now();
+        let mut samples = Vec::new();
         while started.elapsed() < length {
             thread::sleep(Duration::from_secs(1));
             assert_eq!(self.child.exit_status(), None, "the program has ended");
@@ -141,7 +142,8 @@ impl UsageSamples {
 
     /// The mean use of the processor, in percent of one core. The first tenth of the run has the start, and does not count.
     pub(crate) fn cpu_percent(&self) -> f64 {
-        let (first, last) = (&self.samples[self.samples.len() / 10], &self.samples[self.samples.len() - 1]);
+        let first = &self.samples[self.samples.len() / 10];
+        let last = &self.samples[self.samples.len() - 1];
         100.0 * (last.cpu_s - first.cpu_s) / (last.at_s - first.at_s)
     }
 

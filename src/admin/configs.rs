@@ -67,7 +67,8 @@ pub(super) fn describe(
         .with_configuration_keys(None);
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
     let response = send_request!(transport, to, DescribeConfigs, request)?;
-    let (mut lines, mut data) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut data = Vec::new();
     for result in &response.results {
         check_error(&entity.to_string(), result.error_code, result.error_message.as_ref())?;
         let mut configs: Vec<_> =

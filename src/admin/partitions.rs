@@ -78,7 +78,8 @@ pub(super) fn alter_reassignments(
         AlterPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(topics.collect());
     let response = send_request!(transport, DestinationBroker::Any, AlterPartitionReassignments, request)?;
     check_error("reassign", response.error_code, response.error_message.as_ref())?;
-    let (mut rejected, mut first) = (RejectedMoves::new(), None);
+    let mut rejected = RejectedMoves::new();
+    let mut first = None;
     for topic in &response.responses {
         for part in &topic.partitions {
             let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };

@@ -97,7 +97,9 @@ pub struct NonBlockingAdminClient<D: ReplayableAdminOperation = Command> {
 impl<D: ReplayableAdminOperation> NonBlockingAdminClient<D> {
     /// A runner that retries until a deadline. `first_request_id` numbers its first request.
     pub fn new(operation: D, first_request_id: u64, deadline_ms: u64) -> NonBlockingAdminClient<D> {
-        let (steps, addresses, request_id) = (Vec::new(), Vec::new(), first_request_id);
+        let steps = Vec::new();
+        let addresses = Vec::new();
+        let request_id = first_request_id;
         NonBlockingAdminClient {
             operation,
             steps,
@@ -141,7 +143,8 @@ impl<D: ReplayableAdminOperation> Client for NonBlockingAdminClient<D> {
             Some(NextAdminCommandStep::Send(to, request)) => {
                 self.request_id += 1;
                 self.is_in_flight = true;
-                let (id, timeout_ms) = (self.request_id, REQUEST_TIMEOUT_MS);
+                let id = self.request_id;
+                let timeout_ms = REQUEST_TIMEOUT_MS;
                 output.requests.push(OutgoingClientRequest {
                     id,
                     to,

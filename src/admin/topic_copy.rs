@@ -376,7 +376,8 @@ pub fn fence_producers<'a>(
     timeout_ms: i32,
     transport: &mut dyn Transport,
 ) -> Result<&'a str, String> {
-    let (mut usable, mut denied) = (None, None);
+    let mut usable = None;
+    let mut denied = None;
     for name in names {
         match with_retries(transport, |transport| fence_producer(name, timeout_ms, transport)) {
             Ok(ErrorCode::None) => _ = usable.get_or_insert(*name),

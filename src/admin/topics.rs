@@ -116,7 +116,8 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
     let mut data = Vec::new();
     for partition in &topic.partitions {
         let number = partition.partition_index;
-        let (start, end) = (starts.get(&number).copied(), ends.get(&number).copied());
+        let start = starts.get(&number).copied();
+        let end = ends.get(&number).copied();
         let shown = |offset: Option<i64>| offset.map_or_else(|| "–".to_owned(), |offset| offset.to_string());
         let elr = eligible.get(&number);
 
@@ -295,7 +296,8 @@ pub(super) fn create(
             _ => return Err(AdminError::new(format!("{name} is created, but not every partition has a leader yet"))),
         }
     };
-    let (partitions, replicas) = (topic.partitions.len(), replication_factor(&topic));
+    let partitions = topic.partitions.len();
+    let replicas = replication_factor(&topic);
     let mut output = format!(
         "{name} is created: {}, {}.",
         format_counted_noun(partitions, "partition"),

@@ -47,7 +47,8 @@ impl InputTemplates {
     /// The value from the template with an index.
     pub(crate) fn value(&self, index: usize, key: &str) -> Result<Vec<u8>, String> {
         let index = index % self.templates.len();
-        let (template, failed) = (&self.templates[index], |reason| format!("input record {}: {reason}", index + 1));
+        let template = &self.templates[index];
+        let failed = |reason| format!("input record {}: {reason}", index + 1);
         let text = match self.key_field.as_deref().filter(|_| !template.contains(KEY_PLACEHOLDER)) {
             None => template.replace(KEY_PLACEHOLDER, key),
             Some(path) => {
@@ -88,7 +89,8 @@ pub fn split_templates(text: &str) -> Result<Vec<String>, String> {
     // A number of the same length keeps the positions, and is valid with and without quotes.
     let json = text.replace(KEY_PLACEHOLDER, &"1".repeat(KEY_PLACEHOLDER.len()));
     let mut values = serde_json::Deserializer::from_str(&json).into_iter::<IgnoredAny>();
-    let (mut templates, mut start) = (Vec::new(), 0);
+    let mut templates = Vec::new();
+    let mut start = 0;
     while let Some(value) = values.next() {
         match value {
             Err(error) if lines().next().is_some_and(|line| ["{", "["].contains(&line.trim())) => {
@@ -154,7 +156,8 @@ impl OutputMatcher {
                 _ => String::from_utf8_lossy(bytes).into_owned(),
             }
         };
-        let (key, value) = (decode(&record.key, Some(KeyOrValue::Key)), decode(&record.value, Some(KeyOrValue::Value)));
+        let key = decode(&record.key, Some(KeyOrValue::Key));
+        let value = decode(&record.value, Some(KeyOrValue::Value));
         let field = self.field.as_ref().and_then(|path| {
             let json = Json::parse(&value).ok()?;
             path.split('.').try_fold(&json, |json, name| json.get(name)).map(Json::to_string)

@@ -115,8 +115,10 @@ impl RecordLedger {
         template: usize,
         kind: InputKind,
     ) -> usize {
-        let (index, delivery) = (self.records.len(), Delivery::InFlight);
-        let (key, outputs) = ((self.first_key + index as u64).to_string(), Vec::new());
+        let index = self.records.len();
+        let delivery = Delivery::InFlight;
+        let key = (self.first_key + index as u64).to_string();
+        let outputs = Vec::new();
         self.records.push(InputRecord { key, scenario, source, template, kind, delivery, outputs, is_finished: false });
         self.update(index);
         index

@@ -150,7 +150,8 @@ impl ShellJob {
     /// Starts the command with its standard input.
     pub(crate) fn spawn(command: Command, log: &ServiceLog, input: Vec<u8>) -> Result<ShellJob, CheckError> {
         let mut process = ProcessGroup::spawn(command, log, true)?;
-        let (stdin, stdout) = (process.child.stdin.take(), process.child.stdout.take());
+        let stdin = process.child.stdin.take();
+        let stdout = process.child.stdout.take();
         // The command need not read its input, and what it has printed counts.
         let writer = thread::Builder::new().name("shell input".to_owned());
         writer.spawn(move || drop(stdin.expect("a pipe").write_all(&input)))?;

@@ -56,9 +56,11 @@ impl ServiceLog {
     }
 
     pub(crate) fn read_lines(&self, output: impl Read) {
-        let (mut output, mut line) = (BufReader::new(output), Vec::new());
+        let mut output = BufReader::new(output);
+        let mut line = Vec::new();
         while (&mut output).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).is_ok_and(|length| length > 0) {
-            let (mut state, text) = (self.lock(), String::from_utf8_lossy(&line).trim_end().to_owned());
+            let mut state = self.lock();
+            let text = String::from_utf8_lossy(&line).trim_end().to_owned();
             state.write(&line);
             state.framework = state.framework.or_else(|| ClientLibrary::from_output(&text));
             if names_exception(&text) {

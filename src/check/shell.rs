@@ -2,7 +2,9 @@
 
 /// Replaces each placeholder, so that the shell reads its value as literal text.
 pub(crate) fn fill_placeholders(line: &str, values: &[(&str, String)]) -> String {
-    let (mut filled, mut rest, mut quote) = (String::new(), line, None);
+    let mut filled = String::new();
+    let mut rest = line;
+    let mut quote = None;
     while let Some(next) = rest.chars().next() {
         if let Some((place, value)) = values.iter().find(|(place, _)| rest.starts_with(place)) {
             let close = quote.map(String::from).unwrap_or_default();
@@ -17,7 +19,8 @@ pub(crate) fn fill_placeholders(line: &str, values: &[(&str, String)]) -> String
             _ => {}
         }
         let (copied, later) = rest.split_at(next.len_utf8() + escaped.map_or(0, char::len_utf8));
-        (filled, rest) = (filled + copied, later);
+        filled = filled + copied;
+        rest = later;
     }
     filled
 }

@@ -56,7 +56,8 @@ impl ExpectedOutputs {
 
     /// How many outputs are missing. An output is of the kind with the most words in it, and of any kind in a tie.
     fn missing<'a>(&self, outputs: impl Iterator<Item = &'a Output>) -> usize {
-        let (mut left, mut unknown): (Vec<usize>, usize) = (self.0.values().copied().collect(), 0);
+        let mut left: Vec<usize> = self.0.values().copied().collect();
+        let mut unknown: usize = 0;
         for output in outputs {
             let scores: Vec<usize> = self.0.keys().map(|kind| kind.0.intersection(&output.words.0).count()).collect();
             let best: Vec<usize> =
@@ -114,7 +115,8 @@ impl Specification {
         for record in records {
             samples.entry((record.source.topic.to_string(), record.template)).or_default().push(record);
         }
-        let (mut expectations, mut without_output) = (BTreeMap::new(), 0);
+        let mut expectations = BTreeMap::new();
+        let mut without_output = 0;
         for (class, samples) in samples {
             let is_empty = |record: &&&InputRecord| !record.outputs.iter().any(|it| checked.contains(&it.topic));
             without_output += samples.iter().filter(is_empty).count() % samples.len();
@@ -182,7 +184,8 @@ impl Specification {
             return (0, 0);
         };
         topics.get(topic).map_or((0, 0), |expected| {
-            let (count, missing) = (expected.count(), expected.missing(record.outputs_in(topic)));
+            let count = expected.count();
+            let missing = expected.missing(record.outputs_in(topic));
             (count, record.outputs_in(topic).count() + missing - count)
         })
     }

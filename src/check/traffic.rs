@@ -242,7 +242,8 @@ pub(crate) struct Traffic {
 impl Traffic {
     /// Sets the rule for the next requests, and forgets the trigger.
     pub(crate) fn set_rule(&mut self, rule: Option<Rule>) {
-        (self.rule, self.trigger) = (rule, None);
+        self.rule = rule;
+        self.trigger = None;
     }
 
     /// Loses the requests that are still in flight on all connections so far. A commit that a coordinator has begun
@@ -312,7 +313,8 @@ impl Traffic {
                     .filter(|write| self.output_topics.contains(&write.topic))
                     .map(|write| (TopicPartition::new(&write.topic, write.partition), write.record_count()))
                     .collect();
-                let (acks, is_transactional) = (produce.acks, produce.transactional_id.is_some());
+                let acks = produce.acks;
+                let is_transactional = produce.transactional_id.is_some();
                 if partitions.is_empty() {
                     RequestKind::Other
                 } else {
@@ -664,7 +666,8 @@ mod tests {
         send(&shared, 1, ApiKey::Produce, &write);
         send(&shared, 2, ApiKey::OffsetCommit, &commit);
         send(&shared, 3, ApiKey::Produce, &write);
-        let (mut traffic, partition) = (shared.lock(), TopicPartition::new("", 0));
+        let mut traffic = shared.lock();
+        let partition = TopicPartition::new("", 0);
         assert_eq!(traffic.commit_past(&partition, 0), None);
         traffic.abandon_connections();
         let commit = traffic.commit_past(&partition, 0).expect("a commit");

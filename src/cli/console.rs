@@ -70,10 +70,8 @@ impl ConsoleArgs {
         shutdown: &Arc<AtomicBool>,
         is_paused: bool,
     ) -> CliResult {
-        let (out, record) = (
-            BufWriter::new(BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(shutdown))?),
-            self.record.as_deref(),
-        );
+        let out = BufWriter::new(BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(shutdown))?);
+        let record = self.record.as_deref();
         // After any input, its end also ends the session.
         let first: &'static [u8] = if is_paused { b"\n" } else { b"" };
         let is_interactive = std::io::stdin().is_terminal();

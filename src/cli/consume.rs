@@ -171,7 +171,8 @@ impl ConsumeArgs {
         let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
         let filter = self.wanted.parse_filter(wall_ms()).map_err(CliError::usage)?;
         let is_selected = |record: &_| filter.is_match_all() || filter.matches(&to_decoded_record(record, schemas));
-        let (mut last_record, mut last_assigned) = (Instant::now(), Instant::now());
+        let mut last_record = Instant::now();
+        let mut last_assigned = Instant::now();
         let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
         let interrupted = tokio::signal::ctrl_c();
         tokio::pin!(interrupted);

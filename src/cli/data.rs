@@ -140,7 +140,10 @@ fn delete_all_data(data_dirs: &[DataDir], yes: bool) -> CliResult {
 }
 
 fn compact_stores(data_dirs: &[DataDir]) -> CliResult {
-    let (mut before, mut after, mut count, mut failure) = (0, 0, 0_u32, None);
+    let mut before = 0;
+    let mut after = 0;
+    let mut count = 0_u32;
+    let mut failure = None;
     for folder in data_dirs.iter().flat_map(DataDir::broker_directories).flat_map(|broker| used_log_dirs(&broker)) {
         let old_bytes = used_bytes(&folder);
         // The space of the other stores may be what this one lacks.
@@ -150,7 +153,9 @@ fn compact_stores(data_dirs: &[DataDir]) -> CliResult {
             continue;
         }
         let new_bytes = used_bytes(&folder);
-        (before, after, count) = (before + old_bytes, after + new_bytes, count + 1);
+        before = before + old_bytes;
+        after = after + new_bytes;
+        count = count + 1;
         output::print_notice(&format!("{}: {} to {}", folder.display(), ByteSize(old_bytes), ByteSize(new_bytes)));
     }
     output::print_text(&format!("{count} files: {} before, {} after", ByteSize(before), ByteSize(after)))?;

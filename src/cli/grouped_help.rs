@@ -66,7 +66,8 @@ pub(crate) fn wrapping_options(width: usize) -> Options<'static> {
 /// A command whose help lists its subcommands in groups, with a note below them.
 fn with_grouped_help(command: Command, sections: &[ManualSection], note: &str) -> Command {
     let styles = Styles::styled();
-    let (header, literal) = (styles.get_header(), styles.get_literal());
+    let header = styles.get_header();
+    let literal = styles.get_literal();
     let is_shown =
         |name: &&&str| **name == "help" || command.find_subcommand(name).is_some_and(|command| !command.is_hide_set());
     let width = sections.iter().flat_map(|section| section.commands).filter(is_shown).map(|name| name.len()).max();

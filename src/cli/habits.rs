@@ -100,7 +100,9 @@ fn take_implied_subcommand<'a>(command: &'a Command, words: &mut Vec<String>) ->
 
 fn translate_options(command: &Command, words: Vec<String>) -> Vec<String> {
     // A group comes before its topic, and the type of an entity before its name.
-    let (mut first, mut kept, mut last) = (Vec::new(), Vec::new(), Vec::new());
+    let mut first = Vec::new();
+    let mut kept = Vec::new();
+    let mut last = Vec::new();
     let has = |option| find_option(command, option).is_some();
     let takes = |kind| {
         let mut names = command.get_positionals().filter_map(Arg::get_value_names).flatten();

@@ -109,10 +109,12 @@ impl HandoutPage {
     fn add_lesson(&mut self, lesson: Arc<Lesson>) -> CliResult {
         let mut sim = build_forward_only_sim(lesson);
         let mut console = ConsoleModelDriver::new(&sim, Theme::new(ThemeName::Light), PICTURE_SIZE.0, PICTURE_SIZE.1);
-        (console.model.screen, console.model.is_presenting, console.model.theme.reduced_motion) =
-            (Screen::Learn, true, true);
+        console.model.screen = Screen::Learn;
+        console.model.is_presenting = true;
+        console.model.theme.reduced_motion = true;
         // The scene, and how many of its pages are in the handout.
-        let (mut added, mut last_picture) = ((0, 0), String::new());
+        let mut added = (0, 0);
+        let mut last_picture = String::new();
         loop {
             (0..2).for_each(|_| console.refresh_view(&mut sim));
             let view = console.model.view.lesson.clone().expect("the simulation has a lesson");
@@ -181,7 +183,8 @@ impl HandoutPage {
             question.choices.iter().map(|choice| format!("<li>{}</li>", escape_xml(&choice.text))).collect();
         self.body.push(format!("<div class=\"question\">{heading}<ol>{}</ol></div>", choices.concat()));
         let answers = question.choices.iter().map(|choice| {
-            let (text, explanation) = (escape_xml(choice.text.trim_end_matches('.')), escape_xml(&choice.explanation));
+            let text = escape_xml(choice.text.trim_end_matches('.'));
+            let explanation = escape_xml(&choice.explanation);
             match choice.is_right {
                 true => format!("<li><b>Right: {text}.</b> {explanation}</li>"),
                 false => format!("<li>Wrong: {text}. {explanation}</li>"),

@@ -197,7 +197,8 @@ impl LiveClusterArgs {
 
     /// The settings of `--config` and `--from-env`.
     fn import_settings(&self, variables: &BTreeMap<String, String>) -> Result<BrokerSettings, CliError> {
-        let (mut settings, files) = (BrokerSettings::default(), ContainerFiles::default());
+        let mut settings = BrokerSettings::default();
+        let files = ContainerFiles::default();
         if let Some(path) = self.config.clone().or_else(|| files.mounted_properties().filter(|_| self.from_env)) {
             // A missing file has an exit code of its own.
             input::open(&path)?;
@@ -227,7 +228,10 @@ impl LiveClusterArgs {
         })?;
         let ComposeCluster { settings, topics, registry, taken, controllers, left_out, other_service } = cluster;
         options.controllers_notice = controllers;
-        (options.topics, options.registry, options.notices, options.warnings) = (topics, registry, taken, left_out);
+        options.topics = topics;
+        options.registry = registry;
+        options.notices = taken;
+        options.warnings = left_out;
         if options.data_location != DataDirLocation::Default {
             return Ok((settings, None));
         }
@@ -260,7 +264,8 @@ impl LiveClusterArgs {
 
     /// Builds the cluster options; fails if they contradict each other.
     pub(crate) fn build_options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
-        let (variables, mut options) = (process_variables(), self.own_options(demo_load));
+        let variables = process_variables();
+        let mut options = self.own_options(demo_load);
         let (imported, project_folder) = if self.compose.is_empty() {
             options.warnings.extend(server_config::unused_variables_warning(&variables).filter(|_| !self.from_env));
             (self.import_settings(&variables)?, None)

@@ -261,7 +261,8 @@ mod tests {
 
     #[test]
     fn other_machines_need_a_token_that_is_shown_nowhere() {
-        let (everywhere, token) = (SocketAddr::from(([0, 0, 0, 0], 9308)), Secret::from("hunter2"));
+        let everywhere = SocketAddr::from(([0, 0, 0, 0], 9308));
+        let token = Secret::from("hunter2");
         assert!(matches!(
             require_token_unless_loopback(everywhere, None),
             Err(CliError { status: ExitStatus::Usage, .. })

@@ -50,7 +50,8 @@ pub(crate) fn with_seed(lesson: Lesson, seed: Option<u64>) -> Result<Lesson, Cli
 /// # Errors
 /// If the input ends before it is solved.
 pub(crate) fn play_in_line_mode(incident: Lesson) -> CliResult {
-    let (mut sim, mut printer) = (build_interactive_sim(Arc::new(incident)), IncidentPrinter::default());
+    let mut sim = build_interactive_sim(Arc::new(incident));
+    let mut printer = IncidentPrinter::default();
     let mut view = print_page(&mut sim, &mut printer)?;
     output::print_text(INSTRUCTIONS)?;
     while view.conceals_cause() {
@@ -155,7 +156,8 @@ pub(crate) fn start_on_live_cluster(
         cluster.set_workload_user("app").map_err(CliError::failed)?;
     }
     output::print_notice("kafkarium: the incident starts, which takes up to half a minute");
-    let (mut host, (sender, started)) = (LiveLessonHost::new(cluster.clone()), mpsc::channel());
+    let mut host = LiveLessonHost::new(cluster.clone());
+    let (sender, started) = mpsc::channel();
     let starting = player.clone();
     std::thread::Builder::new()
         .name("incident".to_owned())
@@ -176,8 +178,8 @@ pub(crate) fn start_on_live_cluster(
 /// Prints the symptom, and how the class and the teacher continue, for a cluster without a console.
 pub(crate) fn announce(incident: &Lesson, cluster: &LiveCluster) {
     let symptom = incident.scenes[0].paragraphs().map(|text| format_lesson_part(&ShownLessonPart::Text(text.clone())));
-    let (name, seed) =
-        (if kafkarium_lessons::is_builtin(incident) { &incident.name } else { &incident.file }, incident.seed);
+    let name = if kafkarium_lessons::is_builtin(incident) { &incident.name } else { &incident.file };
+    let seed = incident.seed;
     output::print_notice(&format!(
         "\n{}\n\n{}\nThe class attaches with `kafkarium attach -b {}`.\n\
          `kafkarium handout {name} --seed {seed}` has the hints and the solution.\n\

@@ -185,7 +185,8 @@ impl InitFile {
         shutdown: &AtomicBool,
     ) -> io::Result<Option<(ExitStatus, String)>> {
         // Files without a name, so that neither side blocks on a pipe.
-        let (mut stdin, mut printed) = (tempfile::tempfile()?, tempfile::tempfile()?);
+        let mut stdin = tempfile::tempfile()?;
+        let mut printed = tempfile::tempfile()?;
         stdin.write_all(command.input.as_bytes())?;
         stdin.rewind()?;
         let mut process = Command::new(own_program()?);
@@ -251,7 +252,8 @@ impl InitTarget {
 }
 
 fn parse_commands(text: &str) -> Result<Vec<InitCommand>, String> {
-    let (mut lines, mut commands) = ((1..).zip(text.lines()), Vec::new());
+    let mut lines = (1..).zip(text.lines());
+    let mut commands = Vec::new();
     while let Some((line, first)) = lines.next() {
         let invalid = |reason: String| format!("line {line}: {reason}");
         let mut whole = first.to_owned();

@@ -43,7 +43,8 @@ pub(crate) fn search_mutants(
 ) -> Result<Vec<MutantSearchResult>, CliError> {
     // A failed assertion of the engine is one more way to find a mutant, and need not be printed.
     std::panic::set_hook(Box::new(|_| {}));
-    let (next, done) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
+    let next = AtomicUsize::new(0);
+    let done = Mutex::new(Vec::new());
     let worker = || -> CliResult {
         while let Some(mutant) = selected.get(next.fetch_add(1, Ordering::Relaxed)) {
             let started_at = Instant::now();
@@ -80,7 +81,9 @@ pub(crate) fn check_all_found(results: &[MutantSearchResult]) -> CliResult {
 }
 
 fn print_result(result: &MutantSearchResult, started_at: Instant) -> CliResult {
-    let (name, seeds, seconds) = (result.mutant.name(), result.seeds, started_at.elapsed().as_secs_f64());
+    let name = result.mutant.name();
+    let seeds = result.seeds;
+    let seconds = started_at.elapsed().as_secs_f64();
     let others = if result.other_violations.is_empty() {
         String::new()
     } else {

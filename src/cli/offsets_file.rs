@@ -112,8 +112,11 @@ fn parse_row<'a>(
 
 fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
     let mut rows = CsvRowReader::open(input, None, MixedCsvSeparatorPolicy::UseMostFrequent)?;
-    let (mut offsets, mut others) = (Offsets::new(), None);
-    let (mut row, mut is_first, mut columns) = (ByteRecord::new(), true, None);
+    let mut offsets = Offsets::new();
+    let mut others = None;
+    let mut row = ByteRecord::new();
+    let mut is_first = true;
+    let mut columns = None;
     while let Some(line) = rows.read_row(&mut row)? {
         let at_line = |reason: String| format!("line {line}: {reason}");
         let cells = row.iter().map(kafkarium_text::decode_utf8).collect::<Result<Vec<&str>, String>>();

@@ -253,7 +253,9 @@ impl PlayLessonArgs {
 
     /// Tests an incident with each seed, and prints whether it holds.
     fn check_incident(&self, incident: &Lesson) -> Result<bool, CliError> {
-        let (first, started_at, mut shortcuts) = (self.seed.unwrap_or(1), Instant::now(), 0);
+        let first = self.seed.unwrap_or(1);
+        let started_at = Instant::now();
+        let mut shortcuts = 0;
         for seed in (0..self.seeds).map(|offset| first.wrapping_add(offset.into())) {
             let varied = Arc::new(incident::with_seed(incident.clone(), Some(seed))?);
             let player = IncidentPlayer::new(&varied).expect("the caller has an incident");
@@ -264,7 +266,8 @@ impl PlayLessonArgs {
                 }
             }
         }
-        let (seeds, took) = (format_counted_noun(self.seeds.into(), "seed"), started_at.elapsed().as_secs_f64());
+        let seeds = format_counted_noun(self.seeds.into(), "seed");
+        let took = started_at.elapsed().as_secs_f64();
         let refused = if shortcuts > 0 { format!(", {shortcuts} shortcuts refused") } else { String::new() };
         output::print_text(&format!("ok  {:<28} an incident, {seeds} in {took:.2} s{refused}", incident.name))
             .map(|()| true)
@@ -273,7 +276,8 @@ impl PlayLessonArgs {
     /// Checks whether every lesson holds.
     fn check_lessons(&self, lessons: Vec<Lesson>) -> CliResult {
         let started_at = Instant::now();
-        let (mut passed, mut failed) = (0, 0);
+        let mut passed = 0;
+        let mut failed = 0;
         for lesson in lessons.into_iter().filter(|lesson| !self.live || lesson.is_live || lesson.incident.is_some()) {
             let holds = match lesson.incident {
                 Some(_) => self.check_incident(&lesson)?,
@@ -292,7 +296,10 @@ impl PlayLessonArgs {
 
     /// Checks every lesson that can run on an attached cluster.
     fn check_lessons_attached(&self, lessons: Vec<Lesson>) -> CliResult {
-        let (started_at, mut skipped, mut passed, mut failed) = (Instant::now(), 0, 0, 0);
+        let started_at = Instant::now();
+        let mut skipped = 0;
+        let mut passed = 0;
+        let mut failed = 0;
         let mut skip = |lesson: &Lesson, reason: &str| {
             skipped += 1;
             output::print_text(&format!("--  {:<28} {reason}", lesson.name))
@@ -413,13 +420,15 @@ impl Drop for LessonClusterHandle {
 
 /// Plays a lesson, and prints whether it holds.
 fn check_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> Result<bool, CliError> {
-    let (name, started_at) = (lesson.name.clone(), Instant::now());
+    let name = lesson.name.clone();
+    let started_at = Instant::now();
     let mut player = LessonPlayer::new(Arc::new(lesson));
     let mismatch = play_to_end(&mut player, host, |_| Ok(()))?;
     let text = match &mismatch {
         None => {
             let (_, steps) = player.progress();
-            let (passed, took) = (host.elapsed().as_secs_f64(), started_at.elapsed().as_secs_f64());
+            let passed = host.elapsed().as_secs_f64();
+            let took = started_at.elapsed().as_secs_f64();
             format!("ok  {name:<28} {steps:>3} steps, {passed:>6.1} s of cluster time in {took:.2} s")
         }
         Some(mismatch) => format!("NO  {name}\n{mismatch}"),

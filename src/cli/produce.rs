@@ -282,7 +282,8 @@ impl ProduceArgs {
 
     /// Fails if an option has no effect with the other options.
     fn validate(&self) -> CliResult {
-        let (is_text, is_csv) = (self.format == ProduceInputFormat::Text, self.format == ProduceInputFormat::Csv);
+        let is_text = self.format == ProduceInputFormat::Text;
+        let is_csv = self.format == ProduceInputFormat::Csv;
         let unused = [
             (
                 "--key-separator",
@@ -378,7 +379,8 @@ impl ProduceArgs {
         let config = ConnectionConfig { on_stall: None, ..self.cluster.connection_config()? };
         let mut driver = TcpClientDriver::from_config(Producer::new(self.producer_options()), config);
         let mut stats = ProduceCommandProgress::default();
-        let (started_at, mut progress) = (Instant::now(), CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL));
+        let started_at = Instant::now();
+        let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
         // The progress line would erase what a person types.
         let is_typed =
             matches!(source, ProduceInputSource::Lines(_)) && self.input_file().is_none() && io::stdin().is_terminal();
@@ -541,7 +543,8 @@ impl ProduceArgs {
 
     fn report_stall(&self, cause: Option<&str>) {
         let cause = cause.map(|reason| format!(" ({reason})")).unwrap_or_default();
-        let (waited, limit) = (STALL_TIMEOUT.as_secs(), humantime::format_duration(self.timeout));
+        let waited = STALL_TIMEOUT.as_secs();
+        let limit = humantime::format_duration(self.timeout);
         output::print_notice(&format!(
             "Not acknowledged for {waited} s{cause}. A record is tried again for {limit}: --within"
         ));
@@ -621,7 +624,9 @@ fn read_records(input: impl Read + Send + 'static, parser: &InputRecordParser, s
 
 fn read_lines(input: impl Read, parser: &InputRecordParser, send: &RecordChannel) -> CliResult {
     let mut input = BufReader::with_capacity(1 << 16, input);
-    let (mut line, mut record, mut early) = (Vec::new(), 0, 0_u64);
+    let mut line = Vec::new();
+    let mut record = 0;
+    let mut early = 0_u64;
     for number in 1_u64.. {
         line.clear();
         let wrong = |reason| CliError::failed(format!("line {number}: {reason}"));

@@ -165,7 +165,8 @@ fn min_batch_size(record: &ProducerRecord) -> usize {
 
 /// The error of the JSON parser, without its own line numbers.
 fn format_json_error(error: &serde_json::Error) -> String {
-    let (line, column) = (error.line(), error.column());
+    let line = error.line();
+    let column = error.column();
     let message = error.to_string();
     let message = message.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&message);
     if column > 0 { format!("{message} (character {column})") } else { message.to_owned() }
@@ -299,7 +300,8 @@ pub(crate) fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSche
         "timestamp": record.record.timestamp, "leader_epoch": record.leader_epoch,
     });
     for (part, bytes) in [(KeyOrValue::Key, &record.record.key), (KeyOrValue::Value, &record.record.value)] {
-        let (name, bytes) = (part.name(), bytes.as_deref());
+        let name = part.name();
+        let bytes = bytes.as_deref();
         let id_header = wire::id_header(&record.record.headers, part);
         let text = match schemas
             .zip(bytes)
@@ -430,7 +432,8 @@ mod tests {
             expand_template.parse_line(b"%n", 7, 5).map(|record| (record.key, record.value)),
             Ok((bytes("k7"), bytes("%n")))
         );
-        let (null, key_separator) = (Some("NULL".to_owned()), Some(":".to_owned()));
+        let null = Some("NULL".to_owned());
+        let key_separator = Some(":".to_owned());
         let marked = InputRecordParser { null, key_separator, ..parser(ProduceInputFormat::Text) };
         let read = |line: &[u8]| marked.parse_line(line, 0, 5).map(|record| (record.key, record.value));
         assert_eq!(read(b"alice:NULL"), Ok((bytes("alice"), None)));

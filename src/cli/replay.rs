@@ -108,8 +108,10 @@ impl SimReplayArgs {
             return Err(CliError::usage("a link names its cluster and its moment: it takes no options for them"));
         }
         let link: RunLink = text.parse().map_err(CliError::usage)?;
-        let (warning, is_lesson) = (link.version_warning(), link.origin.is_lesson());
-        let (repro_command, screen_name) = (format!("kafkarium replay '{link}'"), link.screen.clone());
+        let warning = link.version_warning();
+        let is_lesson = link.origin.is_lesson();
+        let repro_command = format!("kafkarium replay '{link}'");
+        let screen_name = link.screen.clone();
         let mut sim = RunLinkReplay::new(link).finish();
         if let Some(warning) = warning {
             output::print_notice(&format!("kafkarium: {warning}"));

@@ -117,7 +117,8 @@ impl DeadLetterResendArgs {
         let list_offsets = |which| {
             topic_copy::list_offsets(&names, which, &mut self.cluster.open_transport()?).map_err(CliError::failed)
         };
-        let (starts, ends) = (list_offsets(OffsetSpec::Earliest)?, list_offsets(OffsetSpec::LastStable)?);
+        let starts = list_offsets(OffsetSpec::Earliest)?;
+        let ends = list_offsets(OffsetSpec::LastStable)?;
         let partitions: Vec<TopicPartition> = starts.keys().cloned().collect();
         let committed = offsets::fetch_stable_offsets(&self.group, &partitions, &mut self.cluster.open_transport()?)
             .map_err(CliError::failed)?;

@@ -96,7 +96,8 @@ impl SchemaFileArgs {
     /// # Errors
     /// If one cannot be used, or two are for the same records.
     pub(crate) fn load(&self) -> Result<Vec<TopicSchemaFile>, CliError> {
-        let (folders, mut files) = (self.schema_path.folders()?, Vec::new());
+        let folders = self.schema_path.folders()?;
+        let mut files = Vec::new();
         for (part, args) in [(KeyOrValue::Value, &self.schema_file), (KeyOrValue::Key, &self.key_schema_file)] {
             for (index, SchemaFileArg { topics, path, message }) in args.iter().enumerate() {
                 if args[..index].iter().any(|earlier| earlier.topics == *topics) {
@@ -118,7 +119,8 @@ impl SchemaFileArgs {
         let files = self.load()?;
         for (part, args) in [(KeyOrValue::Value, &self.schema_file), (KeyOrValue::Key, &self.key_schema_file)] {
             if let Some(first) = args.first().filter(|_| !files.iter().any(|file| file.applies_to(topic, part))) {
-                let (part, topics) = (part.name(), &first.topics);
+                let part = part.name();
+                let topics = &first.topics;
                 return Err(CliError::usage(format!(
                     "the schema file for {part}s is for {topics}, and not for {topic}"
                 )));

@@ -131,7 +131,8 @@ pub(crate) fn start_cluster(
     let init_file = args.init.as_deref().map(InitFile::read).transpose()?;
     let needs_initialization = args.has_project(&options) || options.is_secure || !options.users.is_empty();
     options.holds_clients = needs_initialization;
-    let (imported, keeps_data) = (options.registry.clone(), options.durability != Durability::Memory);
+    let imported = options.registry.clone();
+    let keeps_data = options.durability != Durability::Memory;
     let level = imported.as_ref().and_then(|registry| CompatibilityLevel::from_name(registry.compatibility.as_ref()?));
     let listener = args.http.bind()?;
     let registry_listener = args.registry.bind(&args.http, imported.map(|registry| registry.port))?;
@@ -188,7 +189,8 @@ pub(crate) fn bind_control_socket(
 /// # Errors
 /// Why they cannot start, with what the user can do.
 pub(crate) fn start_brokers(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, CliError> {
-    let (has_configured_listeners, is_of_compose) = (options.has_configured_listeners, !options.broker_ids.is_empty());
+    let has_configured_listeners = options.has_configured_listeners;
+    let is_of_compose = !options.broker_ids.is_empty();
     LiveCluster::start(options, data).map_err(|error| to_cli_error(error, has_configured_listeners, is_of_compose))
 }
 
@@ -309,7 +311,8 @@ pub(crate) fn with_start_notice<T>(cluster: &LiveCluster, wait: impl FnOnce() ->
 
 /// Waits until the cluster is ready or has to stop, and prints events meanwhile.
 fn await_ready(cluster: &LiveCluster, printer: &mut EventPrinter, shutdown: &AtomicBool) -> CliResult {
-    let (mut until, mut version) = (Instant::now() + READY_TIMEOUT, 0);
+    let mut until = Instant::now() + READY_TIMEOUT;
+    let mut version = 0;
     loop {
         let ready = cluster.wait_ready(POLL_INTERVAL);
         if cluster.poll_startup_progress(&mut version) {

@@ -138,7 +138,8 @@ impl SimArgs {
             return self.shrink_and_save_plan(file, None);
         };
         output::print_text(&format!("{text}{failure}"))?;
-        let (path, flags) = (path.display(), self.world.to_flags());
+        let path = path.display();
+        let flags = self.world.to_flags();
         output::print_text(&format!("look at it: kafkarium replay --plan {path}{flags} --at violation"))?;
         self.shrink_and_save_plan(file, Some(failure.violation.rule))?;
         Err(CliError::failed(format!("{path}: {} is broken", failure.violation.rule)))
@@ -151,7 +152,8 @@ impl SimArgs {
             let fails = |plan: &_| shrink::find_broken_rule(file.options, plan) == Some(rule);
             let started_at = Instant::now();
             let (small, tries) = shrink::shrink(&file.plan, SHRINK_TRIES_MAX, fails);
-            let (before, after) = (file.plan.faults.len(), small.faults.len());
+            let before = file.plan.faults.len();
+            let after = small.faults.len();
             let seconds = started_at.elapsed().as_secs_f64();
             file.plan = small;
             let message = format!("{after} of {before} faults are needed ({tries} runs, {seconds:.1} s):\n");
@@ -211,7 +213,10 @@ fn format_ledger_counts(report: &ledger::LedgerReport) -> String {
     let lost = match &report.lost {
         None => "none lost".to_owned(),
         Some(loss) => {
-            let (count, partition, first, last) = (loss.count, &loss.partition, loss.first_offset, loss.last_offset);
+            let count = loss.count;
+            let partition = &loss.partition;
+            let first = loss.first_offset;
+            let last = loss.last_offset;
             format!("{count} lost, in {partition} from offset {first} to {last}")
         }
     };
@@ -243,7 +248,8 @@ impl SimSummary {
         for (what, count) in &report.counts {
             *self.counts.entry(what).or_default() += count;
         }
-        let (seed, event_count) = (report.seed, report.trace_lines);
+        let seed = report.seed;
+        let event_count = report.trace_lines;
         if args.hashes || args.log {
             output::print_text(&format!("seed {seed} hash {:016x} happenings {event_count}", report.hash))?;
         }
@@ -268,7 +274,9 @@ impl SimSummary {
         let seconds = started_at.elapsed().as_secs_f64();
         let per_minute = f64::from(u32::try_from(self.done).unwrap_or(u32::MAX)) * 60.0 / seconds;
         let per_second = f64::from(u32::try_from(self.virtual_ms / 1_000).unwrap_or(u32::MAX)) / seconds;
-        let (done, acked, hash) = (self.done, self.acked, self.hash);
+        let done = self.done;
+        let acked = self.acked;
+        let hash = self.hash;
         let verdict = match self.failed.len() {
             0 => "every rule held".to_owned(),
             count => format!("{count} seeds failed: {:?}", self.failed),
@@ -291,7 +299,8 @@ fn run_seeds(args: &SimArgs) -> Result<SimSummary, CliError> {
     std::thread::scope(|scope| {
         let (sender, reports) = mpsc::channel();
         for _ in 0..args.thread_count().max(1) {
-            let (sender, next) = (sender.clone(), &next);
+            let sender = sender.clone();
+            let next = &next;
             scope.spawn(move || {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
@@ -309,7 +318,8 @@ fn run_seeds(args: &SimArgs) -> Result<SimSummary, CliError> {
             }
             summary.add_run(args, &report, is_deterministic)?;
             progress.print_if_due(|elapsed| {
-                let (done, failed) = (summary.done, summary.failed.len());
+                let done = summary.done;
+                let failed = summary.failed.len();
                 let left = count.saturating_sub(done) * elapsed.as_secs() / done.max(1);
                 format!("{done} of {count} seeds, {failed} failed, about {left} s to go")
             });

@@ -96,8 +96,10 @@ fn number_in(response: &Json, field: &str) -> i64 {
 
 /// `orders-value: version 2, id 7, AVRO`
 fn describe_version(version: &Json) -> String {
-    let (subject, kind) = (version.get_str("subject").unwrap_or_default(), version.get_str("schemaType"));
-    let (number, id) = (number_in(version, "version"), number_in(version, "id"));
+    let subject = version.get_str("subject").unwrap_or_default();
+    let kind = version.get_str("schemaType");
+    let number = number_in(version, "version");
+    let id = number_in(version, "id");
     format!("{subject}: version {number}, id {id}, {}", kind.unwrap_or(SchemaType::Avro.name()))
 }
 

@@ -105,7 +105,8 @@ impl ResentDeadLetterOffsets {
             return metadata.is_empty().then(|| ResentDeadLetterOffsets::all_before(before));
         };
         let number = |text: &str| i64::from_str_radix(text, 16).ok().filter(|number| *number >= 0);
-        let (mut end, mut ranges) = (before, Vec::new());
+        let mut end = before;
+        let mut ranges = Vec::new();
         for entry in metadata.split_whitespace() {
             let (gap, length) = entry.split_once(',')?;
             let first = end.checked_add(number(gap)?)?;
@@ -126,12 +127,14 @@ impl ResentDeadLetterOffsets {
 
     /// Adds a range of offsets that are processed or have no records.
     pub fn add_range(&mut self, first: i64, end: i64) {
-        let (mut first, mut end) = (first, end);
+        let mut first = first;
+        let mut end = end;
         // Those that it touches become one with it.
         self.ranges.retain(|range| {
             let is_apart = range.1 < first || range.0 > end;
             if !is_apart {
-                (first, end) = (first.min(range.0), end.max(range.1));
+                first = first.min(range.0);
+                end = end.max(range.1);
             }
             is_apart
         });
@@ -219,7 +222,8 @@ mod tests {
             before in 0..20_i64,
             ranges in proptest::collection::vec((0..80_i64, 0..6_i64), 0..20),
         ) {
-            let (mut done, mut plain) = (ResentDeadLetterOffsets::all_before(before), (0..before).collect::<BTreeSet<i64>>());
+            let mut done = ResentDeadLetterOffsets::all_before(before);
+            let mut plain = (0..before).collect::<BTreeSet<i64>>();
             for (first, length) in ranges {
                 done.add_range(first, first + length);
                 plain.extend(first..first + length);

@@ -104,7 +104,8 @@ impl<P> InFlightRequests<P> {
         purpose: Option<P>,
     ) {
         self.last_id += 1;
-        let (id, expects_response) = (self.last_id, purpose.is_some());
+        let id = self.last_id;
+        let expects_response = purpose.is_some();
         self.pending.extend(purpose.map(|purpose| (id, purpose)));
         output.requests.push(OutgoingClientRequest { id, to, request, timeout_ms, expects_response });
     }

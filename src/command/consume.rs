@@ -190,7 +190,8 @@ impl BackgroundConsumerSpec {
     /// The message after the consumer has started.
     pub fn started_message(&self) -> String {
         let group = self.consume.membership.group.as_deref().unwrap_or_default();
-        let (name, topic) = (&self.name, &self.consume.topic);
+        let name = &self.name;
+        let topic = &self.consume.topic;
         let kind = if self.consume.membership.protocol == GroupProtocolArg::Share { "share group" } else { "group" };
         format!("{name} reads {topic} in the {kind} {group}; `consume stop {name}` ends it")
     }

@@ -57,7 +57,8 @@ impl Decimal {
 
     /// Which of two is larger, to the last digit.
     pub fn compare(&self, other: &Decimal) -> Ordering {
-        let (one, two) = (self.split_digits(), other.split_digits());
+        let one = self.split_digits();
+        let two = other.split_digits();
         let signs = one.sign().cmp(&two.sign());
         if signs.is_ne() || one.sign() == 0 {
             return signs;
@@ -72,7 +73,8 @@ impl Decimal {
 
     /// Whether it is a whole multiple of another one. `None`: they have too many digits to say it for sure.
     pub fn is_multiple_of(&self, step: &Decimal) -> Option<bool> {
-        let (value, step) = (self.split_digits(), step.split_digits());
+        let value = self.split_digits();
+        let step = step.split_digits();
         let lowest = value.last_digit_exponent().min(step.last_digit_exponent());
         let scaled = |digits: &DecimalSignificantDigits<'_>| {
             let zeros = u32::try_from(digits.last_digit_exponent().checked_sub(lowest)?).ok()?;

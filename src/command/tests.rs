@@ -147,7 +147,10 @@ fn predicate_results_name_the_observed_value() {
             let phase = PredicateGroupState::Rebalancing;
             let committed = vec![(orders(0), 5)];
             let share_stats = Some(ShareRecordCounts { available: 3, acquired: 0, acknowledged: 9, archived: 1 });
-            let (members, generation, lag, is_share_group) = (2, Some(7), None, true);
+            let members = 2;
+            let generation = Some(7);
+            let lag = None;
+            let is_share_group = true;
             let values =
                 GroupPredicateValues { phase, members, generation, lag, committed, is_share_group, share_stats };
             (group == "app").then_some(values)
@@ -730,7 +733,8 @@ fn any_command() -> impl Strategy<Value = Command> {
         any_produce(),
         (any_name(), any_start_position(), partition_numbers, proptest::option::of(1..u64::MAX), any::<[bool; 2]>())
             .prop_map(|(topic, from, partition, max, [follow, read_committed])| {
-                let (membership, rack) = (GroupMembershipArgs::default(), follow.then(|| topic.clone()));
+                let membership = GroupMembershipArgs::default();
+                let rack = follow.then(|| topic.clone());
                 let condition = read_committed.then(|| format!("key = {topic}"));
                 let consume =
                     ConsumeOptions { topic, from, partition, condition, max, follow, read_committed, rack, membership };
@@ -738,8 +742,13 @@ fn any_command() -> impl Strategy<Value = Command> {
             }),
         (any_name(), any_membership(), proptest::option::of((any_name(), proptest::option::of(any_rate())))).prop_map(
             |(topic, membership, stays)| {
-                let (from, partition, read_committed) = (ConsumeStartPosition::Earliest, Vec::new(), stays.is_some());
-                let (condition, max, follow, rack) = (None, None, false, None);
+                let from = ConsumeStartPosition::Earliest;
+                let partition = Vec::new();
+                let read_committed = stays.is_some();
+                let condition = None;
+                let max = None;
+                let follow = false;
+                let rack = None;
                 let consume =
                     ConsumeOptions { topic, from, partition, condition, max, follow, read_committed, rack, membership };
                 Command::Consume(match stays.filter(|_| consume.membership.group.is_some()) {

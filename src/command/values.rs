@@ -155,7 +155,8 @@ impl RackBrokersArg {
         &self,
         brokers: impl Iterator<Item = (BrokerId, Option<&'a str>)>,
     ) -> Result<Vec<BrokerId>, String> {
-        let (rack, brokers) = (self.rack.as_str(), brokers.collect::<Vec<_>>());
+        let rack = self.rack.as_str();
+        let brokers = brokers.collect::<Vec<_>>();
         let racks: std::collections::BTreeSet<&str> = brokers.iter().filter_map(|(_, rack)| *rack).collect();
         if racks.is_empty() {
             return Err("the brokers have no racks: start the cluster with --racks a,b,c".to_owned());
@@ -408,7 +409,8 @@ fn parse_fixed_point(text: &str, places: usize) -> Option<u32> {
 /// Writes what [`parse_fixed_point`] reads, without needless zeros.
 fn format_fixed_point(value: u32, places: u32) -> String {
     let unit = 10_u32.pow(places);
-    let (integer, fraction) = (value / unit, value % unit);
+    let integer = value / unit;
+    let fraction = value % unit;
     let fraction = format!("{fraction:0>width$}", width = places as usize);
     let fraction = fraction.trim_end_matches('0');
     if fraction.is_empty() { integer.to_string() } else { format!("{integer}.{fraction}") }

@@ -22,7 +22,8 @@ pub(crate) fn compile_full_match(expression: &str) -> Result<Regex, String> {
 
 /// The expression with the text between `\Q` and `\E` (or the end) escaped, because the library does not know these.
 fn escape_literal_sections(expression: &str) -> String {
-    let (mut result, mut rest) = (String::with_capacity(expression.len()), expression);
+    let mut result = String::with_capacity(expression.len());
+    let mut rest = expression;
     while let Some(at) = rest.find('\\') {
         let (before, escaped) = rest.split_at(at);
         result.push_str(before);

@@ -323,7 +323,8 @@ impl<F: Fixture> TestCluster<F> {
 
     /// Ends a process; the disk keeps everything. The others see their connections reset.
     pub(crate) fn kill(&mut self, id: impl NodeId) {
-        let (peer, node) = (id.id(), self.node(id));
+        let peer = id.id();
+        let node = self.node(id);
         node.process = None;
         node.unpersisted_writes.clear();
         node.persisted_ops = node.harness.store.ops().len();
@@ -347,7 +348,9 @@ impl<F: Fixture> TestCluster<F> {
         assert!(!self.is_up(id));
         self.power_loss_after(id, 0);
         let node = self.node(id);
-        (node.persisted_ops, node.synced_ops, node.synced_end) = (0, 0, 0);
+        node.persisted_ops = 0;
+        node.synced_ops = 0;
+        node.synced_end = 0;
         node.directory = directory(id, node.incarnation);
     }
 
@@ -429,7 +432,8 @@ impl<F: Fixture> TestCluster<F> {
         let store = &node.harness.store;
         let end =
             || store.log_summaries().iter().find(|info| info.log == LogId::METADATA).map_or(0, |info| info.end_offset);
-        let (incarnation, ops) = (node.incarnation, store.ops().len());
+        let incarnation = node.incarnation;
+        let ops = store.ops().len();
         let write = UncommittedWrite { incarnation, seq, ops, synced_end: sync.then(end) };
         let Some(latency) = &mut self.latency else { return node.unpersisted_writes.push_back(write) };
         let delay_us = latency.rng.next_below(latency.persist_us.max(1));
@@ -452,7 +456,8 @@ impl<F: Fixture> TestCluster<F> {
         }
         node.persisted_ops = write.ops;
         if let Some(end) = write.synced_end {
-            (node.synced_ops, node.synced_end) = (write.ops, end);
+            node.synced_ops = write.ops;
+            node.synced_end = end;
         }
         self.input(id, Input::Persisted { seq: write.seq });
     }
@@ -533,7 +538,8 @@ impl<F: Fixture> TestCluster<F> {
 
     /// Passes a client's request to a broker, and runs nothing else. Returns the number of its response.
     pub(crate) fn submit(&mut self, to: impl NodeId, version: i16, request: Request) -> u64 {
-        let (token, client_id) = (RequestToken(self.headers.len() as u64), Some("client".to_owned()));
+        let token = RequestToken(self.headers.len() as u64);
+        let client_id = Some("client".to_owned());
         let header = RequestHeader { api: request.api(), version, correlation_id: 1, client_id, client_host: None };
         self.headers.push(header.clone());
         let error = self.injected.take_if(|(api, _)| *api == header.api).map(|(_, error)| error);

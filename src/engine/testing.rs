@@ -154,7 +154,8 @@ impl LogReader for MemoryStore {
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
-        let (id, log) = (log, self.readable_log(log)?);
+        let id = log;
+        let log = self.readable_log(log)?;
         let mut size = 0;
         let mut found = Vec::new();
         for batch in &log.batches[log.position(from)..] {
@@ -178,7 +179,8 @@ impl LogReader for MemoryStore {
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), LogReadError> {
-        let (id, log) = (log, self.readable_log(log)?);
+        let id = log;
+        let log = self.readable_log(log)?;
         for batch in &log.batches[log.position(from)..] {
             if self.are_headers_damaged {
                 self.check_damage(id, &batch.header)?;
@@ -248,7 +250,8 @@ impl LogStore for MemoryStore {
             StorageOp::Reset { log, offset } => {
                 let log = self.log_mut(log);
                 log.batches.clear();
-                (log.info.start_offset, log.info.end_offset) = (offset, offset);
+                log.info.start_offset = offset;
+                log.info.end_offset = offset;
             }
             StorageOp::PutMeta { key, value } => {
                 self.meta.insert(key, value);

@@ -69,7 +69,8 @@ impl fmt::Display for Instant {
 
 /// A duration for people: `500 ms`, `2.5 s`, `10 s`, `1 m 30 s`, `12 h`. Minutes have no fractions of a second, hours no seconds.
 pub fn format_duration(milliseconds: u64) -> String {
-    let (seconds, rest) = (milliseconds / 1_000, milliseconds % 1_000);
+    let seconds = milliseconds / 1_000;
+    let rest = milliseconds % 1_000;
     if seconds == 0 {
         return format!("{rest} ms");
     }

@@ -347,7 +347,8 @@ mod tests {
 
     #[test]
     fn order_is_kept_when_a_delay_ends() {
-        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        let mut links = LinkFaultTable::default();
+        let mut rng = Prng::new(1);
         assert!(links.are_all_links_healthy(at(0)));
         links.set_faults(LINK, LinkFaults { delay: Duration::from_millis(50), ..LinkFaults::default() });
         assert_eq!(
@@ -366,7 +367,8 @@ mod tests {
 
     #[test]
     fn a_link_that_is_held_for_long_loses_its_oldest_messages() {
-        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        let mut links = LinkFaultTable::default();
+        let mut rng = Prng::new(1);
         links.set_faults(LINK, LinkFaults { is_held: true, ..LinkFaults::default() });
         for n in 0..HELD_MAX as u64 + 2 {
             links.decide_delivery(LINK, message(n), at(0), &mut rng);
@@ -377,7 +379,8 @@ mod tests {
 
     #[test]
     fn what_is_held_comes_out_in_order_and_a_cut_loses_it() {
-        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        let mut links = LinkFaultTable::default();
+        let mut rng = Prng::new(1);
         links.set_faults(LINK, LinkFaults { is_held: true, ..LinkFaults::default() });
         for n in 0..2 {
             assert_eq!(links.decide_delivery(LINK, message(n), at(0), &mut rng), LinkDeliveryDecision::Held);
@@ -453,7 +456,8 @@ mod tests {
 
     #[test]
     fn clients_frames_come_late_and_none_is_lost() {
-        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        let mut links = LinkFaultTable::default();
+        let mut rng = Prng::new(1);
         let link = (CLIENTS, BrokerId(1));
         assert_eq!(links.reserve_arrival(link, 1_000, at(5), &mut rng), at(5));
         links.set_faults(link, LinkFaults { loss_per_million: 1_000_000, ..LinkFaults::default() });
@@ -466,7 +470,8 @@ mod tests {
 
     #[test]
     fn a_reordered_message_delays_no_other() {
-        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        let mut links = LinkFaultTable::default();
+        let mut rng = Prng::new(1);
         links.set_faults(LINK, LinkFaults { reordered_per_million: 1_000_000, ..LinkFaults::default() });
         let LinkDeliveryDecision::Overtaken(late, first) = links.decide_delivery(LINK, message(1), at(0), &mut rng)
         else {
@@ -483,7 +488,8 @@ mod tests {
 
     #[test]
     fn a_throttle_spaces_messages() {
-        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
+        let mut links = LinkFaultTable::default();
+        let mut rng = Prng::new(1);
         links.set_faults(LINK, LinkFaults { bytes_per_s: Some(1_000), ..LinkFaults::default() });
         assert_eq!(
             links.decide_delivery(LINK, message(1), at(0), &mut rng),

@@ -144,7 +144,8 @@ impl EventBroadcaster {
     /// Parses the id of an event; an id of another run is before all events.
     pub(super) fn parse_event_id(&self, id: &str) -> Option<EventStreamStart> {
         let (run, number) = id.trim().split_once('-')?;
-        let (run, number) = (u64::from_str_radix(run, 16).ok()?, number.parse().ok()?);
+        let run = u64::from_str_radix(run, 16).ok()?;
+        let number = number.parse().ok()?;
         Some(EventStreamStart::After(if run == self.run_id { number } else { 0 }))
     }
 
@@ -162,7 +163,8 @@ impl EventBroadcaster {
     pub(super) async fn poll_cluster(self: Arc<Self>, api: Arc<dyn ClusterApi>) {
         let mut last = 0;
         loop {
-            let (cluster, started) = (Arc::clone(&api), Instant::now());
+            let cluster = Arc::clone(&api);
+            let started = Instant::now();
             let Ok(page) = tokio::task::spawn_blocking(move || cluster.events_after(last, POLL_TIMEOUT)).await else {
                 return;
             };

@@ -546,7 +546,8 @@ mod tests {
 
     #[test]
     fn the_page_is_valid_for_prometheus_with_any_group_name() {
-        let (report, mut watermarks) = (report(), WatermarkHistory::default());
+        let report = report();
+        let mut watermarks = WatermarkHistory::default();
         watermarks.record(&report);
         let page = render_page(&report, &watermarks);
         let group = r#"{consumergroup="a \"quoted\"\\\ngroup",partition="0",topic="orders"} 6"#;

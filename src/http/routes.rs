@@ -186,7 +186,9 @@ async fn get_ledger(
     let is_wanted = |one: &TopicLedger| topic.is_none_or(|topic| topic == one.topic);
     let topics = topics.map(|topics| topics.into_iter().filter(is_wanted).collect::<Vec<_>>());
     let sum = |of: fn(&TopicLedger) -> u64| topics.as_ref().map(|topics| topics.iter().map(of).sum());
-    let (acked, lost, unchecked) = (sum(|one| one.acked), sum(|one| one.lost), sum(|one| one.unchecked));
+    let acked = sum(|one| one.acked);
+    let lost = sum(|one| one.lost);
+    let unchecked = sum(|one| one.unchecked);
     Ok(Json(LedgerResponse { acked, lost, unchecked, topics, own }))
 }
 

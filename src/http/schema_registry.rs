@@ -186,8 +186,8 @@ fn list_subjects(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
 }
 
 fn lookup_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    let (subject, registration) =
-        (request.subject(), RegisterSchemaRequest::from_json(&request.json_body()?, request.bool_param("normalize"))?);
+    let subject = request.subject();
+    let registration = RegisterSchemaRequest::from_json(&request.json_body()?, request.bool_param("normalize"))?;
     registry.query(|state| {
         state.versions(subject, request.deleted_filter())?;
         let sorts = registration.normalize || state.effective_config(subject).normalize;
@@ -277,7 +277,8 @@ fn delete_version(registry: &SchemaRegistry, request: &SchemaRegistryRequest) ->
 }
 
 fn list_schemas(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    let (deleted, prefix) = (request.deleted_filter(), request.subject_prefix());
+    let deleted = request.deleted_filter();
+    let prefix = request.subject_prefix();
     registry.query(|state| {
         let mut found = Vec::new();
         for subject in state.subjects_with_prefix(prefix, deleted) {
@@ -358,13 +359,11 @@ fn check_compatibility(registry: &SchemaRegistry, request: &SchemaRegistryReques
         let new = state.parse_and_canonicalize(&mut registration.source, registration.normalize)?;
         state.find_incompatibilities(subject, &new, only)
     });
-    let (is_verbose, against) = (
-        request.bool_param("verbose"),
-        match against {
-            Err(error) if error.code == 42201 && request.bool_param("verbose") => vec![error.message],
-            against => against?,
-        },
-    );
+    let is_verbose = request.bool_param("verbose");
+    let against = match against {
+        Err(error) if error.code == 42201 && request.bool_param("verbose") => vec![error.message],
+        against => against?,
+    };
     let mut fields = vec![("is_compatible".to_owned(), Json::from(against.is_empty()))];
     if is_verbose {
         fields.push(("messages".to_owned(), Json::from_items(against)));
@@ -385,7 +384,8 @@ fn config_json(name: &str, config: SubjectConfig) -> Json {
 }
 
 fn get_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    let (subject, or_all) = (request.subject(), request.bool_param("defaultToGlobal"));
+    let subject = request.subject();
+    let or_all = request.bool_param("defaultToGlobal");
     registry.query(|state| {
         let own = state.explicit_config(subject);
         if own.is_none() && !or_all && !subject.is_empty() {

@@ -172,7 +172,8 @@ async fn accept_connections(listener: &tokio::net::TcpListener, acceptor: &HttpA
             continue;
         };
         let Ok(permit) = Arc::clone(&acceptor.permits).try_acquire_owned() else { continue };
-        let (router, tls) = (acceptor.router.clone(), acceptor.tls.clone());
+        let router = acceptor.router.clone();
+        let tls = acceptor.tls.clone();
         tokio::spawn(async move {
             let _permit = permit;
             let _ = stream.set_nodelay(true);
@@ -201,7 +202,8 @@ async fn serve_report_requests(api: Arc<dyn ClusterApi>, mut requests: mpsc::Rec
     let mut waiting = Vec::new();
     while requests.recv_many(&mut waiting, REPORT_REQUESTS_MAX).await > 0 {
         while let Some((scope, _)) = waiting.first() {
-            let (api, scope) = (Arc::clone(&api), scope.clone());
+            let api = Arc::clone(&api);
+            let scope = scope.clone();
             let same = waiting.extract_if(.., |(requested, _)| *requested == scope);
             let same: Vec<_> = same.map(|(_, sender)| sender).collect();
             // After a panic waiting requests get no response, and the next one starts a new thread.

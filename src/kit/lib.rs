@@ -270,7 +270,8 @@ impl Builder {
         // The test needs none, and the path of its folder may be too long for one.
         let control = ControlSocketServer::bind(&socket, live.control_socket_api()).ok();
         let start_event = live.events_after(0).0.last().map_or(0, |event| event.number);
-        let (bootstrap, api) = (live.bootstrap_servers(), live.api_with_recording());
+        let bootstrap = live.bootstrap_servers();
+        let api = live.api_with_recording();
         let running = Some(RunningCluster { control, schema_registry, api, live });
         Ok(Cluster {
             bootstrap,
@@ -294,7 +295,8 @@ impl Cluster {
 
     /// Returns the default options, to change them before the start.
     pub fn builder() -> Builder {
-        let (data_location, durability) = (DataDirLocation::Ephemeral, Durability::Memory);
+        let data_location = DataDirLocation::Ephemeral;
+        let durability = Durability::Memory;
         Builder {
             options: ClusterOptions { first_port: 0, data_location, durability, ..ClusterOptions::default() },
             has_schema_registry: false,
@@ -407,7 +409,8 @@ impl Cluster {
         let seed = seed.into().unwrap_or_else(|| RandomState::new().hash_one(self.start_event) % RANDOM_SEED_MAX);
         self.seeds.lock().unwrap_or_else(PoisonError::into_inner).push(seed);
         let line = format!("chaos --seed {seed} --for {CHAOS_MAX}");
-        let (live, command) = (self.running_cluster().live.clone(), parse_line(&line).expect("a line of ours"));
+        let live = self.running_cluster().live.clone();
+        let command = parse_line(&line).expect("a line of ours");
         Chaos { cluster: self, line, chaos_thread: Some(thread::spawn(move || live.execute(command))) }
     }
 

@@ -118,7 +118,8 @@ fn external_topic_create_commands(
         TopicCommand::Create { name, .. } => Some(name.clone()),
         _ => None,
     };
-    let (mut known, mut needed) = (BTreeSet::new(), Vec::new());
+    let mut known = BTreeSet::new();
+    let mut needed = Vec::new();
     for command in entries.iter().map(|entry| &entry.command) {
         match command {
             Command::Topic(create @ TopicCommand::Create { .. }) => known.extend(name_of(create)),
@@ -212,7 +213,8 @@ pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Resul
 pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
     let all = &history.entries;
     let since = &all[lesson_start_index(all).unwrap_or(0)..];
-    let (mut duration, mut until) = (Duration::ZERO, None);
+    let mut duration = Duration::ZERO;
+    let mut until = None;
     let from_fault = since.iter().skip_while(|entry| command_role(&entry.command) != HistoryCommandKind::Fault);
     for entry in from_fault.filter(|entry| command_role(&entry.command) != HistoryCommandKind::Ignored) {
         duration += round_pause(entry.started_at.saturating_sub(until.unwrap_or(entry.started_at)));
@@ -223,11 +225,10 @@ pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
 }
 
 fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str) -> String {
-    let (title, seed) = (capitalize(&name.replace(['-', '_'], " ")), history.seed.unwrap_or(1));
-    let (brokers, live) = (
-        format_counted_noun(history.brokers.into(), "broker"),
-        if history.seed.is_none() { "live: true\n" } else { "" },
-    );
+    let title = capitalize(&name.replace(['-', '_'], " "));
+    let seed = history.seed.unwrap_or(1);
+    let brokers = format_counted_noun(history.brokers.into(), "broker");
+    let live = if history.seed.is_none() { "live: true\n" } else { "" };
     let controllers = match history.dedicated_controllers {
         0 => String::new(),
         count => format!("dedicated-controllers: {count}\n"),

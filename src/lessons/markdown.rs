@@ -264,7 +264,9 @@ impl MarkdownReader {
 
     /// Adds HTML as text, as in `<topic>`, without its comments.
     fn push_html(&mut self, html: &str) -> Result<(), ErrorAtLine> {
-        let (mut text, mut rest, mut line) = (String::new(), html, self.line);
+        let mut text = String::new();
+        let mut rest = html;
+        let mut line = self.line;
         // The hyphens of `<!-->` both begin and end it.
         while let Some(start) = rest.find("<!--")
             && let Some((comment, after)) = rest[start + "<!".len()..].split_once("-->")
@@ -301,7 +303,8 @@ impl MarkdownReader {
 
     /// The open paragraph. Text starts one, since the items of a tight list have no tag for it.
     fn open_paragraph(&mut self) -> &mut Paragraph {
-        let (line, containers) = (self.line, &self.containers);
+        let line = self.line;
+        let containers = &self.containers;
         self.paragraph.get_or_insert_with(|| Paragraph { line, containers: containers.clone(), ..Paragraph::default() })
     }
 
@@ -392,7 +395,8 @@ impl MarkdownReader {
 
 /// Whether a word is a name in any case, with an ending, or with a typing error or two.
 fn is_near(word: &str, name: &str) -> bool {
-    let (word, name) = (word.to_lowercase(), name.to_lowercase());
+    let word = word.to_lowercase();
+    let name = name.to_lowercase();
     word.starts_with(&name) || strsim::osa_distance(&word, &name) <= (name.len() / 3).min(2)
 }
 

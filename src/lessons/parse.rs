@@ -115,7 +115,8 @@ fn parse_with_seed(
         header().filter_map(move |(line, number)| Some((line.trim().strip_prefix(key)?.trim(), number)))
     };
     let seed = seed.or_else(|| field("seed:").last()?.0.parse().ok());
-    let (mut random, mut variables) = (Prng::new(seed.unwrap_or(lesson.seed)), Vec::new());
+    let mut random = Prng::new(seed.unwrap_or(lesson.seed));
+    let mut variables = Vec::new();
     for (line, number) in field("vary:") {
         variables.extend(draw_variables(line, &mut random).map_err(|reason| error_at(number, reason))?);
     }
@@ -197,7 +198,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         range: Range<usize>,
         text: &mut MarkdownReader,
     ) -> Result<(), ParseErrorAtOffset> {
-        let (source, line) = (self.source, self.line_number_at(range.start));
+        let source = self.source;
+        let line = self.line_number_at(range.start);
         let opening = match &event {
             _ if text.is_in_quote() => "",
             Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) => &**tag,
@@ -368,7 +370,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
 
     /// Parses the commands after the first line, which only opens the block, and the output of the last one.
     fn parse_commands(&self, outer: Range<usize>) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
-        let (mut block, end) = (LessonCommandBlock::default(), outer.end);
+        let mut block = LessonCommandBlock::default();
+        let end = outer.end;
         let opened = &self.source[outer.clone()];
         let mut at = outer.start + opened.find('\n').map_or(opened.len(), |newline| newline + 1);
         while at < end {

@@ -33,7 +33,8 @@ pub(crate) fn parse_question(paragraphs: Vec<Paragraph>) -> Result<QuizQuestion,
     let line = paragraphs.first().map_or(0, |first| first.line);
     let text_of = |paragraphs: &[Paragraph]| join_paragraphs(paragraphs).text().trim().to_owned();
     let starts_item = |paragraph: &Paragraph| paragraph.is_item && paragraph.containers.len() == 1;
-    let (mut text, mut choices) = (Vec::<Paragraph>::new(), Vec::new());
+    let mut text = Vec::<Paragraph>::new();
+    let mut choices = Vec::new();
     let mut paragraphs = paragraphs.into_iter().peekable();
     while let Some(paragraph) = paragraphs.next() {
         let words = paragraph.text();

@@ -66,7 +66,8 @@ fn sentences_are_short() {
 
 /// The times that may be shorter here than in Kafka: the brokers', and those of the lesson's own consumers.
 fn known_times(lesson: &Lesson) -> Vec<String> {
-    let (here, kafka) = (ClusterConfig::for_timing(Timing::Lab, "", 3), kafka_default_config());
+    let here = ClusterConfig::for_timing(Timing::Lab, "", 3);
+    let kafka = kafka_default_config();
     let mut known = vec![
         format_with_kafka_default(here.broker_session_timeout_ms, kafka.broker_session_timeout_ms),
         format_with_kafka_default(here.replica_lag_time_max_ms, kafka.replica_lag_time_max_ms),
@@ -87,7 +88,8 @@ fn known_times(lesson: &Lesson) -> Vec<String> {
 
 #[test]
 fn times_that_are_shorter_than_kafkas_are_stated_correctly() {
-    let (mut problems, mut mentions) = (Vec::new(), 0);
+    let mut problems = Vec::new();
+    let mut mentions = 0;
     for lesson in lessons() {
         let known = known_times(lesson);
         for text in texts(lesson) {

@@ -10,8 +10,8 @@ const VALUE_BYTES_MAX: usize = 64;
 /// Draws the values of a `vary` line: each placeholder with its value.
 pub(crate) fn draw_variables(line: &str, random: &mut Prng) -> Result<Vec<(String, String)>, String> {
     let (names, values) = line.split_once(" from ").unwrap_or_default();
-    let (names, mut values): (Vec<&str>, Vec<&str>) =
-        (names.split_whitespace().collect(), values.split_whitespace().collect());
+    let names: Vec<&str> = names.split_whitespace().collect();
+    let mut values: Vec<&str> = values.split_whitespace().collect();
     if names.is_empty() || names.len() > values.len() {
         return Err("vary takes names, and at least as many values: `vary: dead alive from 1 2 3`".to_owned());
     }

@@ -491,7 +491,8 @@ pub(super) async fn open_first_reachable(
         let next = remaining.next();
         let is_last = next.is_none();
         if let Some(address) = next {
-            let (config, tracker) = (Arc::clone(config), tracker.clone());
+            let config = Arc::clone(config);
+            let tracker = tracker.clone();
             attempts.spawn(async move {
                 let outcome = open(&address, &config, tracker).await;
                 (address, outcome)

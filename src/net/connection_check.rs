@@ -198,7 +198,8 @@ fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckStep
     let found = runtime.block_on(async {
         let mut tries = tokio::task::JoinSet::new();
         for (broker, host, port) in brokers {
-            let (config, address) = (config.clone(), BrokerAddress { host, port });
+            let config = config.clone();
+            let address = BrokerAddress { host, port };
             tries.spawn(async move {
                 let (found, _) = check_broker(&address, &config).await;
                 let failed = found.into_iter().find(|check| !check.ok);

@@ -10,7 +10,8 @@ impl ConnectionConfig {
     pub fn acl_grant_command(&self, right: &RequiredAcl) -> String {
         let RequiredAcl { operation, resource } = right;
         let principal = shell_quote(&format!("User:{}", self.user_name().unwrap_or("NAME")));
-        let (server, options) = (self.kafka_tool_options(), resource.kafka_acls_options());
+        let server = self.kafka_tool_options();
+        let options = resource.kafka_acls_options();
         format!(
             "kafka-acls.sh --bootstrap-server {server} --add --allow-principal {principal} --operation {operation} {options}"
         )
@@ -18,7 +19,8 @@ impl ConnectionConfig {
 
     /// An error message that names a missing right and how to get it.
     pub fn denial_message(&self, right: &RequiredAcl) -> String {
-        let (principal, code) = (self.user_name().unwrap_or("this user"), right.resource.authorization_error());
+        let principal = self.user_name().unwrap_or("this user");
+        let code = right.resource.authorization_error();
         format!(
             "{principal} lacks the right {right} ({code}). An administrator gives it:\n  {}",
             self.acl_grant_command(right)

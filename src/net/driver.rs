@@ -298,7 +298,9 @@ impl<M: Client> TcpClientDriver<M> {
         self.last_connection_id += 1;
         let connection_id = self.last_connection_id;
         let (requests, receiver) = mpsc::unbounded_channel();
-        let (event_sender, config, at) = (self.event_sender.clone(), Arc::clone(&self.config), destination.clone());
+        let event_sender = self.event_sender.clone();
+        let config = Arc::clone(&self.config);
+        let at = destination.clone();
         let tracker = ConnectionActivityTracker { activity: Arc::default(), started_at: self.started_at };
         let activity = Arc::clone(&tracker.activity);
         let task = tokio::spawn(async move {

@@ -168,7 +168,8 @@ impl TcpTransport {
 
     fn from_driver(driver: TcpClientDriver<SequentialRequestClient>) -> io::Result<TcpTransport> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (started_at, last_request) = (Instant::now(), None);
+        let started_at = Instant::now();
+        let last_request = None;
         Ok(TcpTransport {
             driver,
             runtime,
@@ -401,7 +402,8 @@ mod tests {
 
     fn start_fake_broker(dead_port: u16) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").expect("bound");
-        let (port, dead_port) = (port_of(&listener), Arc::new(AtomicU16::new(dead_port)));
+        let port = port_of(&listener);
+        let dead_port = Arc::new(AtomicU16::new(dead_port));
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let dead_port = Arc::clone(&dead_port);

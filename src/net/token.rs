@@ -64,7 +64,8 @@ impl UnsecuredJwt {
     fn issue(&self) -> Secret {
         let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let mut claims = Value::Object(self.claims.clone());
-        (claims["iat"], claims["exp"]) = (now_s.into(), (now_s + u64::from(self.lifetime_s)).into());
+        claims["iat"] = now_s.into();
+        claims["exp"] = (now_s + u64::from(self.lifetime_s)).into();
         let [header, claims] =
             [r#"{"alg":"none"}"#, &claims.to_string()].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part));
         Secret::from(format!("{header}.{claims}."))

@@ -31,7 +31,8 @@ pub fn parse_v1(certificate: &[u8]) -> Option<X509Certificate<'_>> {
 /// # Errors
 /// If it has expired, or is not valid yet.
 pub fn verify_validity_period(certificate: &X509Certificate<'_>, now: UnixTime) -> Result<(), CertificateError> {
-    let (validity, now_s) = (certificate.validity(), i64::try_from(now.as_secs()).unwrap_or(i64::MAX));
+    let validity = certificate.validity();
+    let now_s = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
     if now_s < validity.not_before.timestamp() {
         Err(CertificateError::NotValidYet)
     } else if now_s > validity.not_after.timestamp() {
@@ -134,7 +135,8 @@ pub fn verify_tls12_signature(
     };
     let (_, candidates) = (algorithms.mapping.iter().find(|(scheme, _)| *scheme == signed.scheme))
         .ok_or(PeerMisbehaved::SignedHandshakeWithUnadvertisedSigScheme)?;
-    let (info, key) = (parsed.public_key().raw, &parsed.public_key().subject_public_key.data);
+    let info = parsed.public_key().raw;
+    let key = &parsed.public_key().subject_public_key.data;
     // In TLS 1.2 a scheme does not name the curve.
     let algorithm = candidates.iter().find(|one| public_key_to_spki(&one.public_key_alg_id(), key).as_ref() == info);
     let algorithm = algorithm.ok_or_else(|| unsupported_algorithm_error(&parsed.public_key().algorithm))?;

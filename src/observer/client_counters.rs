@@ -71,7 +71,8 @@ impl ConnectionTopicTraffic {
     fn add(&mut self, records: i32, bytes: usize, at: Instant, timestamp_ms: i64) {
         self.records += u64::try_from(records).unwrap_or(0);
         self.bytes += bytes as u64;
-        (self.at, self.timestamp_ms) = (Some(at), timestamp_ms);
+        self.at = Some(at);
+        self.timestamp_ms = timestamp_ms;
     }
 }
 
@@ -249,10 +250,14 @@ impl ConnectionTrafficCounters {
     }
 
     fn take_report(&mut self, connection: ConnectionId, now: Instant) -> ConnectionTrafficReport {
-        (self.is_changed, self.reported_at) = (false, now);
-        let (flows, identity) = (std::mem::take(&mut self.flows), Arc::clone(&self.identity));
-        let (pause_ms, throttle_ms) = (std::mem::take(&mut self.pause_ms), std::mem::take(&mut self.throttle_ms));
-        let (measured, read_replicas) = (self.measured.take(), std::mem::take(&mut self.read_replicas));
+        self.is_changed = false;
+        self.reported_at = now;
+        let flows = std::mem::take(&mut self.flows);
+        let identity = Arc::clone(&self.identity);
+        let pause_ms = std::mem::take(&mut self.pause_ms);
+        let throttle_ms = std::mem::take(&mut self.throttle_ms);
+        let measured = self.measured.take();
+        let read_replicas = std::mem::take(&mut self.read_replicas);
         ConnectionTrafficReport { connection, identity, flows, pause_ms, throttle_ms, measured, read_replicas }
     }
 
@@ -368,7 +373,8 @@ impl ConnectionTrafficCounters {
     }
 
     fn on_fetch_response(&mut self, response: &ClientFetchResponse, image: &MetadataImage, now: Instant) -> bool {
-        let (mut has_read, mut is_sent) = (false, false);
+        let mut has_read = false;
+        let mut is_sent = false;
         for topic in &response.topics {
             is_sent |= self.update_read_replicas(topic, image);
             let mut batches = topic.partitions.iter().flat_map(|partition| &partition.records).peekable();
@@ -504,7 +510,8 @@ mod tests {
 
     #[test]
     fn acknowledged_records_count_in_any_order_of_responses() {
-        let (mut client_counters, image) = (ClientTrafficCounters::default(), image());
+        let mut client_counters = ClientTrafficCounters::default();
+        let image = image();
         for (token, records) in [(1, [10, 20]), (2, [3, 4])] {
             client_counters.on_request(
                 (CONNECTION, RequestToken(token)),
@@ -540,7 +547,8 @@ mod tests {
 
     #[test]
     fn readers_are_known_before_there_is_anything_to_read() {
-        let (mut client_counters, image) = (ClientTrafficCounters::default(), image());
+        let mut client_counters = ClientTrafficCounters::default();
+        let image = image();
         let fetch = Request::Fetch(FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic(name())]));
         let send_fetch = |client_counters: &mut ClientTrafficCounters, ms| {
             client_counters.on_request((CONNECTION, RequestToken(ms)), &header(ApiKey::Fetch), &fetch, &image, at(ms))
@@ -568,7 +576,8 @@ mod tests {
 
     #[test]
     fn a_change_of_the_read_replica_is_reported() {
-        let (mut client_counters, mut image) = (ClientTrafficCounters::default(), image());
+        let mut client_counters = ClientTrafficCounters::default();
+        let mut image = image();
         let state = PartitionState {
             replicas: vec![BrokerId(1), BrokerId(3)],
             isr: vec![BrokerId(1), BrokerId(3)],
@@ -606,7 +615,8 @@ mod tests {
 
     #[test]
     fn a_closed_connection_is_reported_once_more() {
-        let (mut client_counters, image) = (ClientTrafficCounters::default(), image());
+        let mut client_counters = ClientTrafficCounters::default();
+        let image = image();
         let beat = HeartbeatRequest::default().with_group_id(StrBytes::from_static_str("billing").into());
         let beat = Request::Heartbeat(beat);
         client_counters.on_request((CONNECTION, RequestToken(1)), &header(ApiKey::Heartbeat), &beat, &image, at(1));

@@ -62,7 +62,8 @@ pub struct ResponseError {
 impl ClientErrorLog {
     /// Counts an error in its series.
     pub fn record(&mut self, ResponseError { key, partition }: ResponseError, now: Instant) {
-        let (series, now_ms) = (Arc::make_mut(&mut self.series), now.as_millis());
+        let series = Arc::make_mut(&mut self.series);
+        let now_ms = now.as_millis();
         series.retain(|error| now_ms < error.last_ms + SERIES_GAP_MS);
         let known = series.iter().position(|error| error.key == key).map(|index| series.remove(index));
         let (count, first_ms) = known.map_or((1, now_ms), |error| (error.count + 1, error.first_ms.min(now_ms)));
@@ -74,7 +75,8 @@ impl ClientErrorLog {
 
     /// Counts a failed TLS handshake. `reason` is a clause about the client.
     pub fn record_failed_handshake(&mut self, client: &str, broker: BrokerId, reason: &str, now: Instant) {
-        let (kind, resource) = (ClientErrorKind::TlsHandshake(to_name(reason)), ClientErrorResource::Broker(broker));
+        let kind = ClientErrorKind::TlsHandshake(to_name(reason));
+        let resource = ClientErrorResource::Broker(broker);
         self.record(
             ResponseError { key: ClientErrorKey { client: to_name(client), kind, resource }, partition: None },
             now,
@@ -83,13 +85,14 @@ impl ClientErrorLog {
 
     /// Measures a frame between a broker and a client.
     pub fn record_transit(&mut self, (from, to): Link, sent_at: Instant, arrives_at: Instant) {
-        let (sent_ms, arrives_ms) = (sent_at.as_millis(), arrives_at.as_millis());
+        let sent_ms = sent_at.as_millis();
+        let arrives_ms = arrives_at.as_millis();
         if arrives_ms >= sent_ms + SLOW_MS {
             self.slow_links.retain(|_, link| sent_ms < link.until_ms);
             let broker = if from == CLIENTS { to } else { from };
             let since_ms = self.slow_links.get(&broker).map_or(sent_ms, |link| link.since_ms);
-            let (transit_ms, until_ms) =
-                (arrives_ms - sent_ms, (sent_ms + SLOW_RETENTION_MS).max(arrives_ms + NEXT_FRAME_MS));
+            let transit_ms = arrives_ms - sent_ms;
+            let until_ms = (sent_ms + SLOW_RETENTION_MS).max(arrives_ms + NEXT_FRAME_MS);
             self.slow_links.insert(broker, SlowClientLink { transit_ms, since_ms, until_ms });
         }
     }

@@ -154,7 +154,8 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
         let column = |index: u64| {
             // Counted back from the sample of that time, so that the last column ends there.
             let back = |index: u64| slots - slots * index / columns as u64;
-            let (from, to) = (back(index), back(index + 1).min(back(index).saturating_sub(1)));
+            let from = back(index);
+            let to = back(index + 1).min(back(index).saturating_sub(1));
             let index_of = |back: u64| usize::try_from(have.saturating_sub(back)).unwrap_or(0);
             let samples: Vec<T> = self.range(index_of(from), index_of(to)).collect();
             if from > have && samples.is_empty() { T::default() } else { fold(&samples) }

@@ -368,10 +368,12 @@ impl Batch {
     /// The batch as part of a producer's transaction: the CRC changes, the body does not.
     pub fn with_transactional_producer(&self, producer_id: i64, producer_epoch: i16, base_sequence: i32) -> Batch {
         let mut header = self.header;
-        (header.base_offset, header.leader_epoch) = (0, -1);
+        header.base_offset = 0;
+        header.leader_epoch = -1;
         header.attributes |= TRANSACTIONAL_BIT;
-        (header.producer_id, header.producer_epoch, header.base_sequence) =
-            (producer_id, producer_epoch, base_sequence);
+        header.producer_id = producer_id;
+        header.producer_epoch = producer_epoch;
+        header.base_sequence = base_sequence;
         Batch::from_parts(header, self.body.clone())
     }
 

@@ -247,7 +247,8 @@ for_each_admin_api!(define_admin_requests);
 pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), RequestDecodeError> {
     let (header, body_at) = read_request_header(&frame)?;
     frame.advance(body_at);
-    let (api, version) = (header.api, header.version);
+    let api = header.api;
+    let version = header.version;
     let malformed = |reason: String| RequestDecodeError::Malformed { what: api.name(), reason };
     match walk::validate(&frame, schema::request(api), version, walk::MAX_REQUEST_ELEMENTS) {
         // Kafka ignores bytes after the last field. librdkafka depends on that: it adds three bytes to a request for

@@ -173,7 +173,8 @@ impl FetchReplyWriter {
 /// # Panics
 /// If the response is larger than 2 GiB, or a name than 32 KiB.
 pub(crate) fn encode_response_body(reply: &ClientFetchResponse, version: i16) -> Vec<Bytes> {
-    let (mut partitions, mut batches) = (0, 0);
+    let mut partitions = 0;
+    let mut batches = 0;
     for partition in reply.topics.iter().flat_map(|topic| &topic.partitions) {
         partitions += 1;
         batches += partition.records.len();

@@ -226,7 +226,8 @@ impl TaggedFieldRewriter<'_> {
         if open.insert_positions.is_empty() {
             return;
         }
-        let (mut other_tags, mut left) = (BytesMut::new(), 0);
+        let mut other_tags = BytesMut::new();
+        let mut left = 0;
         let mut values: TaggedFields = TaggedFields::new();
         for _ in 0..count {
             let field_start = rest;

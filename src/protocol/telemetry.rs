@@ -99,7 +99,8 @@ impl ClientMetrics {
     }
 
     fn add_metric(&mut self, metric: &[u8]) -> Result<(), ClientTelemetryDecodeError> {
-        let (mut name, mut value) = (&[][..], None);
+        let mut name = &[][..];
+        let mut value = None;
         let mut fields = TelemetryProtobufReader(metric);
         while let Some((number, field)) = fields.next_field()? {
             match (number, field) {

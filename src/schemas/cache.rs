@@ -173,7 +173,8 @@ impl SchemaCache {
     /// # Errors
     /// Why the registry refuses it, or that it does not respond.
     pub fn register(&self, subject: &str, schema: &RawSchema) -> Result<Json, String> {
-        let (path, body) = (format!("/subjects/{}", percent_encode(subject)), Json::Object(schema.json_fields()));
+        let path = format!("/subjects/{}", percent_encode(subject));
+        let body = Json::Object(schema.json_fields());
         self.send_request(&format!("{path}/versions"), Some(&body))?;
         // Older registries return only the id.
         self.send_request(&path, Some(&body))
@@ -184,7 +185,8 @@ impl SchemaCache {
     /// # Errors
     /// Why the registry refuses one, or that it does not respond.
     pub fn register_files(&self, subject: &str, files: &SchemaFiles) -> Result<Vec<Json>, String> {
-        let (mut registered, mut versions) = (Vec::new(), BTreeMap::new());
+        let mut registered = Vec::new();
+        let mut versions = BTreeMap::new();
         let imports = files.imports.iter().map(|(subject, schema)| (subject.as_str(), schema));
         for (subject, schema) in imports.chain([(subject, &files.root)]) {
             let mut schema = schema.clone();

@@ -160,7 +160,8 @@ impl RawSchema {
         // The stack of a depth-first search. A schema returns to it behind those that it needs.
         let mut left: Vec<Result<(String, Arc<RawSchema>), SchemaReference>> =
             self.references.iter().rev().cloned().map(Err).collect();
-        let (mut visited, mut bytes) = (HashSet::new(), self.schema.len());
+        let mut visited = HashSet::new();
+        let mut bytes = self.schema.len();
         limits::TOTAL_SIZE.check(bytes)?;
         while let Some(next) = left.pop() {
             let reference = match next {

@@ -104,7 +104,8 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
     };
     let mut rows = open()?;
     let separator = rows.separator();
-    let (mut titles, mut stats): (Vec<String>, Vec<CsvColumnStats>) = (Vec::new(), Vec::new());
+    let mut titles: Vec<String> = Vec::new();
+    let mut stats: Vec<CsvColumnStats> = Vec::new();
     for_each_cell(&mut rows, |position, cell| {
         if let Some(title) = position.title {
             titles.push(column_name(title.as_bytes())?.to_owned());
@@ -173,7 +174,8 @@ fn for_each_cell(
     rows: &mut CsvRowReader<File>,
     mut visit: impl FnMut(CsvCellColumn<'_>, &str) -> Result<(), String>,
 ) -> Result<(), String> {
-    let (mut row, mut width) = (ByteRecord::new(), 0);
+    let mut row = ByteRecord::new();
+    let mut width = 0;
     while let Some(line) = rows.read_row(&mut row)? {
         let is_header = width == 0;
         if !is_header && row.iter().all(<[u8]>::is_empty) {

@@ -107,7 +107,8 @@ struct JsonEachCursor {
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab_cursor`, as the trait wants it.
 unsafe impl VTabCursor for JsonEachCursor {
     fn filter(&mut self, has_json: c_int, _codes: Option<&CStr>, values: &Filters<'_>) -> Result<()> {
-        (self.at, self.rows) = (0, Vec::new());
+        self.at = 0;
+        self.rows = Vec::new();
         if has_json == 0 {
             return Ok(());
         }

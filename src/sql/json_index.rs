@@ -73,7 +73,8 @@ impl JsonIndex {
                 object.push(',');
             }
             // From the quote before the name.
-            let (from, to) = (member.name.start - 1, object.len());
+            let from = member.name.start - 1;
+            let to = object.len();
             object.push_str(&self.text[from..member.value.end]);
             for range in [&mut member.name, &mut member.value] {
                 *range = range.start - from + to..range.end - from + to;

@@ -33,9 +33,11 @@ enum JsonOperator {
 pub(super) fn register(db: &Connection, cache: &Arc<Mutex<JsonIndexCache>>) -> Result<()> {
     let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_RESULT_SUBTYPE;
     for (name, operator) in [("->", JsonOperator::Json), ("->>", JsonOperator::Sql)] {
-        let (builtin_db, cache) = (Connection::open_in_memory()?, Arc::clone(cache));
+        let builtin_db = Connection::open_in_memory()?;
+        let cache = Arc::clone(cache);
         db.create_scalar_function(name, 2, flags, move |context| {
-            let (json, path) = (context.get_raw(0), context.get_raw(1));
+            let json = context.get_raw(0);
+            let path = context.get_raw(1);
             let value = match operator.evaluate_with_index(&mut lock_unpoisoned(&cache), &builtin_db, json, path) {
                 Some(value) => value,
                 None => operator.evaluate_with_sqlite(&builtin_db, json, path),
@@ -97,7 +99,8 @@ impl JsonOperator {
 
     fn evaluate_with_sqlite(self, builtin_db: &Connection, json: ValueRef<'_>, path: ValueRef<'_>) -> Result<Value> {
         let select = |sql| builtin_db.prepare_cached(sql)?.query_row([json, path], |row| row.get::<_, Value>(0));
-        let (as_json, as_sql) = ("select ?1 -> ?2", "select ?1 ->> ?2");
+        let as_json = "select ?1 -> ?2";
+        let as_sql = "select ?1 ->> ?2";
         let is_integer = |digits: &str| digits.trim_start_matches('-').bytes().all(|digit| digit.is_ascii_digit());
         match select(if self == JsonOperator::Json { as_json } else { as_sql }) {
             Ok(Value::Real(number)) if number.abs() >= INTEGER_LIMIT => match select(as_json)? {
@@ -136,7 +139,8 @@ fn split_step(path: &str) -> Option<(JsonPathStep<'_>, &str)> {
 
 /// Valid JSON without the white space between its tokens. Numbers and escapes stay as they are written, as in SQLite.
 fn minify(json: &str) -> String {
-    let (mut is_in_string, mut is_escaped) = (false, false);
+    let mut is_in_string = false;
+    let mut is_escaped = false;
     let mut minified = json.to_owned();
     minified.retain(|character| {
         is_in_string ^= character == '"' && !is_escaped;
@@ -235,7 +239,8 @@ mod tests {
     #[test]
     #[ignore = "slow"]
     fn the_operators_return_what_sqlite_returns() {
-        let (connections, paths) = (Connections::open(), paths());
+        let connections = Connections::open();
+        let paths = paths();
         let config = Config { failure_persistence: None, ..Config::default() };
         proptest!(config, |(json in arb_json(), cut in any::<proptest::sample::Index>())| {
             let cut = cut.index(json.chars().count());

@@ -33,7 +33,8 @@ fn named_fields(tokens: &[&str]) -> Option<Vec<String>> {
     let start = if is_insert { tokens.iter().position(|token| is_any_of(token, &["select"]))? } else { 0 };
     let mut fields = Vec::new();
     for (position, token) in tokens.iter().enumerate().skip(start) {
-        let (before, behind) = (&tokens[..position], &tokens[position + 1..]);
+        let before = &tokens[..position];
+        let behind = &tokens[position + 1..];
         let follows = |words: &[&str]| before.last().is_some_and(|previous| is_any_of(previous, words));
         let reads_unnamed_columns = is_any_of(token, &["natural"])
             || *token == "*" && follows(&["select", "distinct", "all", "returning", ",", "."])

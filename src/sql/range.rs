@@ -81,7 +81,8 @@ pub(crate) fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Op
 /// The integers that compare like this with a number.
 fn float_comparison_range(operator: char, number: f64) -> SqlIntegerRange {
     // A cast from a float stops at the ends of what there is.
-    let (floor, ceil) = (number.floor() as i64, number.ceil() as i64);
+    let floor = number.floor() as i64;
+    let ceil = number.ceil() as i64;
     comparison_range(operator, floor, ceil)
 }
 

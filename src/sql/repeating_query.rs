@@ -55,7 +55,8 @@ impl RepeatingQuery {
         interval: Duration,
         event_source: EventRowsFn,
     ) -> Box<dyn RunningSqlQuery> {
-        let (config, schemas) = (workload.connection_config(CLIENT_ID), workload.schemas());
+        let config = workload.connection_config(CLIENT_ID);
+        let schemas = workload.schemas();
         let is_cancelled = Arc::new(AtomicBool::new(false));
         let monitor = Arc::new(SqlQueryProgressHandle::new(Arc::clone(&is_cancelled)));
         let shared = Arc::new(RepeatingQuerySharedState {
@@ -64,8 +65,9 @@ impl RepeatingQuery {
             results: Mutex::default(),
             wakeup: Condvar::new(),
         });
-        let (thread_shared, sql, decoding) =
-            (Arc::clone(&shared), sql.to_owned(), Arc::new(SqlValueDecoder::new(schemas)));
+        let thread_shared = Arc::clone(&shared);
+        let sql = sql.to_owned();
+        let decoding = Arc::new(SqlValueDecoder::new(schemas));
         let run = move || {
             let opened = SqlSession::open(config, None, decoding, Arc::clone(&thread_shared.monitor));
             match opened {
@@ -135,7 +137,8 @@ impl RepeatingQuerySharedState {
 
     fn publish_result(&self, result: SqlResult) {
         let mut results = lock_unpoisoned(&self.results);
-        (results.result, results.progress_at_start) = (Some(Arc::new(result)), None);
+        results.result = Some(Arc::new(result));
+        results.progress_at_start = None;
         results.result_count += 1;
     }
 

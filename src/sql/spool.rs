@@ -52,7 +52,8 @@ impl SqlJoinTopicCache {
         while let Some((partition, records)) = reader.next_records()? {
             let mut statement = db.prepare_cached(insert).map_err(temp_file_error)?;
             for record in records {
-                let (raw_key, raw_value) = (record.key.as_deref(), record.value.as_deref());
+                let raw_key = record.key.as_deref();
+                let raw_value = record.value.as_deref();
                 let key = shared.decoder.decode_part(topic, KeyOrValue::Key, &record);
                 let headers = super::decoding::headers_to_json(&record.headers);
                 let id_headers = super::decoding::id_headers(&record);
@@ -97,8 +98,12 @@ impl SqlJoinTopicCache {
         while let Some(row) = rows.next()? {
             position.row = row.get(0)?;
             let bytes = |column| Ok::<_, rusqlite::Error>(row.get::<_, Option<Vec<u8>>>(column)?.map(Bytes::from));
-            let (partition, offset, timestamp) = (row.get(1)?, row.get(2)?, row.get(3)?);
-            let (key, value, headers) = (bytes(4)?, bytes(5)?, row.get(6)?);
+            let partition = row.get(1)?;
+            let offset = row.get(2)?;
+            let timestamp = row.get(3)?;
+            let key = bytes(4)?;
+            let value = bytes(5)?;
+            let headers = row.get(6)?;
             page.push(SqlRecordRow {
                 partition,
                 offset,

@@ -38,7 +38,8 @@ pub(super) fn tokenize(sql: &str) -> Vec<&str> {
     let is_of_word =
         |character: char| character.is_ascii_alphanumeric() || !character.is_ascii() || matches!(character, '_' | '$');
     let is_space = |character: char| character.is_whitespace() || character == '\u{feff}';
-    let (mut tokens, mut rest) = (Vec::new(), sql.trim_start_matches(is_space));
+    let mut tokens = Vec::new();
+    let mut rest = sql.trim_start_matches(is_space);
     while let Some(character) = rest.chars().next() {
         let end = match character {
             '\'' | '"' | '`' => quoted_len(rest, character),

@@ -109,7 +109,8 @@ fn admin_command_rows(command: &Command, transport: &mut dyn Transport) -> Resul
 /// Adds the common fields to each row.
 fn with_common_fields(rows: &Value, common: &Value) -> Vec<Value> {
     let join = |row: &Value| {
-        let (mut row, common) = (row.clone(), common.clone());
+        let mut row = row.clone();
+        let common = common.clone();
         if let (Value::Object(row), Value::Object(mut common)) = (&mut row, common) {
             row.append(&mut common);
         }

@@ -151,7 +151,8 @@ unsafe impl VTab for SystemVirtualTable {
     }
 
     fn open(&self) -> Result<SystemTableCursor> {
-        let (table, cache) = (self.table, Arc::clone(&self.cache));
+        let table = self.table;
+        let cache = Arc::clone(&self.cache);
         Ok(SystemTableCursor {
             base: ffi::sqlite3_vtab_cursor::default(),
             table,

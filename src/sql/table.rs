@@ -65,7 +65,8 @@ unsafe impl VTab for TopicVirtualTable {
         _arguments: &[&str],
     ) -> Result<(Cow<'static, CStr>, TopicVirtualTable)> {
         let shared = Arc::clone(shared.expect("the module is registered with it"));
-        let (base, is_temporary) = (ffi::sqlite3_vtab::default(), database == "temp");
+        let base = ffi::sqlite3_vtab::default();
+        let is_temporary = database == "temp";
         Ok((Cow::Borrowed(DECLARATION), TopicVirtualTable { base, topic: table.into(), shared, is_temporary }))
     }
 
@@ -79,7 +80,8 @@ unsafe impl VTab for TopicVirtualTable {
             .filter(|(_, condition)| condition.is_usable())
             .map(|(index, condition)| (index, condition.column(), condition.operator()))
             .collect();
-        let (mut codes, mut last) = (String::new(), 0);
+        let mut codes = String::new();
+        let mut last = 0;
         for (index, column, operator) in constraints {
             let is_equal = operator == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ;
             let is_in = is_equal && info.is_in_constraint(index)?;
@@ -189,7 +191,8 @@ pub(super) struct SqlTopicTableCursor {
 impl SqlTopicTableCursor {
     /// The range of the topic that the constraints select, and the key that a join looks up.
     fn parse_constraints(codes: &str, values: &Filters<'_>) -> Result<(TopicScanRange, Option<Value>)> {
-        let (mut range, mut key) = (TopicScanRange::default(), None);
+        let mut range = TopicScanRange::default();
+        let mut key = None;
         let signs: Vec<char> = codes.split(' ').next().unwrap_or_default().chars().collect();
         for (index, code) in signs.chunks_exact(2).enumerate() {
             let code = [code[0], code[1]];

@@ -59,7 +59,8 @@ impl Drop for TopicScanReader {
 
 fn plan_scans(ends: &PartitionOffsetRanges, range: &TopicScanRange) -> BTreeMap<TopicPartition, SqlPartitionScan> {
     let scan = |(partition, (first, end)): (&TopicPartition, &(i64, i64))| {
-        let (from, to) = (range.offsets.from.max(*first), range.offsets.to.min(*end));
+        let from = range.offsets.from.max(*first);
+        let to = range.offsets.to.min(*end);
         let is_timed = range.since_ms > 0 && from == *first;
         let start = if is_timed { StartOffset::Timestamp(range.since_ms) } else { StartOffset::Offset(from) };
         let is_wanted = range.has_partition(partition.partition) && from < to;

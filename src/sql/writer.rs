@@ -122,7 +122,8 @@ impl InsertTransactionBuffer {
     /// Adds a record. If it does not fit, the records before it are returned as a transaction.
     pub(crate) fn push(&mut self, record: ProducerRecord) -> Option<Vec<ProducerRecord>> {
         let at = TopicPartition::new(&record.topic, record.partition.unwrap_or(0));
-        let (size, before) = (record.estimated_size(), self.bytes.get(&at).copied().unwrap_or(0));
+        let size = record.estimated_size();
+        let before = self.bytes.get(&at).copied().unwrap_or(0);
         let is_full = before + size > PARTITION_BYTES || self.bytes.values().sum::<usize>() + size > TRANSACTION_BYTES;
         let full = (is_full && !self.records.is_empty()).then(|| self.take());
         *self.bytes.entry(at).or_default() += size;
@@ -180,7 +181,8 @@ async fn run_writer(
 ) -> Result<u64, String> {
     let mut driver =
         TcpClientDriver::from_config(new_transfer_producer(&format!("kafkarium-sql-{}", new_member_id())), config);
-    let (mut buffer, mut written) = (InsertTransactionBuffer::default(), 0_u64);
+    let mut buffer = InsertTransactionBuffer::default();
+    let mut written = 0_u64;
     while let Some(command) = commands.recv().await {
         let (records, is_last) = match command {
             InsertWriterMessage::Write(record) => (buffer.push(record).unwrap_or_default(), false),
@@ -248,7 +250,8 @@ mod tests {
 
     #[test]
     fn a_row_is_a_record() {
-        let (text, number) = (|text: &'static str| ValueRef::Text(text.as_bytes()), ValueRef::Integer);
+        let text = |text: &'static str| ValueRef::Text(text.as_bytes());
+        let number = ValueRef::Integer;
         let headers = text(r#"{"b":"1","a":null,"b":{"hex":"ff"},"n":7}"#);
         let record = row([number(2), number(99), number(5), text("k"), number(12), headers, text("other")]);
         let record = record.expect("a record");

@@ -180,7 +180,8 @@ impl WriteAheadJournal {
             self.encoder.payload_positions(),
         );
         self.last_op += ops.len() as u64;
-        let (bytes, now) = (ops.iter().map(op_batch_size).sum::<u64>(), Instant::now());
+        let bytes = ops.iter().map(op_batch_size).sum::<u64>();
+        let now = Instant::now();
         self.load_meter.record_bytes(now, bytes);
         self.bytes += bytes;
         self.ops.extend(ops);
@@ -416,7 +417,8 @@ impl WriteAheadJournal {
         if self.full_segments.is_empty() && self.first_write_at.is_some() {
             self.rotate(options, shared)?;
         }
-        let (mut flush, mut cost) = (JournalFlushBatch::default(), 0);
+        let mut flush = JournalFlushBatch::default();
+        let mut cost = 0;
         while flush.segments.len() < FLUSH_SEGMENTS
             && let Some(mut next) = self.full_segments.pop_front()
         {
@@ -449,7 +451,8 @@ impl WriteAheadJournal {
             DataFile::open(path)?.set_len(GROWTH_BYTES)?;
         }
         let next = JournalSegment::create(&self.directory, self.generation, self.last_op + 1, reuse.as_deref())?;
-        let (ops, since) = (std::mem::take(&mut self.ops), self.first_write_at.take().unwrap_or_else(Instant::now));
+        let ops = std::mem::take(&mut self.ops);
+        let since = self.first_write_at.take().unwrap_or_else(Instant::now);
         let mut waiting =
             SealedJournalSegment::new(std::mem::replace(&mut self.current, next), &ops, self.last_op, since);
         // The next to be flushed is kept in memory; others would wait there for too long.

@@ -60,7 +60,8 @@ impl ChecksummedFile {
     /// # Errors
     /// The disk's error.
     pub(crate) fn open(path: &Path) -> io::Result<ChecksummedFile> {
-        let (file, sums_file) = (DataFile::open_or_create(path)?, DataFile::open_or_create(&checksums_path(path))?);
+        let file = DataFile::open_or_create(path)?;
+        let sums_file = DataFile::open_or_create(&checksums_path(path))?;
         let length = file.as_file().metadata()?.len();
         let is_new = length == 0;
         if is_new {
@@ -114,7 +115,9 @@ impl ChecksumState {
 /// The disk's error.
 pub(crate) fn write_checksums(database: &Path) -> io::Result<()> {
     let mut file = File::open(database)?;
-    let (mut sums, mut offset, mut chunk) = (BlockChecksums::default(), 0, Vec::new());
+    let mut sums = BlockChecksums::default();
+    let mut offset = 0;
+    let mut chunk = Vec::new();
     while (&mut file).take(256 * BLOCK_BYTES as u64).read_to_end(&mut chunk)? > 0 {
         sums.update_for_write(offset, &chunk);
         offset += chunk.len() as u64;
@@ -122,7 +125,8 @@ pub(crate) fn write_checksums(database: &Path) -> io::Result<()> {
     }
     // The first block changes in place, and has its copies instead.
     sums.by_block[0] = 0;
-    let (path, next_path) = (checksums_path(database), files::with_suffix(&checksums_path(database), ".next"));
+    let path = checksums_path(database);
+    let next_path = files::with_suffix(&checksums_path(database), ".next");
     let next = DataFile::create(&next_path)?;
     sums.write_dirty_pages(&next)?;
     sums.write_first_block_copy(0, &read_start(database, COPY_MAX as u64)?, &next)?;
@@ -139,7 +143,8 @@ impl BlockChecksums {
         let bytes = read_start(&checksums_path(database), u64::MAX)?;
         let mut sums = BlockChecksums::default();
         if let Some((number, newest)) = first_block_copies(&bytes).into_iter().max() {
-            (sums.copy_number, sums.first_block) = (number, newest.to_vec());
+            sums.copy_number = number;
+            sums.first_block = newest.to_vec();
         }
         for page in bytes.chunks_exact(BLOCK_BYTES).skip(COPIES) {
             let (values, own) = page.split_at(SUMS_PER_PAGE * 4);
@@ -255,7 +260,8 @@ impl StorageBackend for ChecksummedFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         let mut sums = lock_unpoisoned(&self.sums);
-        let (before, blocks) = (sums.by_block.len(), block_index(len));
+        let before = sums.by_block.len();
+        let blocks = block_index(len);
         sums.by_block.resize(blocks, 0);
         if blocks < before {
             // Later blocks there are new.

@@ -96,7 +96,8 @@ impl MultiDirStore {
         let mut stores = MultiDirStore { stores: Vec::new(), written: vec![false; count], progress };
         // They may share a disk, and do share the memory.
         let part = u64::from(options.log_dirs);
-        let (max_unflushed_bytes, hot_bytes) = (options.max_unflushed_bytes / part, options.hot_bytes / part);
+        let max_unflushed_bytes = options.max_unflushed_bytes / part;
+        let hot_bytes = options.hot_bytes / part;
         let options = StoreOptions {
             max_unflushed_bytes,
             hot_bytes,
@@ -154,7 +155,8 @@ impl MultiDirStore {
 
     /// The callback for the events of a directory's threads.
     fn build_event_callback(&self, dir: LogDirNumber, notify: &StoreEventCallback) -> StoreEventCallback {
-        let (progress, notify) = (Arc::clone(&self.progress), Arc::clone(notify));
+        let progress = Arc::clone(&self.progress);
+        let notify = Arc::clone(notify);
         Arc::new(move |event| match event {
             StorageThreadEvent::Persisted { seq } => {
                 // Reported under the lock, so that the numbers arrive in order.
@@ -298,7 +300,8 @@ mod tests {
 
     fn write_everywhere(store: &mut MultiDirStore) {
         for dir in 1..=3 {
-            let (log, partition) = (log_in(dir), PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), i32::from(dir)));
+            let log = log_in(dir);
+            let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), i32::from(dir));
             store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
             let batch = BatchBuilder::new().with_keyless_record(1, &[dir]).build().expect("a batch");
             store.write(StorageOp::Append { log, batch });

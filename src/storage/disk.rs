@@ -106,7 +106,9 @@ impl DiskStore {
             notify: Arc::clone(&notify),
         };
         let start = |name: &'static str, body: Box<dyn FnOnce() + Send>| {
-            let (shared, notify, jobs) = (Arc::clone(&shared), Arc::clone(&notify), jobs.clone());
+            let shared = Arc::clone(&shared);
+            let notify = Arc::clone(&notify);
+            let jobs = jobs.clone();
             let guarded = move || {
                 if let Err(panic) = catch_unwind(AssertUnwindSafe(body)) {
                     shared.mark_failed(&format!("{name}: {}", panic_message(panic.as_ref())), &notify);

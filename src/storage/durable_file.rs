@@ -62,7 +62,8 @@ pub fn write_json_with_backup<T: Serialize>(path: &Path, value: &T) -> io::Resul
 /// # Errors
 /// The disk's error; `InvalidData` if both are damaged.
 pub fn read_json_or_backup<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
-    let (file, copy) = (ChecksummedFileReadOutcome::read(path)?, ChecksummedFileReadOutcome::read(&backup_path(path))?);
+    let file = ChecksummedFileReadOutcome::read(path)?;
+    let copy = ChecksummedFileReadOutcome::read(&backup_path(path))?;
     let exists = file.exists() || copy.exists();
     match (file, copy) {
         (ChecksummedFileReadOutcome::Valid(value), _)

@@ -191,7 +191,8 @@ impl StorageFlushChanges {
 impl UnflushedLogChanges {
     /// No changes yet, for a log with these bounds.
     pub(crate) fn new(created: Option<(PartitionId, String)>, bounds: LogOffsetBounds) -> UnflushedLogChanges {
-        let (rewrites, appends) = (Vec::new(), Vec::new());
+        let rewrites = Vec::new();
+        let appends = Vec::new();
         UnflushedLogChanges { created, cleared: false, truncate_to: None, rewrites, appends, trimmed: false, bounds }
     }
 

@@ -84,7 +84,8 @@ impl FlushThread {
 
     /// Without success the segments stay in `flushing`, where a sync and a power loss find them.
     fn run_flush(&mut self, flush: JournalFlushBatch) -> JournalJob {
-        let (last_op, bytes) = (flush.last_op, flush.bytes);
+        let last_op = flush.last_op;
+        let bytes = flush.bytes;
         match self.commit_writes(flush) {
             Ok(()) => {
                 let segments = std::mem::take(&mut *lock_unpoisoned(&self.shared.flushing));
@@ -99,7 +100,8 @@ impl FlushThread {
     fn commit_writes(&mut self, flush: JournalFlushBatch) -> Result<(), FlushError> {
         self.shared.check_write_fault()?;
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
-        let (mut starts, mut ops) = (self.shared.start_offsets.take_for_flush(flush.last_op), Vec::new());
+        let mut starts = self.shared.start_offsets.take_for_flush(flush.last_op);
+        let mut ops = Vec::new();
         for of_segment in flush.writes {
             ops.append(&mut of_segment.read_unflushed_ops(flushed, &starts)?);
         }
@@ -122,7 +124,8 @@ impl FlushThread {
 
     /// Returns whether the changes are in the database.
     fn commit_if_it_fits(&mut self, changes: &StorageFlushChanges) -> Result<bool, DatabaseError> {
-        let (space, needed_bytes) = (&self.shared.disk_space, changes.needed_disk_bytes());
+        let space = &self.shared.disk_space;
+        let needed_bytes = changes.needed_disk_bytes();
         // On a nearly full disk one store flushes at a time, so that what it has measured is still free.
         let large_write = space.is_scarce_after(needed_bytes).then(try_lock_large_write);
         if let Some(lock) = &large_write {

@@ -83,7 +83,8 @@ mod tests {
 
     #[test]
     fn flushes_get_the_time_that_clients_leave() {
-        let (now, flush) = (Instant::now(), Duration::from_millis(30));
+        let now = Instant::now();
+        let flush = Duration::from_millis(30);
         let rest_ms = |mib: u64| {
             let mut meter = StorageLoadMeter::new(now);
             meter.record_bytes(now, mib * MIB);

@@ -33,7 +33,8 @@ pub(crate) fn is_worthwhile(database: &LogDatabase, shared: &DiskStoreShared) ->
 /// The disk's error; the database refuses further writes then.
 pub(crate) fn reclaim_space(database: &LogDatabase, shared: &DiskStoreShared) -> Result<(), DatabaseError> {
     let Some(_large_write) = try_lock_large_write() else { return Ok(()) };
-    let (space, usage) = (&shared.disk_space, database.space_usage());
+    let space = &shared.disk_space;
+    let usage = database.space_usage();
     space.measure();
     let reclaimed = if space.is_scarce_after(usage.file_bytes.saturating_sub(usage.unused_bytes)) {
         database.compact()

@@ -78,7 +78,8 @@ impl UnflushedLogStartOffsets {
         let state = lock_unpoisoned(&self.0);
         if appended.version != state.version {
             let deleted = appended.logs.iter().filter(|(log, end, _)| state.synced_starts.start_offset(*log) >= *end);
-            (appended.deleted_bytes, appended.version) = (deleted.map(|(.., bytes)| bytes).sum(), state.version);
+            appended.deleted_bytes = deleted.map(|(.., bytes)| bytes).sum();
+            appended.version = state.version;
         }
         appended.deleted_bytes
     }
@@ -130,7 +131,8 @@ impl JournalBytesByLog {
             match op {
                 StorageOp::Append { log, batch } => {
                     let (end, bytes) = logs.entry(*log).or_default();
-                    (*end, *bytes) = (batch.header.next_offset().max(*end), *bytes + batch_size(batch));
+                    *end = batch.header.next_offset().max(*end);
+                    *bytes = *bytes + batch_size(batch);
                 }
                 StorageOp::Rewrite { .. } => return JournalBytesByLog::default(),
                 _ => {}

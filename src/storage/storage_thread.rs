@@ -194,7 +194,9 @@ impl JournalThread {
                 Ok(JournalJob::Group { ops: more, seq: later, sync: wants_sync }) => {
                     bytes += more.iter().map(op_batch_size).sum::<u64>();
                     ops.extend(more);
-                    (seq, sync, groups) = (later, sync.max(self.fsync_policy(wants_sync)), groups + 1);
+                    seq = later;
+                    sync = sync.max(self.fsync_policy(wants_sync));
+                    groups = groups + 1;
                 }
                 Ok(job) => {
                     other = Some(job);

@@ -77,7 +77,9 @@ impl ConsoleClientTasks {
         line: &str,
         work: impl FnOnce() -> ConsoleCommandOutcome + Send + 'static,
     ) -> SubmittedCommandId {
-        let (id, sender, owned_line) = (self.next_id(), self.replies.0.clone(), line.to_owned());
+        let id = self.next_id();
+        let sender = self.replies.0.clone();
+        let owned_line = line.to_owned();
         let thread = Builder::new().name("command".to_owned()).spawn(move || {
             let outcome = work();
             // The console may be gone.
@@ -101,7 +103,8 @@ impl ConsoleClientTasks {
         if let Some(reason) = error {
             return self.reply_now(&line, ConsoleCommandOutcome::Failed { reason, hint: String::new() });
         }
-        let (id, sender) = (self.next_id(), self.replies.0.clone());
+        let id = self.next_id();
+        let sender = self.replies.0.clone();
         workload.produce_from_form(draft, move |sent| {
             let outcome = match sent {
                 Ok(summary) => ConsoleCommandOutcome::Done { summary, output: Vec::new() },
@@ -144,7 +147,8 @@ impl ConsoleClientTasks {
 
     /// Runs a line that the user has not typed. [`ConsoleClientTasks::take_background_reply`] returns its reply.
     pub fn run_in_background(&self, line: &str, execute: impl FnOnce(Command) -> Reply + Send + 'static) {
-        let (sender, owned_line) = (self.background_replies.0.clone(), line.to_owned());
+        let sender = self.background_replies.0.clone();
+        let owned_line = line.to_owned();
         let work = move || {
             let reply = execute_line(&owned_line, execute);
             drop(sender.send((owned_line, reply)));

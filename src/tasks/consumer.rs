@@ -62,7 +62,8 @@ impl BackgroundConsumerTask {
         let (control, control_receiver) =
             watch::channel(ConsumerDesiredState { rate, ..ConsumerDesiredState::default() });
         let (generation_sender, generation) = watch::channel(None);
-        let (group, is_share_member) = (reader.group.clone(), reader.is_share_member());
+        let group = reader.group.clone();
+        let is_share_member = reader.is_share_member();
         BackgroundConsumerTask {
             command: reader.command.clone(),
             task: runtime.spawn(run_consumer(Arc::clone(shared), reader, control_receiver, generation_sender)),

@@ -42,7 +42,8 @@ pub(super) async fn read_existing_records(
         ..ConsumerOptions::default()
     };
     let mut driver = TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(&request.topic), options), config);
-    let (mut records, mut last_received) = (Vec::new(), Instant::now());
+    let mut records = Vec::new();
+    let mut last_received = Instant::now();
     while records.len() < max && !driver.client.is_at_end() {
         driver.step(POLL_TIMEOUT).await;
         let new = driver.client.take_records();

@@ -190,7 +190,8 @@ impl LoadTaskRunner {
     fn start_ledger_consumer(&self, start: StartOffset) -> (AbortOnDrop, watch::Receiver<bool>) {
         let (ready_sender, ready) = watch::channel(false);
         let client_id = format!("{}-reader", self.client_id);
-        let (topics, partitions) = (self.source.topics(), self.source.target_partitions());
+        let topics = self.source.topics();
+        let partitions = self.source.target_partitions();
         let reading = run_ledger_consumer(Arc::clone(&self.shared), topics, partitions, start, client_id, ready_sender);
         (AbortOnDrop(tokio::spawn(reading)), ready)
     }

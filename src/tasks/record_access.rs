@@ -94,7 +94,8 @@ async fn produce(
     let delivery_timeout_ms = u64::try_from(COMMAND_TIMEOUT.as_millis()).expect("seconds");
     let options = ProducerOptions { delivery_timeout_ms, ..ProducerOptions::default() };
     let mut driver = TcpClientDriver::from_config(Producer::new(options), config);
-    let (count, now_ms) = (records.len(), driver.now_ms());
+    let count = records.len();
+    let now_ms = driver.now_ms();
     for RecordToProduce { fields, partition, timestamp_ms } in records {
         let record = ProducerRecord {
             topic: topic.clone(),
@@ -137,7 +138,10 @@ async fn consume(
         ..ConsumerOptions::default()
     };
     let mut driver = TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(topic), options), config);
-    let (started_at, mut matching, mut read, mut bytes) = (Instant::now(), Vec::new(), 0, 0);
+    let started_at = Instant::now();
+    let mut matching = Vec::new();
+    let mut read = 0;
+    let mut bytes = 0;
     let mut has_reached_end = false;
     loop {
         driver.step(POLL_TIMEOUT).await;

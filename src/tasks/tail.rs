@@ -128,7 +128,8 @@ async fn run_tail(
         ..ConsumerOptions::default()
     };
     let mut driver = TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(topic), options), config);
-    let (started_at, keeps_all) = (Instant::now(), request.is_paging || request.from.reads_every_record());
+    let started_at = Instant::now();
+    let keeps_all = request.is_paging || request.from.reads_every_record();
     let mut last_error: Option<(Instant, String)> = None;
     loop {
         // From an earlier offset on, no record is dropped: reading waits until some are taken.

@@ -83,7 +83,9 @@ impl<R: BufRead> CsvNormalizer<R> {
                 self.output.push(self.separator);
             }
             self.output.push(if is_end { b'\n' } else { byte });
-            (self.state, self.blanks, self.is_blank) = (CsvParseState::Start, 0, is_end);
+            self.state = CsvParseState::Start;
+            self.blanks = 0;
+            self.is_blank = is_end;
             return Ok(());
         }
         self.is_blank &= byte == b' ';
@@ -92,7 +94,9 @@ impl<R: BufRead> CsvNormalizer<R> {
             (CsvParseState::Quote, b' ') => self.state = CsvParseState::Closed,
             (CsvParseState::Plain, b' ') => self.blanks += 1,
             (CsvParseState::Start, b'"') => {
-                (self.state, self.length, self.quote_line) = (CsvParseState::Quoted, 0, self.line);
+                self.state = CsvParseState::Quoted;
+                self.length = 0;
+                self.quote_line = self.line;
                 self.output.push(byte);
             }
             (CsvParseState::Quote, b'"') => {

@@ -40,9 +40,11 @@ impl<R: Read> CsvRowReader<R> {
     /// If it cannot be read, or its separator is unknown.
     pub fn open(input: R, separator: Option<u8>, mixed: MixedCsvSeparatorPolicy) -> Result<CsvRowReader<R>, String> {
         let mut input = BufReader::with_capacity(1 << 16, BomDecodingReader::new(input));
-        let (mut first, mut skipped) = (read_line(&mut input)?, 0);
+        let mut first = read_line(&mut input)?;
+        let mut skipped = 0;
         while !first.is_empty() && first.trim_ascii().is_empty() {
-            (first, skipped) = (read_line(&mut input)?, skipped + 1);
+            first = read_line(&mut input)?;
+            skipped = skipped + 1;
         }
         let mut separator = separator;
         // A line for Excel, which some programs write.
@@ -50,7 +52,8 @@ impl<R: Read> CsvRowReader<R> {
             && end.iter().all(|byte| b"\r\n".contains(byte))
         {
             separator = separator.or(Some(*hint));
-            (first, skipped) = (read_line(&mut input)?, skipped + 1);
+            first = read_line(&mut input)?;
+            skipped = skipped + 1;
         }
         let separator = match separator {
             Some(separator) => separator,

@@ -210,7 +210,8 @@ fn draw_ledger_row(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout, y
         (false, Some(_)) => (glyphs::ATTENTION, ColorRole::Lag),
         (false, None) => (glyphs::DONE, ColorRole::Sync),
     };
-    let (x, cells) = (frame.area.x + 1, frame.area.width.saturating_sub(2));
+    let x = frame.area.x + 1;
+    let cells = frame.area.width.saturating_sub(2);
     let mut pieces: Vec<StyledText<'_>> = vec![styled(format!("{glyph} "), theme.bold(role))];
     if let Some(broken) = broken {
         pieces.push(styled(format!("{} broken   ", broken.rule), theme.bold(ColorRole::Dead)));
@@ -323,7 +324,9 @@ pub(crate) fn hinted_key_at(model: &Model, frame: ScreenLayout, column: u16) -> 
 
 /// The filter while it is typed, with what it finds and what `Esc` does.
 fn draw_filter_hint(pen: &mut Pen<'_>, filter: FilterPrompt<'_>, frame: ScreenLayout) {
-    let (theme, y, end) = (pen.theme, frame.hints, frame.area.right().saturating_sub(1));
+    let theme = pen.theme;
+    let y = frame.hints;
+    let end = frame.area.right().saturating_sub(1);
     let at = pen.draw_text(frame.area.x + 1, y, 8, "filter ", theme.fg(ColorRole::Dim));
     let at = pen.draw_text(at, y, 1, "/", theme.bold(ColorRole::Focus));
     let at = overlays::draw_input(pen, at, y, 30.min(end.saturating_sub(at)), filter.input, true);

@@ -90,7 +90,8 @@ impl ConsoleModelDriver {
 
     /// Handles a key, a mouse event or pasted text.
     pub fn on_input(&mut self, backend: &mut impl ConsoleBackend, msg: Msg, now: Duration) {
-        (self.pending_change, self.has_input) = (ViewChangeLevel::State, true);
+        self.pending_change = ViewChangeLevel::State;
+        self.has_input = true;
         self.dispatch_message(backend, Msg::Tick(whole_millis(now)));
         self.dispatch_message(backend, msg);
     }
@@ -199,7 +200,9 @@ impl ConsoleModelDriver {
 
     /// The front end has shown a frame.
     pub fn on_frame_drawn(&mut self, now: Duration) {
-        (self.pending_change, self.has_input, self.drawn_at) = (ViewChangeLevel::Nothing, false, Some(now));
+        self.pending_change = ViewChangeLevel::Nothing;
+        self.has_input = false;
+        self.drawn_at = Some(now);
     }
 }
 

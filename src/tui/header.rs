@@ -122,7 +122,9 @@ pub(crate) fn tab_key_at(
 /// Draws the rows.
 pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
-    let (x, y, end) = (frame.area.x, frame.header, frame.area.right());
+    let x = frame.area.x;
+    let y = frame.header;
+    let end = frame.area.right();
     pen.set_background(Rect { y, height: 1, ..frame.area }, ThemeBackgroundRole::Raised);
     let mut at = x;
     for tab in layout_tabs(model, view, frame) {
@@ -142,7 +144,8 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let mut right = pen.draw_text_right(at, end, y, &format_header_time(view, frame), theme.bold(ColorRole::Text));
     right = pen.draw_text_right(at, right, y, &chip, theme.badge_style(role)).saturating_sub(1);
     let has_key = (frame.width >= WidthBreakpoint::Medium || frame.tabs != frame.header) && model.past.is_none();
-    let (full, bare) = (faults_badge(view, theme, has_key), faults_badge(view, theme, false));
+    let full = faults_badge(view, theme, has_key);
+    let bare = faults_badge(view, theme, false);
     if let Some(chip) = [&full, &bare].into_iter().find(|chip| at + styled_width(chip) <= right) {
         right = pen.draw_styled_right(at, right, y, chip);
     } else if let Some(chip) = bare.first() {
@@ -262,6 +265,7 @@ fn format_port_range(servers: &str) -> Option<String> {
         ports.push(port.parse().ok()?);
     }
     let in_a_row = ports.windows(2).all(|pair| pair[0].checked_add(1) == Some(pair[1]));
-    let (first, last) = (ports.first()?, ports.last()?);
+    let first = ports.first()?;
+    let last = ports.last()?;
     (in_a_row && ports.len() > 1).then(|| format!("{}:{first}–{last}", host.unwrap_or_default()))
 }

@@ -96,9 +96,12 @@ pub struct ScreenLayout {
 impl ScreenLayout {
     /// The frame of a screen that is shown beside a lesson: all of `area` is its body.
     pub(crate) fn for_lesson_pane(area: Rect) -> ScreenLayout {
-        let (width, height) = (WidthBreakpoint::from_columns(area.width), HeightBreakpoint::from_rows(area.height));
+        let width = WidthBreakpoint::from_columns(area.width);
+        let height = HeightBreakpoint::from_rows(area.height);
         let none = Rect { y: area.bottom(), height: 0, ..area };
-        let (header, headline, hints) = (area.y, area.y, area.bottom());
+        let header = area.y;
+        let headline = area.y;
+        let hints = area.bottom();
         ScreenLayout {
             area,
             width,
@@ -119,7 +122,8 @@ impl ScreenLayout {
         if area.width < MIN_SIZE.0 || area.height < MIN_SIZE.1 {
             return None;
         }
-        let (width, height) = (WidthBreakpoint::from_columns(area.width), HeightBreakpoint::from_rows(area.height));
+        let width = WidthBreakpoint::from_columns(area.width);
+        let height = HeightBreakpoint::from_rows(area.height);
         let (headline, body_from) = if height == HeightBreakpoint::Short { (1, 2) } else { (2, 4) };
         let timeline = match (height, share) {
             (HeightBreakpoint::Short, _)

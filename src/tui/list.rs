@@ -77,7 +77,8 @@ pub(crate) fn visible_range(first: usize, index: usize, rows: usize, total: usiz
     if from + rows >= total || rows < 2 {
         return VisibleListRange { first: from, count: total.saturating_sub(from).min(rows), below: 0 };
     }
-    let (from, count) = (scroll_offset_for(first, index, rows - 1), rows - 1);
+    let from = scroll_offset_for(first, index, rows - 1);
+    let count = rows - 1;
     match total - from - count {
         // A single item that follows gets the row that would count it.
         0 | 1 => VisibleListRange { first: total - rows, count: rows, below: 0 },
@@ -153,7 +154,9 @@ impl<K: PartialEq> ListState<K> {
 
     /// Selects an item at any index.
     pub(crate) fn select_item(&mut self, item: K) {
-        (self.selected, self.is_item_pending, self.is_index_pending) = (Some(item), false, true);
+        self.selected = Some(item);
+        self.is_item_pending = false;
+        self.is_index_pending = true;
     }
 
     /// Takes the index of the selected item from a new view of `total` items. `None`: it is deleted or filtered out,
@@ -208,7 +211,8 @@ impl<K: PartialEq> ListState<K> {
     /// Applies a filter.
     pub(crate) fn set_filter(&mut self, text: &str) {
         self.filter = text.trim().to_owned();
-        (self.first, self.index) = (0, 0);
+        self.first = 0;
+        self.index = 0;
     }
 
     /// Begins to type the filter.
@@ -226,7 +230,8 @@ impl<K: PartialEq> ListState<K> {
             }
             KeyCode::Esc => {
                 self.filter.clear();
-                (self.filter_input, self.is_index_pending) = (None, true);
+                self.filter_input = None;
+                self.is_index_pending = true;
             }
             _ if apply_key(input, key) => (self.first, self.index) = (0, 0),
             _ => {}

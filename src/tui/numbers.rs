@@ -105,7 +105,8 @@ pub(crate) fn format_round_duration(ms: u64) -> String {
 /// A time of day: `12:04:31.520`, with `decimals` digits (0 to 3) after the second.
 pub(crate) fn format_time_of_day(wall_ms: i64, utc_offset_s: i32, decimals: usize) -> String {
     let local = (wall_ms + i64::from(utc_offset_s) * 1_000).rem_euclid(86_400_000);
-    let (seconds, ms) = (local / 1_000, local % 1_000);
+    let seconds = local / 1_000;
+    let ms = local % 1_000;
     let mut text = format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
     if decimals > 0 {
         text.push('.');

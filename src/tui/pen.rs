@@ -85,7 +85,9 @@ pub(crate) fn truncate_at_word_boundary(text: &str, cells: u16) -> Cow<'_, str> 
 
 /// Breaks `text` into parts of at most `cells` cells, with all blanks: after the last blank that fits, or within a longer word.
 pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
-    let (mut parts, mut begin, mut used) = (Vec::new(), 0, 0);
+    let mut parts = Vec::new();
+    let mut begin = 0;
+    let mut used = 0;
     // After the last blank of the part, and the cells up to there.
     let mut blank = None;
     for (at, character) in text.char_indices() {
@@ -93,7 +95,8 @@ pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
         if used + wide > usize::from(cells) && at > begin {
             let (end, filled) = blank.take().unwrap_or((at, used));
             parts.push(&text[begin..end]);
-            (begin, used) = (end, used - filled);
+            begin = end;
+            used = used - filled;
         }
         used += wide;
         if character == ' ' {
@@ -110,7 +113,8 @@ pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
     let mut lines = Vec::new();
     for paragraph in text.split('\n') {
         // The cells are counted while the line grows, because texts may be long.
-        let (mut line, mut used) = (String::new(), 0);
+        let mut line = String::new();
+        let mut used = 0;
         for word in paragraph.split_whitespace() {
             if !line.is_empty() && used + 1 + word.width() > available {
                 lines.push(std::mem::take(&mut line));
@@ -279,7 +283,8 @@ impl Pen<'_> {
         if area.width < 2 || area.height < 2 {
             return Rect { width: 0, height: 0, ..inside };
         }
-        let (right, bottom) = (area.right() - 1, area.bottom() - 1);
+        let right = area.right() - 1;
+        let bottom = area.bottom() - 1;
         let (horizontal, vertical) = if dashed { ("╌", "╎") } else { ("─", "│") };
         for y in [area.y, bottom] {
             self.draw_repeated_glyph(area.x + 1, y, area.width - 2, horizontal, border);

@@ -42,7 +42,9 @@ pub(crate) fn to_ansi(buffer: &Buffer) -> String {
 
 /// The same for one row.
 pub fn row_to_ansi(row: &[Cell]) -> String {
-    let (mut out, mut last, mut column) = (String::new(), None, 0);
+    let mut out = String::new();
+    let mut last = None;
+    let mut column = 0;
     while let Some(cell) = row.get(column) {
         let style = (cell.fg, cell.bg, cell.modifier);
         if last.replace(style) != Some(style) {
@@ -120,7 +122,8 @@ pub(crate) fn color_to_hex(color: Color, background: bool) -> String {
 
 /// Foreground and background of a cell with `REVERSED` resolved.
 fn cell_colors(cell: &Cell) -> (String, String) {
-    let (fg, bg) = (color_to_hex(cell.fg, false), color_to_hex(cell.bg, true));
+    let fg = color_to_hex(cell.fg, false);
+    let bg = color_to_hex(cell.bg, true);
     if cell.modifier.contains(Modifier::REVERSED) { (bg, fg) } else { (fg, bg) }
 }
 
@@ -148,8 +151,10 @@ pub fn to_svg(buffer: &Buffer, theme: &Theme) -> String {
 
 /// The start of the picture, and the backgrounds and foregrounds of each row, with one element a line.
 pub(crate) fn svg_parts(buffer: &Buffer, theme: &Theme) -> (String, Vec<[String; 2]>) {
-    let (columns, rows) = (u32::from(buffer.area.width), u32::from(buffer.area.height));
-    let (wide, high) = (columns * CELL_SIZE.0 + 16, rows * CELL_SIZE.1 + 16);
+    let columns = u32::from(buffer.area.width);
+    let rows = u32::from(buffer.area.height);
+    let wide = columns * CELL_SIZE.0 + 16;
+    let high = rows * CELL_SIZE.1 + 16;
     let canvas = color_to_hex(canvas_color(theme), true);
     let start = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {wide} {high}\" width=\"{wide}\" height=\"{high}\" \
@@ -173,7 +178,8 @@ fn write_backgrounds(out: &mut String, cells: &[&Cell], y: u32, canvas: &str) {
         let background = cell_colors(cells[at]).1;
         let run = cells[at..].iter().take_while(|cell| cell_colors(cell).1 == background).count();
         if background != canvas {
-            let (x, wide) = (8 + at as u32 * CELL_SIZE.0, run as u32 * CELL_SIZE.0);
+            let x = 8 + at as u32 * CELL_SIZE.0;
+            let wide = run as u32 * CELL_SIZE.0;
             let _ = writeln!(
                 out,
                 "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{}\" fill=\"{background}\"/>",
@@ -297,7 +303,8 @@ fn shape_of_symbol(symbol: &str) -> Option<SvgShape> {
 }
 
 fn write_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, color: &str) {
-    let (wide, high) = (run * CELL_SIZE.0, CELL_SIZE.1);
+    let wide = run * CELL_SIZE.0;
+    let high = CELL_SIZE.1;
     let mut rect = |x: u32, y: u32, wide: u32, high: u32| {
         let _ = writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{color}\"/>");
     };
@@ -326,7 +333,8 @@ fn write_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, colo
             );
         }
         SvgShape::Lines(left, right, top, bottom) => {
-            let (middle_x, middle_y) = (x + CELL_SIZE.0 / 2, y + high / 2);
+            let middle_x = x + CELL_SIZE.0 / 2;
+            let middle_y = y + high / 2;
             if left && right {
                 rect(x, middle_y, wide, 1);
             } else if left {

@@ -46,7 +46,8 @@ pub(crate) fn apply_key(input: &mut Input, key: &KeyEvent) -> bool {
 
 /// Inserts pasted text at the cursor, as much as fits.
 pub(crate) fn insert_text(input: &mut Input, text: &str) {
-    let (value, cursor) = (input.value(), input.cursor());
+    let value = input.value();
+    let cursor = input.cursor();
     let capacity = INPUT_CHARS_MAX.saturating_sub(value.chars().count());
     let at = value.char_indices().nth(cursor).map_or(value.len(), |(at, _)| at);
     let added: String = text.chars().take(capacity).collect();

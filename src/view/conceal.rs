@@ -33,12 +33,15 @@ impl ExplanationSubject {
 impl ClusterView {
     /// Removes faults and diagnoses. `explain` is the subject of the requested explanation.
     pub fn conceal_causes(&mut self, explain: Option<&ExplanationSubject>) {
-        (self.faults, self.link_faults) = (Vec::new(), None);
+        self.faults = Vec::new();
+        self.link_faults = None;
         self.brokers.iter_mut().chain(&mut self.controllers).for_each(|card| card.faults.clear());
-        (self.health.diagnoses, self.health.lagging) = (Vec::new(), None);
+        self.health.diagnoses = Vec::new();
+        self.health.lagging = None;
         self.health.stale_leader = None;
         for group in self.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows) {
-            (group.cause, group.trend) = (None, group.trend.max(GroupLagTrend::Grows));
+            group.cause = None;
+            group.trend = group.trend.max(GroupLagTrend::Grows);
         }
         // A member's throttle time stays on the Groups screen, where the learner has to find it.
         self.pipelines.iter_mut().flat_map(|graph| &mut graph.applications).for_each(|one| one.throttle_ms = 0);

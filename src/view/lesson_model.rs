@@ -215,7 +215,8 @@ impl Paragraph {
 
     /// The texts before its first row and before its other rows, with these marks for an item and a quote.
     pub fn margins(&self, bullet: &str, quote: &str) -> (String, String) {
-        let (mut first, mut rest) = (String::new(), String::new());
+        let mut first = String::new();
+        let mut rest = String::new();
         let is_lone_item = self.is_item && self.containers.is_empty();
         for container in self.containers.iter().copied().chain(is_lone_item.then_some(ParagraphContainer::Item(None))) {
             let mark = match container {

@@ -80,7 +80,8 @@ mod tests {
             (3_000, 201_000, live(100)),
             (3_500, 206_000, live(100)),
         ];
-        let (mut history, mut previous_ms) = (WallClockHistory::default(), 0);
+        let mut history = WallClockHistory::default();
+        let mut previous_ms = 0;
         for (at_ms, wall_ms, clock) in moments {
             let now = ClusterTime { at_ms, wall_ms, clock };
             if history.has_changed(now) {

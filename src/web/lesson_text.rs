@@ -33,7 +33,8 @@ pub(crate) fn lesson_list(model: &Model) -> Vec<LessonListEntry> {
 
 pub(crate) fn lesson_text(model: &Model, lesson: &LessonView) -> LessonText {
     let mut text = RenderedLesson::unwrapped(lesson, &model.theme);
-    let (mut answers, votes) = (Vec::new(), answer_votes(model, lesson));
+    let mut answers = Vec::new();
+    let votes = answer_votes(model, lesson);
     let page = lesson.pages.last().filter(|_| lesson.state == LessonState::Asking && !lesson.is_away);
     if let Some(ShownLessonPart::Question(question)) = page.map(|page| &page.part) {
         // The buttons replace their rows.
@@ -81,8 +82,8 @@ fn paragraphs(text: &RenderedLesson, votes: &[AnswerVotes]) -> Vec<TextParagraph
 
 /// The hands for each answer of the last question; empty if they were not counted.
 fn answer_votes(model: &Model, lesson: &LessonView) -> Vec<AnswerVotes> {
-    let (counts, typed) =
-        (model.learn.votes.counts(lesson).unwrap_or_default(), model.learn.votes.choice_being_counted(lesson));
+    let counts = model.learn.votes.counts(lesson).unwrap_or_default();
+    let typed = model.learn.votes.choice_being_counted(lesson);
     let total = counts.iter().sum();
     counts
         .iter()

@@ -20,7 +20,8 @@ pub(crate) fn scene_frame(model: &Model, options: &SceneOptions, area: Rect) -> 
 
 /// The links, the longest first, and then the brokers.
 fn targets(scene: &Scene, view: &ClusterView) -> Vec<SceneTarget> {
-    let (mut links, mut brokers) = (Vec::new(), Vec::new());
+    let mut links = Vec::new();
+    let mut brokers = Vec::new();
     for shape in &scene.shapes {
         match shape {
             SceneShape::Frame { area, broker: Some(id), .. } if view.node_name(*id).is_dedicated_controller => {

@@ -27,7 +27,8 @@ impl TerminalScreen {
             self.invalidate();
         }
         let width = usize::from(model.area.width);
-        let (mut ansi, mut shown) = (String::new(), self.shown.content.chunks(width));
+        let mut ansi = String::new();
+        let mut shown = self.shown.content.chunks(width);
         for (number, row) in (1..).zip(buffer.content.chunks(width)) {
             if shown.next() != Some(row) {
                 let _ = write!(ansi, "\x1b[{number}H{}", row_to_ansi(row));

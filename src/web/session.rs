@@ -235,7 +235,8 @@ impl BrowserSession {
             self.opening = Some(replay);
             return;
         }
-        let (sim, mut lesson) = (replay.finish(), None);
+        let sim = replay.finish();
+        let mut lesson = None;
         let mut base = match sim.lesson_view() {
             Some(_) => {
                 lesson = Some(sim);
@@ -261,7 +262,8 @@ impl BrowserSession {
     }
 
     fn set_viewport(&mut self, viewport: Viewport) {
-        let (before, theme) = (std::mem::replace(&mut self.viewport, viewport), &mut self.driver.model.theme);
+        let before = std::mem::replace(&mut self.viewport, viewport);
+        let theme = &mut self.driver.model.theme;
         // Otherwise the user's `theme` and `motion` stay.
         if before.is_light != viewport.is_light {
             theme.name = if viewport.is_light { ThemeName::Light } else { ThemeName::Dark };
@@ -328,7 +330,8 @@ impl BrowserSession {
             },
             Cmd::Screenshot(path) => {
                 let name = path.to_string_lossy().into_owned();
-                let (text, message) = (render_screenshot(&self.driver.model, &name), format!("Wrote {name}"));
+                let text = render_screenshot(&self.driver.model, &name);
+                let message = format!("Wrote {name}");
                 (PageEffect::Download { name, text }, Some(message))
             }
             Cmd::SaveLesson { name, .. } => {
@@ -354,7 +357,8 @@ impl BrowserSession {
     }
 
     fn draw(&mut self, response: &mut PageResponse) {
-        let (area, size) = (self.driver.model.area, [self.viewport.columns, self.viewport.rows]);
+        let area = self.driver.model.area;
+        let size = [self.viewport.columns, self.viewport.rows];
         let [columns, rows] = size.map(|cells| cells.clamp(1, SIZE_MAX));
         if (columns, rows) != (area.width, area.height) {
             self.driver.dispatch_message(&mut self.backend, Msg::Resize(columns, rows));
@@ -364,7 +368,8 @@ impl BrowserSession {
             self.leave_start();
         }
         self.run_page_commands();
-        let (model, scene) = (&self.driver.model, self.scene_options());
+        let model = &self.driver.model;
+        let scene = self.scene_options();
         if let Some(slow_motion) = &mut self.start {
             slow_motion.set(self.backend.base_sim(), start::is_failover(&model.view));
         }
@@ -422,7 +427,8 @@ impl BrowserSession {
             return panic_link::set_time(sim.timeline().now());
         }
         panic_link::follow(sim);
-        let (is_paused, inputs) = (sim.is_paused(), inputs.to_vec());
+        let is_paused = sim.is_paused();
+        let inputs = inputs.to_vec();
         // A user's lesson gets into an address only on request, and that address stays.
         if matches!(sim.run_link(), Ok(RunLink { origin: SimOrigin::Lesson { text: Some(_), .. }, .. })) {
             return;
@@ -443,7 +449,8 @@ fn read_lesson(name: &str, bytes: &[u8]) -> Result<Lesson, String> {
     if bytes.len() > FILE_BYTES_MAX {
         return Err(format!("{name}: a lesson has at most {} KiB", FILE_BYTES_MAX >> 10));
     }
-    let (mut input, mut decoded) = (BomDecodingReader::new(bytes), Vec::new());
+    let mut input = BomDecodingReader::new(bytes);
+    let mut decoded = Vec::new();
     input.read_to_end(&mut decoded).map_err(|error| format!("{name}: {error}"))?;
     let file = TextFile::from_bytes(decoded, input.encoding()).map_err(|reason| format!("{name}: {reason}"))?;
     parse_lesson(name, &file.text).map_err(|error| error.to_string())

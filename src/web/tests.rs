@@ -17,7 +17,8 @@ struct TestPage {
 
 impl TestPage {
     fn open(fragment: &str, is_phone: bool) -> TestPage {
-        let (session, terminal) = (BrowserSession::default(), vt100::Parser::default());
+        let session = BrowserSession::default();
+        let terminal = vt100::Parser::default();
         let mut page =
             TestPage { session, terminal, state: PageState::default(), scene: None, effects: Vec::new(), now_ms: 0 };
         page.send(json!({ "type": "open", "fragment": fragment, "seed": 7, "scores": "not JSON" }));

@@ -120,7 +120,8 @@ pub fn execute_produce(clients: &mut dyn WorkloadLauncher, command: &ProduceOrSt
         },
         ProduceOrStopCommand::Records(produce) => {
             let Some(rate) = produce.records.rate else { return clients.produce_once(produce) };
-            let (name, topic) = (produce.workload_name(), &produce.topic);
+            let name = produce.workload_name();
+            let topic = &produce.topic;
             if !clients.start_load(produce) {
                 return Reply::failed(format!("a load {name} runs already: stop it, or choose another --name"));
             }

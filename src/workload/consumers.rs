@@ -120,7 +120,8 @@ impl RateLimitedConsumer {
     pub fn from_command(join: &BackgroundConsumerSpec, consumer: AnyConsumer, now: Instant) -> RateLimitedConsumer {
         let group = join.consume.membership.group.clone().unwrap_or_default();
         let mut reader = RateLimitedConsumer::new(&join.name, &group, consumer, now);
-        (reader.command, reader.initial_rate) = (Some(join.clone()), join.rate);
+        reader.command = Some(join.clone());
+        reader.initial_rate = join.rate;
         reader.set_rate(join.rate, now);
         reader
     }
@@ -130,7 +131,8 @@ impl RateLimitedConsumer {
         self.rate_limit = rate.map(|rate| (rate, RecordPacer::new(rate.interval())));
         let per_s = |rate: RecordRate| (1_000 / rate.interval().as_millis().max(1)).try_into().unwrap_or(u32::MAX);
         self.consumer.set_rate(rate.map(per_s));
-        (self.last_polled_at, self.process_at) = (now, now);
+        self.last_polled_at = now;
+        self.process_at = now;
     }
 
     /// How it acknowledges records from now on. False if it is in no share group.

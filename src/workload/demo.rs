@@ -161,7 +161,8 @@ pub fn generate_record(number: u64, timestamp_ms: i64) -> ProducerRecord {
             format!(r#"{{"customer":"{key}","page":"{page}","ms":{}}}"#, 20 + rng.next_below(400))
         }
         "orders" => {
-            let (sku, count) = (rng.next_below(900), 1 + rng.next_below(4));
+            let sku = rng.next_below(900);
+            let count = 1 + rng.next_below(4);
             format!(
                 r#"{{"id":{order},"customer":"{key}","total":{}.{:02},"items":[{{"sku":"a-{sku}","count":{count}}}]}}"#,
                 total / 100,

@@ -90,7 +90,8 @@ pub struct OneShotProduceSpec {
 
 impl OneShotProduceSpec {
     pub fn from_command(produce: &ProduceRecordsCommandArgs) -> OneShotProduceSpec {
-        let (acks, count) = (produce.records.acks, produce.records.count.unwrap_or(1));
+        let acks = produce.records.acks;
+        let count = produce.records.count.unwrap_or(1);
         let transaction = produce.open_transaction.clone();
         OneShotProduceSpec { acks, count, transaction, template: Box::new(produce.clone()) }
     }

@@ -146,8 +146,10 @@ fn an_attached_cluster_is_changed_only_with_operate() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start_live_cluster(folder.path(), ClusterOptions::default());
     execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
-    let (watched, operated) = (attach(&cluster, false), attach(&cluster, true));
-    let (mut watched, mut operated) = (AttachedBackend::new(&watched), AttachedBackend::new(&operated));
+    let watched = attach(&cluster, false);
+    let operated = attach(&cluster, true);
+    let mut watched = AttachedBackend::new(&watched);
+    let mut operated = AttachedBackend::new(&operated);
     let refused = run_line(&mut watched, "topic delete orders").expect_err("it is read-only");
     assert!(refused.contains("--operate"), "{refused}");
     assert!(run_line(&mut watched, "topic list").expect("a question").contains("orders"));

@@ -126,7 +126,8 @@ fn a_request_goes_to_the_route_of_its_path_and_method() {
 #[test]
 fn a_page_in_a_browser_sends_no_command() {
     let server = ServerProcess::start(&["--ephemeral", "--http", "127.0.0.1:0"]);
-    let (url, body) = (server.http(), r#"{"line":"kill 2"}"#);
+    let url = server.http();
+    let body = r#"{"line":"kill 2"}"#;
     let post = |headers: Headers, body: &str| http_request(&url, "POST /command", headers, body).0;
     assert_eq!(post(&[JSON, ("origin", "https://example.org")], body), 403, "another site");
     assert_eq!(post(&[JSON, ("host", "rebound.example.org")], body), 403, "a name that was made to lead here");

@@ -114,7 +114,8 @@ fn records_are_decoded_with_the_schemas_of_the_registry() -> Result<(), Error> {
     let kafka = kit_builder().brokers(1).schema_registry().start()?;
     let url = kafka.schema_registry().expect("it has one");
     let schema = r#"{"type": "record", "name": "Order", "fields": [{"name": "total", "type": "int"}]}"#;
-    let (body, json) = (serde_json::json!({ "schema": schema }).to_string(), ("content-type", "application/json"));
+    let body = serde_json::json!({ "schema": schema }).to_string();
+    let json = ("content-type", "application/json");
     assert_eq!(http_request(url, "POST /subjects/orders-value/versions", &[json], &body).0, 200);
     // The first schema has the id 1, and Avro writes 7 as 14.
     kafka.produce("orders", [NewRecord::new([0, 0, 0, 0, 1, 14])])?;

@@ -18,7 +18,8 @@ fn run(home: &Path, variables: &[(&str, &str)], line: &str) -> (i32, String) {
 #[test]
 fn a_server_properties_gives_mapped_ports_users_and_a_key_store() {
     let others = free_ports(2);
-    let (mapped, secured) = (others, others + 1);
+    let mapped = others;
+    let secured = others + 1;
     let key = rcgen::generate_simple_self_signed(["localhost".to_owned()]).expect("a certificate");
     let plain = free_ports(1);
     let properties = format!(
@@ -169,7 +170,8 @@ fn a_client_that_waits_for_the_port_finds_the_topics_of_init() {
 /// Three brokers whose ids begin with `first_id`, and a helper that creates a topic.
 fn compose_file(first_id: u16, first_port: u16) -> String {
     let broker = |index: u16| {
-        let (id, port) = (first_id + index, first_port + index);
+        let id = first_id + index;
+        let port = first_port + index;
         format!(
             "  kafka{index}:\n    image: wurstmeister/kafka\n    ports: ['{port}:9092']\n    environment:\n      \
              KAFKA_BROKER_ID: {id}\n      KAFKA_ZOOKEEPER_CONNECT: zookeeper:2181\n      \

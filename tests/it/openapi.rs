@@ -60,7 +60,8 @@ fn check_operation(all: &Value, path: &str, method: &str, operation: &Value) {
     for parameter in operation["parameters"].as_array().into_iter().flatten() {
         let parameter = resolve_ref(all, parameter);
         assert_keys(&what, parameter, &["name", "in", "schema"], &["description", "required"]);
-        let (name, location) = (text(parameter, "name"), text(parameter, "in"));
+        let name = text(parameter, "name");
+        let location = text(parameter, "in");
         assert!(["query", "header", "path", "cookie"].contains(&location), "{what}: {name} is in {location}");
         assert_eq!(location == "path", in_path.contains(name), "{what}: {name} is no part of the path, or is one");
         assert!(location != "path" || parameter["required"] == json!(true), "{what}: {name} has to be required");

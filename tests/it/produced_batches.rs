@@ -94,7 +94,8 @@ fn compressed_batch(codec: Compression, records: usize) -> Batch {
 }
 
 fn with_header(records: usize, edit: impl FnOnce(&mut BatchHeader)) -> Bytes {
-    let (mut header, body) = (batch(records).header, batch(records).body().clone());
+    let mut header = batch(records).header;
+    let body = batch(records).body().clone();
     edit(&mut header);
     Batch::from_parts(header, body).to_bytes()
 }
@@ -182,7 +183,8 @@ fn compressed_batches(codec: Compression) -> Vec<BatchCase> {
     let good = compressed_batch(codec, 2);
     let body = good.body().clone();
     let mut too_many = good.header;
-    (too_many.record_count, too_many.last_offset_delta) = (5, 4);
+    too_many.record_count = 5;
+    too_many.last_offset_delta = 4;
     let unknown = ErrorCode::UnknownServerError.code();
     let invalid = ErrorCode::InvalidRecord;
     // To zstd nothing is an empty stream, which holds no record.
@@ -238,7 +240,9 @@ fn epochs_and_sequences_are_checked_against_the_producer_state() {
     let mut leader = LeaderConnection::connect(&server, "known");
     let mut send = |epoch: i16, sequence: i32, records: usize| {
         let bytes = with_header(records, |header| {
-            (header.producer_id, header.producer_epoch, header.base_sequence) = (900, epoch, sequence);
+            header.producer_id = 900;
+            header.producer_epoch = epoch;
+            header.base_sequence = sequence;
         });
         let response = leader.produce("known", Some(bytes), None);
         (ErrorCode::from_code(response.error_code), response.base_offset)

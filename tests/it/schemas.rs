@@ -194,8 +194,8 @@ fn records_are_written_and_read_by_their_schemas() {
 #[test]
 fn a_file_is_registered_with_its_neighbours_and_a_header_names_its_guid() {
     let address = format!("127.0.0.1:{}", free_ports(1));
-    let (registry, flags) =
-        (format!("http://{address}"), ["--ephemeral", "--http=127.0.0.1:0", "--schema-registry", &address]);
+    let registry = format!("http://{address}");
+    let flags = ["--ephemeral", "--http=127.0.0.1:0", "--schema-registry", &address];
     let server = ServerProcess::start_on(1, &flags, |folder| {
         let order = r#"syntax = "proto3"; import "city.proto"; message Order { City city = 1; }"#;
         let city = r#"syntax = "proto3"; message City { string zip = 1; }"#;
@@ -247,7 +247,8 @@ fn protobuf_and_json_schemas_work_as_well() {
         ("PROTOBUF", protobuf.to_owned(), protobuf.replace("int64", "string")),
         ("JSON", json.to_string(), json.to_string().replace("integer", "string")),
     ] {
-        let (topic, subject) = (kind.to_lowercase(), format!("{kind}-value"));
+        let topic = kind.to_lowercase();
+        let subject = format!("{kind}-value");
         let versions = format!("{}/subjects/{subject}/versions", server.http());
         let (status, response) =
             http_request("POST", &versions, Some(&json!({"schemaType": kind, "schema": schema})), &[]);

@@ -58,7 +58,8 @@ pub(crate) struct Example {
 
 /// The blocks of a page that the test runs, saves or counts.
 pub(crate) fn parse_blocks(page: &str) -> Vec<Block> {
-    let (mut blocks, mut section) = (Vec::new(), "");
+    let mut blocks = Vec::new();
+    let mut section = "";
     let mut events = Parser::new(page).into_offset_iter();
     while let Some((event, span)) = events.next() {
         match event {

@@ -229,7 +229,9 @@ fn every_page_works_from_its_top() {
         if pages.iter().all(|page| page.blocks.is_empty()) {
             continue;
         }
-        let (name, started, mut reader) = (names.join(" and "), Instant::now(), Reader::new());
+        let name = names.join(" and ");
+        let started = Instant::now();
+        let mut reader = Reader::new();
         let result = pages.iter().try_for_each(|page| reader.run_page(page, &mut report));
         let errors = [result.err(), reader.end_terminals().err()].into_iter().flatten();
         let mut failures: Vec<String> = reader.differences.drain(..).chain(errors).collect();

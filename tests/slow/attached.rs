@@ -122,8 +122,10 @@ fn spawn_binary(args: &[&str]) -> ChildProcess {
 
 #[test]
 fn copies_of_different_topics_run_concurrently_and_a_duplicate_is_rejected() {
-    let (prod, local) = (ServerProcess::start_on(1, &[], |_| ()), ServerProcess::start_on(1, &[], |_| ()));
-    let (from, to) = (prod.bootstrap(), local.bootstrap());
+    let prod = ServerProcess::start_on(1, &[], |_| ());
+    let local = ServerProcess::start_on(1, &[], |_| ());
+    let from = prod.bootstrap();
+    let to = local.bootstrap();
     let topics = ["orders", "payments"];
     topics.iter().for_each(|topic| _ = prod.ctl(&format!("topic create {topic} --partitions 2 --replicas 1")));
     let args = |topic| ["copy", &from, &to, "--follow", "--topics", topic].map(str::to_owned);

@@ -64,10 +64,12 @@ pub struct CrashPoint {
 
 impl CrashPoint {
     fn read(folder: &Path, before: &CrashPoint) -> CrashPoint {
-        let (mut entries, mut folders) = (BTreeMap::new(), vec![PathBuf::new()]);
+        let mut entries = BTreeMap::new();
+        let mut folders = vec![PathBuf::new()];
         while let Some(below) = folders.pop() {
             for entry in fs::read_dir(folder.join(&below)).expect("a folder").map(|entry| entry.expect("an entry")) {
-                let (path, kind) = (below.join(entry.file_name()), entry.file_type().expect("a type"));
+                let path = below.join(entry.file_name());
+                let kind = entry.file_type().expect("a type");
                 if kind.is_dir() {
                     folders.push(path.clone());
                     entries.insert(path, None);
@@ -130,7 +132,9 @@ pub fn record_crash_points(folder: &Path, work: impl FnOnce(&AtomicUsize)) -> Ve
     let points = Arc::new(Mutex::new(vec![CrashPoint::read(folder, &CrashPoint::default())]));
     let acknowledged = Arc::new(AtomicUsize::new(0));
     let observer = {
-        let (points, acknowledged, folder) = (Arc::clone(&points), Arc::clone(&acknowledged), folder.to_owned());
+        let points = Arc::clone(&points);
+        let acknowledged = Arc::clone(&acknowledged);
+        let folder = folder.to_owned();
         move || {
             let mut points = points.lock().expect("not poisoned");
             let last = points.last_mut().expect("the first state");

@@ -86,7 +86,8 @@ impl FolderImage {
             kind => {
                 let other = random_below(used) / sector * sector;
                 let size = block.len().min(bytes.len() - other);
-                let (from, to) = (other..other + size, block.start..block.start + size);
+                let from = other..other + size;
+                let to = block.start..block.start + size;
                 let before = bytes[to.clone()].to_vec();
                 bytes.copy_within(from.clone(), to.start);
                 if kind == 3 && from.start != to.start {
@@ -142,7 +143,8 @@ fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedDat
         batches.push(next.clone());
         store.write(StorageOp::Append { log, batch: next });
         if n % 7 == 0 {
-            let (key, value) = (format!("value/{}", rng.next_below(9)), Bytes::from(n.to_string()));
+            let key = format!("value/{}", rng.next_below(9));
+            let value = Bytes::from(n.to_string());
             all.values.insert(key.clone(), value.clone());
             store.write(StorageOp::PutMeta { key, value });
         }
@@ -170,7 +172,8 @@ fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedDat
 
 /// What of a log can be read, and which offsets cannot.
 fn read_with_holes(store: &BrokerStore, log: LogId, end: i64) -> (Vec<Batch>, Vec<Range<i64>>) {
-    let (mut batches, mut holes) = (Vec::<Batch>::new(), Vec::new());
+    let mut batches = Vec::<Batch>::new();
+    let mut holes = Vec::new();
     let mut from = 0;
     while from < end {
         match store.read(log, from, 100_000) {
@@ -233,7 +236,8 @@ fn assert_losses_reported(store: &BrokerStore, expected: &ExpectedData, what: &s
 /// One store, one damage at a time: `DAMAGES` many, from `DAMAGE_SEED` on.
 #[test]
 fn every_loss_from_disk_damage_is_reported() {
-    let (first, count) = (env_number("DAMAGE_SEED", 1), env_number("DAMAGES", sweep_size(45, 90)));
+    let first = env_number("DAMAGE_SEED", 1);
+    let count = env_number("DAMAGES", sweep_size(45, 90));
     let mut templates = Vec::new();
     for (seed, is_closed) in [(1, true), (2, false), (3, false)] {
         templates.push((is_closed, populated_store(&mut Prng::new(seed), is_closed)));
@@ -346,7 +350,8 @@ const MAX_PARALLEL: usize = 4;
 /// missing; with one, only reported ones.
 #[test]
 fn a_cluster_survives_a_damaged_disk() {
-    let (first, count) = (env_number("DAMAGE_SEED", 1), env_number("CLUSTER_DAMAGES", sweep_size(3, 8)));
+    let first = env_number("DAMAGE_SEED", 1);
+    let count = env_number("CLUSTER_DAMAGES", sweep_size(3, 8));
     let folders = std::thread::scope(|scope| {
         let made = [(3, false), (1, false), (3, true), (1, true)]
             .map(|(brokers, is_stopped)| scope.spawn(move || ClusterImage::create(brokers, is_stopped)));

@@ -227,7 +227,8 @@ impl ClusterUnderTest {
     }
 
     fn by_http(&self) -> BTreeMap<String, String> {
-        let (url, mut reported) = (self.http.url(), BTreeMap::new());
+        let url = self.http.url();
+        let mut reported = BTreeMap::new();
         let partitions = get_json(&url, "/partitions");
         let partitions = partitions.as_array().expect("a list");
         let count =
@@ -264,7 +265,8 @@ impl ClusterUnderTest {
         for (labels, leader) in samples("kafka_topic_partition_leader") {
             let label =
                 |name: &str| labels.split(',').find_map(|one| one.strip_prefix(name)).map(|one| one.trim_matches('"'));
-            let (topic, partition) = (label("topic=").expect("a topic"), label("partition=").expect("a partition"));
+            let topic = label("topic=").expect("a topic");
+            let partition = label("partition=").expect("a partition");
             if !topic.starts_with("__") {
                 reported.insert(format!("leader {topic}-{partition}"), leader);
             }

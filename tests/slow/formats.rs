@@ -36,13 +36,15 @@ fn a_kill_during_a_conversion_loses_nothing() {
     for archive in archives() {
         let home = tempfile::tempdir().expect("a folder");
         let expected = after_compaction(unpack(&archive, home.path()));
-        let (folder, options) = (home.path().join("data").canonicalize().expect("a path"), ClusterOptions::default());
+        let folder = home.path().join("data").canonicalize().expect("a path");
+        let options = ClusterOptions::default();
         let points = sample_crash_points(
             record_crash_points(&folder, |_| start(&folder, &options, "the conversion").shut_down()),
             2,
         );
         on_all_cores(&points[1..], |point| {
-            let (folder, what) = (point.restore(), format!("{archive:?}, {}", point.name));
+            let folder = point.restore();
+            let what = format!("{archive:?}, {}", point.name);
             let cluster = start(folder.path(), &options, &what);
             assert_eq!(after_compaction(read_contents(&cluster.bootstrap_servers())), expected, "{what}");
             cluster.shut_down();
@@ -73,13 +75,15 @@ fn populate(servers: &str) {
         let producer: BaseProducer =
             client_config(servers).set("compression.codec", codec).create().expect("a producer");
         for n in 0..40 {
-            let (key, value) = (format!("{codec}-{n}"), format!("order {n} of {codec}").repeat(n % 5));
+            let key = format!("{codec}-{n}");
+            let value = format!("order {n} of {codec}").repeat(n % 5);
             let headers = OwnedHeaders::new().insert(Header { key: "codec", value: Some(codec) });
             let record = BaseRecord::to("orders").key(&key).payload(&value).headers(headers);
             producer.send(record.timestamp(1_600_000_000_000 + n as i64)).expect("room");
         }
         for n in 0..200 {
-            let (key, value) = (format!("item {}", n % 7), format!("{codec} {n}"));
+            let key = format!("item {}", n % 7);
+            let value = format!("{codec} {n}");
             producer.send(BaseRecord::to("prices").key(&key).payload(&value)).expect("room");
             // Batches of a few: a segment is to be full soon.
             if n % 20 == 0 {

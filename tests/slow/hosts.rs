@@ -243,8 +243,10 @@ fn both_hosts_reply_alike_to_every_command() {
     for line in SCRIPT.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let (line, may_differ) = line.split_once('~').map_or((line, false), |(line, _)| (line.trim(), true));
         let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
-        let (on_sockets, in_world) = (live.execute(command.clone()), simulated.execute(command));
-        let (one, other) = (normalize_reply(&on_sockets), normalize_reply(&in_world));
+        let on_sockets = live.execute(command.clone());
+        let in_world = simulated.execute(command);
+        let one = normalize_reply(&on_sockets);
+        let other = normalize_reply(&in_world);
         if one.exit_code != other.exit_code || one != other && !may_differ {
             differ.push(format!("{line}\n  live:      {on_sockets:?}\n  simulated: {in_world:?}"));
         }

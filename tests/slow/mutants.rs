@@ -94,7 +94,8 @@ fn the_simulator_finds_mutants_by_their_checkers() {
     let of = |kind: SearchKind| -> Vec<_> {
         missed.iter().filter(|missed| missed.0 == kind).map(|missed| &missed.1).collect()
     };
-    let (on_recorded, on_new) = (of(SearchKind::Recorded), of(SearchKind::Easy));
+    let on_recorded = of(SearchKind::Recorded);
+    let on_new = of(SearchKind::Easy);
     println!("not found on new seeds, where that is rare: {:?}", of(SearchKind::Rare));
     assert!(
         on_recorded.is_empty(),

@@ -28,7 +28,8 @@ fn options(seed: u64) -> SimOptions {
 #[test]
 fn the_same_seed_gives_the_same_trace() {
     let options = |seed| SimOptions { seconds: (!has_full_sweeps()).then_some(3), ..options(seed) };
-    let (first, second) = (run_seed(options(7)), run_seed(options(7)));
+    let first = run_seed(options(7));
+    let second = run_seed(options(7));
     assert_eq!((first.hash, first.trace_lines), (second.hash, second.trace_lines));
     assert_ne!(first.hash, run_seed(options(8)).hash);
 }
@@ -103,7 +104,8 @@ fn an_assertion_of_the_engine_ends_its_line_of_history_before_it() {
     let broken = timeline.first_violation().expect("the panic is noted").clone();
     assert_eq!((broken.violation.rule, broken.step), (ASSERTION_RULE, timeline.step_count() + 1));
     assert!(timeline.phase() == SimPhase::Done && timeline.now() < at(3_000) && !timeline.is_in_the_past());
-    let (steps, hash) = (timeline.step_count(), timeline.world().trace.hash());
+    let steps = timeline.step_count();
+    let hash = timeline.world().trace.hash();
     timeline.go_to_time(at(1_000));
     timeline.run_to_time(at(9_000));
     assert_eq!((timeline.step_count(), timeline.world().trace.hash()), (steps, hash));

@@ -290,7 +290,8 @@ fn start_follower(server: &ServerProcess, query: &str) -> ChildProcess {
 
 #[test]
 fn each_record_is_written_once_while_brokers_and_the_process_die() {
-    let (count, rounds) = (env_number("FOLLOW_RECORDS", sweep_size(20_000, 60_000)), env_number("FOLLOW_KILLS", 2));
+    let count = env_number("FOLLOW_RECORDS", sweep_size(20_000, 60_000));
+    let rounds = env_number("FOLLOW_KILLS", 2);
     let server = ServerProcess::start(&[]);
     for line in [
         "topic create orders --partitions 6 --replicas 3",
@@ -315,8 +316,10 @@ fn each_record_is_written_once_while_brokers_and_the_process_die() {
             let customer = ["a", "b", "c"][usize::try_from(number % 3).expect("small")];
             json!({"value": {"n": number, "customer": customer}}).to_string()
         };
-        let (from, until) = (count * round / rounds, count * (round + 1) / rounds);
-        let (first, second) = (from..from.midpoint(until), from.midpoint(until)..until);
+        let from = count * round / rounds;
+        let until = count * (round + 1) / rounds;
+        let first = from..from.midpoint(until);
+        let second = from.midpoint(until)..until;
         let before = numbers("select count(*) from big")[0];
         produce(&server, "orders", &first.map(order).collect::<Vec<_>>());
         // In the middle of its work, whatever that is.

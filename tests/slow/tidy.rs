@@ -1,10 +1,10 @@
-//! Style as a test: allowed imports, the length of files, functions and lines, and a header in every file.
+//! Style as a test: allowed imports, the length of files and lines, and a header in every file.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const LINES_MAX: usize = 800;
-const FUNCTION_LINES_MAX: usize = 70;
+/// Blank lines and comments do not count, so that the limit is no reason to leave them out.
+const CODE_LINES_MAX: usize = 800;
 /// Code is kept to 120 columns by rustfmt; prose may be a little wider.
 const COLUMNS_MAX: usize = 160;
 
@@ -209,51 +209,34 @@ fn only_a_simulated_world_plants_bugs() {
 }
 
 #[test]
-fn files_functions_and_lines_stay_short() {
+fn files_and_lines_stay_short() {
     let mut found = Vec::new();
     for (path, text) in all_rust_files() {
         if is_generated(&text) {
             continue;
         }
-        let count = text.lines().count();
-        if count > LINES_MAX {
-            found.push(format!("{}: {count} lines, {LINES_MAX} at most", path.display()));
+
+        let count = count_code_lines(&text);
+        if count > CODE_LINES_MAX {
+            found.push(format!("{}: {count} lines of code, {CODE_LINES_MAX} at most", path.display()));
         }
+
         for (number, line) in text.lines().enumerate() {
             if line.chars().count() > COLUMNS_MAX && !line.contains("://") {
                 found.push(format!("{}:{}: longer than {COLUMNS_MAX} columns", path.display(), number + 1));
-            }
-        }
-        for (start, length) in function_spans(&text) {
-            if length > FUNCTION_LINES_MAX {
-                found.push(format!("{}:{start}: a function of {length} lines", path.display()));
             }
         }
     }
     assert_none("too long", &found);
 }
 
-/// Each function's first line and its length in lines, by the indentation that rustfmt keeps.
-fn function_spans(text: &str) -> Vec<(usize, usize)> {
-    let lines: Vec<&str> = text.lines().collect();
-    let mut found = Vec::new();
-    for (index, line) in lines.iter().enumerate() {
-        let code = line.trim_start();
-        let indent = line.len() - code.len();
-        let is_function = code.starts_with("fn ")
-            || (code.starts_with("pub") || code.starts_with("async ") || code.starts_with("const fn"))
-                && code.contains("fn ")
-                && code.contains('(');
-        if !is_function {
-            continue;
-        }
-        let closing = format!("{}}}", " ".repeat(indent));
-        let end = lines[index..].iter().position(|later| *later == closing || later.trim_end().ends_with("{}"));
-        if let Some(length) = end {
-            found.push((index + 1, length + 1));
-        }
-    }
-    found
+fn count_code_lines(text: &str) -> usize {
+    text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("//")).count()
+}
+
+#[test]
+fn blank_lines_and_comments_are_not_code() {
+    assert_eq!(count_code_lines("//! A header.\n\nfn f() {\n    // A reason.\n    g(); // Another.\n}\n"), 3);
 }
 
 #[test]

@@ -58,7 +58,8 @@ fn read_records(consumer: &BaseConsumer, topic: &str, partition: i32) -> Vec<Sto
     let mut list = TopicPartitionList::new();
     list.add_partition_offset(topic, partition, Offset::Beginning).expect("an offset");
     consumer.assign(&list).expect("assigned");
-    let (mut records, started) = (Vec::new(), Instant::now());
+    let mut records = Vec::new();
+    let started = Instant::now();
     loop {
         match consumer.poll(TIMEOUT).expect("an answer in time") {
             Ok(message) => {
@@ -86,7 +87,8 @@ pub fn read_contents(servers: &str) -> ClusterContents {
     let reader = |isolation| -> BaseConsumer {
         client_config(servers).set("isolation.level", isolation).create().expect("a consumer")
     };
-    let (consumer, of_committed) = (reader("read_uncommitted"), reader("read_committed"));
+    let consumer = reader("read_uncommitted");
+    let of_committed = reader("read_committed");
     let metadata = consumer.fetch_metadata(None, TIMEOUT).expect("metadata");
     let topics: Vec<_> = metadata.topics().iter().filter(|topic| !topic.name().starts_with("__")).collect();
     let mut settings = topic_configs(servers, &topics.iter().map(|topic| topic.name()).collect::<Vec<_>>());

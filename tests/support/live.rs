@@ -74,7 +74,8 @@ pub fn produce(cluster: &LiveCluster, topic: &str, count: u64) {
     let acked = AckLog::default();
     let producer = producer(cluster, &acked);
     for n in 0..count {
-        let (key, value) = (n.to_string(), n.to_string());
+        let key = n.to_string();
+        let value = n.to_string();
         let record = BaseRecord::with_opaque_to(topic, Box::new(n)).key(&key).payload(&value);
         producer.send(record).map_err(|(error, _)| error).expect("queued");
     }
@@ -97,7 +98,8 @@ pub fn consume(cluster: &LiveCluster, topic: &str, partitions: i32, at_least: us
     }
     consumer.assign(&assignment).expect("assigned");
     let until = Instant::now() + TIMEOUT;
-    let (mut read, mut ends) = (Vec::new(), std::collections::BTreeSet::new());
+    let mut read = Vec::new();
+    let mut ends = std::collections::BTreeSet::new();
     while (read.len() < at_least || ends.len() < usize::try_from(partitions).expect("few")) && Instant::now() < until {
         match consumer.poll(Duration::from_millis(200)) {
             Some(Ok(message)) => {

@@ -281,7 +281,8 @@ impl ServerProcess {
 
     /// The same with other flags, for a folder that has so many brokers.
     pub fn start_process_with(&mut self, brokers: u16, flags: Vec<String>) {
-        (self.brokers, self.flags) = (brokers, flags);
+        self.brokers = brokers;
+        self.flags = flags;
         self.start_process();
     }
 
@@ -301,7 +302,8 @@ impl ServerProcess {
 
     /// Every file below its folder: data, logs and what it wrote.
     pub fn files(&self) -> Vec<PathBuf> {
-        let (mut files, mut folders) = (Vec::new(), vec![self.folder.clone()]);
+        let mut files = Vec::new();
+        let mut folders = vec![self.folder.clone()];
         while let Some(folder) = folders.pop() {
             for entry in fs::read_dir(folder).expect("a folder").flatten() {
                 let kind = entry.file_type().expect("its kind is told");
@@ -416,7 +418,8 @@ pub struct SimulatedDisk {
 impl SimulatedDisk {
     pub fn new(folder: &Path, total_bytes: u64) -> SimulatedDisk {
         let capacity_bytes = Arc::new(AtomicU64::new(total_bytes));
-        let (capacity, measured) = (Arc::clone(&capacity_bytes), folder.to_owned());
+        let capacity = Arc::clone(&capacity_bytes);
+        let measured = folder.to_owned();
         let guard = files::simulate_disk(folder, move || DiskSpace {
             total_bytes,
             free_bytes: capacity.load(Ordering::SeqCst).saturating_sub(used_bytes(&measured)),

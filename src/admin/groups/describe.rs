@@ -218,7 +218,8 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         return share_groups::describe(name, &group, coordinator, transport);
     }
     if NON_CONSUMER_GROUP_TYPES.contains(&group.protocol_type.as_str()) && group.epochs.is_none() {
-        let (kind, state) = (&group.protocol_type, &group.state);
+        let kind = &group.protocol_type;
+        let state = &group.state;
         let text =
             format!("{name}: {state} · a {kind} group, of which no more is known here · coordinator {coordinator}");
         let data = json!({ "group": name, "state": state, "protocol_type": kind, "coordinator": coordinator });
@@ -242,10 +243,12 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         );
     }
     let partitions: BTreeSet<&(String, i32)> = offsets.keys().chain(owners.keys()).collect();
-    let (mut rows, mut data) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut data = Vec::new();
     for partition in partitions {
-        let (offset, end, owner) =
-            (offsets.get(partition).copied(), ends.get(partition).copied(), owners.get(partition));
+        let offset = offsets.get(partition).copied();
+        let end = ends.get(partition).copied();
+        let owner = owners.get(partition);
         let lag = offset.zip(end).and_then(|(offset, end)| i64::try_from(lag(offset, end)).ok());
         let render = |number: Option<i64>| number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string());
         let member = owner.map_or(PLACEHOLDER, |owner| names[owner.id.as_str()].as_str());

@@ -261,7 +261,8 @@ fn resolve_reset_offsets(
     let (starts, ends) = topics::fetch_offset_ranges(topic, transport);
     let mut last_starts = BTreeMap::new();
     for part in &topic.partitions {
-        let (number, name) = (part.partition_index, topic.name.as_ref().map_or("", |name| name.as_str()));
+        let number = part.partition_index;
+        let name = topic.name.as_ref().map_or("", |name| name.as_str());
         if let (ConsumeStartPosition::Last(count), Some(start), Some(end)) =
             (to, starts.get(&number), ends.get(&number))
         {

@@ -79,14 +79,16 @@ fn fetch_offsets_and_lags(
     let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![request_group]);
     let response =
         send_request!(transport, DestinationBroker::Broker(coordinator), DescribeShareGroupOffsets, request)?;
-    let (mut offsets, mut lags) = (OffsetsByPartition::new(), OffsetsByPartition::new());
+    let mut offsets = OffsetsByPartition::new();
+    let mut lags = OffsetsByPartition::new();
     for found in response.groups {
         check_error(group, found.error_code, found.error_message.as_ref())?;
         for topic in found.topics {
             let name = topic.topic_name.0.to_string();
             let known = topic.partitions.iter().filter(|one| one.error_code == 0 && one.start_offset >= 0);
             for one in known {
-                let (partition, lag) = ((name.clone(), one.partition_index), LAG.get(&one.unknown_tagged_fields));
+                let partition = (name.clone(), one.partition_index);
+                let lag = LAG.get(&one.unknown_tagged_fields);
                 lags.extend((lag >= 0).then(|| (partition.clone(), lag)));
                 offsets.insert(partition, one.start_offset);
             }
@@ -146,9 +148,11 @@ pub(super) fn describe(
         let latest = topics::list_offsets(&found, topics::LATEST, transport);
         ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
     }
-    let (mut rows, mut data) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut data = Vec::new();
     for partition in keys {
-        let (start, end) = (starts.get(partition).copied(), ends.get(partition).copied());
+        let start = starts.get(partition).copied();
+        let end = ends.get(partition).copied();
         // Without the coordinator's lag, acknowledged records beyond the start offset count too.
         let lag = lags.get(partition).copied().or_else(|| Some((end? - start?).max(0)));
         let members: Vec<&MemberDescription> = readers.get(partition).cloned().unwrap_or_default();

@@ -292,7 +292,8 @@ mod tests {
             let assigned = assign_all_or_none(members);
             assigned.iter().filter(|(_, assigned)| !assigned.is_empty()).map(|(id, _)| (*id).to_owned()).collect()
         };
-        let (old, new) = (member("z", 3, &["orders"]), member("a", -1, &["orders", "payments"]));
+        let old = member("z", 3, &["orders"]);
+        let new = member("a", -1, &["orders", "payments"]);
         assert_eq!(winners(&[new.clone(), old.clone()]), ["z"], "who has it keeps it");
         assert_eq!(winners(&[old.clone(), member("a", -1, &["payments"])]), ["a", "z"], "other topics are free");
         assert_eq!(winners(&[member("b", -1, &["orders"]), new]), ["a"], "of two that come at once one gets it");

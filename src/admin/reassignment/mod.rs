@@ -217,7 +217,8 @@ fn started_reply(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> Reply 
     let moving = plan.moves.len();
     if let ReassignmentGoal::Spread { topics, over: Some(to) } = goal {
         let to: BTreeSet<BrokerId> = to.iter().copied().collect();
-        let (what, to) = (topics.join(", "), to.into_iter().collect::<Vec<_>>());
+        let what = topics.join(", ");
+        let to = to.into_iter().collect::<Vec<_>>();
         let message = match moving {
             0 => format!("{what}: spread evenly over {} already.", join_ids(&to)),
             moving => format!("{what}: {} moving, spread over {}.", format_partitions_are(moving), join_ids(&to)),
@@ -315,7 +316,8 @@ impl BrokerDrainOptions<'_> {
         planned: (usize, usize),
         transport: &mut dyn Transport,
     ) -> Result<(Reply, bool), AdminError> {
-        let (drained, (moved, kept)) = (self.brokers, planned);
+        let drained = self.brokers;
+        let (moved, kept) = planned;
         let (leads, copies) = loop {
             let held = fetch_placement(transport)?;
             let is_led =

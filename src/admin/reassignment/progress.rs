@@ -81,8 +81,8 @@ fn fetch_ongoing_reassignments(transport: &mut dyn Transport) -> Result<Vec<Ongo
         for part in &topic.partitions {
             let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
             let list = |ids: &[kafka_protocol::messages::BrokerId]| ids.iter().map(|id| id.0).collect::<Vec<_>>();
-            let (adding, removing) =
-                (format_broker_ids(&part.adding_replicas), format_broker_ids(&part.removing_replicas));
+            let adding = format_broker_ids(&part.adding_replicas);
+            let removing = format_broker_ids(&part.removing_replicas);
             all.push(OngoingReassignment {
                 replicas: format!(
                     "replicas {} · adding {adding} · removing {removing}",
@@ -156,10 +156,13 @@ pub(crate) fn list_ongoing_reassignments(transport: &mut dyn Transport) -> Resul
     } else {
         before.clone()
     };
-    let ((was, _), (copied, total_bytes)) = (total(&before), total(&now));
-    let (left, rate) = (total_bytes.saturating_sub(copied), copied.saturating_sub(was));
+    let (was, _) = total(&before);
+    let (copied, total_bytes) = total(&now);
+    let left = total_bytes.saturating_sub(copied);
+    let rate = copied.saturating_sub(was);
     let left_ms = (rate > 0).then(|| left.saturating_mul(1_000) / rate);
-    let (mut lines, mut data) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut data = Vec::new();
     let running = throttle::fetch_running_brokers(transport)?;
     for moving in &all {
         let known = moving.copied_and_total_bytes(&now);
@@ -185,7 +188,8 @@ pub(crate) fn list_ongoing_reassignments(transport: &mut dyn Transport) -> Resul
                 format_duration(left_ms.div_ceil(1_000).max(1) * 1_000)
             )
         });
-        let (moving, estimate) = (format_counted_noun(all.len(), "partition"), estimate.unwrap_or_default());
+        let moving = format_counted_noun(all.len(), "partition");
+        let estimate = estimate.unwrap_or_default();
         lines.push(format!("{moving} · {} of {} to copy{estimate}", format_bytes(left), format_bytes(total_bytes)));
     }
     Ok(Reply::success_with_data(lines.join("\n"), Value::Array(data)))

@@ -138,7 +138,8 @@ impl FakeCluster {
 
     fn describe_configs(&self, request: &m::DescribeConfigsRequest) -> Response {
         let result = |requested: &m::describe_configs_request::DescribeConfigsResource| {
-            let (kind, name) = (requested.resource_type, requested.resource_name.to_string());
+            let kind = requested.resource_type;
+            let name = requested.resource_name.to_string();
             let own = self.settings.iter().filter(|((of, on, _), _)| *of == kind && *on == name);
             let configs = own.map(|((.., key), value)| {
                 DescribeConfigsResourceResult::default()

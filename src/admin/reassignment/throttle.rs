@@ -195,7 +195,8 @@ fn fetch_throttled_topics(
 ) -> Result<(Vec<String>, Vec<String>), AdminError> {
     let names = cluster.topics.iter().filter_map(|topic| Some(topic.name.as_ref()?.0.to_string()));
     let names: Vec<String> = names.collect();
-    let (mut some, mut all) = (BTreeSet::new(), BTreeSet::new());
+    let mut some = BTreeSet::new();
+    let mut all = BTreeSet::new();
     for names in names.chunks(TOPICS_PER_REQUEST) {
         for (topic, _, value) in fetch_dynamic_configs(
             (configs::TOPIC, names),

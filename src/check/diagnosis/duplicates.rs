@@ -146,7 +146,8 @@ impl Diagnosis<'_> {
         {
             let position = |record: &InputRecord| record.outputs_in(topic).next().and_then(|output| output.position);
             let first_write = |index: usize| self.attempts(index, topic).next().map(|(write, _)| write);
-            let (record, last) = (&records[index], self.attempts(index, topic).last());
+            let record = &records[index];
+            let last = self.attempts(index, topic).last();
             let (Some(first), Some((last, _)), Some((partition, offset))) =
                 (first_write(index), last, position(record))
             else {

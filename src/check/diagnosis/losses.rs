@@ -26,7 +26,9 @@ pub(crate) fn dropped_records(traffic: &Traffic, times_ms: Range<u64>) -> Vec<&W
                 )
             )
     };
-    let (mut earlier_keys, mut later_keys, mut stored) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let mut earlier_keys = BTreeSet::new();
+    let mut later_keys = BTreeSet::new();
+    let mut stored = BTreeSet::new();
     for write in traffic.writes.iter().filter(|write| super::may_be_stored(write)) {
         for record in write.decode() {
             let keys = if write.at_ms < times_ms.start { &mut earlier_keys } else { &mut later_keys };
@@ -49,7 +51,8 @@ pub(crate) fn dropped_records(traffic: &Traffic, times_ms: Range<u64>) -> Vec<&W
 impl<'a> Diagnosis<'a> {
     /// The last write that could have been the missing output of a record.
     fn last_attempt(&self, index: usize) -> Option<&'a WriteAttempt> {
-        let (record, known) = (&self.evidence.ledger.records[index], self.evidence.ledger.specification.as_ref()?);
+        let record = &self.evidence.ledger.records[index];
+        let known = self.evidence.ledger.specification.as_ref()?;
         let topic = *known.missing_topics(record).first()?;
         let writes = || self.attempts(index, topic).map(|(write, _)| write);
         // Of several outputs, the others have succeeded.
@@ -61,7 +64,8 @@ impl<'a> Diagnosis<'a> {
 
     /// Whether an acknowledged write has the sequence number that an earlier write had for another input.
     fn has_reused_sequence(&self, index: usize, write: &WriteAttempt) -> bool {
-        let (attempts, writes) = (&self.evidence.attempts, &self.evidence.traffic.writes);
+        let attempts = &self.evidence.attempts;
+        let writes = &self.evidence.traffic.writes;
         let sequence = attempts[&index].iter().find(|it| it.write == write.index).and_then(|it| it.sequence);
         let mut others = attempts.iter().filter(|(other, _)| **other != index).flat_map(|(_, attempts)| attempts);
         write.outcome == WriteOutcome::Acknowledged
@@ -71,7 +75,8 @@ impl<'a> Diagnosis<'a> {
     }
 
     fn weak_acks(&self, write: &WriteAttempt) -> Explanation {
-        let (service, broker) = (&self.evidence.service, write.broker);
+        let service = &self.evidence.service;
+        let broker = write.broker;
         let detail = match write.acks {
             0 => format!("{service} writes with acks=0, so it does not learn that broker {broker} lost them."),
             _ => format!(
@@ -88,7 +93,8 @@ impl<'a> Diagnosis<'a> {
         scenario: &ScenarioRecord,
         last: Option<&WriteAttempt>,
     ) -> Option<Explanation> {
-        let (record, service) = (&self.evidence.ledger.records[index], &self.evidence.service);
+        let record = &self.evidence.ledger.records[index];
+        let service = &self.evidence.service;
         let partition = format!("{}-{}", record.source.topic, record.source.partition);
         if scenario.scenario == Scenario::NewPartitions && last.is_none() {
             let detail = match self.evidence.traffic.fetched.get(&*record.source.topic) {
@@ -115,8 +121,10 @@ impl<'a> Diagnosis<'a> {
     }
 
     fn explain_missing(&self, index: usize, scenario: &ScenarioRecord) -> Explanation {
-        let (record, service) = (&self.evidence.ledger.records[index], &self.evidence.service);
-        let (last, commit) = (self.last_attempt(index), record.commit(&self.evidence.traffic));
+        let record = &self.evidence.ledger.records[index];
+        let service = &self.evidence.service;
+        let last = self.last_attempt(index);
+        let commit = record.commit(&self.evidence.traffic);
         let partition = format!("{}-{}", record.source.topic, record.source.partition);
         if let Some(explanation) = self.explain_by_last_attempt(index, scenario, last) {
             return explanation;
@@ -247,7 +255,8 @@ impl<'a> Diagnosis<'a> {
             0 => "it does not exit".to_owned(),
             count => format!("it has exited {}", format_counted_noun(count, "time")),
         };
-        let (service, seconds) = (&self.evidence.service, self.evidence.stuck_ms / 1_000);
+        let service = &self.evidence.service;
+        let seconds = self.evidence.stuck_ms / 1_000;
         let after = if stall.has_recovered { "It continues after a restart." } else { "A restart does not help." };
         let (cause, detail) = match scenario.scenario {
             Scenario::BadRecord => (

@@ -112,7 +112,8 @@ impl Evidence {
     /// Ends a run, and takes what it has seen.
     pub(crate) fn collect(mut run: CheckRun, scenarios: Vec<ScenarioRecord>) -> Evidence {
         // Decoding can ask the schema registry, which needs the brokers: they must not wait for this lock meanwhile.
-        let (traffic, options) = (run.take_traffic(), run.options);
+        let traffic = run.take_traffic();
+        let options = run.options;
         let mut attempts: BTreeMap<usize, Vec<OutputAttempt>> = BTreeMap::new();
         for write in traffic.output_writes().filter(|_| !run.sources.is_empty()) {
             let header = write.batch.as_ref().map(|batch| &batch.header).filter(|_| write.is_idempotent);

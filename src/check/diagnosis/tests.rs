@@ -14,14 +14,16 @@ use kafkarium_protocol::records::BatchBuilder;
 const STEP_MS: u64 = 1_000;
 
 fn add_output(ledger: &mut RecordLedger, index: usize, topic: &str, at_ms: u64) {
-    let (key, position) = (ledger.records[index].key.clone(), Some((0, ledger.output_count as i64)));
+    let key = ledger.records[index].key.clone();
+    let position = Some((0, ledger.output_count as i64));
     let output = Output { at_ms, topic: topic.to_owned(), position, ..Output::default() };
     ledger.add_output(&OutputText { id: key.clone(), all: key }, &output);
 }
 
 /// A service that has one invoice for each order in the run without faults. The scenario has the orders `a` and `b`.
 fn evidence_at_start(scenario: Scenario, guarantee: Guarantee) -> Evidence {
-    let (mut ledger, orders) = (RecordLedger::new(0), TopicPartition::new("orders", 0));
+    let mut ledger = RecordLedger::new(0);
+    let orders = TopicPartition::new("orders", 0);
     let kind = match scenario {
         Scenario::AbortedInput => InputKind::Aborted,
         Scenario::RepeatedInput => InputKind::Repeated,
@@ -35,7 +37,8 @@ fn evidence_at_start(scenario: Scenario, guarantee: Guarantee) -> Evidence {
     add_output(&mut ledger, 0, "invoices", 0);
     ledger.set_specification(Specification::learn(&[&ledger.records[0]], |_| true).expect("learned"));
     let mut traffic = Traffic::default();
-    (traffic.input_topics, traffic.output_topics) = (["orders".to_owned()].into(), ["invoices".to_owned()].into());
+    traffic.input_topics = ["orders".to_owned()].into();
+    traffic.output_topics = ["invoices".to_owned()].into();
     traffic.commits.insert(orders, vec![Commit { at_ms: 0, offset: 1, writes_before: 0 }]);
     let record = |scenario, start_ms, end_ms| ScenarioRecord { end_ms, ..ScenarioRecord::new(scenario, start_ms) };
     Evidence {
@@ -64,7 +67,8 @@ fn batch_with_key(key: &str) -> Batch {
 
 /// A write of an order's invoice: `a ok acks=1`. `ok` and `unanswered` store it, unless it is `lost`.
 fn add_write(evidence: &mut Evidence, at_ms: u64, words: &[&str]) {
-    let (input, has) = (if words[0] == "a" { 1 } else { 2 }, |word| words.contains(&word));
+    let input = if words[0] == "a" { 1 } else { 2 };
+    let has = |word| words.contains(&word);
     let outcome = match words[1] {
         "ok" => WriteOutcome::Acknowledged,
         "unanswered" => WriteOutcome::Unanswered,
@@ -72,7 +76,8 @@ fn add_write(evidence: &mut Evidence, at_ms: u64, words: &[&str]) {
         "refused" => WriteOutcome::Failed(ErrorCode::NotEnoughReplicas),
         _ => WriteOutcome::Failed(ErrorCode::TopicAuthorizationFailed),
     };
-    let (index, topic) = (evidence.traffic.writes.len(), if has("dead-letter") { "dead" } else { "invoices" });
+    let index = evidence.traffic.writes.len();
+    let topic = if has("dead-letter") { "dead" } else { "invoices" };
     evidence.traffic.writes.push(WriteAttempt {
         index,
         at_ms,
@@ -100,7 +105,8 @@ fn add_write(evidence: &mut Evidence, at_ms: u64, words: &[&str]) {
 fn evidence_after(scenario: Scenario, guarantee: Guarantee, history: &str) -> Evidence {
     let mut evidence = evidence_at_start(scenario, guarantee);
     for (at_ms, event) in (2..).map(|step| step * STEP_MS).zip(history.split(", ")) {
-        let (traffic, mut interruption) = (&mut evidence.traffic, None);
+        let traffic = &mut evidence.traffic;
+        let mut interruption = None;
         match event {
             "commit" => {
                 let commit = Commit { at_ms, offset: 3, writes_before: traffic.writes.len() };

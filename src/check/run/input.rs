@@ -25,7 +25,8 @@ pub(super) struct SendJob {
 impl CheckRun<'_> {
     /// Adds a record to the ledger. Values are used in turn; `needs_output` takes one that has outputs.
     fn add_record(&mut self, source: &TopicPartition, kind: InputKind, needs_output: bool) -> usize {
-        let (topic, records) = (&*source.topic, &self.ledger.records);
+        let topic = &*source.topic;
+        let records = &self.ledger.records;
         let count = self.options.input.of_topic(topic).count();
         let template = match &self.ledger.specification {
             None => {
@@ -144,7 +145,8 @@ impl CheckRun<'_> {
         if self.send_jobs.is_empty() {
             return Ok(());
         }
-        let (timeout_ms, writes_before) = (self.stuck_ms(), self.traffic().writes.len());
+        let timeout_ms = self.stuck_ms();
+        let writes_before = self.traffic().writes.len();
         self.send_jobs.retain_mut(|SendJob { index, started_ms, job }| {
             let delivery = &mut self.ledger.records[*index].delivery;
             match job.exit_status() {

@@ -101,7 +101,8 @@ impl<'a> CheckRun<'a> {
         traffic.lock().creates_topics = options.source == InputSource::Topics(Vec::new())
             || matches!(&options.output, OutputSource::Topics(topics) if topics.is_empty());
         cluster.set_interceptor(Arc::clone(&traffic) as _);
-        let (bootstrap, client_id) = (cluster.bootstrap_servers(), format!("{OWN_CLIENT_PREFIX}-check"));
+        let bootstrap = cluster.bootstrap_servers();
+        let client_id = format!("{OWN_CLIENT_PREFIX}-check");
         let reading = ConsumerOptions { read_committed: true, max_wait_ms: 100, ..Default::default() };
         let run = CheckRun {
             cluster,
@@ -243,7 +244,8 @@ impl<'a> CheckRun<'a> {
 
     /// Executes a line of the command language, while the load and the supervision continue.
     pub(crate) fn execute(&mut self, line: &str) -> Result<(), CheckError> {
-        let (cluster, line) = (self.cluster.clone(), line.to_owned());
+        let cluster = self.cluster.clone();
+        let line = line.to_owned();
         let command =
             std::thread::Builder::new().name("command".to_owned()).spawn(move || execute_line(&cluster, &line))?;
         while !command.is_finished() {
@@ -357,8 +359,11 @@ impl<'a> CheckRun<'a> {
         if self.sources.is_empty() {
             return self.wait_for_write();
         }
-        let (scenario, first_probe) = (self.scenario, self.ledger.records.len());
-        let (mut progress_ms, mut probe_ms, mut finished) = (self.now_ms(), self.now_ms(), 0);
+        let scenario = self.scenario;
+        let first_probe = self.ledger.records.len();
+        let mut progress_ms = self.now_ms();
+        let mut probe_ms = self.now_ms();
+        let mut finished = 0;
         self.feed(InputKind::Plain, true)?;
         loop {
             self.tick()?;

@@ -133,11 +133,13 @@ impl CheckRun<'_> {
     }
 
     fn on_process_ended(&mut self, instance: usize) {
-        (self.instances[instance].process, self.instances[instance].is_stopping) = (None, false);
+        self.instances[instance].process = None;
+        self.instances[instance].is_stopping = false;
         if self.instances.iter().all(|instance| instance.process.is_none()) {
             self.traffic().abandon_connections();
         }
-        (self.ended_at_ms, self.cleanup_at_ms) = (Some(self.now_ms()), Some(self.now_ms() + CLOSE_DELAY_MS));
+        self.ended_at_ms = Some(self.now_ms());
+        self.cleanup_at_ms = Some(self.now_ms() + CLOSE_DELAY_MS);
     }
 
     pub(super) fn supervise(&mut self, now_ms: u64) -> Result<(), CheckError> {

@@ -211,13 +211,15 @@ fn learn(run: &CheckRun) -> Result<Specification, LearningError> {
 
 /// Waits until no more outputs come. A record without any has to be committed first, or quiet for the whole timeout.
 fn wait_for_outputs(run: &mut CheckRun) -> Result<Result<Specification, LearningError>, CheckError> {
-    let (mut count, mut progress_ms) = (0, run.now_ms());
+    let mut count = 0;
+    let mut progress_ms = run.now_ms();
     loop {
         run.run_for(DELAY_MS)?;
         if std::mem::replace(&mut count, run.ledger.output_count) != count {
             progress_ms = run.now_ms();
         }
-        let (learned, quiet_ms) = (learn(run), run.now_ms() - progress_ms);
+        let learned = learn(run);
+        let quiet_ms = run.now_ms() - progress_ms;
         let traffic = run.traffic();
         let is_processed = samples(run).iter().all(|record| record.is_finished || record.commit(&traffic).is_some());
         drop(traffic);
@@ -256,7 +258,8 @@ fn list<'a>(topics: impl IntoIterator<Item = &'a String>) -> String {
 
 fn describe_start(run: &CheckRun) -> String {
     const ADDRESS: &str = "pass $KAFKA_BOOTSTRAP_SERVERS or {bootstrap} to the service, or use --port";
-    let (traffic, seconds) = (run.traffic(), run.stuck_ms() / 1_000);
+    let traffic = run.traffic();
+    let seconds = run.stuck_ms() / 1_000;
     let unread = list(run.options.named_inputs().iter().filter(|topic| !traffic.fetched.contains_key(*topic)));
     match &run.options.source {
         InputSource::Command(_) => {
@@ -288,20 +291,23 @@ fn describe_start(run: &CheckRun) -> String {
 }
 
 fn describe_outputs(run: &CheckRun, error: LearningError) -> String {
-    let (unfetched, all) = (unfetched_count(run), samples(run).len());
+    let unfetched = unfetched_count(run);
+    let all = samples(run).len();
     let traffic = run.traffic();
     let reads = match (traffic.input_topics.is_empty(), traffic.commits.is_empty()) {
         (true, _) => "it accepts input",
         (false, true) => "it reads but commits nothing",
         (false, false) => "it reads and commits",
     };
-    let (named, written) = (run.options.named_outputs(), written_topics(&traffic));
+    let named = run.options.named_outputs();
+    let written = written_topics(&traffic);
     let has_database = matches!(run.options.output, OutputSource::Command(..));
     let is_checked =
         |topic: &String| if has_database { topic == NO_TOPIC } else { named.is_empty() || named.contains(topic) };
     match (error, run.ledger.unmatched.iter().find(|(topic, _)| is_checked(topic))) {
         (LearningError::Irregular { .. }, _) if unfetched > 0 && !traffic.input_topics.is_empty() => {
-            let (count, inputs) = (run.sources.len(), list(&traffic.input_topics));
+            let count = run.sources.len();
+            let inputs = list(&traffic.input_topics);
             format!("it reads only {} of the {count} partitions of {inputs}", count - unfetched)
         }
         (LearningError::Irregular { without_output }, _) => format!(

@@ -113,7 +113,8 @@ pub(super) fn stop_cluster(run: &mut CheckRun) -> StepResult {
     run.wait_for_replicas()?;
     run.is_cluster_down = false;
     // The timeout for a stuck service begins when its client has connected again.
-    let (started_ms, mut is_working) = (run.now_ms(), false);
+    let started_ms = run.now_ms();
+    let mut is_working = false;
     while !is_working && run.now_ms() < started_ms + RECONNECT_MS {
         is_working = run.settle_unless(|run, _| run.now_ms() >= started_ms + RECONNECT_MS)?;
     }

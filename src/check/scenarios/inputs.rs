@@ -14,7 +14,8 @@ const EXITS_MAX: usize = 3;
 
 /// Waits until the service has caught up, but not for the whole timeout unless the scenario can fail it.
 pub(super) fn settle(run: &mut CheckRun) -> Result<bool, CheckError> {
-    let (is_strict, interruptions) = (run.options.strict.contains(&run.scenario), run.interruptions.len());
+    let is_strict = run.options.strict.contains(&run.scenario);
+    let interruptions = run.interruptions.len();
     run.settle_unless(|run, idle_ms| {
         let exits = run.interruptions.len() - interruptions;
         !is_strict && (exits >= EXITS_MAX || idle_ms >= WARNING_TIMEOUT_MS + run.startup_ms)

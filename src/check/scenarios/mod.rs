@@ -119,7 +119,8 @@ fn play(run: &mut CheckRun, record: &mut ScenarioRecord) -> Result<(), CheckErro
     run.sources = sources;
     if !is_working {
         let keys = run.ledger.missing(scenario).map(|record| record.key.clone()).collect();
-        let (at_ms, mut has_recovered) = (run.now_ms(), false);
+        let at_ms = run.now_ms();
+        let mut has_recovered = false;
         if scenario != Scenario::BadRecord {
             run.kill(0);
             has_recovered = settle(run)?;
@@ -128,7 +129,8 @@ fn play(run: &mut CheckRun, record: &mut ScenarioRecord) -> Result<(), CheckErro
     }
     if run.sources.is_empty() {
         run.wait_for_partitions(|partition| partition.leader.is_some())?;
-        let (ledgers, outputs) = (run.api.topic_ledgers().unwrap_or_default(), run.traffic().output_topics.clone());
+        let ledgers = run.api.topic_ledgers().unwrap_or_default();
+        let outputs = run.traffic().output_topics.clone();
         record.lost_so_far = ledgers.iter().filter(|it| outputs.contains(&*it.topic)).map(|it| it.lost).sum();
     }
     Ok(())
@@ -225,7 +227,8 @@ impl OutputTarget {
     fn partition_in(&mut self, request: &ServiceRequest) -> Option<i32> {
         let RequestKind::Output { partitions, .. } = &request.kind else { return None };
         let of_topic = || partitions.iter().filter(|(partition, _)| *partition.topic == *self.topic);
-        let (partition, records) = (of_topic().next()?.0.partition, of_topic().map(|(_, count)| count).sum());
+        let partition = of_topic().next()?.0.partition;
+        let records = of_topic().map(|(_, count)| count).sum();
         let left = self.passes.checked_sub(records);
         self.passes = left.unwrap_or(0);
         left.is_none().then_some(partition)

@@ -33,7 +33,8 @@ pub(super) fn kill_with_output_held(run: &mut CheckRun, mut target: OutputTarget
     }
     // A correct service commits nothing past it, and is killed at the end. The check reads an output a moment after its commit.
     run.wait(COMMIT_INTERVAL_MS, |run| {
-        let (traffic, now_ms) = (run.traffic(), run.now_ms());
+        let traffic = run.traffic();
+        let now_ms = run.now_ms();
         let mut commits = run.ledger.missing(run.scenario).filter_map(|record| record.commit(&traffic));
         commits.any(|commit| commit.at_ms + DELAY_MS <= now_ms)
     })?;
@@ -183,7 +184,8 @@ pub(super) fn suspend_instance(run: &mut CheckRun) -> StepResult {
             run.ledger.records[..unfinished].iter().all(|it| it.scenario != run.scenario || !it.lacks_output())
         })?;
     }
-    let (joins, interruptions) = (run.traffic().joins.len(), run.interruptions.len());
+    let joins = run.traffic().joins.len();
+    let interruptions = run.interruptions.len();
     run.add_note("instance 1 continues");
     run.signal(0, Signal::CONT);
     run.clear_rule();

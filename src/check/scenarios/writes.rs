@@ -100,7 +100,8 @@ fn fail_retry_topics(run: &mut CheckRun, target: OutputTarget) -> Result<(), Che
 }
 
 fn fail_once(run: &mut CheckRun, target: &OutputTarget, error: ErrorCode) -> StepResult {
-    let (mut held, mut failed) = (target.clone(), OutputTarget { passes: 0, ..target.clone() });
+    let mut held = target.clone();
+    let mut failed = OutputTarget { passes: 0, ..target.clone() };
     run.set_rule(move |request| hold_if(held.partition_in(request).is_some()));
     run.start_load();
     if run.wait_for_trigger(run.stuck_ms())?.is_none() {
@@ -127,7 +128,8 @@ fn fail_for(
         return Ok(());
     }
     run.wait(duration_ms, |run| {
-        let (traffic, now_ms) = (run.traffic(), run.now_ms());
+        let traffic = run.traffic();
+        let now_ms = run.now_ms();
         let mut commits = run.ledger.missing(run.scenario).filter_map(|record| record.commit(&traffic));
         run.interruptions.len() > interruptions || commits.any(|commit| commit.at_ms + duration_ms / 4 <= now_ms)
     })

@@ -232,7 +232,8 @@ impl CheckArgs {
     }
 
     fn check(&self) -> Result<(CheckReport, SavedFiles), CliError> {
-        let (cancel, log) = (register_shutdown_flag()?, tempfile::tempfile()?);
+        let cancel = register_shutdown_flag()?;
+        let log = tempfile::tempfile()?;
         let cluster = self.start_cluster()?;
         let api = cluster.api_with_recording();
         let result = self.check_on(&cluster, &api, &log, &cancel);
@@ -251,7 +252,8 @@ impl CheckArgs {
         cancel: &AtomicBool,
     ) -> CliResult {
         let Some(path) = &self.init else { return Ok(()) };
-        let (file, folder) = (InitFile::read(path)?, tempfile::tempdir()?);
+        let file = InitFile::read(path)?;
+        let folder = tempfile::tempdir()?;
         let target = InitTarget {
             bootstrap_servers: cluster.bootstrap_servers(),
             socket: folder.path().join("socket"),
@@ -299,7 +301,8 @@ impl CheckArgs {
         let schemas = SchemaCache::new(Arc::new(config)).map_err(CliError::internal)?;
         let input = self.input.load(&self.reads, &schemas)?;
         let matcher = OutputMatcher { field: self.input.field.clone(), schemas };
-        let (options, api) = (self.build_options(input, matcher, server.url(), dir.path(), log.try_clone()?), &**api);
+        let options = self.build_options(input, matcher, server.url(), dir.path(), log.try_clone()?);
+        let api = &**api;
         if !self.watch {
             let on_progress = |scenario: Option<Scenario>| {
                 let step = scenario.map_or("waiting for the missing outputs", Scenario::description);

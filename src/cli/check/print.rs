@@ -70,10 +70,13 @@ fn format_finding(finding: &Finding, files: &SavedFiles) -> String {
 
 fn format_summary(report: &CheckReport) -> String {
     let count = |verdict| report.scenarios.iter().filter(|result| result.verdict == verdict).count();
-    let (passed, failed, unchecked) = (count(Verdict::Passed), count(Verdict::Failed), count(Verdict::NotChecked));
+    let passed = count(Verdict::Passed);
+    let failed = count(Verdict::Failed);
+    let unchecked = count(Verdict::NotChecked);
     let guarantee = if report.expect == Guarantee::ExactlyOnce { "exactly-once" } else { "at-least-once" };
     let client = report.client.map(|client| format!(" ({client})")).unwrap_or_default();
-    let (service, stuck_s) = (&report.service, report.stuck_after_ms / 1_000);
+    let service = &report.service;
+    let stuck_s = report.stuck_after_ms / 1_000;
     let mut failures = report.findings.iter().filter(|finding| finding.is_failure);
     let verdict = match report.verdict {
         Verdict::Failed if failures.clone().any(|finding| finding.cause.is_loss()) => {
@@ -138,7 +141,8 @@ fn write_test_case(
     result: &ScenarioResult,
     files: &SavedFiles,
 ) -> io::Result<()> {
-    let (class, time) = (to_xml_text(&report.service), format!("{:.3}", result.duration_ms as f64 / 1_000.0));
+    let class = to_xml_text(&report.service);
+    let time = format!("{:.3}", result.duration_ms as f64 / 1_000.0);
     let attributes = [("classname", &*class), ("name", result.name.name()), ("time", &time)];
     let case = writer.create_element("testcase").with_attributes(attributes).write_inner_content(|writer| {
         if let Some(reason) = result.reason.as_ref().filter(|_| result.verdict == Verdict::NotChecked) {
@@ -147,7 +151,8 @@ fn write_test_case(
             element.with_attribute(("message", &*to_xml_text(reason))).write_empty()?;
         }
         for finding in report.findings.iter().filter(|finding| finding.scenario == result.name) {
-            let (message, text) = (to_xml_text(&finding.evidence), to_xml_text(&format_finding(finding, files)));
+            let message = to_xml_text(&finding.evidence);
+            let text = to_xml_text(&format_finding(finding, files));
             let element = match finding.is_failure {
                 true => writer.create_element("failure").with_attribute(("message", &*message)),
                 false => writer.create_element("system-out"),

@@ -83,9 +83,11 @@ pub(crate) fn check_source_data_loss(
         .map_err(CliError::failed)?;
     let ends = topic_copy::list_offsets(&names, OffsetSpec::HighWatermark, &mut from.open_transport()?)
         .map_err(CliError::failed)?;
-    let (mut deleted, mut is_recreated) = (Vec::new(), false);
+    let mut deleted = Vec::new();
+    let mut is_recreated = false;
     for (at, partition) in partitions.iter_mut() {
-        let (next, first) = (partition.progress.next_offset, firsts.get(at).copied().unwrap_or(0));
+        let next = partition.progress.next_offset;
+        let first = firsts.get(at).copied().unwrap_or(0);
         if let Some(end) = ends.get(at).filter(|end| next > **end) {
             let source = topic_copy::describe_cluster(&mut from.open_transport()?).map_err(CliError::failed)?;
             if source.topics.get(&at.topic).is_some_and(|topic| topic.id == partition.progress.source_topic_id) {
@@ -118,7 +120,8 @@ pub(crate) fn check_source_data_loss(
 /// Adds partitions to the topics of the copy, as many as the source has.
 pub(crate) fn add_target_partitions(plan: &CrossClusterCopyPlan, target: &ConnectionArgs) -> CliResult {
     for topic in plan.topics.iter().filter(|topic| topic.lacks_partitions) {
-        let (name, partitions) = (topic.to.clone(), i32::try_from(topic.partition_count).ok());
+        let name = topic.to.clone();
+        let partitions = i32::try_from(topic.partition_count).ok();
         let command = Command::Topic(TopicCommand::Alter { name, partitions, config: Vec::new() });
         match kafkarium_admin::run(&command, &mut target.open_transport()?) {
             Some(Reply::Failed { reason, .. }) => return Err(CliError::failed(reason)),
@@ -149,8 +152,10 @@ impl CopySourceWatcher {
         if !copy.follow {
             return Ok(CopySourceWatcher { thread: None });
         }
-        let (mut transport, changes) = (from.open_transport()?, Arc::clone(&copy.changes));
-        let (known, patterns) = (plan.topics.clone(), copy.topics.clone());
+        let mut transport = from.open_transport()?;
+        let changes = Arc::clone(&copy.changes);
+        let known = plan.topics.clone();
+        let patterns = copy.topics.clone();
         let is_selected = move |name: &str| patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(name));
         let (stop, stopped) = mpsc::channel();
         let poll = move || {

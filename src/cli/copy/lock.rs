@@ -82,7 +82,8 @@ pub(crate) fn fetch_stored_progress(
     plan: &CrossClusterCopyPlan,
     to: &ConnectionArgs,
 ) -> Result<OffsetsAndMetadata, CliError> {
-    let (started_at, mut is_reported) = (Instant::now(), false);
+    let started_at = Instant::now();
+    let mut is_reported = false;
     loop {
         if let Some(progress) =
             offsets::fetch_stable_offsets(&plan.group_id, &plan.target_partitions(), &mut to.open_retrying_transport()?)

@@ -286,7 +286,8 @@ impl CopyArgs {
         let starts: BTreeMap<TopicPartition, i64> =
             plan.partition_pairs().map(|(from, to, _)| (to, plan.offset_ranges[from].0)).collect();
         let start = |copy: &PartitionCopySpec| starts.get(&copy.to).copied().unwrap_or(0);
-        let (mut attempts, mut progress) = (0, CopyProgressPrinter::new());
+        let mut attempts = 0;
+        let mut progress = CopyProgressPrinter::new();
         loop {
             options.transactional_id.clone_from(&lock.transactional_id);
             let mut copier = TopicCopier::new(self.build_partition_tasks(plan, groups, clusters)?);

@@ -86,7 +86,8 @@ impl CrossClusterCopyPlan {
             let topic = &source.topics[&name];
             let exists = target.topics.get(&to);
             if let Some(found) = exists.filter(|found| found.leaders.len() < topic.leaders.len()) {
-                let (has, needs) = (found.leaders.len(), topic.leaders.len());
+                let has = found.leaders.len();
+                let needs = topic.leaders.len();
                 if !copy.changes.has_written_to(&to) {
                     return Err(CliError::failed(format!(
                         "{to} has {has} partitions there, and {name} has {needs}: --rename it, \
@@ -233,10 +234,8 @@ fn warn_if_fewer_replicas(topics: &[TopicCopyPlan], source: &TopicCopyClusterInf
         .iter()
         .filter(|topic| !topic.exists && topic.replication_factor < source.topics[&topic.from].replication_factor);
     if let Some(first) = fewer.max_by_key(|topic| topic.replication_factor) {
-        let (brokers, replicas) = (
-            format_counted_noun(target.broker_count, "broker"),
-            format_counted_noun(first.replication_factor, "replica"),
-        );
+        let brokers = format_counted_noun(target.broker_count, "broker");
+        let replicas = format_counted_noun(first.replication_factor, "replica");
         output::print_notice(&format!("The other cluster has {brokers}: copies get {replicas} at most."));
     }
 }
@@ -251,11 +250,9 @@ fn fetch_offset_ranges(
         topic_copy::list_offsets(names, which, &mut from.open_retrying_transport()?).map_err(CliError::failed)
     };
     // In this order, so that what is written meanwhile is no open transaction.
-    let (firsts, last_ends, ends) = (
-        list_offsets(OffsetSpec::Earliest)?,
-        list_offsets(OffsetSpec::HighWatermark)?,
-        list_offsets(OffsetSpec::LastStable)?,
-    );
+    let firsts = list_offsets(OffsetSpec::Earliest)?;
+    let last_ends = list_offsets(OffsetSpec::HighWatermark)?;
+    let ends = list_offsets(OffsetSpec::LastStable)?;
     let open: Vec<String> =
         ends.iter().filter(|(at, end)| last_ends[*at] > **end).map(|(at, _)| at.to_string()).collect();
     if !open.is_empty() {
@@ -279,7 +276,8 @@ fn fetch_offset_ranges(
         }
         _ => moment(position).map(|at_ms| list_offsets(OffsetSpec::Timestamp(at_ms))).transpose(),
     };
-    let (since, until) = (at(copy.since)?, copy.until.map(at).transpose()?.flatten());
+    let since = at(copy.since)?;
+    let until = copy.until.map(at).transpose()?.flatten();
     // No record so late: the end.
     let found = |offsets: &Offsets, at: &TopicPartition, end: i64| match offsets.get(at) {
         Some(offset @ 0..) => *offset,

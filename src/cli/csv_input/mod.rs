@@ -176,7 +176,8 @@ impl<'a> CsvRecordBuilder<'a> {
     ) -> Result<Self, String> {
         let roles = parse_header(header, parser.is_object)?;
         let has_fields = roles.iter().any(|role| matches!(role, CsvColumnRole::Field(_)));
-        let (keys, values) = (parser.encoders.key.as_ref(), parser.encoders.value.as_ref());
+        let keys = parser.encoders.key.as_ref();
+        let values = parser.encoders.value.as_ref();
         let column = |(role, title): (CsvColumnRole, &[u8])| {
             let name = column_name(title).unwrap_or_default();
             let declared = values.and_then(|schema| schema.field_types(name));
@@ -200,7 +201,9 @@ impl<'a> CsvRecordBuilder<'a> {
 
     /// Observes the next row. If later rows can change how it is read, it observes those too, up to the limits. Returns the rows, and whether more follow.
     fn observe_rows(&mut self, rows: &Receiver<Result<CsvRow, String>>) -> (Vec<CsvRow>, Result<bool, String>) {
-        let (mut observed, mut bytes, mut deadline) = (Vec::new(), 0, None::<Instant>);
+        let mut observed = Vec::new();
+        let mut bytes = 0;
+        let mut deadline = None::<Instant>;
         while bytes < LOOKAHEAD_BYTES_MAX {
             let next = match deadline {
                 Some(deadline) => rows.recv_timeout(deadline.saturating_duration_since(Instant::now())),
@@ -272,9 +275,11 @@ impl<'a> CsvRecordBuilder<'a> {
         record: &mut ProducerRecord,
         object: &mut String,
     ) -> Result<(), String> {
-        let (parser, text) = (self.parser, || kafkarium_text::decode_utf8(cell));
+        let parser = self.parser;
+        let text = || kafkarium_text::decode_utf8(cell);
         let Some(column) = self.columns.get_mut(index).filter(|column| column.role != CsvColumnRole::Unnamed) else {
-            let (cell, line) = (String::from_utf8_lossy(cell), self.header_line);
+            let cell = String::from_utf8_lossy(cell);
+            let line = self.header_line;
             return if cell.is_empty() {
                 Ok(())
             } else {

@@ -50,7 +50,8 @@ pub(super) fn broker_settings_table() -> String {
 /// Every API that is served, with its versions, in the order of names.
 pub(super) fn api_versions_table() -> String {
     let one = |api: &ApiKey| {
-        let (first, last) = (api.min_version(), api.max_version());
+        let first = api.min_version();
+        let last = api.max_version();
         let versions = if first == last { first.to_string() } else { format!("{first} to {last}") };
         format!("{} | {versions}", api.name())
     };
@@ -82,7 +83,8 @@ fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
         let [lab, kafka] = default_values(def);
         let kafka = if kafka == lab { "" } else { &kafka };
         let column = if is_broker_table { format_update_mode(def).to_owned() } else { lines(format_synonyms) };
-        let (names, values) = (lines(|def| format!("`{}`", def.name)), format_allowed_values(def));
+        let names = lines(|def| format!("`{}`", def.name));
+        let values = format_allowed_values(def);
         let what = quote_setting_names(def.doc);
         let what = if same.len() > 1 { what.replace("consumer group", "group") } else { what };
         let _ = writeln!(text, "| {names} | {values} | {lab} | {kafka} | {column} | {what} |");

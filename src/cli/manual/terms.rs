@@ -28,7 +28,9 @@ No lesson explains these two:
 pub(super) fn render_page() -> String {
     let mut text = HEAD.to_owned();
     for term in GLOSSARY {
-        let (name, meaning, lesson) = (escape_cell(term.name), escape_cell(term.sentence), term.lesson);
+        let name = escape_cell(term.name);
+        let meaning = escape_cell(term.sentence);
+        let lesson = term.lesson;
         // Writing into a string cannot fail.
         let _ = writeln!(text, "| {name} | {meaning} | [{lesson}](../demos/{lesson}.md) |");
     }

@@ -30,7 +30,8 @@ impl<'a> ChartPrinter<'a> {
 
 impl RowSink for ChartPrinter<'_> {
     fn begin(&mut self, columns: &[String]) -> io::Result<()> {
-        (self.columns, self.points) = (columns.to_vec(), Vec::new());
+        self.columns = columns.to_vec();
+        self.points = Vec::new();
         Ok(())
     }
 
@@ -41,7 +42,8 @@ impl RowSink for ChartPrinter<'_> {
         }
         let wrong = |reason| Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
         let Some(value) = to_number(*last) else {
-            let (name, cell) = (self.columns.last().map_or("", String::as_str), format_cell(*last));
+            let name = self.columns.last().map_or("", String::as_str);
+            let cell = format_cell(*last);
             return wrong(format!("a chart draws the last column, {name}, and {cell} is not a number"));
         };
         if self.points.len() == ROWS_MAX {

@@ -224,7 +224,8 @@ fn print_query_warnings(monitor: &SqlQueryProgressHandle) {
         }
     }
     if monitor.is_result_partial() {
-        let (read, percent) = (monitor.progress().read, monitor.progress().percent());
+        let read = monitor.progress().read;
+        let percent = monitor.progress().percent();
         output::print_notice(&format!("Interrupted: the result is of {read} records, {percent} % of what there is."));
     }
 }

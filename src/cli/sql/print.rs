@@ -59,7 +59,9 @@ pub(super) struct TableRowPrinter<'a> {
 
 impl<'a> TableRowPrinter<'a> {
     pub(crate) fn new(ticker: &'a QueryProgressPrinter) -> TableRowPrinter<'a> {
-        let (widths, are_numbers, buffered) = (Vec::new(), Vec::new(), Vec::new());
+        let widths = Vec::new();
+        let are_numbers = Vec::new();
+        let buffered = Vec::new();
         TableRowPrinter { out: SqlStdout::new(ticker), widths, are_numbers, buffered, is_measured: false }
     }
 
@@ -93,8 +95,10 @@ impl<'a> TableRowPrinter<'a> {
 
 impl RowSink for TableRowPrinter<'_> {
     fn begin(&mut self, columns: &[String]) -> io::Result<()> {
-        (self.widths, self.are_numbers) = (vec![0; columns.len()], vec![true; columns.len()]);
-        (self.buffered, self.is_measured) = (vec![columns.to_vec()], false);
+        self.widths = vec![0; columns.len()];
+        self.are_numbers = vec![true; columns.len()];
+        self.buffered = vec![columns.to_vec()];
+        self.is_measured = false;
         Ok(())
     }
 

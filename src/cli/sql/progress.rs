@@ -36,7 +36,8 @@ impl QueryProgressPrinter {
     pub(crate) fn start(monitor: Arc<SqlQueryProgressHandle>) -> io::Result<QueryProgressPrinter> {
         let (stop, ended) = mpsc::channel();
         let is_suppressed = Arc::new(AtomicBool::new(false));
-        let (suppressed, started_at) = (Arc::clone(&is_suppressed), Instant::now());
+        let suppressed = Arc::clone(&is_suppressed);
+        let started_at = Instant::now();
         let thread = std::thread::Builder::new().name("progress".to_owned()).spawn(move || {
             while ended.recv_timeout(reporting_interval()) == Err(mpsc::RecvTimeoutError::Timeout) {
                 let progress = monitor.progress();

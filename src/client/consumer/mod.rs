@@ -185,7 +185,8 @@ impl ConsumerPartitionFetchState {
     /// Looks up a new position, as `auto.offset.reset` says.
     fn reset_position(&mut self, reset: OffsetResetStrategy) {
         self.start = if reset == OffsetResetStrategy::Latest { StartOffset::Latest } else { StartOffset::Earliest };
-        (self.next, self.leader_epoch) = (None, -1);
+        self.next = None;
+        self.leader_epoch = -1;
     }
 }
 
@@ -350,7 +351,8 @@ impl Consumer {
         for (name, _) in known.iter().filter(|(name, id)| id.is_some() && self.metadata.topic_id(name) != *id) {
             // Another topic with the same name: its epochs start again, and its leaders have to confirm the position.
             for (_, position) in self.positions.iter_mut().filter(|(partition, _)| partition.topic == *name) {
-                (position.newest_epoch, position.validated_with) = (-1, None);
+                position.newest_epoch = -1;
+                position.validated_with = None;
             }
         }
         self.brokers = addresses.iter().map(|(broker, _, _)| *broker).collect();
@@ -493,8 +495,8 @@ impl Consumer {
     fn send_fetches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut by_leader: BTreeMap<BrokerId, Vec<FetchTopic>> = BTreeMap::new();
         let mut requested: BTreeMap<BrokerId, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
-        let (first, max_bytes) =
-            (self.sizer.first_partition_to_fetch(), i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX));
+        let first = self.sizer.first_partition_to_fetch();
+        let max_bytes = i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX);
         let later = self.positions.range::<TopicPartition, _>((Bound::Included(first), Bound::Unbounded));
         for (partition, position) in later.chain(self.positions.range::<TopicPartition, _>(..first)) {
             let Some(next) = position.next else { continue };
@@ -552,7 +554,8 @@ impl Consumer {
     fn adapt_fetch_size(&mut self, latency_ms: u64, reply: &ClientFetchResponse) {
         let parts = reply.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |part| (topic, part)));
         let size = |part: &FetchReplyPartition| part.records.iter().map(Batch::size).sum::<usize>();
-        let (mut bytes, mut served) = (0, None);
+        let mut bytes = 0;
+        let mut served = None;
         for (topic, part) in parts.filter(|(_, part)| !part.records.is_empty()) {
             bytes += size(part);
             served.get_or_insert_with(|| TopicPartition::new(&topic.name, part.partition));

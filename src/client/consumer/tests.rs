@@ -25,7 +25,8 @@ fn metadata(leader: i32, epoch: i32) -> Response {
 
 fn fetch_response(part: FetchReplyPartition) -> Response {
     let topic = FetchReplyTopic { name: "t".to_owned(), id: TopicId(uuid::Uuid::nil()), partitions: vec![part] };
-    let (error, topics) = (ErrorCode::None, vec![topic]);
+    let error = ErrorCode::None;
+    let topics = vec![topic];
     Response::Fetch(ClientFetchResponse { topics, ..ClientFetchResponse::from_error(error) })
 }
 

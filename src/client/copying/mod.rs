@@ -207,7 +207,8 @@ impl TopicCopier {
         &mut self,
         at: &BTreeMap<TopicPartition, Vec<i64>>,
     ) -> (BTreeMap<TopicPartition, OffsetAndEpoch>, BTreeMap<TopicPartition, String>) {
-        let (mut positions, mut metadata) = (BTreeMap::new(), BTreeMap::new());
+        let mut positions = BTreeMap::new();
+        let mut metadata = BTreeMap::new();
         for state in self.partitions.values_mut() {
             let Some(in_flight) = &mut state.in_flight else { continue };
             let offset_map = &mut in_flight.after.offset_map;
@@ -268,7 +269,8 @@ impl PartitionCopyState {
         let PartitionCopySpec { end, max_records, bytes_max, progress, .. } = &self.copy;
         let end = end.unwrap_or(i64::MAX);
         let mut packer = CopyBatchPacker::new(filter, max_records - progress.copied, *bytes_max);
-        let (mut next_offset, mut released) = (progress.next_offset, 0);
+        let mut next_offset = progress.next_offset;
+        let mut released = 0;
         while released < bytes && !packer.is_full() {
             let Some(mut read) = self.buffered.pop_front() else { break };
             released += read.batch.size();

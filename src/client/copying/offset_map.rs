@@ -97,13 +97,17 @@ impl CopyOffsetMap {
 
     /// Removes every second run of the older half that no mark needs, up to the excess.
     fn thin_old_ranges(&mut self, pinned: &[i64], mut excess: usize) {
-        let (half, last) = ((self.runs.len() / 2).max(2), self.runs.len() - 1);
-        let (mut at, mut was_retained) = (0, false);
+        let half = (self.runs.len() / 2).max(2);
+        let last = self.runs.len() - 1;
+        let mut at = 0;
+        let mut was_retained = false;
         self.runs.retain(|run| {
             let mark = pinned.get(pinned.partition_point(|mark| *mark < run.gap_start));
             let is_needed = mark.is_some_and(|mark| *mark < run.source_end());
             let is_dropped = excess > 0 && was_retained && at < half.min(last) && !is_needed;
-            (at, was_retained, excess) = (at + 1, !is_dropped, excess - usize::from(is_dropped));
+            at = at + 1;
+            was_retained = !is_dropped;
+            excess = excess - usize::from(is_dropped);
             !is_dropped
         });
     }
@@ -123,7 +127,8 @@ impl CopyOffsetMap {
 /// the new start if runs between them were dropped.
 impl fmt::Display for CopyOffsetMap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (mut source, mut target) = (0, 0);
+        let mut source = 0;
+        let mut target = 0;
         for (at, run) in self.runs.iter().enumerate() {
             if at > 0 {
                 f.write_char(' ')?;
@@ -132,7 +137,8 @@ impl fmt::Display for CopyOffsetMap {
             if run.gap_start > source {
                 write!(f, ",{:x}", run.gap_start - source)?;
             }
-            (source, target) = (run.source_end(), run.target_end());
+            source = run.source_end();
+            target = run.target_end();
         }
         Ok(())
     }
@@ -143,7 +149,8 @@ impl FromStr for CopyOffsetMap {
 
     fn from_str(text: &str) -> Result<CopyOffsetMap, ()> {
         let number = |text: &str| i64::from_str_radix(text, 16).ok().filter(|number| *number >= 0).ok_or(());
-        let (mut source, mut target) = (0_i64, 0_i64);
+        let mut source = 0_i64;
+        let mut target = 0_i64;
         let mut runs = Vec::new();
         for run_text in text.split_whitespace() {
             let mut numbers = run_text.split(',').map(number).collect::<Result<Vec<i64>, ()>>()?;
@@ -158,7 +165,8 @@ impl FromStr for CopyOffsetMap {
                 length,
                 gap_start,
             });
-            (source, target) = (source_end, target_end);
+            source = source_end;
+            target = target_end;
         }
         Ok(CopyOffsetMap { runs })
     }
@@ -197,13 +205,17 @@ mod tests {
             pinned in proptest::collection::btree_set(0..300_i64, 0..6),
             max_runs in 2..40_usize,
         ) {
-            let (mut map, mut pairs) = (CopyOffsetMap::default(), Vec::new());
-            let (mut source, mut target) = (3, 0);
+            let mut map = CopyOffsetMap::default();
+            let mut pairs = Vec::new();
+            let mut source = 3;
+            let mut target = 0;
             for (source_gap, target_gap, length) in steps {
-                (source, target) = (source + source_gap, target + target_gap);
+                source = source + source_gap;
+                target = target + target_gap;
                 map.add_range(source, target, length);
                 pairs.extend((0..length).map(|step| (source + step, target + step)));
-                (source, target) = (source + length, target + length);
+                source = source + length;
+                target = target + length;
             }
             let pinned: Vec<i64> = pinned.into_iter().collect();
             let exact = |offset: i64| pairs.iter().find(|(source, _)| *source >= offset).map_or(target, |(_, at)| *at);

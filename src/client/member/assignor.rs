@@ -100,7 +100,8 @@ fn assign_range(members: &[&ClientAssignorMember], partitions: &BTreeMap<String,
         if candidate_count == 0 {
             continue;
         }
-        let (per_member, extra) = (count / candidate_count, count % candidate_count);
+        let per_member = count / candidate_count;
+        let extra = count % candidate_count;
         let mut next = 0;
         for (index, candidate) in (0..).zip(candidates) {
             let end = next + per_member + i32::from(index < extra);

@@ -199,7 +199,8 @@ impl PartitionSendQueue {
         let (Some(sealed), Some((producer_id, producer_epoch))) = (&mut self.sealed, producer) else { return };
         let header = BatchHeader { producer_id, producer_epoch, base_sequence: 0, ..sealed.batch.header };
         sealed.batch = Batch::from_parts(header, sealed.batch.body().clone());
-        (self.producer, self.next_sequence) = (producer, header.record_count);
+        self.producer = producer;
+        self.next_sequence = header.record_count;
     }
 }
 
@@ -366,7 +367,8 @@ impl Producer {
         let deliveries = &mut self.deliveries;
         let mut give_up =
             |number: u64, partition: Option<&TopicPartition>, crc: Option<u32>, error: Option<ErrorCode>| {
-                let (partition, outcome) = (partition.cloned(), Err(DeliveryError::TimedOut(error)));
+                let partition = partition.cloned();
+                let outcome = Err(DeliveryError::TimedOut(error));
                 deliveries.push(DeliveryReport { record: number, partition, crc, outcome });
             };
         self.unrouted.retain(|(number, _, deadline_ms)| {
@@ -474,13 +476,15 @@ impl Producer {
         let queue = self.queues.get_mut(partition).expect("a queue that has something");
         if queue.sealed.is_none() {
             if queue.producer != self.producer {
-                (queue.producer, queue.next_sequence) = (self.producer, 0);
+                queue.producer = self.producer;
+                queue.next_sequence = 0;
             }
             let mut builder = BatchBuilder::new().with_compression(self.options.compression);
             if let Some((id, epoch)) = self.producer {
                 builder = builder.with_producer(id, epoch, queue.next_sequence);
             }
-            let (mut records, mut last_deadline_ms) = (Vec::new(), 0);
+            let mut records = Vec::new();
+            let mut last_deadline_ms = 0;
             let limit = queue.batch_bytes_max.unwrap_or(self.options.batch_bytes_max);
             while let Some((_, next, _)) = queue.open.front()
                 && (records.is_empty() || builder.uncompressed_size() + next.estimated_size() <= limit)
@@ -512,7 +516,8 @@ impl Producer {
     fn fail_records(&mut self, partition: &TopicPartition, records: &[u64], error: &BatchBodyError) {
         let outcome = Err(DeliveryError::Encoding(error.to_string()));
         for record in records {
-            let (record, partition) = (*record, Some(partition.clone()));
+            let record = *record;
+            let partition = Some(partition.clone());
             self.deliveries.push(DeliveryReport { record, partition, crc: None, outcome: outcome.clone() });
         }
     }
@@ -619,8 +624,8 @@ impl Client for Producer {
             return output;
         }
         let has_in_flight = |kind: &ProducerRequestKind| self.calls.any(|pending| pending == kind);
-        let (has_metadata_request, has_id_request) =
-            (has_in_flight(&ProducerRequestKind::Metadata), has_in_flight(&ProducerRequestKind::ProducerId));
+        let has_metadata_request = has_in_flight(&ProducerRequestKind::Metadata);
+        let has_id_request = has_in_flight(&ProducerRequestKind::ProducerId);
         let can_send = now_ms >= self.not_before_ms;
         if self.options.acks == -1 && self.options.is_idempotent && self.producer.is_none() {
             if !has_id_request && can_send {

@@ -32,7 +32,8 @@ pub(super) struct SequenceErrorLeaderCheck {
 impl Producer {
     /// A batch was refused as out of order.
     pub(super) fn on_out_of_order(&mut self, partition: &TopicPartition) {
-        let (leader, leader_epoch) = (self.metadata.leader(partition), self.metadata.leader_epoch(partition));
+        let leader = self.metadata.leader(partition);
+        let leader_epoch = self.metadata.leader_epoch(partition);
         let Some(queue) = self.queues.get_mut(partition) else { return };
         let is_same =
             |refused: &SequenceErrorLeaderCheck| (refused.leader, refused.leader_epoch) == (leader, leader_epoch);

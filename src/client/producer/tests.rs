@@ -114,7 +114,8 @@ fn out_of_order(
     let response = PartitionProduceResponse::default().with_index(0).with_error_code(code);
     let topic = TopicProduceResponse::default().with_name(to_topic_name("t")).with_partition_responses(vec![response]);
     let error_response = Response::Produce(ProduceResponse::default().with_responses(vec![topic]));
-    let (mut now_ms, mut times) = (0, 0);
+    let mut now_ms = 0;
+    let mut times = 0;
     while times < times_max && epoch_and_sequence(&call) == (0, 0) && call.to == DestinationBroker::Broker(BrokerId(1))
     {
         respond(&mut producer, now_ms, &call, error_response.clone());

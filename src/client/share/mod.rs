@@ -477,7 +477,8 @@ impl ShareConsumer {
         };
         let session = self.sessions.get_mut(&broker).expect("a session that has begun");
         session.is_in_flight = true;
-        let (number, epoch) = (session.number, if is_last { FINAL_EPOCH } else { session.epoch });
+        let number = session.number;
+        let epoch = if is_last { FINAL_EPOCH } else { session.epoch };
         if is_last {
             // The leader releases records that are not acknowledged.
             self.drop_session_records(number);
@@ -537,7 +538,8 @@ impl ShareConsumer {
             .with_topics(topics.into_iter().map(topic).collect())
             .with_forgotten_topics_data(forgotten.collect());
         let session = self.sessions.get_mut(&broker).expect("just seen");
-        (session.is_in_flight, session.known) = (true, assigned);
+        session.is_in_flight = true;
+        session.known = assigned;
         let pending = ShareConsumerRequestKind::Session {
             broker,
             session: session.number,
@@ -556,7 +558,8 @@ impl ShareConsumer {
     /// Drops all records of a session.
     fn drop_session_records(&mut self, session: u64) {
         self.unacknowledged.retain(|range| range.session != session);
-        let (unacknowledged, records) = (&self.unacknowledged, &mut self.records);
+        let unacknowledged = &self.unacknowledged;
+        let records = &mut self.records;
         let is_in = |range: &AcquiredOffsetRange, one: &ConsumerRecord| {
             range.partition == one.partition && (range.first..=range.last).contains(&one.record.offset)
         };

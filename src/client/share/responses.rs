@@ -134,7 +134,8 @@ impl ShareConsumer {
                 let batches =
                     range.records.clone().and_then(|records| Batch::parse_all(&records).ok()).unwrap_or_default();
                 for acquired in &range.acquired_records {
-                    let (first, last) = (acquired.first_offset, acquired.last_offset);
+                    let first = acquired.first_offset;
+                    let last = acquired.last_offset;
                     let is_there = |offset: i64| {
                         let mut headers = batches.iter().map(|batch| &batch.header);
                         headers.any(|header| (header.base_offset..header.next_offset()).contains(&offset))
@@ -147,7 +148,8 @@ impl ShareConsumer {
                     if self.options.keeps_records {
                         self.store_records(&partition, first..=last, &batches);
                     }
-                    let (partition, delivery_count) = (partition.clone(), acquired.delivery_count);
+                    let partition = partition.clone();
+                    let delivery_count = acquired.delivery_count;
                     let topic_id = topic_id.topic_id;
                     let range = AcquiredOffsetRange {
                         partition,
@@ -172,7 +174,8 @@ impl ShareConsumer {
     fn store_records(&mut self, partition: &TopicPartition, acquired: RangeInclusive<i64>, batches: &[Batch]) {
         self.records.retain(|one| one.partition != *partition || !acquired.contains(&one.record.offset));
         for batch in batches {
-            let (base, leader_epoch) = (batch.header.base_offset, batch.header.leader_epoch);
+            let base = batch.header.base_offset;
+            let leader_epoch = batch.header.leader_epoch;
             if batch.header.is_control() || base > *acquired.end() || batch.header.next_offset() <= *acquired.start() {
                 continue;
             }

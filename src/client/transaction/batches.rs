@@ -21,7 +21,8 @@ impl TransactionalProducer {
         assert!(!self.has_transaction(), "one transaction at a time");
         batches.keys().for_each(|partition| self.track_topic(&partition.topic));
         let transaction = TransactionRecordsAndOffsets { records: Vec::new(), offsets: None, commits: true };
-        let (awaits_offsets, are_offsets_committed) = (true, false);
+        let awaits_offsets = true;
+        let are_offsets_committed = false;
         self.active = Some(ProducerTransactionProgress {
             raw_batches: batches,
             awaits_offsets,
@@ -175,7 +176,8 @@ mod tests {
             if let Some(written_offsets) = producer.written_base_offsets() {
                 assert_eq!(written_offsets, [(at.clone(), (0..9).map(|number| 100 + 3 * number).collect())].into());
                 let positions = [(at.clone(), OffsetAndEpoch { offset: 5, leader_epoch: -1 })].into();
-                let (group, member_id) = ("copy".to_owned(), String::new());
+                let group = "copy".to_owned();
+                let member_id = String::new();
                 producer.set_offsets_to_commit(TxnGroupOffsets {
                     group,
                     member_id,

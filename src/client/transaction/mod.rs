@@ -562,7 +562,8 @@ impl TransactionalProducer {
         if is_retriable(error)
             || matches!(error, ErrorCode::ConcurrentTransactions | ErrorCode::CoordinatorLoadInProgress)
         {
-            let (leader, epoch) = (result.current_leader.leader_id.0, result.current_leader.leader_epoch);
+            let leader = result.current_leader.leader_id.0;
+            let epoch = result.current_leader.leader_epoch;
             let is_hinted = leader >= 0 && self.metadata.apply_leader_hint(partition, BrokerId(leader), epoch);
             self.needs_metadata |= !is_hinted;
             return self.schedule_write_retry(now_ms, partition);
@@ -577,7 +578,8 @@ impl TransactionalProducer {
         let not_before_ms = now_ms + self.options.retry_backoff_ms;
         if let Some(part) = self.active.as_mut().and_then(|active| active.parts.get_mut(partition)) {
             part.in_flight -= 1;
-            (part.is_recovering, part.not_before_ms) = (true, not_before_ms);
+            part.is_recovering = true;
+            part.not_before_ms = not_before_ms;
         }
     }
 

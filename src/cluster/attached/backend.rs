@@ -36,7 +36,8 @@ pub struct AttachedBackend {
 
 /// The commands. Those that an attached cluster cannot execute come last, with the reason.
 fn offered_commands() -> Vec<CommandDoc> {
-    let (mut supported, mut unsupported) = (Vec::new(), Vec::new());
+    let mut supported = Vec::new();
+    let mut unsupported = Vec::new();
     for doc in command_docs().into_iter().filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str())) {
         match parse_line(&doc.example).ok().as_ref().and_then(unsupported_reason) {
             Some(reason) => unsupported.push(CommandDoc { summary: format!("Not here: {reason}"), ..doc }),
@@ -191,7 +192,8 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {
-        let (cluster, new) = (self.cluster.clone(), new.clone());
+        let cluster = self.cluster.clone();
+        let new = new.clone();
         Some(self.requests.spawn_command(&format!("user {}", new.user), move || {
             cluster.set_scram_password(&new).into_console_outcome()
         }))

@@ -228,7 +228,8 @@ impl PolledClusterEventEmitter {
     }
 
     fn emit_event(&self, observer: &mut Observer, source: BrokerId, cause: Option<CausalEventId>, kind: EventKind) {
-        let (id, at) = (observer.allocate_event_id(source), Instant::from_millis(observer.time().at_ms));
+        let id = observer.allocate_event_id(source);
+        let at = Instant::from_millis(observer.time().at_ms);
         observer.apply_event(&BrokerEvent { id, cause, at, kind });
     }
 
@@ -297,7 +298,8 @@ impl PolledClusterEventEmitter {
         if (old.leader, old.leader_epoch) != (new.leader, new.leader_epoch) {
             let reason = election_reason(old, new, is_silent);
             let cause = old.leader.as_ref().and_then(|leader| self.unresponsive_event_id(leader));
-            let (leader, leader_epoch) = (new.leader, new.leader_epoch);
+            let leader = new.leader;
+            let leader_epoch = new.leader_epoch;
             let kind = EventKind::LeaderElected { partition, leader, leader_epoch, reason };
             self.emit_event(observer, CausalEventId::HOST, cause, kind);
         }
@@ -317,7 +319,9 @@ impl PolledClusterEventEmitter {
         if !same(&old.isr, &new.isr) {
             let left = old.isr.iter().filter(|broker| !new.isr.contains(broker));
             let cause = left.into_iter().find_map(|broker| self.unresponsive_event_id(broker));
-            let (isr, elr, shrunk) = (new.isr.clone(), new.elr.clone(), new.isr.len() < old.isr.len());
+            let isr = new.isr.clone();
+            let elr = new.elr.clone();
+            let shrunk = new.isr.len() < old.isr.len();
             self.emit_event(
                 observer,
                 CausalEventId::HOST,
@@ -341,7 +345,8 @@ impl PolledClusterEventEmitter {
             && before != (leader, epoch)
         {
             observer.set_earliest_event_time(self.metadata_ms.filter(|metadata_ms| *metadata_ms < now_ms));
-            let (from, to) = (QuorumRole::Follower, QuorumRole::Leader);
+            let from = QuorumRole::Follower;
+            let to = QuorumRole::Leader;
             let kind = EventKind::QuorumRole { from, to, epoch, leader: Some(leader), reason: "seen from outside" };
             self.emit_event(observer, leader, None, kind);
             observer.set_earliest_event_time(None);

@@ -337,7 +337,8 @@ impl AttachedObserverState {
         deleted.iter().for_each(|topic| workload.on_topic_deleted(topic));
         self.recorder.record_if_due(&self.observer);
         let scope = self.compute_poll_scope(now_ms);
-        let (remote, coverage) = (&poller.remote, &mut self.coverage);
+        let remote = &poller.remote;
+        let coverage = &mut self.coverage;
         coverage.last_response_ms =
             poller.responding.values().copied().chain(remote.metadata_ms).max().or(coverage.last_response_ms);
         coverage.request_count = poller.request_count;
@@ -372,7 +373,8 @@ impl AttachedObserverState {
         let groups = remote.groups.values().flatten();
         let groups = groups.filter(|(_, group)| group.offsets_ms.is_some() || !poller.can_fetch_offsets(group.kind));
         coverage.groups_with_offsets = groups.map(|(name, _)| Arc::clone(name)).collect();
-        (coverage.knows_groups, coverage.knows_topics) = (poller.has_listed_all_groups(), remote.metadata_ms.is_some());
+        coverage.knows_groups = poller.has_listed_all_groups();
+        coverage.knows_topics = remote.metadata_ms.is_some();
         coverage.runs_incident = remote.runs_incident;
         if self.polls_everything {
             let address = |(id, node): (&BrokerId, &PolledBroker)| (*id, format_host_port(&node.host, node.port));
@@ -417,7 +419,8 @@ impl AttachedObserverState {
                 names.push(Arc::clone(name));
                 names.sort();
             }
-            (self.scope.groups, self.scope.transactions) = (Some(names), true);
+            self.scope.groups = Some(names);
+            self.scope.transactions = true;
         }
         partitions.extend(
             self.predicates.iter().filter_map(|watched| self.observer.partition_id(watched.predicate.partition()?)),

@@ -46,7 +46,8 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     let now_ms = cluster.inner.now_ms();
     let view = cluster.inner.lock_state().build_view(&ViewRequest::default(), now_ms);
     let attached = view.host.attached.clone().unwrap_or_default();
-    let (name, totals) = (&view.host.name, view.totals);
+    let name = &view.host.name;
+    let totals = view.totals;
     let up = view.brokers.iter().filter(|card| card.state == BrokerState::Running).count();
     // A broker that has not answered yet is not silent: another has named it.
     let is_silent = view.brokers.iter().all(|card| card.state.is_dead());
@@ -113,7 +114,8 @@ fn describe_missing_controller(findings: &[Finding]) -> &'static str {
 
 /// The progress of the reassignment; `None`: there is none.
 fn format_reassignment_progress(totals: &PartitionHealthCounts) -> Option<String> {
-    let (copied, total) = (totals.moving_copied, totals.moving_bytes);
+    let copied = totals.moving_copied;
+    let total = totals.moving_bytes;
     let verb = if totals.moving == 1 { "moves" } else { "move" };
     // Sizes are known later than moves.
     let far =

@@ -55,9 +55,11 @@ impl FakeCluster {
     }
 
     fn with_partitions(brokers: i32, partitions: i32) -> FakeCluster {
-        let (down, refused) = (BTreeSet::new(), BTreeMap::new());
+        let down = BTreeSet::new();
+        let refused = BTreeMap::new();
         let ends = (0..partitions).map(|partition| (partition, 100)).collect();
-        let (groups, requests) = (BTreeMap::new(), Vec::new());
+        let groups = BTreeMap::new();
+        let requests = Vec::new();
         FakeCluster {
             brokers,
             partitions,
@@ -216,8 +218,9 @@ impl PollerHarness {
             cluster: kafka_default_config(),
             brokers: Vec::new(),
         };
-        let (poller, feed, observer) =
-            (ClusterPoller::new(budget), PolledClusterEventEmitter::default(), Observer::for_attached(setup));
+        let poller = ClusterPoller::new(budget);
+        let feed = PolledClusterEventEmitter::default();
+        let observer = Observer::for_attached(setup);
         PollerHarness { poller, feed, observer, now_ms: 1_000, cluster, groups: None, predicates: Vec::new() }
     }
 
@@ -241,7 +244,8 @@ impl PollerHarness {
     }
 
     fn scope(&self) -> AttachedClusterPollScope {
-        let (partitions, groups) = (self.observer.partitions_to_poll(), self.groups.clone());
+        let partitions = self.observer.partitions_to_poll();
+        let groups = self.groups.clone();
         let ends = self.observer.partitions_read_by(groups.as_deref().unwrap_or(&[]));
         AttachedClusterPollScope {
             partitions,
@@ -314,7 +318,8 @@ fn a_dead_broker_is_reported_with_its_consequences() {
     assert!(steps.iter().any(|step| step.contains("led by 3, epoch 1")), "{steps:?}");
     let death = view.health.last_outage.expect("a loss");
     assert_eq!((death.elected, death.is_clean, death.back_at_ms), (1, true, None));
-    (harness.cluster.down, harness.cluster.has_failed_over) = (BTreeSet::new(), false);
+    harness.cluster.down = BTreeSet::new();
+    harness.cluster.has_failed_over = false;
     harness.advance(4_000);
     assert_eq!(harness.view(None).brokers[1].state, BrokerState::Running);
 }
@@ -496,7 +501,8 @@ fn group_lag_is_polled_when_groups_come_into_view() {
     assert_eq!(harness.observer.stale_group_lag(&names[100]), None, "what was never measured has no age");
     assert_eq!(harness.observer.group_lag(&names[100]), AttachedGroupLag::Pending, "it was not polled");
     // Its committed offset is known, and the log end offset is not: no lag is invented.
-    let (last, now_ms) = (&names[199], harness.now_ms);
+    let last = &names[199];
+    let now_ms = harness.now_ms;
     // The 200th group of ten brokers.
     let coordinator = BrokerId(1);
     let requested = m::OffsetFetchRequest::default().with_groups(vec![

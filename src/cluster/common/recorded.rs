@@ -42,7 +42,8 @@ impl PlaybackBackend {
 
     fn reject_command(&mut self, line: &str) -> SubmittedCommandId {
         self.last_id += 1;
-        let (id, reason) = (SubmittedCommandId(self.last_id), READ_ONLY_ERROR.to_owned());
+        let id = SubmittedCommandId(self.last_id);
+        let reason = READ_ONLY_ERROR.to_owned();
         let outcome = ConsoleCommandOutcome::Failed { reason, hint: String::new() };
         self.replies.push(ConsoleCommandReply { id, line: line.to_owned(), outcome });
         id

@@ -187,7 +187,8 @@ impl<'a> Cluster<'a> {
 
     /// Its ids and ports, and what differs from the file.
     pub(crate) fn layout(&self) -> (ClusterNodes, Vec<String>) {
-        let (first, mut remarks) = (&self.brokers[0], Vec::new());
+        let first = &self.brokers[0];
+        let mut remarks = Vec::new();
         let is_published = |index: &usize| self.brokers.iter().any(|node| self.host_port(node, *index).is_some());
         let mut chosen: Vec<usize> = (0..first.listeners.len()).filter(is_published).collect();
         if chosen.is_empty() {

@@ -72,7 +72,8 @@ pub(crate) struct Node<'a> {
 impl<'a> Node<'a> {
     /// The node of a service; `None` if it is another program, or a helper with the image of a broker.
     pub(crate) fn detect(service: &'a Service, overrides: &Variables) -> Option<Node<'a>> {
-        let (image, variables) = (Image::of(service), service.variables());
+        let image = Image::of(service);
+        let variables = service.variables();
         let is_of_broker =
             |name: &String| name.starts_with("KAFKA_") && BROKER_VARIABLES.iter().any(|ending| name.ends_with(ending));
         let has_variables = variables.keys().any(is_of_broker);
@@ -280,8 +281,8 @@ impl<'a> Node<'a> {
     pub(crate) fn settings(&self, nodes: ClusterNodes) -> Result<BrokerSettings, String> {
         let is_published = |listener: &&DeclaredListener| nodes.listeners.iter().any(|one| one.name == listener.name);
         let protocols = || self.listeners.iter().filter(is_published).filter_map(|listener| listener.protocol);
-        let (uses_tls, uses_sasl) =
-            (protocols().any(SecurityProtocol::uses_tls), protocols().any(SecurityProtocol::uses_sasl));
+        let uses_tls = protocols().any(SecurityProtocol::uses_tls);
+        let uses_sasl = protocols().any(SecurityProtocol::uses_sasl);
         // Files and classes that only the listeners between containers need are no reason to refuse the start.
         let mut variables = self.variables.clone();
         variables.retain(|name, _| uses_tls || !name.contains("_SSL_KEY") && !name.contains("_SSL_TRUST"));
@@ -424,7 +425,8 @@ pub(crate) fn find_registry<'a>(
         port.map(|port| ImportedRegistry { port, compatibility })
     };
     let own_services = services.iter().filter_map(|service| {
-        let (name, variables) = (service.image_name().1, service.variables());
+        let name = service.image_name().1;
+        let variables = service.variables();
         let value =
             |ending: &str| variables.iter().find(|(name, _)| name.ends_with(ending)).map(|(_, value)| value.clone());
         let brokers = value("BOOTSTRAP_SERVERS").or_else(|| value("KAFKA_BROKERS")).unwrap_or_default();

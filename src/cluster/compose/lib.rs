@@ -95,7 +95,8 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
     let other_service = (!cluster.is_default).then(|| cluster.brokers[0].service.name.clone());
     cluster.retain_active(&mut profiles, request.service);
     if cluster.brokers.len() > usize::from(ClusterOptions::MAX_BROKERS) {
-        let (count, most) = (cluster.brokers.len(), ClusterOptions::MAX_BROKERS);
+        let count = cluster.brokers.len();
+        let most = ClusterOptions::MAX_BROKERS;
         return Err(invalid(format!("it has {count} brokers, and a cluster has at most {most}: remove some")));
     }
     if let Some(service) = cluster.services().find(|service| !service.errors.is_empty()) {

@@ -196,7 +196,8 @@ impl ProjectReader {
             })
         });
         let other = other.transpose().map_err(|error| error.to_string())?;
-        let (file, name) = (other.as_ref().unwrap_or(file), extends.get("service").unwrap_or(extends).as_str());
+        let file = other.as_ref().unwrap_or(file);
+        let name = extends.get("service").unwrap_or(extends).as_str();
         let name = interpolate(name.unwrap_or_default(), &file.variables)?;
         let base = file.services().find(|(other, _)| *other == name);
         self.apply_with_bases(service, file, base.ok_or_else(|| format!("it extends {name}, which does not exist"))?.1);

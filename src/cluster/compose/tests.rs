@@ -153,7 +153,8 @@ fn three_brokers_get_their_ids_and_the_ports_of_the_host() {
          not started: the service database"
     );
     let variables = |name: &str, value: &str| Variables::from([(name.to_owned(), value.to_owned())]);
-    let (environment, overrides) = (variables("THIRD", "5"), variables("KAFKA_NUM_PARTITIONS", ""));
+    let environment = variables("THIRD", "5");
+    let overrides = variables("KAFKA_NUM_PARTITIONS", "");
     let changed = import_with(&files, ComposeRequest { environment, overrides, ..Default::default() }).expect("valid");
     assert_eq!((changed.options.ports[2], changed.setting("num.partitions")), (5, None));
 }

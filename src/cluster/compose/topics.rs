@@ -125,7 +125,9 @@ fn create_arguments(words: &[String]) -> Option<&[String]> {
 
 /// `None`: a value is unknown or invalid.
 fn parse_topics(arguments: &[String]) -> Option<Vec<InitialTopic>> {
-    let (mut template, mut named, mut positional) = (InitialTopic::default(), Vec::new(), Vec::new());
+    let mut template = InitialTopic::default();
+    let mut named = Vec::new();
+    let mut positional = Vec::new();
     let mut words = arguments.iter().map(String::as_str).peekable();
     while let Some(word) = words.next() {
         if word.starts_with(UNKNOWN) {

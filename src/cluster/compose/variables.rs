@@ -88,9 +88,12 @@ fn substitute(inside: &str, variables: &Variables, depth: usize) -> Result<Strin
 /// The first line that cannot be read.
 pub(crate) fn parse_env_file(text: &str, outer: &Variables) -> Result<Variables, String> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
-    let (mut own, mut known, mut rest) = (Variables::new(), outer.clone(), text.as_str());
+    let mut own = Variables::new();
+    let mut known = outer.clone();
+    let mut rest = text.as_str();
     while let Some(start) = rest.find(|character: char| !character.is_whitespace()) {
-        let (statement, offset) = (&rest[start..], text.len() - rest.len() + start);
+        let statement = &rest[start..];
+        let offset = text.len() - rest.len() + start;
         let invalid = |reason| format!("line {}: {reason}", text[..offset].matches('\n').count() + 1);
         let (line, next) = statement.split_once('\n').unwrap_or((statement, ""));
         rest = next;
@@ -123,7 +126,8 @@ fn read_value<'a>(text: &'a str, variables: &Variables) -> Result<(String, &'a s
         let value = line.split(" #").next().unwrap_or_default().trim_end();
         return Ok((interpolate(value, variables)?, rest));
     };
-    let (mut value, mut characters) = (String::new(), text[1..].chars());
+    let mut value = String::new();
+    let mut characters = text[1..].chars();
     loop {
         match characters.next().ok_or("a quote is not closed")? {
             end if end == quote && quote == '\'' => return Ok((value, characters.as_str())),

@@ -272,7 +272,8 @@ impl DataDir {
             .map_err(io_error_mapper(&resetting))?;
         for entry in fs::read_dir(&self.folder).map_err(io_error_mapper(&self.folder))? {
             let entry = entry.map_err(io_error_mapper(&self.folder))?;
-            let (name, path) = (entry.file_name(), entry.path());
+            let name = entry.file_name();
+            let path = entry.path();
             if name != RESET_FILE && !stays_in_empty_folder(&name) {
                 files::remove_all(&path).map_err(io_error_mapper(&path))?;
             }
@@ -474,7 +475,8 @@ mod tests {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         let mut held = in_folder(&temporary.path().join("mine")).expect("free");
         held.register_running();
-        let (folder, link) = (held.folder().to_owned(), held.link.clone().expect("announced"));
+        let folder = held.folder().to_owned();
+        let link = held.link.clone().expect("announced");
         let other = runtime_folder().join(format!("{}-older", std::process::id()));
         std::os::unix::fs::symlink(&folder, &other).expect("as an earlier life leaves it");
         assert_eq!(running_control_sockets().iter().filter(|socket| **socket == folder.join(SOCKET_FILE)).count(), 1);
@@ -584,7 +586,8 @@ mod tests {
     #[test]
     fn reset_empties_and_follows_no_link() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
-        let (folder, elsewhere) = (temporary.path().join("data"), temporary.path().join("elsewhere"));
+        let folder = temporary.path().join("data");
+        let elsewhere = temporary.path().join("elsewhere");
         fs::create_dir(&elsewhere).expect("made");
         fs::write(elsewhere.join("keep"), "").expect("written");
         let held = in_folder(&folder).expect("taken");

@@ -287,7 +287,8 @@ impl ClusterOptions {
         if !self.listeners.iter().any(ExtraListenerOptions::is_secured) {
             return Err("--plaintext-loopback needs --secure, or another listener with TLS or a login".to_owned());
         }
-        let (advertised, listen) = (self.advertised_host(), self.listen);
+        let advertised = self.advertised_host();
+        let listen = self.listen;
         let loopback = if listen.is_loopback() { listen } else { Ipv4Addr::LOCALHOST.into() };
         for listener in &mut self.listeners {
             if listener.is_secured() {
@@ -300,7 +301,8 @@ impl ClusterOptions {
             }
         }
         if !listen.is_loopback() {
-            (self.listen, self.advertise) = (loopback, None);
+            self.listen = loopback;
+            self.advertise = None;
         }
         Ok(())
     }
@@ -449,7 +451,8 @@ mod tests {
 
     #[test]
     fn a_secured_cluster_warns_of_an_open_plain_listener_until_that_is_on_loopback() {
-        let (everywhere, advertise) = (IpAddr::V4(Ipv4Addr::UNSPECIFIED), Some("lab".to_owned()));
+        let everywhere = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+        let advertise = Some("lab".to_owned());
         let mut options = ClusterOptions { listen: everywhere, advertise, ..ClusterOptions::default() };
         assert!(options.exposed_plaintext_warning().is_none() && options.keep_plaintext_on_loopback().is_err());
         options.listeners.push(ExtraListenerOptions::sasl_ssl(None, 9_092));

@@ -76,7 +76,8 @@ async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint
                 // This detects a client whose machine is gone, also while it waits for a response.
                 drop(socket2::SockRef::from(&stream).set_keepalive(true));
                 let id = ConnectionId(service.host.next_unique_id());
-                let (link, requests) = (Arc::clone(&service.link), Arc::clone(&service.request_metrics));
+                let link = Arc::clone(&service.link);
+                let requests = Arc::clone(&service.request_metrics);
                 let connection = Arc::new(ClientConnection::new(id, peer, stream, link, requests, endpoint.clone()));
                 let serving = serve_connection(Arc::clone(&service), connection);
                 tokio::spawn(async move {

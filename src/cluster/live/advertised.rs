@@ -31,21 +31,25 @@ pub(crate) fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Opt
     match &mut rewritten {
         Response::Metadata(metadata) => {
             for broker in &mut metadata.brokers {
-                (broker.host, broker.port) = (host(), port(broker.node_id.0));
+                broker.host = host();
+                broker.port = port(broker.node_id.0);
             }
         }
         Response::DescribeCluster(cluster) => {
             for broker in &mut cluster.brokers {
-                (broker.host, broker.port) = (host(), port(broker.broker_id.0));
+                broker.host = host();
+                broker.port = port(broker.broker_id.0);
             }
         }
         Response::FindCoordinator(found) => {
             // Without a coordinator there is no address.
             if found.port > 0 {
-                (found.host, found.port) = (host(), port(found.node_id.0));
+                found.host = host();
+                found.port = port(found.node_id.0);
             }
             for one in found.coordinators.iter_mut().filter(|one| one.port > 0) {
-                (one.host, one.port) = (host(), port(one.node_id.0));
+                one.host = host();
+                one.port = port(one.node_id.0);
             }
         }
         Response::DescribeQuorum(quorum) => {
@@ -56,22 +60,26 @@ pub(crate) fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Opt
         }
         Response::Fetch(reply) => {
             for endpoint in &mut reply.node_endpoints {
-                (endpoint.host, endpoint.port) = (via.host.clone(), via.advertised_port_of(endpoint.broker));
+                endpoint.host = via.host.clone();
+                endpoint.port = via.advertised_port_of(endpoint.broker);
             }
         }
         Response::Produce(produced) => {
             for endpoint in &mut produced.node_endpoints {
-                (endpoint.host, endpoint.port) = (host(), port(endpoint.node_id.0));
+                endpoint.host = host();
+                endpoint.port = port(endpoint.node_id.0);
             }
         }
         Response::ShareFetch(fetched) => {
             for endpoint in &mut fetched.node_endpoints {
-                (endpoint.host, endpoint.port) = (host(), port(endpoint.node_id.0));
+                endpoint.host = host();
+                endpoint.port = port(endpoint.node_id.0);
             }
         }
         Response::ShareAcknowledge(acknowledged) => {
             for endpoint in &mut acknowledged.node_endpoints {
-                (endpoint.host, endpoint.port) = (host(), port(endpoint.node_id.0));
+                endpoint.host = host();
+                endpoint.port = port(endpoint.node_id.0);
             }
         }
         _ => {}
@@ -98,7 +106,8 @@ mod tests {
 
     #[test]
     fn every_response_has_the_addresses_of_its_listener() {
-        let (broker, internal) = (WireBroker(2), StrBytes::from_static_str("inside"));
+        let broker = WireBroker(2);
+        let internal = StrBytes::from_static_str("inside");
         let fetched = |node_endpoints| {
             Response::Fetch(ClientFetchResponse { node_endpoints, ..ClientFetchResponse::from_error(ErrorCode::None) })
         };

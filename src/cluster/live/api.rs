@@ -108,8 +108,8 @@ impl ClusterApi for LiveClusterApi {
             let Some((_, slot)) = slots.iter().find(|(id, _)| id.0 == broker.id) else { continue };
             broker.address = supervisor.client_address(slot).map(|(host, port)| format_host_port(&host, port));
             if let (Some(counts), Some(service)) = (&mut broker.counts, &slot.service) {
-                (counts.requests, counts.took) =
-                    (service.request_metrics.counts_by_api(), service.request_metrics.latency_by_api());
+                counts.requests = service.request_metrics.counts_by_api();
+                counts.took = service.request_metrics.latency_by_api();
             }
         }
         report
@@ -141,7 +141,8 @@ impl ClusterApi for LiveClusterApi {
 
     fn events_after(&self, after: u64, timeout: Duration) -> EventPage {
         let history = &self.cluster.inner.host.history;
-        let (until, mut version) = (Instant::now() + timeout, history.change_count());
+        let until = Instant::now() + timeout;
+        let mut version = history.change_count();
         let (events, has_gap) = loop {
             let (events, has_gap) = history.events_after(after);
             let left = until.saturating_duration_since(Instant::now());

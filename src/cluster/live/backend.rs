@@ -123,7 +123,8 @@ impl LiveCluster {
         }
         self.inner.host.lock_observer().begin_recording();
         let is_stopped = Arc::new(AtomicBool::new(false));
-        let (weak, stopped) = (Arc::downgrade(&self.inner), Arc::clone(&is_stopped));
+        let weak = Arc::downgrade(&self.inner);
+        let stopped = Arc::clone(&is_stopped);
         std::thread::Builder::new().name("observer".to_owned()).spawn(move || {
             let mut version = 0;
             while !stopped.load(Ordering::Relaxed) {
@@ -261,7 +262,8 @@ impl ConsoleBackend for LiveBackend {
     }
 
     fn set_password(&mut self, new: &NewScramCredential) -> Option<SubmittedCommandId> {
-        let (cluster, new) = (self.cluster.clone(), new.clone());
+        let cluster = self.cluster.clone();
+        let new = new.clone();
         Some(self.requests.spawn_command(&format!("user {}", new.user), move || {
             cluster.set_scram_password(&new).into_console_outcome()
         }))

@@ -20,7 +20,8 @@ pub(crate) fn bind_all_ports(
     extra_listeners: &[Arc<ExtraListener>],
 ) -> Result<(Vec<BrokerSockets>, Vec<ports::ReservedPort>), ClusterStartError> {
     let port_count = manifest.brokers().len();
-    let (mut listeners, mut reserved_ports) = (Vec::new(), Vec::new());
+    let mut listeners = Vec::new();
+    let mut reserved_ports = Vec::new();
     for (index, member) in (0..).zip(manifest.brokers()) {
         let takes_any = port_at(options.first_port, &options.ports, index) == 0;
         let mut address = SocketAddr::new(options.listen, member.port);

@@ -549,7 +549,8 @@ impl BrokerThread {
     /// The broker, and the context of a step.
     fn broker_and_ctx(&mut self, cause: Option<CausalEventId>) -> (&mut Option<Broker>, Ctx<'_>) {
         let clock = &self.host.clock;
-        let (now, wall) = (clock.now(), clock.wall_time(self.skew_ms.load(Ordering::Relaxed)));
+        let now = clock.now();
+        let wall = clock.wall_time(self.skew_ms.load(Ordering::Relaxed));
         let store = self.store.as_mut().expect("open until the end");
         let cx = Ctx::new(self.id, now, wall, cause, &mut self.rng, store, &mut self.seqs, &mut self.effects);
         (&mut self.broker, cx)
@@ -635,7 +636,8 @@ impl BrokerThread {
 
     fn record_response(&mut self, connection: ConnectionId, token: RequestToken, response: Option<&Response>) {
         if let Some(broker) = &self.broker {
-            let (image, now) = (broker.metadata_image(), self.host.clock.now());
+            let image = broker.metadata_image();
+            let now = self.host.clock.now();
             self.client_counters.on_response((connection, token), response, image, now);
             for error in self.client_counters.errors_in(connection, self.id, response, image) {
                 self.host.lock_client_errors().record(error, now);
@@ -653,8 +655,8 @@ impl BrokerThread {
     fn publish_status(&mut self) {
         let broker = self.broker();
         if !Arc::ptr_eq(&self.quotas, &broker.metadata_image().quotas) {
-            let (quotas, windows) =
-                (Arc::clone(&broker.metadata_image().quotas), broker.config().cluster.clients.quota);
+            let quotas = Arc::clone(&broker.metadata_image().quotas);
+            let windows = broker.config().cluster.clients.quota;
             self.service.connection_limiter.update(&quotas, windows);
             self.quotas = quotas;
         }

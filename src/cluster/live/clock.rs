@@ -175,7 +175,8 @@ mod tests {
         let clock = LiveClock::default();
         clock.update(|state, now| {
             let ago = now - Duration::from_secs(5);
-            (state.since, state.last_tick) = (ago, ago);
+            state.since = ago;
+            state.last_tick = ago;
         });
         let before = clock.now();
         assert!(before.as_millis() <= 150, "nobody sees the jump: {before}");

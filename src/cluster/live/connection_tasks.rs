@@ -69,7 +69,8 @@ pub(crate) async fn serve_connection(service: Arc<SocketServer>, connection: Arc
     };
     if let Some(reason) = reason {
         if connection.is_handshaking() {
-            let (client, now) = (connection.peer.ip().to_canonical().to_string(), service.host.clock.now());
+            let client = connection.peer.ip().to_canonical().to_string();
+            let now = service.host.clock.now();
             service.host.lock_client_errors().record_failed_handshake(&client, service.link.broker, &reason, now);
         }
         service.host.emit(HostHistoryEvent::ClientRefused { peer: connection.peer, reason });
@@ -262,7 +263,8 @@ fn handle_frame(
     bytes: Option<OwnedSemaphorePermit>,
     items: &mut Vec<BrokerMailboxItem>,
 ) -> Result<(), ClientDisconnectReason> {
-    let (token, received_at) = (service.host.next_request_token(), std::time::Instant::now());
+    let token = service.host.next_request_token();
+    let received_at = std::time::Instant::now();
     let arrival = connection.schedule_arrival(frame.len());
     let frame = if frame.len() <= COPY_BYTES { Bytes::copy_from_slice(&frame) } else { frame };
     let is_raw = connection.login.expects_raw_sasl();
@@ -272,7 +274,8 @@ fn handle_frame(
             service.request_metrics.record_request(header.api);
             connection.client_id.get_or_init(|| header.client_id.clone().unwrap_or_default());
             let is_fetch = header.api == ApiKey::Fetch;
-            let (stored_header, reply) = (Some(header.clone()), ResponseReadiness::Pending);
+            let stored_header = Some(header.clone());
+            let reply = ResponseReadiness::Pending;
             let slot =
                 ResponseSlot { token, received_at, is_fetch, is_raw, header: stored_header, reply, _bytes: bytes };
             connection.lock_response_queue().slots.push_back(slot);

@@ -248,7 +248,8 @@ pub fn format_host_notice(event: &HostHistoryEvent) -> Option<String> {
 
 /// The sentence for records that a disk has lost, which people see too.
 pub fn format_data_loss(event: &Value) -> Option<String> {
-    let (broker, partition) = (&event["broker"], event["partition"].as_str().unwrap_or("a partition"));
+    let broker = &event["broker"];
+    let partition = event["partition"].as_str().unwrap_or("a partition");
     let offsets = || match (event["from"].as_i64(), event["until"].as_i64()) {
         (Some(from), Some(until)) => format!("offsets {from} to {}", until - 1),
         (from, _) => format!("offsets from {} on", from.unwrap_or(0)),
@@ -306,7 +307,8 @@ mod tests {
     fn a_topic_has_its_name_before_any_broker_knows_it() {
         let orders = TopicId(Uuid::from_u128(7));
         let partition = PartitionId::new(orders, 0);
-        let (leader, reason) = (Some(BrokerId(3)), PartitionElectionReason::Created);
+        let leader = Some(BrokerId(3));
+        let reason = PartitionElectionReason::Created;
         let kinds = [
             EventKind::TopicCreated { topic: "orders".to_owned(), id: orders, partitions: 1 },
             EventKind::LeaderElected { partition, leader, leader_epoch: 0, reason },
@@ -316,7 +318,8 @@ mod tests {
             ClusterEvent { number, id, cause, at, kind: BrokerOrHostEvent::Broker(kind) }
         };
         let events: Vec<ClusterEvent> = (1..).zip(kinds).map(event).collect();
-        let (mut lines, mut partitions) = (JsonEventEncoder::default(), Vec::new());
+        let mut lines = JsonEventEncoder::default();
+        let mut partitions = Vec::new();
         // Read one by one, as they happen, and no broker has applied anything.
         for event in events {
             lines.encode_each_with(BTreeMap::new, &[event], |_, line| {
@@ -329,7 +332,8 @@ mod tests {
 
     #[test]
     fn a_rebalance_has_its_cause_as_text() {
-        let (group, cause) = ("billing".to_owned(), "a member joined".to_owned());
+        let group = "billing".to_owned();
+        let cause = "a member joined".to_owned();
         let kind = EventKind::Group(GroupCoordinatorEvent::Rebalancing { group, generation: 2, cause });
         assert_eq!(broker_event_json(HEAD, &kind, &|_| None).expect("a fact")["cause"], json!("a member joined"));
     }
@@ -341,7 +345,8 @@ mod tests {
 
     #[test]
     fn a_host_event_has_fields_beside_its_legacy_string() {
-        let (id, at) = (CausalEventId { broker: CausalEventId::HOST, seq: 3 }, Instant::from_millis(7));
+        let id = CausalEventId { broker: CausalEventId::HOST, seq: 3 };
+        let at = Instant::from_millis(7);
         let line = host_event_json(id, None, at, &HostHistoryEvent::BrokerStarting { broker: BrokerId(1) });
         let expected = json!({
             "at_ms": 7, "event": "host", "fact": "broker_starting", "id": "0:3", "subject": 1,
@@ -358,7 +363,8 @@ mod tests {
 
     #[test]
     fn the_field_what_keeps_its_text() {
-        let (one, text) = (BrokerId(1), || "a \"b\"".to_owned());
+        let one = BrokerId(1);
+        let text = || "a \"b\"".to_owned();
         for (event, what) in [
             (HostHistoryEvent::BrokerStarting { broker: one }, "BrokerStarting { broker: BrokerId(1) }"),
             (
@@ -391,7 +397,8 @@ mod tests {
             let (id, cause, at) = HEAD;
             [ClusterEvent { number, id, cause, at, kind: BrokerOrHostEvent::Broker(kind) }]
         };
-        let (mut encoder, last) = (JsonEventEncoder::default(), 3 * EVENTS_MAX as u64);
+        let mut encoder = JsonEventEncoder::default();
+        let last = 3 * EVENTS_MAX as u64;
         for number in 1..=last {
             let created = EventKind::TopicCreated { topic: format!("t{number}"), id: topic(number), partitions: 1 };
             let existing = || [(topic(0), "t0".to_owned())].into();

@@ -86,7 +86,8 @@ fn is_host_name(host: &str) -> bool {
 impl ExtraListener {
     /// Second ports, whose clients know the cluster by another name.
     pub(crate) fn from_advertised(name: &ExtraAdvertisedListener, port_order: &[BrokerId]) -> ExtraListener {
-        let (host, port_order) = (name.host.clone(), port_order.to_vec());
+        let host = name.host.clone();
+        let port_order = port_order.to_vec();
         ExtraListener { host, first_port: name.first_port, port_order, security: None, ports: Mutex::default() }
     }
 

@@ -116,7 +116,8 @@ impl Supervisor {
 
     /// The members of a group; `None` if the broker has not loaded it.
     pub(super) fn group_member_ids(&self, coordinator: BrokerId, group: &str) -> Option<Vec<Arc<str>>> {
-        let ((reply, receiver), group) = (mpsc::channel(), group.to_owned());
+        let (reply, receiver) = mpsc::channel();
+        let group = group.to_owned();
         // The caller may have given up.
         let inspect = move |broker: &Broker, _: &BrokerStore| drop(reply.send(broker.group_member_ids(&group)));
         self.lock_brokers().get(&coordinator)?.mailbox.send_control(PriorityMailboxMessage::Inspect(Box::new(inspect)));

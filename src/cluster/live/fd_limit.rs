@@ -88,7 +88,8 @@ mod tests {
     fn secured_listeners_leave_connections_to_the_plain_one() {
         let limit = ClusterConnectionLimit::new(80);
         let acquire_all = |is_secured| std::iter::from_fn(|| limit.try_acquire(is_secured)).collect::<Vec<_>>();
-        let (secured, plain) = (acquire_all(true), acquire_all(false));
+        let secured = acquire_all(true);
+        let plain = acquire_all(false);
         assert_eq!((secured.len(), plain.len()), (70, 10));
         assert!(limit.take_rejection_warning().is_some() && limit.take_rejection_warning().is_none());
     }

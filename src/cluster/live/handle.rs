@@ -98,9 +98,11 @@ impl LiveCluster {
         let other_id = inner.options.cluster_id.as_ref().filter(|id| *id != own_id);
         let other_id =
             other_id.map(|id| format!("the cluster in the data folder keeps its id {own_id}: {id} has no effect"));
-        let (ids, wanted): (Vec<BrokerId>, _) = (inner.broker_ids(), &inner.options.broker_ids);
+        let ids: Vec<BrokerId> = inner.broker_ids();
+        let wanted = &inner.options.broker_ids;
         let other_brokers = (!wanted.is_empty() && ids != *wanted).then(|| {
-            let (ids, wanted) = (join_ids(&ids), join_ids(wanted));
+            let ids = join_ids(&ids);
+            let wanted = join_ids(wanted);
             format!(
                 "the cluster in the data folder keeps its brokers {ids}: for {wanted}, use --data DIR or --ephemeral"
             )

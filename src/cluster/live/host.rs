@@ -369,9 +369,11 @@ mod tests {
 
     #[test]
     fn a_dead_broker_causes_link_down_unless_its_machine_is_off_or_cut_off() {
-        let (one, two) = (BrokerId(1), BrokerId(2));
+        let one = BrokerId(1);
+        let two = BrokerId(2);
         let host = LiveHostState::for_tests();
-        let (sender, receiver) = (Arc::new(BrokerMailbox::default()), Arc::new(BrokerMailbox::default()));
+        let sender = Arc::new(BrokerMailbox::default());
+        let receiver = Arc::new(BrokerMailbox::default());
         host.add_broker(one, Arc::clone(&sender));
         let gets_link_down = || {
             let body = BeginQuorumEpochRequest { epoch: 1, leader: one };

@@ -75,7 +75,8 @@ pub(crate) fn start_refresh(
     let backoff = MIN_INTERVAL.min(interval);
     let (refresh, requests) = sync_channel(1);
     keys.refresh.get_or_init(|| refresh);
-    let (keys, config) = (Arc::downgrade(keys), config.clone());
+    let keys = Arc::downgrade(keys);
+    let config = config.clone();
     let run = move || {
         while requests.recv_timeout(interval - backoff) != Err(RecvTimeoutError::Disconnected) {
             match (jwks::load_validator(&config), keys.upgrade()) {

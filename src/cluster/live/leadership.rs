@@ -37,13 +37,15 @@ impl LiveCluster {
     /// [`LiveCluster::wait_ready`].
     pub fn wait_for_leaders(&self) {
         let leaderless = || self.query_metadata(count_leaderless).unwrap_or(0);
-        let (mut left, mut since) = (leaderless(), Instant::now());
+        let mut left = leaderless();
+        let mut since = Instant::now();
         while left > 0 && since.elapsed() < SETTLED_AFTER {
             // Each new leader is an event. Checking all partitions after each one would slow the brokers down.
             std::thread::sleep(FAST_POLL_INTERVAL);
             let now = leaderless();
             if now < left {
-                (left, since) = (now, Instant::now());
+                left = now;
+                since = Instant::now();
             }
         }
     }
@@ -67,7 +69,8 @@ impl LiveCluster {
     /// Restores the preferred leaders of a cluster that has just started, as soon as every replica is in sync. It does nothing while time is paused, and gives
     /// up once a broker has ended. Returns at once with the thread that does it, which keeps no handle of the cluster.
     pub fn spawn_preferred_leader_restore(&self) -> Option<JoinHandle<()>> {
-        let (inner, until) = (Arc::downgrade(&self.inner), Instant::now() + RESTORE_TIMEOUT);
+        let inner = Arc::downgrade(&self.inner);
+        let until = Instant::now() + RESTORE_TIMEOUT;
         let mut last_seen = self.events_after(0).0.last().map_or(0, |event| event.number);
         let waiting = move || {
             while let Some(cluster) = Weak::upgrade(&inner).map(|inner| LiveCluster { inner })

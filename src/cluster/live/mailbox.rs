@@ -404,7 +404,8 @@ mod tests {
 
     #[test]
     fn delayed_messages_that_are_due_come_first() {
-        let (mailbox, clock) = (BrokerMailbox::default(), LiveClock::default());
+        let mailbox = BrokerMailbox::default();
+        let clock = LiveClock::default();
         let soon = clock.now();
         mailbox.push_delayed(soon, peer(1));
         mailbox.push_delayed(soon, peer(2));
@@ -416,7 +417,8 @@ mod tests {
 
     #[test]
     fn urgent_messages_overtake_the_rest() {
-        let (mailbox, clock) = (BrokerMailbox::default(), LiveClock::default());
+        let mailbox = BrokerMailbox::default();
+        let clock = LiveClock::default();
         let body = BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) };
         let urgent = |n| PeerMessage {
             body: PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(body.clone())),
@@ -434,7 +436,8 @@ mod tests {
 
     #[test]
     fn a_suspended_mailbox_delivers_only_controls() {
-        let (mailbox, clock) = (BrokerMailbox::default(), LiveClock::default());
+        let mailbox = BrokerMailbox::default();
+        let clock = LiveClock::default();
         mailbox.set_suspended(true);
         mailbox.push_peer_message(BrokerId(2), message(1), &clock);
         assert!(mailbox.send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Kill)));

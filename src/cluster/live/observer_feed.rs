@@ -351,7 +351,8 @@ impl Supervisor {
         let slots = self.lock_brokers();
         let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address?))).collect();
         drop(slots);
-        let (mut processes, mut machines) = (BTreeSet::new(), BTreeSet::new());
+        let mut processes = BTreeSet::new();
+        let mut machines = BTreeSet::new();
         for (service, address) in &services {
             for (id, connection) in service.lock_connections().iter() {
                 let (client, broker) = connection.socket_addrs(*address);

@@ -26,7 +26,8 @@ pub fn tcp_sockets() -> Vec<ProcSocketEntry> {
 /// Parses `sl local_address rem_address st queues tr when retrnsmt uid timeout inode …`.
 fn parse_socket_line(line: &str) -> Option<ProcSocketEntry> {
     let mut fields = line.split_whitespace().skip(1);
-    let (local, remote) = (parse_hex_address(fields.next()?)?, parse_hex_address(fields.next()?)?);
+    let local = parse_hex_address(fields.next()?)?;
+    let remote = parse_hex_address(fields.next()?)?;
     Some(ProcSocketEntry {
         local,
         remote,

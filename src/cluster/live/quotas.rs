@@ -64,7 +64,8 @@ impl ConnectionRateLimiter {
     /// Applies new quotas.
     pub(crate) fn update(&self, quotas: &Arc<QuotaImage>, windows: QuotaWindows) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        (state.0, state.1) = (Arc::clone(quotas), windows);
+        state.0 = Arc::clone(quotas);
+        state.1 = windows;
         self.is_limited.store(quotas.has_quota_of_type(QuotaType::ConnectionCreationRate), Ordering::Relaxed);
     }
 

@@ -96,7 +96,8 @@ fn bucket_index(latency: Duration) -> usize {
 
 /// The longest time that is counted there.
 fn bucket_upper_bound(bucket: usize) -> Duration {
-    let (power, part) = (bucket / SUB_BUCKETS, bucket % SUB_BUCKETS);
+    let power = bucket / SUB_BUCKETS;
+    let part = bucket % SUB_BUCKETS;
     Duration::from_nanos(((1_000 << power) * (SUB_BUCKETS + part + 1) / SUB_BUCKETS) as u64)
 }
 
@@ -163,8 +164,8 @@ mod tests {
     #[test]
     fn a_bucket_overstates_a_latency_by_an_eighth_at_most() {
         for us in [1, 2, 3, 7, 8, 9, 100, 999, 1_000, 65_537, 3_000_000, 4_000_000_000] {
-            let (latency, reported) =
-                (Duration::from_micros(us), bucket_upper_bound(bucket_index(Duration::from_micros(us))));
+            let latency = Duration::from_micros(us);
+            let reported = bucket_upper_bound(bucket_index(Duration::from_micros(us)));
             assert!(
                 reported > latency && reported <= latency + latency / 8 + Duration::from_micros(1),
                 "{latency:?} as {reported:?}"

@@ -343,7 +343,8 @@ mod tests {
     #[test]
     fn a_folder_keeps_its_ids_and_only_grows_to_the_number_of_brokers() {
         let open = |folder: &Path, brokers: u8, ids: &[i32]| {
-            let (broker_ids, ports) = (ids.iter().copied().map(BrokerId).collect(), vec![19_092, 29_092]);
+            let broker_ids = ids.iter().copied().map(BrokerId).collect();
+            let ports = vec![19_092, 29_092];
             let options = ClusterOptions { brokers, broker_ids, ports, ..ClusterOptions::default() };
             let manifest = ClusterMembershipFile::open(folder, true, &options, &mut Prng::new(1)).expect("opened");
             manifest.brokers().iter().map(|member| (member.id.0, member.port)).collect::<Vec<_>>()
@@ -386,7 +387,8 @@ mod tests {
         let directories = |manifest: &ClusterMembershipFile| {
             manifest.brokers().iter().map(|member| member.directory).collect::<Vec<_>>()
         };
-        let (old, new) = (directories(&first), directories(&again));
+        let old = directories(&first);
+        let new = directories(&again);
         assert!(old[0] != new[0] && old[1..] == new[1..] && !store.exists());
         let third = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("read");
         assert_eq!(directories(&third), new, "once");

@@ -101,7 +101,8 @@ impl LiveCluster {
     /// Why it does not.
     pub fn create_users(&self) -> Result<(), String> {
         let generated = self.inner.security.as_ref().map(|security| &security.passwords);
-        let (generated, configured) = (generated.filter(|passwords| !passwords.is_empty()), &self.inner.options.users);
+        let generated = generated.filter(|passwords| !passwords.is_empty());
+        let configured = &self.inner.options.users;
         if generated.is_none() && configured.is_empty() {
             return Ok(());
         }

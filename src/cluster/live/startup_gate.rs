@@ -45,7 +45,8 @@ impl StartupGate {
 
     /// Returns when the connection may pass.
     pub(crate) async fn wait_admitted(&self, stream: &TcpStream) {
-        let (mut changes, mut delays) = (self.admitted.subscribe(), RECHECK_DELAYS.into_iter());
+        let mut changes = self.admitted.subscribe();
+        let mut delays = RECHECK_DELAYS.into_iter();
         loop {
             let Some(pids) = *changes.borrow_and_update() else { return };
             let (Ok(client), Ok(broker)) = (stream.peer_addr(), stream.local_addr()) else { return };

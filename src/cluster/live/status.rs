@@ -45,7 +45,8 @@ impl SharedBrokerStatus {
         let is_new = inner.phase != BrokerThreadLifecycleState::Running
             || (inner.is_fenced, inner.is_controller) != (is_fenced, is_controller);
         inner.phase = BrokerThreadLifecycleState::Running;
-        (inner.is_fenced, inner.is_controller) = (is_fenced, is_controller);
+        inner.is_fenced = is_fenced;
+        inner.is_controller = is_controller;
         is_new
     }
 

@@ -272,10 +272,13 @@ impl Supervisor {
     fn spawn_broker(&self, slot: &mut BrokerHandle, ports: Option<BrokerSockets>) -> io::Result<()> {
         let id = slot.member.id;
         let cause = self.host.emit(HostHistoryEvent::BrokerStarting { broker: id });
-        (slot.status, slot.mailbox, slot.logs) = (Arc::default(), Arc::default(), Arc::default());
+        slot.status = Arc::default();
+        slot.mailbox = Arc::default();
+        slot.logs = Arc::default();
         let splitter = login_frame_splitter(&self.config);
         let link = Arc::new(BrokerClientNetworkLink::new(Arc::clone(&self.host), id));
-        let (host, mailbox) = (Arc::clone(&self.host), Arc::clone(&slot.mailbox));
+        let host = Arc::clone(&self.host);
+        let mailbox = Arc::clone(&slot.mailbox);
         let idle_limit = idle_timeout(&self.config);
         let service = Arc::new(SocketServer::new(host, mailbox, link, REQUEST_MEMORY_BYTES, splitter, idle_limit));
         service.read_gate.set_closed(self.host.clock.is_paused());
@@ -732,7 +735,8 @@ fn cluster_config(
     let mut config = ClusterConfig::for_timing(options.timing, manifest.cluster_id(), manifest.brokers().len());
     let secured = if options.is_secure { &SECURE_DEFAULTS[..] } else { &[] };
     let secured = secured.iter().map(|(key, value)| KeyValueArg { key: (*key).to_owned(), value: (*value).to_owned() });
-    (config.streams.is_on, config.log_dirs) = (true, manifest.log_dir_count());
+    config.streams.is_on = true;
+    config.log_dirs = manifest.log_dir_count();
     // With racks, consumers read from the replica in theirs.
     config.clients.selects_by_rack = manifest.brokers().iter().any(|member| member.rack.is_some());
     for setting in secured.chain(options.settings.iter().cloned()) {

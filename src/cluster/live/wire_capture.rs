@@ -228,7 +228,8 @@ impl WireRecorder {
             .ring
             .drop_in_flight(now, |to| matches!(to, CapturedMessageEndpoint::Broker(id) if !running.contains(id)));
         let mut view = captured.ring.messages_view(request, is_paused);
-        (view.at_us, view.lost) = (now.0 / 1_000, captured.lost);
+        view.at_us = now.0 / 1_000;
+        view.lost = captured.lost;
         view
     }
 }
@@ -329,7 +330,8 @@ mod tests {
     fn arrivals_match_their_sends_whichever_queue_is_drained_first() {
         let recorder = WireRecorder::default();
         recorder.add_watcher();
-        let (one, two) = (BrokerId(1), BrokerId(2));
+        let one = BrokerId(1);
+        let two = BrokerId(2);
         recorder.record_peer_arrived(Instant::from_millis(2), one, two, &message(7));
         assert!(wire_view(&recorder, &[1, 2]).messages.is_empty());
         recorder.record_peer_sent(Instant::from_millis(1), one, two, &message(7));

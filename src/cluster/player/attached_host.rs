@@ -178,7 +178,8 @@ impl AttachedLessonHost {
         node_command: Option<ExternalBrokerControlScript>,
         lesson: &Lesson,
     ) -> Result<AttachedLessonHost, String> {
-        let (mut topics, mut groups) = (BTreeSet::new(), BTreeSet::new());
+        let mut topics = BTreeSet::new();
+        let mut groups = BTreeSet::new();
         for line in lesson.command_lines() {
             let LessonScriptAction::Command(command) = &line.action else { continue };
             match &**command {
@@ -194,7 +195,8 @@ impl AttachedLessonHost {
         if let Some(name) = topics.iter().find(|name| there.contains(*name)) {
             return Err(format!("the cluster has a topic {name} already"));
         }
-        let (downed, started_at) = (BTreeMap::new(), Instant::now());
+        let downed = BTreeMap::new();
+        let started_at = Instant::now();
         Ok(AttachedLessonHost { cluster, backend, node_command, started_at, downed, topics, groups, has_load: false })
     }
 
@@ -206,7 +208,8 @@ impl AttachedLessonHost {
 
     /// Waits until the cluster shows that a broker runs, or that it does not.
     fn wait_for_broker_state(&mut self, broker: BrokerId, runs: bool) -> Result<(), String> {
-        let (until, mut last) = (Instant::now() + WAIT_TIMEOUT, 0);
+        let until = Instant::now() + WAIT_TIMEOUT;
+        let mut last = 0;
         while self.broker_state(broker).is_none_or(|state| (state == BrokerState::Running) != runs) {
             if Instant::now() > until {
                 let is = if runs { "does not answer" } else { "still answers" };

@@ -102,7 +102,9 @@ impl ClassIncident {
         cluster: &LiveCluster,
     ) -> io::Result<ClassIncident> {
         let lesson = player.lesson();
-        let (name, source, seed) = (lesson.name.clone(), lesson.source.clone(), lesson.seed);
+        let name = lesson.name.clone();
+        let source = lesson.source.clone();
+        let seed = lesson.seed;
         let published = PublishedIncident { name, source, seed, ..PublishedIncident::default() };
         let publisher = Arc::new(IncidentPublisher(Mutex::new(published)));
         publisher.measure(cluster);
@@ -110,7 +112,8 @@ impl ClassIncident {
         let progress = Some(IncidentProgress::new(player.clone(), IncidentRole::Teacher));
         let page = Arc::new(Mutex::new(ClassPage { progress, ..ClassPage::default() }));
         let checker = RepairChecker { player, baseline, cluster: cluster.clone(), publisher: Arc::clone(&publisher) };
-        let (handle, cluster) = (Arc::downgrade(&page), cluster.clone());
+        let handle = Arc::downgrade(&page);
+        let cluster = cluster.clone();
         thread::Builder::new().name("measurements".to_owned()).spawn(move || {
             while handle.strong_count() > 0 {
                 publisher.measure(&cluster);
@@ -126,7 +129,8 @@ impl ClassIncident {
     /// If the operating system gives no thread.
     pub fn for_student(cluster: &AttachedCluster) -> io::Result<ClassIncident> {
         let page = Arc::default();
-        let (handle, cluster) = (Arc::downgrade(&page), cluster.clone());
+        let handle = Arc::downgrade(&page);
+        let cluster = cluster.clone();
         // If the cluster is known already, the first view has the page.
         refresh_student_page(&cluster, &handle);
         thread::Builder::new().name("incident".to_owned()).spawn(move || {
@@ -157,7 +161,8 @@ impl ClassIncident {
 
 /// Opens the page, or ends it if the teacher has solved the incident.
 fn refresh_student_page(cluster: &AttachedCluster, page: &Weak<Mutex<ClassPage>>) {
-    let (runs_incident, published) = (cluster.runs_incident(), cluster.fetch_incident());
+    let runs_incident = cluster.runs_incident();
+    let published = cluster.fetch_incident();
     let Some(page) = page.upgrade() else { return };
     let mut page = lock(&page);
     page.is_starting = runs_incident && published.is_none();

@@ -148,7 +148,8 @@ pub(super) fn missing_applications(before: &ClusterInventory, now: &ClusterInven
 
 /// Lets time pass until the applications have their earlier throughput. Returns the one that has not, in a clause.
 pub(super) fn missing_throughput(before: &ClusterInventory, host: &mut dyn LessonHost) -> Option<String> {
-    let (mut start, mut shortfall) = (host.inventory(), None);
+    let mut start = host.inventory();
+    let mut shortfall = None;
     for _ in 0..WINDOWS_MAX {
         host.advance_time(WINDOW);
         let end = host.inventory();
@@ -180,7 +181,8 @@ fn consumers_of<'a>(state: &'a ClusterInventory, group: &'a str) -> impl Iterato
 
 fn missing_producers(before: &ClusterInventory, now: &ClusterInventory) -> Option<String> {
     lasting_producers(before).find_map(|(producer, _)| {
-        let (earlier, present) = (offered_per_s(before, producer), offered_per_s(now, producer));
+        let earlier = offered_per_s(before, producer);
+        let present = offered_per_s(now, producer);
         let topic = &producer.topic;
         // Intervals are rounded to nanoseconds.
         (present < earlier * 0.999).then(|| {
@@ -191,7 +193,8 @@ fn missing_producers(before: &ClusterInventory, now: &ClusterInventory) -> Optio
 
 fn missing_consumers(before: &ClusterInventory, now: &ClusterInventory) -> Option<String> {
     before.workload.consumers.iter().find_map(|earlier| {
-        let (group, topic) = (earlier.consume.membership.group.as_deref()?, &earlier.consume.topic);
+        let group = earlier.consume.membership.group.as_deref()?;
+        let topic = &earlier.consume.topic;
         let is_read_committed = |state| consumers_of(state, group).all(|one| one.consume.read_committed);
         if !consumers_of(now, group).any(|one| one.consume.topic == *topic) {
             return Some(format!("no consumer of {group} reads {topic}"));
@@ -204,7 +207,8 @@ fn missing_consumers(before: &ClusterInventory, now: &ClusterInventory) -> Optio
 /// Compares the acknowledged and committed records of a window with the earlier rates.
 fn throughput_shortfall(before: &ClusterInventory, start: &ClusterInventory, end: &ClusterInventory) -> Option<String> {
     lasting_producers(before).find_map(|(producer, _)| {
-        let (topic, expected) = (&producer.topic, offered_per_s(before, producer) * WINDOW.as_secs_f64());
+        let topic = &producer.topic;
+        let expected = offered_per_s(before, producer) * WINDOW.as_secs_f64();
         // A producer that sends less than a record in a window may send none.
         let is_low = |count: f64| count < (expected * THROUGHPUT_SHARE).floor();
         let acked =
@@ -216,7 +220,8 @@ fn throughput_shortfall(before: &ClusterInventory, start: &ClusterInventory, end
         let readers = before.workload.consumers.iter().filter(|one| one.consume.topic == *topic);
         readers.filter_map(|one| one.consume.membership.group.as_ref()).find_map(|group| {
             // A share group has no committed offsets.
-            let (from, to) = (start.committed.get(group)?, end.committed.get(group).filter(|to| !to.is_empty())?);
+            let from = start.committed.get(group)?;
+            let to = end.committed.get(group).filter(|to| !to.is_empty())?;
             let of_topic = to.iter().filter(|(partition, _)| partition.topic == *topic);
             let read: i64 = of_topic.map(|(partition, offset)| offset - from.get(partition).unwrap_or(&0)).sum();
             is_low(read as f64).then(|| format!("{group} has processed {read} of {expected:.0} new records"))

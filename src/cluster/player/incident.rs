@@ -56,7 +56,8 @@ pub struct UnmetRepairRequirement {
 
 impl UnmetRepairRequirement {
     fn of_block(check: &IncidentRepairRequirement, observed: String, is_final: bool) -> UnmetRepairRequirement {
-        let (requirement, consequence) = (check.requirement.clone(), check.consequence.clone());
+        let requirement = check.requirement.clone();
+        let consequence = check.consequence.clone();
         UnmetRepairRequirement { requirement, consequence, observed, is_final }
     }
 
@@ -112,7 +113,8 @@ impl IncidentPlayer {
         // Starts the audit of records.
         host.inventory();
         self.play_block(&self.incident().setup, host)?;
-        let (injected_at, mut constraint_faults) = (host.elapsed(), Vec::new());
+        let injected_at = host.elapsed();
+        let mut constraint_faults = Vec::new();
         for constraint in &self.incident().constraints {
             let before = host.inventory().faults;
             self.play_block(&constraint.commands, host)?;
@@ -152,7 +154,8 @@ impl IncidentPlayer {
         host: &mut dyn LessonHost,
         undo: &mut Vec<Command>,
     ) -> Result<(), UnmetRepairRequirement> {
-        let (incident, before) = (self.incident(), &baseline.inventory);
+        let incident = self.incident();
+        let before = &baseline.inventory;
         let now = host.inventory();
         let mut constraints = incident.constraints.iter().zip(&baseline.constraint_faults);
         if let Some((ended, _)) = constraints.find(|(_, lasting)| !lasting.is_subset(&now.faults)) {
@@ -249,7 +252,8 @@ impl IncidentPlayer {
         baseline: &IncidentBaseline,
         host: &mut dyn LessonHost,
     ) -> Result<Vec<&'static str>, LessonMismatch> {
-        let (incident, mut refused) = (self.incident(), Vec::new());
+        let incident = self.incident();
+        let mut refused = Vec::new();
         let Some(mut repaired) = host.fork() else { return Ok(refused) };
         repaired.advance_time(REACTION_TIME);
         for Shortcut { name, check, lines } in shortcuts(&repaired.inventory()) {

@@ -31,8 +31,8 @@ pub(super) enum IncidentRole {
 impl IncidentRole {
     /// What to do when the cause is known: a label and its text.
     fn repair_instruction(self) -> (&'static str, &'static str) {
-        let (label, text) =
-            ("Now repair it", "with commands, which begin with : in the console. Then check the repair.");
+        let label = "Now repair it";
+        let text = "with commands, which begin with : in the console. Then check the repair.";
         match self {
             IncidentRole::Learner => (label, text),
             #[cfg(not(target_family = "wasm"))]
@@ -86,12 +86,14 @@ impl IncidentProgress {
         use IncidentPhase::{Diagnosing, Locating, Repairing};
         match (action, self.phase) {
             (LessonReaderAction::Choose(choice), Locating | Diagnosing) if *choice < self.question().choices.len() => {
-                (self.chosen, self.feedback) = (Some(*choice), None);
+                self.chosen = Some(*choice);
+                self.feedback = None;
             }
             (LessonReaderAction::Hint, Locating | Diagnosing | Repairing) => {
                 let (hints, shown) = self.hints();
                 let shown = hints.len().min(shown + 1);
-                (self.hints_shown[usize::from(self.phase == Repairing)], self.feedback) = (shown, None);
+                self.hints_shown[usize::from(self.phase == Repairing)] = shown;
+                self.feedback = None;
             }
             (LessonReaderAction::Next, Locating | Diagnosing) => match self.chosen {
                 None => self.feedback = Some(Paragraph::labelled("Choose an answer first:", "press its letter.")),
@@ -108,7 +110,9 @@ impl IncidentProgress {
     }
 
     fn begin_phase(&mut self, phase: IncidentPhase) {
-        (self.phase, self.chosen, self.feedback) = (phase, None, None);
+        self.phase = phase;
+        self.chosen = None;
+        self.feedback = None;
     }
 
     fn subjects(&self) -> &[EvidenceSubject] {
@@ -128,7 +132,9 @@ impl IncidentProgress {
 
     fn point_at(&mut self, index: usize) {
         let Some(subject) = self.subjects().get(index).cloned() else { return };
-        (self.evidence_kind, self.chosen, self.has_evidence) = (None, None, subject.is_right);
+        self.evidence_kind = None;
+        self.chosen = None;
+        self.has_evidence = subject.is_right;
         if subject.is_right {
             return self.begin_phase(IncidentPhase::Diagnosing);
         }
@@ -199,7 +205,8 @@ impl IncidentProgress {
 
     /// The symptom, what the learner has found, hints, feedback, and the open question.
     fn investigation_parts(&self) -> Vec<ShownLessonPart> {
-        let (incident, (hints, hints_shown)) = (self.player.incident(), self.hints());
+        let incident = self.player.incident();
+        let (hints, hints_shown) = self.hints();
         let labelled = |label: String, text: &Paragraph| Paragraph {
             spans: [LessonTextSpan::Strong(label)].into_iter().chain(text.spans.clone()).collect(),
             ..text.clone()
@@ -245,7 +252,8 @@ impl IncidentProgress {
     /// The page of the present phase, on a cluster whose time runs.
     pub(super) fn view(&self) -> LessonView {
         use IncidentPhase::{Diagnosing, Locating, Repairing, Replayed, Replaying, Solved};
-        let (lesson, is_concealed) = (self.player.lesson(), self.phase.conceals_cause());
+        let lesson = self.player.lesson();
+        let is_concealed = self.phase.conceals_cause();
         let explanation = || lesson.scenes[1..].iter().flat_map(|scene| scene.paragraphs().cloned());
         let (parts, state) = match self.phase {
             Locating | Diagnosing => (self.investigation_parts(), LessonState::Asking),

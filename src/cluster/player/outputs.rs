@@ -109,7 +109,8 @@ mod tests {
         let mut history = history_of(&[&SET_UP[..], &["kill 3", "start 3"]].concat());
         let [.., kill, start] = &mut history.entries[..] else { panic!("two faults") };
         start.started_at = kill.ended_at + Duration::from_millis(409_211);
-        (start.ended_at, history.now) = (start.started_at, start.started_at + Duration::from_millis(1_211));
+        start.ended_at = start.started_at;
+        history.now = start.started_at + Duration::from_millis(1_211);
         assert!(kafkarium_lessons::lesson_duration(&history) < Duration::from_secs(15));
         let text = kafkarium_lessons::lesson_from_history(&history, "idle").expect("a fault");
         let pauses: Vec<&str> = text.lines().filter(|line| line.starts_with("run ")).collect();

@@ -93,7 +93,8 @@ pub struct LessonPlayer {
 impl LessonPlayer {
     /// A player at the start of a lesson.
     pub fn new(lesson: Arc<Lesson>) -> LessonPlayer {
-        let (mut steps, mut asides) = (Vec::new(), Vec::new());
+        let mut steps = Vec::new();
+        let mut asides = Vec::new();
         for (scene_at, scene) in lesson.scenes.iter().enumerate() {
             steps.push(LessonStepIndex::Scene(scene_at));
             for (part_at, part) in scene.parts.iter().enumerate() {

@@ -67,7 +67,8 @@ impl SimIncidentSession {
     fn start_replay(&mut self, timeline: &mut SimTimeline) {
         timeline.clone_from(&self.start);
         timeline.go_to_time(self.replay_from());
-        (self.progress.phase, self.is_exploring) = (IncidentPhase::Replaying, false);
+        self.progress.phase = IncidentPhase::Replaying;
+        self.is_exploring = false;
     }
 }
 

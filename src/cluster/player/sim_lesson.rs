@@ -59,7 +59,8 @@ pub struct SimLesson {
 
 /// Creates an interactive simulation that plays a lesson or an incident.
 pub fn build_interactive_sim(lesson: Arc<Lesson>) -> InteractiveSim {
-    let (run, seed) = (initial_sim_run(&lesson), lesson.seed);
+    let run = initial_sim_run(&lesson);
+    let seed = lesson.seed;
     InteractiveSim::with_lesson(run, seed, |timeline| match IncidentPlayer::new(&lesson) {
         Some(player) => Box::new(SimIncidentSession::open(player, timeline)),
         None => Box::new(SimLesson::open(lesson, timeline)),

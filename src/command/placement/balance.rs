@@ -70,7 +70,8 @@ impl<'a> ReplicaBalancer<'a> {
         current: &[&CurrentPartitionPlacement],
         allowed: BTreeSet<BrokerId>,
     ) -> ReplicaBalancer<'a> {
-        let (mut topic_of, mut topic_partitions) = (Vec::new(), Vec::<Vec<usize>>::new());
+        let mut topic_of = Vec::new();
+        let mut topic_partitions = Vec::<Vec<usize>>::new();
         for (index, placed) in current.iter().enumerate() {
             if index == 0 || current[index - 1].partition.topic != placed.partition.topic {
                 topic_partitions.push(Vec::new());
@@ -82,7 +83,8 @@ impl<'a> ReplicaBalancer<'a> {
             by_topic: vec![CountPerBroker::new(); topic_partitions.len()],
             total: CountPerBroker::new(),
         };
-        let (replicas, leaders) = (shares(), shares());
+        let replicas = shares();
+        let leaders = shares();
         let assignments: Vec<Vec<BrokerId>> = current.iter().map(|placed| placed.replicas.clone()).collect();
         let replica_counts = assignments.iter().map(Vec::len).collect();
         let mut table = ReplicaBalancer {
@@ -366,7 +368,8 @@ impl ReplicaBalancer<'_> {
                 }
             }
         }
-        let (mut path, mut at) = (Vec::new(), to);
+        let mut path = Vec::new();
+        let mut at = to;
         while at != from {
             let (before, index) = came_by.get(&at)?;
             path.push((*index, at));

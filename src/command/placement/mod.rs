@@ -151,10 +151,8 @@ impl ClusterReplicaPlacement {
         if over.is_some() {
             let most = current.iter().max_by_key(|placed| placed.replicas.len());
             if let Some(most) = most.filter(|most| most.replicas.len() > balancer.allowed.len()) {
-                let (replicas, brokers) = (
-                    format_counted_noun(most.replicas.len(), "replica"),
-                    format_counted_noun(balancer.allowed.len(), "broker"),
-                );
+                let replicas = format_counted_noun(most.replicas.len(), "replica");
+                let brokers = format_counted_noun(balancer.allowed.len(), "broker");
                 let topic = &most.partition.topic;
                 return Err(format!("{topic} has {replicas} of each partition: {brokers} cannot hold them"));
             }
@@ -205,8 +203,8 @@ impl ClusterReplicaPlacement {
         for (index, current) in all.iter().enumerate().filter(|(_, current)| current.partition.topic == topic) {
             balancer.add_replicas(index, wanted);
             if balancer.assignments[index].len() < wanted {
-                let (replicas, brokers) =
-                    (format_counted_noun(wanted, "replica"), format_counted_noun(self.brokers.len(), "broker"));
+                let replicas = format_counted_noun(wanted, "replica");
+                let brokers = format_counted_noun(self.brokers.len(), "broker");
                 let run = if self.brokers.len() == 1 { "runs" } else { "run" };
                 return Err(format!("{replicas} need as many brokers, and {brokers} {run}"));
             }

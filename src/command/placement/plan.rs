@@ -115,7 +115,8 @@ impl ReassignmentPlan {
         self.bytes_to_copy()?;
         let batch = self.batch_size.clamp(1, self.moves.len().max(1));
         let busiest = |moves: &[PartitionMove]| {
-            let (mut sent, mut taken) = (BTreeMap::<BrokerId, u64>::new(), BTreeMap::<BrokerId, u64>::new());
+            let mut sent = BTreeMap::<BrokerId, u64>::new();
+            let mut taken = BTreeMap::<BrokerId, u64>::new();
             for planned in moves {
                 let size = planned.current.size_bytes.unwrap_or(0);
                 for broker in planned.added_replicas() {
@@ -214,7 +215,8 @@ impl ReassignmentPlan {
                 (1, Some(size)) => format_bytes(size),
                 (copies, Some(size)) => format!("{copies} × {}", format_bytes(size)),
             };
-            let (from, to) = (join_ids(&planned.current.replicas), join_ids(&planned.to));
+            let from = join_ids(&planned.current.replicas);
+            let to = join_ids(&planned.to);
             format!("{} · replicas {from} → {to} · {size}", planned.current.partition)
         };
         let mut lines = self.summary();

@@ -11,7 +11,8 @@ fn ids(ids: &[i32]) -> Vec<BrokerId> {
 
 fn placed(topic: &str, number: i32, replicas: &[i32], in_sync: &[i32]) -> CurrentPartitionPlacement {
     let partition = PartitionArg { topic: topic.to_owned(), partition: number };
-    let (replicas, in_sync) = (ids(replicas), ids(in_sync));
+    let replicas = ids(replicas);
+    let in_sync = ids(in_sync);
     CurrentPartitionPlacement {
         partition,
         replicas,
@@ -39,7 +40,8 @@ fn apply_moves(layout: &ClusterReplicaPlacement, moves: &[PartitionMove]) -> Clu
     for planned in moves {
         let place = layout.partitions.iter_mut().find(|placed| placed.partition == planned.current.partition);
         let place = place.expect("one of them");
-        (place.replicas, place.in_sync) = (planned.to.clone(), planned.to.clone());
+        place.replicas = planned.to.clone();
+        place.in_sync = planned.to.clone();
         place.leader = planned.to.first().copied();
     }
     layout

@@ -261,7 +261,8 @@ fn raw_json_at_path<'j>(json: &'j RawValue, path: &[JsonPathStep]) -> Option<&'j
 
 /// A list or an object as short as it can be written.
 fn compact_json(json: &str) -> String {
-    let (mut is_text, mut is_escaped) = (false, false);
+    let mut is_text = false;
+    let mut is_escaped = false;
     let keep = |sign: &char| {
         is_text ^= *sign == '"' && !is_escaped;
         is_escaped = is_text && *sign == '\\' && !is_escaped;

@@ -47,7 +47,8 @@ impl DenialEventLimiter {
         }
         let AclDenial { operation, resource, name, has_deny_acl } = key.1.clone();
         self.reported.insert(key, now);
-        let (principal, host) = (client.principal.clone(), client.host.clone());
+        let principal = client.principal.clone();
+        let host = client.host.clone();
         Some(EventKind::AuthorizationFailed { principal, host, operation, resource, name, is_denied: has_deny_acl })
     }
 }

@@ -244,7 +244,8 @@ impl JwtValidator {
 
     /// Returns the expiry, in milliseconds of wall time. As in Kafka, `iat` is required and may be in the future.
     fn validated_expiry_ms(&self, jwt: &Jwt, now_ms: i64) -> Result<i64, LoginError> {
-        let (expires_ms, issued_ms) = (jwt.required_time_claim_ms("exp")?, jwt.required_time_claim_ms("iat")?);
+        let expires_ms = jwt.required_time_claim_ms("exp")?;
+        let issued_ms = jwt.required_time_claim_ms("iat")?;
         let not_before_ms = jwt.time_claim_ms("nbf")?.unwrap_or(0);
         let skew_ms = self.expected.clock_skew_ms;
         if expires_ms.saturating_add(skew_ms) <= now_ms {
@@ -318,7 +319,8 @@ mod tests {
     }
 
     fn log_in(change: impl FnOnce(&mut JwtTestCase)) -> Result<OauthIdentity, RejectedClientLogin> {
-        let (issuer, audiences) = (Some("idp".to_owned()), vec!["kafka".to_owned()]);
+        let issuer = Some("idp".to_owned());
+        let audiences = vec!["kafka".to_owned()];
         let mut case = JwtTestCase {
             jwk: json!({"kty": "OKP", "crv": "Ed25519", "kid": "1", "x": encoded(key_pair(1).public_key())}),
             header: json!({"alg": "EdDSA", "kid": "1"}),

@@ -127,7 +127,8 @@ impl AuthSession {
     /// A new connection. `mapping_rules` determine the principal of its certificate.
     pub(crate) fn new(info: Arc<SecuredConnectionInfo>, mapping_rules: &str) -> AuthSession {
         let mut client = ClientPrincipalAndHost::anonymous(Some(info.host));
-        let (mut state, mut failure) = (ConnectionAuthenticationState::Authenticated, None);
+        let mut state = ConnectionAuthenticationState::Authenticated;
+        let mut failure = None;
         match (&info.auth, &info.certificate) {
             (ListenerAuth::Sasl { .. }, _) => state = ConnectionAuthenticationState::New { has_versions: false },
             (ListenerAuth::None, Some(subject)) => match principal_mapping::map_to_user_name(subject, mapping_rules) {
@@ -302,7 +303,8 @@ impl AuthSession {
         if self.mechanism.is_some() && self.client.principal != principal {
             self.record_failure(Some(mechanism), LoginError::PrincipalChanged.into_user_failure(&user));
             let name = |principal: &str| principal.replacen(':', ".", 1);
-            let (was, is) = (name(&self.client.principal), name(&principal));
+            let was = name(&self.client.principal);
+            let is = name(&principal);
             return reject_login(format!("Cannot change principals during re-authentication from {was}: {is}"));
         }
         self.client = Arc::new(ClientPrincipalAndHost { principal, host: self.client.host.clone(), credential_kind });

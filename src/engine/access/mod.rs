@@ -121,7 +121,9 @@ impl BrokerAccessControl {
         mut caller: RequestContext,
         mut request: Request,
     ) -> Option<(RequestContext, Request)> {
-        let (token, connection, version) = (caller.token, caller.connection, caller.header.version);
+        let token = caller.token;
+        let connection = caller.connection;
+        let version = caller.header.version;
         let client = match self.sessions.get_mut(&connection) {
             // On the plain listener without restrictions nothing is looked up or allocated.
             None if !config.has_authorizer || config.access.super_users.contains(login::ANONYMOUS) => {
@@ -129,7 +131,8 @@ impl BrokerAccessControl {
             }
             None => Arc::new(ClientPrincipalAndHost::anonymous(caller.header.client_host)),
             Some(session) => {
-                let (now, wall_ms) = (cx.now, cx.wall.0);
+                let now = cx.now;
+                let wall_ms = cx.wall.0;
                 let tokens = config.clients.tokens.key.as_ref().map(|key| (&image.access.tokens, key));
                 let jwt_validator = config.clients.jwt_validator.as_deref();
                 let credentials = SaslVerificationSources { users: &image.access.users, tokens, jwt_validator };
@@ -185,7 +188,8 @@ impl BrokerAccessControl {
 
     /// Checks the responses of a step before they are sent.
     pub(crate) fn filter_responses(&mut self, cx: &mut Ctx, image: &MetadataImage, config: &ClusterConfig) {
-        let (mut closing, mut reports) = (Vec::new(), Vec::new());
+        let mut closing = Vec::new();
+        let mut reports = Vec::new();
         for effect in cx.effects_mut().iter_mut() {
             match effect {
                 Effect::Respond { token, response } => {

@@ -401,7 +401,8 @@ pub(super) mod tests {
             expires_ms: 1_000,
             max_ms: 2_000,
         };
-        let (users, tokens) = (users(), BTreeMap::from([(token.id.clone(), token)]));
+        let users = users();
+        let tokens = BTreeMap::from([(token.id.clone(), token)]);
         let store = SaslVerificationSources { users: &users, tokens: Some((&tokens, &key)), jwt_validator: None };
         let first = |name, now_ms| {
             let message = format!("n,,n={name},r=abc,tokenauth=true");

@@ -87,8 +87,8 @@ fn describe_token(token: &DelegationToken, key: &DelegationSecretKey, version: i
         let (kind, name) = split_principal(principal);
         DescribedDelegationTokenRenewer::default().with_principal_type(text(kind)).with_principal_name(text(name))
     };
-    let ((kind, name), (requester_kind, requester_name)) =
-        (split_principal(&token.owner), split_principal(&token.requester));
+    let (kind, name) = split_principal(&token.owner);
+    let (requester_kind, requester_name) = split_principal(&token.requester);
     let described = DescribedDelegationToken::default()
         .with_principal_type(text(kind))
         .with_principal_name(text(name))

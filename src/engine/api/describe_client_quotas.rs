@@ -46,7 +46,8 @@ impl<'a> QuotaFilter<'a> {
         let invalid = |message: String| Err((ErrorCode::InvalidRequest, message));
         let mut parts = BTreeMap::new();
         for component in components {
-            let (kind, name) = (component.entity_type.as_str(), component._match.as_deref());
+            let kind = component.entity_type.as_str();
+            let name = component._match.as_deref();
             if kind.is_empty() {
                 return invalid("Invalid empty entity type.".to_owned());
             }
@@ -121,7 +122,8 @@ mod tests {
             QuotaEntity { client_id: named("loud"), ..QuotaEntity::default() },
         ];
         for entity in entities {
-            let (key, value) = (QuotaType::ProducerByteRate, Some(QuotaLimit::from_integer(1)));
+            let key = QuotaType::ProducerByteRate;
+            let value = Some(QuotaLimit::from_integer(1));
             quotas.apply(&MetadataRecord::ClientQuota { entity, key, value });
         }
         let found = |filter: &[&'static str], is_strict: bool| {

@@ -269,7 +269,9 @@ fn read_from_replica(
     slot: &CachedFetchPartition,
     budget: FetchByteBudget,
 ) -> FetchReplyPartition {
-    let (start, end, high_watermark) = (replica.log.start_offset(), replica.log.end_offset(), replica.high_watermark);
+    let start = replica.log.start_offset();
+    let end = replica.log.end_offset();
+    let high_watermark = replica.high_watermark;
     let mut result = FetchReplyPartition {
         high_watermark,
         last_stable_offset: replica.log.last_stable_offset(high_watermark),
@@ -414,7 +416,9 @@ fn add_node_endpoint(reply: &mut ClientFetchResponse, image: &MetadataImage, lea
     let Some(broker) = leader else { return };
     let Some(found) = image.brokers.get(&broker) else { return };
     if reply.node_endpoints.iter().all(|endpoint| endpoint.broker != broker) {
-        let (host, port, rack) = (found.host.clone(), found.port, found.rack.clone());
+        let host = found.host.clone();
+        let port = found.port;
+        let rack = found.rack.clone();
         reply.node_endpoints.push(NodeEndpoint { broker, host, port, rack });
     }
 }

@@ -94,7 +94,8 @@ mod tests {
 
     #[test]
     fn a_rejected_request_is_retried_after_a_backoff() {
-        let (token, at) = (RequestToken(7), Instant::from_millis);
+        let token = RequestToken(7);
+        let at = Instant::from_millis;
         let header = RequestHeader {
             api: ApiKey::UpdateFeatures,
             version: 2,

@@ -55,7 +55,8 @@ fn commit_offsets(
     committer: &CommittingMember,
     request: &OffsetCommitRequest,
 ) -> Result<(), ErrorCode> {
-    let (image, version) = (context.env.image, committer.version);
+    let image = context.env.image;
+    let version = committer.version;
     let requested = request.topics.iter().map(|topic| (topic, resolve_offsets_topic(image, version, &topic.name)));
     let requested: Vec<(&OffsetCommitRequestTopic, Result<&TopicImage, ErrorCode>)> = requested.collect();
     let topics = requested.iter().filter_map(|(topic, found)| Some((found.ok()?, &topic.partitions)));

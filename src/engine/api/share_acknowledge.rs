@@ -45,7 +45,8 @@ fn start_acknowledge(
         return Err(ErrorCode::InvalidShareSessionEpoch);
     }
     shares.update_session(cx, context, &member, epoch, caller.connection)?;
-    let (mut acks, mut ack_batches) = (Vec::new(), Vec::new());
+    let mut acks = Vec::new();
+    let mut ack_batches = Vec::new();
     for topic in &request.topics {
         for partition in &topic.partitions {
             acks.push((PartitionId::new(TopicId(topic.topic_id), partition.partition_index), None));

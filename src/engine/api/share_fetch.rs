@@ -65,7 +65,9 @@ fn start_fetch(
     if is_renew_ack && [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms] != [0; 4] {
         return Err(ErrorCode::InvalidRequest);
     }
-    let (mut acks, mut ack_batches, mut read) = (Vec::new(), Vec::new(), Vec::new());
+    let mut acks = Vec::new();
+    let mut ack_batches = Vec::new();
+    let mut read = Vec::new();
     for topic in &request.topics {
         for partition in &topic.partitions {
             let id = PartitionId::new(TopicId(topic.topic_id), partition.partition_index);

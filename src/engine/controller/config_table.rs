@@ -77,7 +77,8 @@ const fn define_group_config(
     synonyms: &'static [BrokerConfigFallback],
     doc: &'static str,
 ) -> ConfigDef {
-    let (kind, default) = (Int, Some(default));
+    let kind = Int;
+    let default = Some(default);
     ConfigDef {
         name,
         kind,
@@ -108,7 +109,9 @@ const fn define_client_metrics_config(
     validator: ConfigValidator,
     doc: &'static str,
 ) -> ConfigDef {
-    let (scope, update, default) = (ConfigScope::ClientMetrics, ClusterWide, Some(default));
+    let scope = ConfigScope::ClientMetrics;
+    let update = ClusterWide;
+    let default = Some(default);
     ConfigDef { name, kind, default, scope, update, validator, synonyms: &[], doc, has_effect: true }
 }
 
@@ -118,7 +121,8 @@ const fn define_group_string_config(
     validator: ConfigValidator,
     doc: &'static str,
 ) -> ConfigDef {
-    let (kind, default) = (ConfigType::String, Some(default));
+    let kind = ConfigType::String;
+    let default = Some(default);
     ConfigDef {
         name,
         kind,

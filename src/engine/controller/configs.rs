@@ -268,7 +268,8 @@ pub(super) fn validate_group_configs(cluster: &ClusterConfig, values: &BTreeMap<
         }
     }
     validate_timeouts("consumer", consumer_timeout_defaults(cluster), values)?;
-    let (share, streams) = (&cluster.share, &cluster.streams);
+    let share = &cluster.share;
+    let streams = &cluster.streams;
     validate_timeouts("share", (share.heartbeat_interval_ms, share.session_timeout_ms, share.bounds), values)?;
     validate_timeouts("streams", (streams.heartbeat_interval_ms, streams.session_timeout_ms, streams.bounds), values)?;
     let standbys = values.get(STREAMS_STANDBYS).and_then(|value| value.trim().parse::<usize>().ok());
@@ -295,7 +296,8 @@ fn validate_timeouts(
     values: &BTreeMap<String, String>,
 ) -> Result<(), String> {
     let own = |what: &str| values.get(&format!("{kind}.{what}")).and_then(|value| value.trim().parse::<u64>().ok());
-    let (heartbeat, session) = ("heartbeat.interval.ms", "session.timeout.ms");
+    let heartbeat = "heartbeat.interval.ms";
+    let session = "session.timeout.ms";
     for (what, min, max) in [
         (heartbeat, bounds.min_heartbeat_interval_ms, bounds.max_heartbeat_interval_ms),
         (session, bounds.min_session_timeout_ms, bounds.max_session_timeout_ms),

@@ -173,12 +173,14 @@ impl<'a> ControllerDecisionBuilder<'a> {
         let after = &changed.state;
         if let Some(reason) = changed.election {
             let reason = if after.leader.is_none() { PartitionElectionReason::NoneEligible } else { reason };
-            let (leader, leader_epoch) = (after.leader, after.leader_epoch);
+            let leader = after.leader;
+            let leader_epoch = after.leader_epoch;
             self.events.push(EventKind::LeaderElected { partition: id, leader, leader_epoch, reason });
         }
         if before.isr != after.isr || before.elr != after.elr {
             let shrunk = before.isr.iter().any(|member| !after.isr.contains(member));
-            let (isr, elr) = (after.isr.clone(), after.elr.clone());
+            let isr = after.isr.clone();
+            let elr = after.elr.clone();
             self.events.push(EventKind::IsrChanged { partition: id, isr, elr, shrunk });
         }
         if changed.is_reassigned {
@@ -193,7 +195,8 @@ impl<'a> ControllerDecisionBuilder<'a> {
         apply: impl FnOnce(&mut ControllerDecisionBuilder),
     ) {
         let Some(before) = self.partition(id).cloned() else { return };
-        let (records, events) = (self.records.len(), self.events.len());
+        let records = self.records.len();
+        let events = self.events.len();
         apply(self);
         if self.records.len() <= records + 1 {
             return;
@@ -216,7 +219,8 @@ impl<'a> ControllerDecisionBuilder<'a> {
 
     fn record_change(&mut self, id: PartitionId, before: &PartitionState, changed: PartitionChangeResult) {
         self.emit_change_events(id, before, &changed);
-        let (topic, partition) = (id.topic, id.partition);
+        let topic = id.topic;
+        let partition = id.partition;
         self.records.push(MetadataRecord::PartitionChange { topic, partition, state: changed.state.clone() });
         self.partitions.insert(id, changed.state);
     }

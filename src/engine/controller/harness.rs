@@ -63,7 +63,8 @@ impl ControllerHarness {
     /// A new cluster without brokers.
     pub(crate) fn new(brokers: usize) -> ControllerHarness {
         let config = ClusterConfig::for_timing(Timing::Lab, "test", brokers);
-        let (mut rng, now) = (Prng::new(7), Instant::from_millis(1));
+        let mut rng = Prng::new(7);
+        let now = Instant::from_millis(1);
         let mut env = ControllerDecisionContext {
             now,
             wall_ms: 0,

@@ -229,7 +229,8 @@ impl Controller {
     ) -> ControllerDecision {
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let sessions = &mut self.broker_sessions;
-        let (windows, wall_ms) = (env.config.clients.controller_quota, env.wall_ms);
+        let windows = env.config.clients.controller_quota;
+        let wall_ms = env.wall_ms;
         let permits = self.mutation_quotas.budget_for_client(
             &self.image.quotas,
             (requester.user, requester.client_id),

@@ -220,7 +220,9 @@ impl<'a> PartitionChangeBuilder<'a> {
                 self.elr.push(*replica);
             }
         }
-        let (isr, unclean, replicas) = (&self.isr, &self.unclean, &self.replicas);
+        let isr = &self.isr;
+        let unclean = &self.unclean;
+        let replicas = &self.replicas;
         self.elr.retain(|replica| !isr.contains(replica) && !unclean.contains(replica) && replicas.contains(replica));
         self.elr.sort();
     }

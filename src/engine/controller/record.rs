@@ -266,7 +266,8 @@ mod tests {
 
     fn quotas() -> [MetadataRecord; 2] {
         let entity = QuotaEntity { user: Some("app".to_owned()), client_id: Some(String::new()), ip: None };
-        let (key, value) = (QuotaType::RequestPercentage, QuotaLimit::from_wire(12.5));
+        let key = QuotaType::RequestPercentage;
+        let value = QuotaLimit::from_wire(12.5);
         let removed = QuotaType::ProducerByteRate;
         [
             MetadataRecord::ClientQuota { entity, key, value },

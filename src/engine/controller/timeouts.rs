@@ -54,7 +54,8 @@ pub fn align_timeouts(config: &mut ClusterConfig, is_set: impl Fn(&str) -> bool)
     }
     let kafka = ClusterConfig::for_timing(Timing::Kafka, "", 1);
     for (interval, timeout, consequence) in PAIRS {
-        let (interval_ms, timeout_ms) = (get_number(config, interval), get_number(config, timeout));
+        let interval_ms = get_number(config, interval);
+        let timeout_ms = get_number(config, timeout);
         let is_interval_set = is_set(interval) || moved_by_bounds.iter().any(|name| name == interval);
         match (is_interval_set, is_set(timeout)) {
             (true, false) => {
@@ -65,7 +66,8 @@ pub fn align_timeouts(config: &mut ClusterConfig, is_set: impl Fn(&str) -> bool)
             }
             _ => {}
         }
-        let (interval_ms, timeout_ms) = (get_number(config, interval), get_number(config, timeout));
+        let interval_ms = get_number(config, interval);
+        let timeout_ms = get_number(config, timeout);
         if let Some(consequence) = consequence.filter(|_| interval_ms >= timeout_ms) {
             return Err(StaticConfigError::Contradiction(format!(
                 "{interval} ({interval_ms}) must be less than {timeout} ({timeout_ms}): {consequence}"
@@ -107,7 +109,8 @@ mod tests {
 
     #[test]
     fn a_value_follows_its_partner_and_its_bounds_unless_it_is_set() {
-        let (heartbeat, session) = ("group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms");
+        let heartbeat = "group.consumer.heartbeat.interval.ms";
+        let session = "group.consumer.session.timeout.ms";
         for (settings, expected) in [
             (&[(heartbeat, 15_000)][..], (15_000, 45_000)),
             (&[(heartbeat, 1_000)], (1_000, 10_000)),

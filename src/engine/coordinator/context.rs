@@ -69,7 +69,8 @@ impl Broker {
     pub(crate) fn run_coordinator_timers(&mut self, cx: &mut Ctx) {
         let now = cx.now;
         let is_due = |wake: Option<Wake>| wake.is_some_and(|wake| wake.at <= now);
-        let (groups_due, txns_due) = (is_due(self.groups.next_wake()), is_due(self.txns.next_wake()));
+        let groups_due = is_due(self.groups.next_wake());
+        let txns_due = is_due(self.txns.next_wake());
         if groups_due {
             self.with_group_coordinators(cx, |groups, cx, context| groups.on_wake(cx, context));
         }

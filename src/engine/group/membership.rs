@@ -31,7 +31,8 @@ impl GroupStabilityStatus {
         cause: &str,
     ) -> Vec<GroupCoordinatorEvent> {
         let GroupStabilityStatus { epoch, is_stable, members } = self;
-        let (mut events, group) = (Vec::new(), || id.to_owned());
+        let mut events = Vec::new();
+        let group = || id.to_owned();
         if epoch > before.epoch {
             events.push(GroupCoordinatorEvent::Rebalancing {
                 group: group(),

@@ -164,7 +164,8 @@ impl ClassicGroup {
                     self.join_response_without_members(join.request, &new, &old_leader)
                 };
                 out.records.push(self.to_record(&self.member_assignments()));
-                let (group, old) = (Arc::clone(&self.id), Arc::clone(old));
+                let group = Arc::clone(&self.id);
+                let old = Arc::clone(old);
                 out.follow_ups.push(GroupWriteFollowUp::StaticMemberReplaced {
                     group,
                     old,
@@ -253,7 +254,8 @@ impl ClassicGroup {
             self.set_join_deadline(env.now.plus_millis(delay_ms), ClassicGroupTimer::InitialDelay);
         }
         self.transition_to(env, ClassicGroupState::PreparingRebalance);
-        let (group, generation) = (self.id.to_string(), self.generation);
+        let group = self.id.to_string();
+        let generation = self.generation;
         out.events.push(GroupCoordinatorEvent::Rebalancing { group, generation, cause: cause.clone() });
         self.record_rebalance(env, cause);
         if !is_first {

@@ -155,7 +155,9 @@ impl GroupRecord {
         let mut key = CoordinatorRecordFieldReader::for_key(key);
         let kind = key.read_i16()?;
         if OFFSET_KEYS.contains(&kind) {
-            let (group, topic, partition) = (key.read_string()?, key.read_string()?, key.read_i32()?);
+            let group = key.read_string()?;
+            let topic = key.read_string()?;
+            let partition = key.read_i32()?;
             let value = value.map(decode_offset_value).transpose()?;
             return Ok(Some(GroupRecord::Offset { group, topic, partition, value }));
         }
@@ -272,10 +274,12 @@ fn read_member(
 ) -> Result<ClassicGroupMemberRecord, CoordinatorDecodeError> {
     let member = from.read_string()?;
     let instance = if version >= 3 { from.read_nullable_string()? } else { None };
-    let (client_id, client_host) = (from.read_string()?, from.read_string()?);
+    let client_id = from.read_string()?;
+    let client_host = from.read_string()?;
     let rebalance_timeout_ms = if version >= 1 { from.read_i32()? } else { -1 };
     let session_timeout_ms = from.read_i32()?;
-    let (subscription, assignment) = (from.read_bytes()?, from.read_bytes()?);
+    let subscription = from.read_bytes()?;
+    let assignment = from.read_bytes()?;
     from.skip_tagged_fields()?;
     Ok(ClassicGroupMemberRecord {
         member,
@@ -314,7 +318,8 @@ mod tests {
             expires_at_ms,
             topic_id: if expires_at_ms.is_some() { TopicId::NONE } else { TopicId(uuid::Uuid::from_u128(7)) },
         };
-        let (group, topic) = (Arc::from("g"), Arc::from("orders"));
+        let group = Arc::from("g");
+        let topic = Arc::from("orders");
         GroupRecord::Offset { group, topic, partition: 5, value: Some(value) }
     }
 
@@ -408,7 +413,8 @@ mod tests {
     #[test]
     fn every_truncation_is_rejected() {
         for record in [offset(None), group()] {
-            let (key, value) = (record.encode_key(), record.encode_value().expect("a value"));
+            let key = record.encode_key();
+            let value = record.encode_value().expect("a value");
             for cut in 0..key.len() {
                 assert_eq!(
                     GroupRecord::decode(&key[..cut], Some(&value)),

@@ -96,7 +96,8 @@ impl ClassicGroup {
         let assignment: BTreeMap<Arc<str>, Bytes> =
             self.members.keys().map(|id| (Arc::clone(id), requested.get(id).cloned().unwrap_or_default())).collect();
         out.records.push(self.to_record(&assignment));
-        let (group, generation) = (Arc::clone(&self.id), self.generation);
+        let group = Arc::clone(&self.id);
+        let generation = self.generation;
         out.follow_ups.push(GroupWriteFollowUp::SendAssignments { group, generation, assignment });
     }
 
@@ -154,7 +155,8 @@ impl ClassicGroup {
     }
 
     fn sync_response(&self, request: WaitingGroupRequest, assignment: Bytes) -> SyncGroupResponse {
-        let (kind, protocol) = (self.protocol_type.as_deref(), self.protocol.as_deref());
+        let kind = self.protocol_type.as_deref();
+        let protocol = self.protocol.as_deref();
         responses::sync_response(request.version, ErrorCode::None, kind, protocol, assignment)
     }
 

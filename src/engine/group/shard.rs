@@ -528,7 +528,8 @@ impl CoordinatorShard for GroupShard {
     }
 
     fn replay(&mut self, batch: &Batch) {
-        let (producer_id, end) = (batch.header.producer_id, batch.header.next_offset());
+        let producer_id = batch.header.producer_id;
+        let end = batch.header.next_offset();
         if batch.header.is_control() {
             if let Some(commits) = is_commit_marker(batch) {
                 self.apply_uncommitted(end, GroupImageChange::TransactionEnded { producer_id, commits });
@@ -650,7 +651,8 @@ impl CoordinatorShard for GroupShard {
     }
 
     fn unload(mut self, cx: &mut Ctx, shared: &mut CrossShardGroupState) {
-        let (id, error) = (self.id(), ErrorCode::NotCoordinator);
+        let id = self.id();
+        let error = ErrorCode::NotCoordinator;
         let mut out = GroupOperationResult::default();
         for after in self.partition.take_all_follow_ups().into_iter().flatten() {
             match after {
@@ -727,7 +729,8 @@ fn build_batches(
     };
     let mut builder = empty.clone();
     for record in records {
-        let (key, value) = (record.encode_key(), record.encode_value());
+        let key = record.encode_key();
+        let value = record.encode_value();
         let size = key.len() + value.as_ref().map_or(0, bytes::Bytes::len);
         if !builder.is_empty() && builder.uncompressed_size() + size > limit / 2 {
             batches.push(std::mem::replace(&mut builder, empty.clone()));

@@ -141,7 +141,8 @@ impl GroupCoordinators {
         self.shards().find_map(|shard| match shard.classic_group(name) {
             Some(group) => Some(classic_snapshot(shard, group)),
             None => {
-                let (image, id) = (shard.committed_image().group(name)?, Arc::from(name));
+                let image = shard.committed_image().group(name)?;
+                let id = Arc::from(name);
                 if image.share.exists() {
                     return Some(share_snapshot(shard, &id, &image.share, metadata, config));
                 }

@@ -104,7 +104,8 @@ impl Broker {
         producers: Vec<FenceProducerRequest>,
         response: Response,
     ) {
-        let (response, retry_until) = (Some((caller.connection, response)), cx.now.plus_millis(RETRY_MAX_MS));
+        let response = Some((caller.connection, response));
+        let retry_until = cx.now.plus_millis(RETRY_MAX_MS);
         self.fences.0.insert(caller.token, PendingFence { producers, response, retry_at: None, retry_until });
         self.continue_fence(cx, caller.token);
     }

@@ -234,7 +234,8 @@ impl Broker {
         mut request: wire::MetadataRequest,
         injected: &InjectedError,
     ) {
-        let (image, code) = (&*self.image, injected.error.code());
+        let image = &*self.image;
+        let code = injected.error.code();
         if injected.is_rebootstrap(caller.header.version) {
             return cx.respond(caller.token, wire::MetadataResponse::default().with_error_code(code));
         }

@@ -258,8 +258,10 @@ fn fail_fetched_offsets(response: &mut wire::OffsetFetchResponse, error_code: i1
     macro_rules! fail_partitions {
         ($topics:expr) => {
             for partition in $topics.flat_map(|topic| &mut topic.partitions) {
-                (partition.committed_offset, partition.committed_leader_epoch) = (-1, -1);
-                (partition.metadata, partition.error_code) = (Some(StrBytes::default()), error_code);
+                partition.committed_offset = -1;
+                partition.committed_leader_epoch = -1;
+                partition.metadata = Some(StrBytes::default());
+                partition.error_code = error_code;
             }
         };
     }

@@ -49,7 +49,8 @@ fn results(response: &ClientFetchResponse) -> Vec<(&str, ErrorCode, usize)> {
 #[test]
 fn every_version_of_every_api_returns_the_error_and_writes_nothing() {
     let mut cluster = Cluster::new();
-    let (id, writes) = (cluster.topic_id(TOPIC), cluster.write_count());
+    let id = cluster.topic_id(TOPIC);
+    let writes = cluster.write_count();
     for api in injectable_apis() {
         for version in api.min_version()..=api.max_version() {
             let mut request =
@@ -151,7 +152,8 @@ fn failed_metadata_creates_a_topic_only_with_an_error_of_its_creation() {
 #[test]
 fn metadata_fails_by_id_for_all_topics_and_as_a_whole() {
     let mut cluster = Cluster::new();
-    let (id, empty) = (cluster.topic_id(TOPIC), m::MetadataRequest::default().with_topics(Some(Vec::new())));
+    let id = cluster.topic_id(TOPIC);
+    let empty = m::MetadataRequest::default().with_topics(Some(Vec::new()));
     cluster.injected = Some((ApiKey::Metadata, deny(TOPIC)));
     let topic = call!(cluster, Metadata, 12, requests::metadata("", id)).topics.remove(0);
     assert_eq!((topic.topic_id, topic.error_code, topic.partitions.len()), (id, DENIED.code(), 0));

@@ -217,7 +217,8 @@ impl ModelChecker {
             }
             LogOperation::BeginEpoch => {
                 self.epoch += 1;
-                let (log, epoch) = (&mut self.fixture.log, self.epoch);
+                let log = &mut self.fixture.log;
+                let epoch = self.epoch;
                 self.fixture.harness.step(|cx| log.begin_epoch(cx, epoch));
                 assert_eq!(self.fixture.log.last_epoch(), Some(epoch));
             }
@@ -285,7 +286,8 @@ impl ModelChecker {
     }
 
     fn check(&self) {
-        let (log, model) = (&self.fixture.log, &self.model);
+        let log = &self.fixture.log;
+        let model = &self.model;
         assert_eq!((log.start_offset(), log.end_offset()), (model.start, model.end));
         assert!(model.start <= log.persisted_end() && log.persisted_end() <= model.end);
         for high_watermark in [model.start, (model.start + model.end) / 2, model.end] {
@@ -315,7 +317,8 @@ impl ModelChecker {
     }
 
     fn check_recovery(&self) {
-        let (recovered, model) = (self.fixture.recovered(), &self.model);
+        let recovered = self.fixture.recovered();
+        let model = &self.model;
         assert_eq!((recovered.start_offset(), recovered.end_offset()), (model.start, model.end));
         assert_eq!(recovered.producers, self.fixture.log.producers);
         if !self.trimmed {

@@ -130,7 +130,8 @@ impl EndTxnMarker {
             return None;
         }
         let record = records::decode(batch).ok()?.into_iter().next()?;
-        let (mut key, mut value) = (record.key?, record.value?);
+        let mut key = record.key?;
+        let mut value = record.value?;
         key.try_get_i16().ok()?;
         let is_commit = match key.try_get_i16().ok()? {
             0 => false,
@@ -180,7 +181,8 @@ impl ProducerStateManager {
         if producer.epoch != header.producer_epoch {
             return None;
         }
-        let (first, last) = (header.base_sequence, header.last_sequence());
+        let first = header.base_sequence;
+        let last = header.last_sequence();
         producer.batches.iter().find(|batch| batch.last_sequence == last && batch.first_sequence() == first).copied()
     }
 
@@ -217,7 +219,8 @@ impl ProducerStateManager {
     pub(super) fn check_batch(&self, header: &BatchHeader, from_client: bool) -> Result<(), ProducerStateError> {
         let reject = |code, message: String| Err(ProducerStateError { code, message });
         let Some(producer) = self.producers.get(&header.producer_id) else { return Ok(()) };
-        let (id, epoch) = (header.producer_id, header.producer_epoch);
+        let id = header.producer_id;
+        let epoch = header.producer_epoch;
         if epoch < producer.epoch {
             let message = format!("producer {id} writes in epoch {epoch}, and is in epoch {} already", producer.epoch);
             return reject(ErrorCode::InvalidProducerEpoch, message);

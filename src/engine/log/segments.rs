@@ -221,7 +221,8 @@ impl LogSegments {
         }
         let rises = list.is_sorted_by(|a, b| a.base_offset < b.base_offset);
         let size_bytes = list.iter().try_fold(0_u64, |sum, segment| sum.checked_add(segment.size_bytes))?;
-        let (segment_bytes, segment_ms) = (config.segment_bytes, config.segment_ms);
+        let segment_bytes = config.segment_bytes;
+        let segment_ms = config.segment_ms;
         (rises && !list.is_empty()).then_some(LogSegments { list, size_bytes, segment_bytes, segment_ms })
     }
 }

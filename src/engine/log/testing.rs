@@ -35,13 +35,15 @@ impl TestLog {
 
     /// Appends as a leader, as clients do, in a step of its own.
     pub(super) fn append(&mut self, epoch: i32, batch: Batch) -> Result<LogAppendInfo, AppendError> {
-        let (log, config) = (&mut self.log, &self.config);
+        let log = &mut self.log;
+        let config = &self.config;
         self.harness.step(|cx| log.append_as_leader(cx, vec![batch], epoch, config, true))
     }
 
     /// Appends as coordinators do.
     pub(super) fn append_internal(&mut self, epoch: i32, batches: Vec<Batch>) -> Result<LogAppendInfo, AppendError> {
-        let (log, config) = (&mut self.log, &self.config);
+        let log = &mut self.log;
+        let config = &self.config;
         self.harness.step(|cx| log.append_as_leader(cx, batches, epoch, config, false))
     }
 

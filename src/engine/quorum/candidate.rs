@@ -259,7 +259,8 @@ impl Quorum {
                 self.decide_vote(cx, request)
             }
         };
-        let (candidate, is_pre_vote) = (request.candidate, request.pre_vote);
+        let candidate = request.candidate;
+        let is_pre_vote = request.pre_vote;
         self.vote_decisions.record(VoteDecision {
             at: cx.now,
             epoch: request.epoch,
@@ -268,7 +269,8 @@ impl Quorum {
             rejection,
         });
         let vote_granted = rejection.is_none();
-        let (epoch, leader) = (self.epoch(), self.leader());
+        let epoch = self.epoch();
+        let leader = self.leader();
         let response = PeerResponse::Vote(VoteResponse { error, epoch, leader, vote_granted });
         self.respond_when_persisted(cx, from, correlation_id, response);
     }

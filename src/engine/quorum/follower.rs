@@ -145,7 +145,8 @@ impl Quorum {
         // A lost message costs a part of the fetch timeout, not all of it.
         let slack_ms = self.settings.fetch_timeout_ms.saturating_sub(wait_ms) / 2;
         let timeout_ms = self.settings.request_timeout_ms.min(wait_ms + slack_ms).max(1);
-        let (epoch, offset) = (self.epoch(), self.log.end_offset());
+        let epoch = self.epoch();
+        let offset = self.log.end_offset();
         let request = PeerRequest::QuorumFetch(QuorumFetchRequest {
             epoch,
             replica: self.me,
@@ -234,7 +235,8 @@ impl Quorum {
 
     /// Truncates the log where it diverges from the leader's. Returns false if it does not.
     fn truncate_to_divergence(&mut self, cx: &mut Ctx, diverging: EpochEnd) -> bool {
-        let (from, to) = (self.log.end_offset(), self.log.truncation_point(diverging));
+        let from = self.log.end_offset();
+        let to = self.log.truncation_point(diverging);
         if to >= from {
             return false;
         }

@@ -412,7 +412,8 @@ impl Quorum {
             .filter(|(_, progress)| now < progress.last_fetch.plus_millis(OBSERVER_SESSION_TIMEOUT_MS))
             .map(|(id, progress)| replica(*id, progress.directory))
             .collect();
-        let (epoch, high_watermark) = (self.epoch(), self.high_watermark);
+        let epoch = self.epoch();
+        let high_watermark = self.high_watermark;
         Some(QuorumDescription { leader: self.me, epoch, high_watermark, voters, observers })
     }
 
@@ -482,9 +483,10 @@ impl Quorum {
         }
         let is_valid = self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch)
             == QuorumFetchOffsetValidation::Valid;
-        let (end, wait_ms) =
-            (self.log.end_offset(), u64::from(request.max_wait_ms).min(self.settings.fetch_wait_max_ms));
-        let (directory, is_recovering) = (request.directory, request.is_in_doubt);
+        let end = self.log.end_offset();
+        let wait_ms = u64::from(request.max_wait_ms).min(self.settings.fetch_wait_max_ms);
+        let directory = request.directory;
+        let is_recovering = request.is_in_doubt;
         // Its recovery ends with a record written after its request.
         let awaits_record = is_valid && is_recovering && request.fetch_offset == end && self.high_watermark == end;
         let QuorumRoleState::Leader(leader) = &mut self.role else { return };

@@ -78,12 +78,14 @@ impl MetadataLog {
         }
         let cut = is_truncated.then_some(StorageOp::Truncate { log: LogId::METADATA, end_offset: info.end_offset });
         let mut log = MetadataLog::empty(cut);
-        (log.start, log.end) = (info.start_offset, info.end_offset);
+        log.start = info.start_offset;
+        log.end = info.end_offset;
         if let Some(base) = snapshots.iter().find(|snapshot| snapshot.end_offset == log.start) {
             log.epochs.push((base.epoch, base.end_offset));
         }
         let mut controls = Vec::new();
-        let (start, end) = (log.start, log.end);
+        let start = log.start;
+        let end = log.end;
         let mut visit = |header: &BatchHeader| {
             if header.next_offset() > end {
                 return ControlFlow::Break(());
@@ -282,7 +284,8 @@ impl MetadataLog {
     }
 
     fn reset_offsets_and_epochs(&mut self, snapshot: SnapshotId) {
-        (self.start, self.end) = (snapshot.end_offset, snapshot.end_offset);
+        self.start = snapshot.end_offset;
+        self.end = snapshot.end_offset;
         self.epochs = vec![(snapshot.epoch, snapshot.end_offset)];
         // Earlier writes do not make this start safe: its own step does.
         for (_, unpersisted) in &mut self.unpersisted {

@@ -570,7 +570,9 @@ impl Quorum {
     }
 
     fn emit_role_change(&mut self, cx: &mut Ctx, from: QuorumRole, reason: &'static str) {
-        let (to, epoch, leader) = (self.quorum_role(), self.epoch(), self.leader());
+        let to = self.quorum_role();
+        let epoch = self.epoch();
+        let leader = self.leader();
         cx.emit(EventKind::QuorumRole { from, to, epoch, leader, reason });
     }
 

@@ -179,7 +179,8 @@ impl Quorum {
     /// Handles the leader's log end offset and high watermark: removes the loss markers when this voter has caught
     /// up.
     pub(super) fn advance_recovery(&mut self, cx: &mut Ctx, leader_end: i64, committed: i64) {
-        let (epoch, persisted_end) = (self.epoch(), self.log.persisted_end());
+        let epoch = self.epoch();
+        let persisted_end = self.log.persisted_end();
         let is_of_this_leader = self.log.epoch_before(committed) == epoch;
         let Some(recovering) = &mut self.recovering else { return };
         recovering.leaderless_since = cx.now;

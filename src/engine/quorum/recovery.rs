@@ -58,7 +58,8 @@ impl RecoveredQuorumState {
             }
             None => QuorumElectionState::default(),
         };
-        let (mut snapshots, mut latest_image) = (snapshot::list_snapshots(read), None);
+        let mut snapshots = snapshot::list_snapshots(read);
+        let mut latest_image = None;
         while let Some(latest) = snapshots.last().copied() {
             match snapshot::load_snapshot(read, latest) {
                 Ok(image) => {

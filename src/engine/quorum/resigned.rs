@@ -60,7 +60,8 @@ impl Quorum {
 
     pub(super) fn run_resigned_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let retry_ms = (self.settings.election_timeout_ms / 3).max(1);
-        let (me, epoch) = (self.me, self.epoch());
+        let me = self.me;
+        let epoch = self.epoch();
         let QuorumRoleState::Resigned(resigned) = &mut self.role else { return };
         if cx.now >= resigned.deadline {
             if self.is_voter && !self.is_stopping {

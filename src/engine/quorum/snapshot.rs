@@ -110,7 +110,8 @@ impl Quorum {
                 }
                 assert_eq!(batch.header.base_offset, self.applied, "committed batches follow each other");
                 self.applied = batch.header.next_offset();
-                let (base_offset, epoch) = (batch.header.base_offset, batch.header.leader_epoch);
+                let base_offset = batch.header.base_offset;
+                let epoch = batch.header.leader_epoch;
                 let cached = if let QuorumRoleState::Leader(leader) = &mut self.role {
                     leader.take_cached_records(base_offset)
                 } else {
@@ -225,7 +226,8 @@ impl Quorum {
         let QuorumRoleState::Follower(follower) = &self.role else { return };
         let Some(download) = &follower.download else { return };
         let position = len_as_u64(&download.bytes);
-        let (to, snapshot) = (follower.leader, download.snapshot);
+        let to = follower.leader;
+        let snapshot = download.snapshot;
         let request = PeerRequest::FetchSnapshot(FetchSnapshotRequest {
             epoch: self.epoch(),
             replica: self.me,
@@ -281,7 +283,8 @@ impl Quorum {
         if snapshot.end_offset < self.high_watermark {
             return;
         }
-        let (from, to) = (self.log.end_offset(), snapshot.end_offset);
+        let from = self.log.end_offset();
+        let to = snapshot.end_offset;
         self.snapshot_size = len_as_u64(&bytes);
         write_storage_op(cx, StorageOp::PutMeta { key: store_key(snapshot), value: bytes }, true);
         self.log.reset_to_snapshot(cx, snapshot, true);

@@ -33,8 +33,8 @@ impl ConnectionQuotas {
         if self.rates.len() >= ADDRESSES_MAX {
             self.rates.retain(|_, rate| rate.retain_recent_usage(windows, now_ms));
         }
-        let (rate, one) =
-            (self.rates.entry(address.to_canonical()).or_default(), QuotaLimit::from_integer(1).billionths());
+        let rate = self.rates.entry(address.to_canonical()).or_default();
+        let one = QuotaLimit::from_integer(1).billionths();
         rate.record(windows, now_ms, one);
         let excess_ms = rate.throttle_time_ms(windows, now_ms, limit).min(windows.window_size_ms());
         if excess_ms == 0 {
@@ -53,13 +53,15 @@ mod tests {
 
     #[test]
     fn only_the_address_that_exceeds_its_quota_is_delayed() {
-        let (mut quotas, mut connections, windows) =
-            (QuotaImage::default(), ConnectionQuotas::default(), QuotaWindows::default());
+        let mut quotas = QuotaImage::default();
+        let mut connections = ConnectionQuotas::default();
+        let windows = QuotaWindows::default();
         let [exceeding, within_quota] = ["10.0.0.7", "10.0.0.8"].map(|address| address.parse().expect("an address"));
         let now = Instant::from_millis(1_000);
         assert_eq!(connections.record_connection(&quotas, windows, now, exceeding), None);
         let entity = QuotaEntity { ip: Some(String::new()), ..QuotaEntity::default() };
-        let (key, value) = (QuotaType::ConnectionCreationRate, Some(QuotaLimit::from_integer(2)));
+        let key = QuotaType::ConnectionCreationRate;
+        let value = Some(QuotaLimit::from_integer(2));
         quotas.apply(&MetadataRecord::ClientQuota { entity, key, value });
         let held =
             (0..25).filter_map(|_| connections.record_connection(&quotas, windows, now, exceeding)).collect::<Vec<_>>();

@@ -58,7 +58,8 @@ impl QuotaImage {
         if user.is_empty() {
             return None;
         }
-        let (by_user, by_client) = ((Some(user), None), (None, Some(client_id)));
+        let by_user = (Some(user), None);
+        let by_client = (None, Some(client_id));
         let order = [
             (Some(user), Some(client_id)),
             (Some(user), Some("")),

@@ -167,7 +167,8 @@ impl QuotaEntity {
 impl fmt::Display for QuotaEntity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, (kind, name)) in self.components().enumerate() {
-            let (gap, name) = (if index == 0 { "" } else { ", " }, if name.is_empty() { "*" } else { name });
+            let gap = if index == 0 { "" } else { ", " };
+            let name = if name.is_empty() { "*" } else { name };
             write!(f, "{gap}{kind} {name}")?;
         }
         Ok(())

@@ -189,7 +189,8 @@ impl QuotaManager {
     pub(crate) fn record_request_time(&mut self, now: Instant, connection: ConnectionId, nanoseconds: u64) {
         let Some(quota) = self.clients.get(&connection).and_then(|client| client.requests.clone()) else { return };
         // One percent of a second is 10 ms.
-        let (windows, percent) = (self.windows, u128::from(nanoseconds) * ONE / 10_000_000);
+        let windows = self.windows;
+        let percent = u128::from(nanoseconds) * ONE / 10_000_000;
         self.usage_mut(QuotaType::RequestPercentage, &quota).rate.record(windows, now.as_millis(), percent);
     }
 
@@ -199,7 +200,9 @@ impl QuotaManager {
 
     /// Charges the requests that a step has answered, before their responses go out.
     pub(crate) fn throttle_responses(&mut self, cx: &mut Ctx) {
-        let (now, mut muted, mut events) = (cx.now, Vec::new(), Vec::new());
+        let now = cx.now;
+        let mut muted = Vec::new();
+        let mut events = Vec::new();
         for effect in cx.effects_mut().iter_mut() {
             let (token, mut response) = match effect {
                 Effect::Respond { token, response } => (*token, Some(response)),
@@ -237,7 +240,8 @@ impl QuotaManager {
         bytes: usize,
         response: Option<&mut Response>,
     ) -> Option<(QuotaType, AppliedQuota, u64)> {
-        let (windows, now_ms) = (self.windows, now.as_millis());
+        let windows = self.windows;
+        let now_ms = now.as_millis();
         // Requests without a response (acks=0) are not charged for their time.
         let for_time = client.requests.as_ref().filter(|_| response.is_some()).map(|quota| {
             let meter = self.usage_mut(QuotaType::RequestPercentage, quota);

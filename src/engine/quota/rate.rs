@@ -65,7 +65,8 @@ impl SampledRate {
             }
         }
         let sample = self.samples.back_mut().expect("just made");
-        (sample.last_ms, sample.amount) = (now_ms, sample.amount.saturating_add(amount));
+        sample.last_ms = now_ms;
+        sample.amount = sample.amount.saturating_add(amount);
     }
 
     /// Removes usage from the last sample.
@@ -157,7 +158,8 @@ mod tests {
 
     #[test]
     fn a_rate_counts_as_if_all_windows_had_passed() {
-        let (mut rate, limit) = (SampledRate::default(), QuotaLimit::from_integer(1_000));
+        let mut rate = SampledRate::default();
+        let limit = QuotaLimit::from_integer(1_000);
         rate.record(WINDOWS, 5_000, bytes(10_000));
         assert_eq!(rate.throttle_time_ms(WINDOWS, 5_000, limit), 0);
         assert_eq!(rate.per_second(WINDOWS, 5_000), bytes(1_000));
@@ -170,7 +172,8 @@ mod tests {
 
     #[test]
     fn expired_samples_do_not_count() {
-        let (mut rate, limit) = (SampledRate::default(), QuotaLimit::from_integer(10));
+        let mut rate = SampledRate::default();
+        let limit = QuotaLimit::from_integer(10);
         for second in 0..100 {
             rate.record(WINDOWS, second * 1_000, bytes(20));
         }
@@ -183,7 +186,8 @@ mod tests {
 
     #[test]
     fn a_bucket_throttles_with_a_negative_balance_and_refills() {
-        let (mut bucket, limit) = (TokenBucket::default(), QuotaLimit::from_integer(5));
+        let mut bucket = TokenBucket::default();
+        let limit = QuotaLimit::from_integer(5);
         assert_eq!(bucket.throttle_time_ms(WINDOWS, 7_000, limit), 0);
         // It has 55 tokens.
         bucket.take(bytes(60));
@@ -198,8 +202,9 @@ mod tests {
 
     #[test]
     fn no_amount_is_too_large() {
-        let (mut rate, mut bucket, limit) =
-            (SampledRate::default(), TokenBucket::default(), QuotaLimit::from_integer(u64::MAX));
+        let mut rate = SampledRate::default();
+        let mut bucket = TokenBucket::default();
+        let limit = QuotaLimit::from_integer(u64::MAX);
         let windows = QuotaWindows { count: u64::MAX, seconds: u64::MAX };
         rate.record(windows, u64::MAX, u128::MAX);
         rate.record(windows, u64::MAX, u128::MAX);

@@ -140,7 +140,8 @@ fn slow_requests_throttle_their_client_for_at_most_one_window() {
         other => panic!("{other:?}"),
     };
     assert_eq!(request_metadata(&mut cluster), 0);
-    let (now, connection) = (cluster.now, cluster.connection);
+    let now = cluster.now;
+    let connection = cluster.connection;
     // 1.02 s of usage in ten seconds.
     cluster.process_mut(1).record_request_time(now, connection, 1_020_000_000);
     assert_eq!(request_metadata(&mut cluster), 200);

@@ -150,7 +150,8 @@ impl ReplicaManager {
         batch: Batch,
         guard: Option<VerificationGuard>,
     ) -> Result<ProduceAppendResult, ProduceAppendError> {
-        let (header, size) = (batch.header, batch.size());
+        let header = batch.header;
+        let size = batch.size();
         let replica = self.replica_mut(id).expect("just found");
         let log_start = replica.log.start_offset();
         let is_in_transaction = header.is_transactional() && header.has_producer_id();

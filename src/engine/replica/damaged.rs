@@ -148,7 +148,8 @@ impl ReplicaManager {
             self.damages.record_damage(cx, id, &range, &error.reason);
             let damaged = self.damages.replicas.get_mut(&id).expect("just found");
             damaged.ranges.push(range);
-            (damaged.is_in_metadata, damaged.is_truncated) = (false, false);
+            damaged.is_in_metadata = false;
+            damaged.is_truncated = false;
             self.damages.has_new_damage = true;
             if env.image.partition(id).is_some_and(|state| is_damaged_leader(env, state)) {
                 self.accept_data_loss(cx, id);
@@ -220,7 +221,8 @@ impl ReplicaManager {
         let (Some(damaged), Some(replica)) = (self.damages.replicas.get_mut(&id), self.partitions.get_mut(&id)) else {
             return;
         };
-        let (from, is_done) = (damaged.loss.from, std::mem::replace(&mut damaged.is_truncated, true));
+        let from = damaged.loss.from;
+        let is_done = std::mem::replace(&mut damaged.is_truncated, true);
         damaged.ranges.clear();
         if is_done || from >= replica.log.end_offset() {
             return;

@@ -199,7 +199,8 @@ impl ReplicaManager {
             return false;
         }
         for partition in &partitions {
-            let (leader_epoch, offset) = (partition.current_leader_epoch, partition.fetch_offset);
+            let leader_epoch = partition.current_leader_epoch;
+            let offset = partition.fetch_offset;
             let position = SentFetchPosition { leader_epoch, offset, since: fetcher.session_epoch };
             fetcher.sent.insert(partition.partition, position);
         }

@@ -265,8 +265,9 @@ impl ReplicaManager {
             // The follower knows of a reassignment that this broker has not applied yet.
             return Err(error_response(ErrorCode::UnknownLeaderEpoch));
         }
-        let (start, end, high_watermark) =
-            (replica.log.start_offset(), replica.log.end_offset(), replica.high_watermark);
+        let start = replica.log.start_offset();
+        let end = replica.log.end_offset();
+        let high_watermark = replica.high_watermark;
         let diverging = replica.log.diverging_epoch(position.last_fetched_epoch, position.fetch_offset);
         let is_same_epoch = position.current_leader_epoch == replica.leader_epoch;
         let diverging = match cx.mutant {
@@ -328,8 +329,9 @@ impl ReplicaManager {
     ) {
         let id = position.partition;
         let replica = self.partitions.get_mut(&id).expect("found");
-        let (start, end, high_watermark) =
-            (replica.log.start_offset(), replica.log.end_offset(), replica.high_watermark);
+        let start = replica.log.start_offset();
+        let end = replica.log.end_offset();
+        let high_watermark = replica.high_watermark;
         let leader = replica.as_leader_mut().expect("found");
         let progress = leader.followers.get_mut(&from).expect("found");
         progress.update_fetch_state(cx.now, position.fetch_offset, position.log_start_offset, broker_epoch, end);
@@ -443,7 +445,8 @@ impl ReplicaManager {
         self.read_ready_partitions(cx, follower, &mut peer, parked.max_bytes, &mut responses);
         for id in std::mem::take(&mut peer.changed) {
             let (Some(replica), Some(slot)) = (self.partitions.get(&id), peer.active.get_mut(&id)) else { continue };
-            let (high_watermark, log_start_offset) = (replica.high_watermark, replica.log.start_offset());
+            let high_watermark = replica.high_watermark;
+            let log_start_offset = replica.log.start_offset();
             if slot.sent_high_watermark != high_watermark || slot.sent_log_start != log_start_offset {
                 slot.sent_high_watermark = high_watermark;
                 slot.sent_log_start = log_start_offset;

@@ -273,7 +273,8 @@ impl ReplicaManager {
         self.isr_changes.in_flight = if controller == env.broker {
             InFlightAlterPartition::Local(request)
         } else {
-            let (purpose, timeout_ms) = (RpcPurpose::AlterPartition, env.config.peer_request_timeout_ms);
+            let purpose = RpcPurpose::AlterPartition;
+            let timeout_ms = env.config.peer_request_timeout_ms;
             InFlightAlterPartition::Remote(rpc.send_request(
                 cx,
                 controller,
@@ -293,7 +294,8 @@ impl ReplicaManager {
         broker_epoch: i64,
     ) -> Option<AlterPartitionItem> {
         let replica = self.partitions.get_mut(&id)?;
-        let (leader_epoch, partition_epoch) = (replica.leader_epoch, replica.partition_epoch);
+        let leader_epoch = replica.leader_epoch;
+        let partition_epoch = replica.partition_epoch;
         let pending = replica.as_leader_mut()?.pending_isr.as_mut()?;
         pending.is_sent = true;
         let with_epoch = |&(member, proposed_under): &(BrokerId, Option<i64>)| {

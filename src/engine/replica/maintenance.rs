@@ -179,7 +179,8 @@ impl ReplicaManager {
         let mut moved = Vec::new();
         for (id, replica) in self.partitions.iter_mut().filter(|(_, replica)| is_deletable(replica)) {
             let share = target * u128::from(replica.log.size_bytes()) / u128::from(total);
-            let (mut removed, mut start_offset) = (0_u128, replica.log.start_offset());
+            let mut removed = 0_u128;
+            let mut start_offset = replica.log.start_offset();
             let high_watermark = replica.high_watermark;
             let scanned = cx.log_reader().scan_headers(replica.log.id(), start_offset, &mut |header| {
                 if removed >= share || header.next_offset() > high_watermark {

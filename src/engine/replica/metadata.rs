@@ -266,7 +266,8 @@ impl ReplicaManager {
         if let Some(replica) = self.partitions.get_mut(&id) {
             replica.log.configure_segments(&config);
             // Shared with the topic's other partitions.
-            (replica.topic, replica.config) = (topic, config);
+            replica.topic = topic;
+            replica.config = config;
         }
         self.mark_for_maintenance(id);
     }
@@ -313,7 +314,8 @@ impl ReplicaManager {
             self.deactivate_for_followers(id, old.followers.keys());
             self.fail_partition_waits(cx, env, id, *old);
         }
-        let (leader_epoch, leader) = (state.leader_epoch, state.leader);
+        let leader_epoch = state.leader_epoch;
+        let leader = state.leader;
         cx.emit(EventKind::BecameFollower { partition: id, leader_epoch, leader });
         self.notify_watchers(id);
         if cx.has_mutant(Mutant::TruncateToHighWatermark) {

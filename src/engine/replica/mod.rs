@@ -145,7 +145,8 @@ impl ReplicaManager {
         replicas.recover_moves(cx, &current);
         for info in current.into_iter().filter(is_data) {
             let high_watermark = replicas.checkpoint.get(info.log).unwrap_or(info.start_offset);
-            let (id, topic) = (info.partition, Arc::from(info.topic.as_str()));
+            let id = info.partition;
+            let topic = Arc::from(info.topic.as_str());
             let log = replicas.damages.recover_log(cx, &info, &config)?;
             replicas.partitions.insert(id, Replica::new(log, topic, Arc::clone(&config), high_watermark));
         }

@@ -59,7 +59,8 @@ impl FutureLog {
 
     /// One that the store has after a restart.
     fn from_stored(info: &StoreLogSummary) -> FutureLog {
-        let (start, end) = (info.start_offset, info.end_offset);
+        let start = info.start_offset;
+        let end = info.end_offset;
         FutureLog { range: Some((start, end)), compared: Some(start), ..FutureLog::new(info.log) }
     }
 
@@ -89,7 +90,8 @@ impl FutureLog {
         let (Some((start, end)), Some(from)) = (self.range, self.compared) else { return Ok(false) };
         let from = from.max(log.start_offset()).min(end);
         let headers = |id: LogId| -> Result<Vec<BatchHeader>, LogReadError> {
-            let (mut found, mut bytes) = (Vec::new(), 0);
+            let mut found = Vec::new();
+            let mut bytes = 0;
             cx.log_reader().scan_headers(id, from, &mut |header| {
                 found.push(*header);
                 bytes += batch_size(header);
@@ -97,7 +99,8 @@ impl FutureLog {
             })?;
             Ok(found)
         };
-        let (ours, theirs) = (headers(log.id())?, headers(self.log)?);
+        let ours = headers(log.id())?;
+        let theirs = headers(self.log)?;
         let same = ours.iter().zip(&theirs).take_while(|(ours, theirs)| ours == theirs).count();
         let bytes: u64 = theirs[..same].iter().map(batch_size).sum();
         self.size_bytes += bytes;
@@ -176,7 +179,8 @@ fn future_log_ids(read: &dyn LogReader) -> BTreeSet<LogId> {
 
 /// The current logs of a store, without future and replaced ones.
 pub fn current_logs(read: &dyn LogReader) -> Vec<StoreLogSummary> {
-    let (logs, future_ids) = (read.log_summaries(), future_log_ids(read));
+    let logs = read.log_summaries();
+    let future_ids = future_log_ids(read);
     let mut latest: BTreeMap<PartitionId, LogId> = BTreeMap::new();
     for info in logs.iter().filter(|info| !future_ids.contains(&info.log)) {
         let log = latest.entry(info.partition).or_insert(info.log);
@@ -277,7 +281,8 @@ impl ReplicaManager {
         let next = self.moves.futures.range((after, Bound::Unbounded)).next().or(self.moves.futures.first_key_value());
         let Some((id, mut future)) = next.map(|(id, future)| (*id, *future)) else { return };
         self.moves.last = Some(id);
-        let (mut pause_ms, before) = (BLOCKED_PAUSE_MS, future.size_bytes);
+        let mut pause_ms = BLOCKED_PAUSE_MS;
+        let before = future.size_bytes;
         if cx.log_reader().has_write_capacity() && !self.damages.is_damaged(id) {
             match self.copy_next_batches(cx, env, id, &mut future) {
                 Ok(LogDirCopyOutcome::Everything) => self.promote_future_log(cx, id, future),

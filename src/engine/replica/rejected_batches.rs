@@ -90,7 +90,8 @@ mod tests {
 
     #[test]
     fn batches_after_a_rejected_one_are_rejected_until_it_is_accepted_or_expires() {
-        let (mut rejected, start) = (RetriableBatchRejections::default(), Instant::ZERO);
+        let mut rejected = RetriableBatchRejections::default();
+        let start = Instant::ZERO;
         let id = PartitionId::new(TopicId::NONE, 0);
         let reason = |rejected: &RetriableBatchRejections, at: u64, header: &BatchHeader| {
             rejected.earlier_error(start.plus_millis(at), id, header)

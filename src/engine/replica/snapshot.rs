@@ -32,7 +32,8 @@ impl ReplicaManager {
     pub(crate) fn log_outline(&self, range: PartitionOffsetRange, read: &dyn LogReader) -> Option<ReplicaLogOutline> {
         let replica = self.partitions.get(&range.partition)?;
         let log = &replica.log;
-        let (mut batches, mut bytes) = (Vec::new(), 0);
+        let mut batches = Vec::new();
+        let mut bytes = 0;
         let from = range.from.max(log.start_offset());
         let visited = read.scan_headers(log.id(), from, &mut |header| {
             if header.base_offset >= range.to {

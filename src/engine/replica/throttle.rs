@@ -55,7 +55,8 @@ mod tests {
 
     #[test]
     fn bytes_above_the_rate_delay_the_next_response() {
-        let (mut throttle, at) = (ReplicationThrottle::default(), Instant::from_millis);
+        let mut throttle = ReplicationThrottle::default();
+        let at = Instant::from_millis;
         throttle.charge(at(5_000), 1_000, 1_000);
         assert_eq!(throttle.throttled_until, at(6_000));
         throttle.charge(at(5_500), 500, 1_000);

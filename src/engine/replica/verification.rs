@@ -71,7 +71,8 @@ impl Replica {
         header: &BatchHeader,
         guard: Option<VerificationGuard>,
     ) -> Result<(), ErrorCode> {
-        let (producer_id, epoch) = (header.producer_id, header.producer_epoch);
+        let producer_id = header.producer_id;
+        let epoch = header.producer_epoch;
         if self.log.has_open_transaction(producer_id, epoch) || self.log.is_duplicate_batch(header) {
             return Ok(());
         }
@@ -134,7 +135,8 @@ impl ReplicaManager {
             return None;
         }
         let mut producer = None;
-        let (mut partitions, mut refused) = (Vec::new(), Vec::new());
+        let mut partitions = Vec::new();
+        let mut refused = Vec::new();
         for topic in &request.topic_data {
             let topic_id = resolve_topic_id(env.image, &topic.name, topic.topic_id);
             for data in &topic.partition_data {

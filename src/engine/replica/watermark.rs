@@ -19,7 +19,8 @@ impl ReplicaManager {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
         let context = Self::isr_context(env, &replica.config, cx.now);
-        let (persisted, end) = (replica.log.persisted_end(), replica.log.end_offset());
+        let persisted = replica.log.persisted_end();
+        let end = replica.log.end_offset();
         let target = leader.compute_high_watermark(persisted, end, &context);
         let Some(offset) = target.filter(|offset| *offset > replica.high_watermark) else { return };
         replica.high_watermark = offset;

@@ -43,7 +43,9 @@ impl SharePartitionManager {
     ) -> Option<Vec<ShareFetchResult>> {
         let settings = share_group_config(context.env.image, context.env.config, &member.0);
         let order = self.sessions.get_mut(member).map(|session| session.rotated_partitions()).unwrap_or_default();
-        let (mut results, mut batches, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut results = Vec::new();
+        let mut batches = Vec::new();
+        let mut bytes = 0;
         for id in &order {
             let key = SharePartitionKey::new(&member.0, *id);
             let left = limits.max_bytes.saturating_sub(bytes);

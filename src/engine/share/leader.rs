@@ -112,7 +112,8 @@ impl SharePartitionManager {
         self.last_request += 1;
         let number = self.last_request;
         let settings = share_group_config(context.env.image, context.env.config, &request.group);
-        let (group, member) = (Arc::clone(&request.group), Arc::clone(&request.member));
+        let group = Arc::clone(&request.group);
+        let member = Arc::clone(&request.member);
         let ids: Vec<PartitionId> = request.acks.iter().map(|(id, _)| *id).collect();
         let waits = matches!(request.kind, ShareRequestKind::Fetch(Some(_))).then_some(request.deadline);
         self.timers.set(&ShareTimer::Request(number), waits);
@@ -208,7 +209,8 @@ impl SharePartitionManager {
         let state_requests = &mut self.state_requests;
         self.partitions.entry(key.clone()).or_insert_with(|| {
             replicas.set_share_group_watch(key.partition, true);
-            let (group, partition) = (Arc::clone(&key.group), key.partition);
+            let group = Arc::clone(&key.group);
+            let partition = key.partition;
             state_requests.push(ShareStateRequest { group, partition, op: ShareStateOperation::Read { leader_epoch } });
             SharePartition::new(leader_epoch)
         })
@@ -317,7 +319,8 @@ impl SharePartitionManager {
             let leader_epoch = context.replicas.leader_replica(*id).map(|replica| replica.leader_epoch);
             let first = SharePartitionKey { partition: *id, group: Arc::from("") };
             let known = self.partitions.range_mut(first..).take_while(|(key, _)| key.partition == *id);
-            let (mut lost, mut is_read) = (Vec::new(), false);
+            let mut lost = Vec::new();
+            let mut is_read = false;
             for (key, partition) in known {
                 is_read = true;
                 self.touched.append(&mut partition.waiting);

@@ -91,7 +91,8 @@ impl SharePartition {
         self.writing = Some(self.next_write);
         self.next_write += 1;
         let (start_offset, complete_count, batches) = self.in_flight.to_stored();
-        let (state_epoch, leader_epoch) = (self.state_epoch, self.leader_epoch);
+        let state_epoch = self.state_epoch;
+        let leader_epoch = self.leader_epoch;
         Some(ShareStateOperation::Write { number, state_epoch, leader_epoch, start_offset, complete_count, batches })
     }
 

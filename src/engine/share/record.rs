@@ -117,7 +117,8 @@ fn decode_state(bytes: &[u8]) -> Result<StoredShareState, CoordinatorDecodeError
         batches: Vec::new(),
     };
     for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
-        let (first, last) = (from.read_i64()?, from.read_i64()?);
+        let first = from.read_i64()?;
+        let last = from.read_i64()?;
         let state_of = DeliveryState::from_code(from.read_i8()?);
         state.batches.push(ShareStateBatch { first, last, state: state_of, count: from.read_i16()? });
         from.skip_tagged_fields()?;

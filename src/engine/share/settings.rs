@@ -51,7 +51,8 @@ impl ShareOffsetReset {
 fn parse_iso_duration_ms(text: &str) -> Option<u64> {
     let text = text.to_ascii_uppercase();
     let (days, times) = text.strip_prefix('P')?.split_once('T').unwrap_or((&text[1..], ""));
-    let (mut total, mut is_any) = (0_u64, false);
+    let mut total = 0_u64;
+    let mut is_any = false;
     for (mut rest, units) in
         [(days, &[('D', 86_400_000_u64)][..]), (times, &[('H', 3_600_000), ('M', 60_000), ('S', 1_000)])]
     {
@@ -66,7 +67,8 @@ fn parse_iso_duration_ms(text: &str) -> Option<u64> {
                 }
                 total = total.checked_add(format!("{fraction:0<3}")[..3].parse().ok()?)?;
             }
-            (rest, is_any) = (after, true);
+            rest = after;
+            is_any = true;
         }
         if !rest.is_empty() {
             return None;

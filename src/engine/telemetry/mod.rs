@@ -37,7 +37,8 @@ const SOFTWARE_MAX: usize = 128;
 
 /// The name and version of a client's software; `None` if they are missing or too long.
 pub fn client_software(request: &ApiVersionsRequest) -> Option<(&str, &str)> {
-    let (name, version) = (request.client_software_name.as_str(), request.client_software_version.as_str());
+    let name = request.client_software_name.as_str();
+    let version = request.client_software_version.as_str();
     let is_short = name.len() <= SOFTWARE_MAX && version.len() <= SOFTWARE_MAX;
     (is_short && !name.is_empty()).then_some((name, version))
 }
@@ -141,7 +142,8 @@ impl ClientMetricsManager {
         if !instance.may_resubscribe && !instance.has_interval_elapsed(cx.now, instance.last_request_at()) {
             return response.with_error_code(ErrorCode::ThrottlingQuotaExceeded.code());
         }
-        (instance.subscribed_at, instance.may_resubscribe) = (Some(cx.now), false);
+        instance.subscribed_at = Some(cx.now);
+        instance.may_resubscribe = false;
         let names = instance.metrics.metrics.iter().map(|name| StrBytes::from_string(name.clone()));
         response
             .with_client_instance_id(id)

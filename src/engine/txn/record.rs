@@ -204,7 +204,8 @@ mod tests {
 
     #[test]
     fn truncated_bytes_are_rejected() {
-        let (key, value) = (record().encode_key(), record().encode_value().expect("a value"));
+        let key = record().encode_key();
+        let value = record().encode_value().expect("a value");
         for cut in 0..value.len() {
             assert_eq!(
                 TransactionLogRecord::decode(&key, Some(&value[..cut])),

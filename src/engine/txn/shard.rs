@@ -267,7 +267,8 @@ impl TxnCoordinatorShard {
     fn enforce_timeouts(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         let now_ms = cx.wall.0;
         let expiration_ms = i64::try_from(context.env.config.transactional_id_expiration_ms).unwrap_or(i64::MAX);
-        let (mut overdue, mut expired) = (Vec::new(), Vec::new());
+        let mut overdue = Vec::new();
+        let mut expired = Vec::new();
         for (id, entry) in self.entries.iter_mut().filter(|(_, entry)| entry.pending.is_none()) {
             if entry.has_timed_out(now_ms) {
                 overdue.push(Arc::clone(id));
@@ -308,7 +309,8 @@ impl TxnCoordinatorShard {
         context: &mut CoordinatorContext,
         request: &FenceProducerRequest,
     ) -> Result<(), ErrorCode> {
-        let (id, producer) = (&request.transactional_id, (request.producer_id, request.producer_epoch));
+        let id = &request.transactional_id;
+        let producer = (request.producer_id, request.producer_epoch);
         let Some(state) = self.settled_state(id)?.filter(|state| state.next_id_and_epoch() == producer) else {
             return Ok(());
         };

@@ -105,7 +105,8 @@ pub(crate) fn decrypt(
     data: &[u8],
     password: &KeyStorePassword<'_>,
 ) -> Result<Vec<u8>, KeyStoreDecryptionError> {
-    let (oid, text) = (algorithm.oid.to_string(), password.text.as_bytes());
+    let oid = algorithm.oid.to_string();
+    let text = password.text.as_bytes();
     let unsupported = || KeyStoreDecryptionError::UnsupportedEncryption(oid.clone());
     let parameters = algorithm.parameters.as_ref().ok_or_else(unsupported)?;
     if algorithm.oid == pbes2::PBES2_OID {
@@ -117,7 +118,8 @@ pub(crate) fn decrypt(
     check_iterations(iterations)?;
     let salt = salt.as_bytes();
     let derive = |purpose, length| derive_key::<Sha1>(&password.utf16, salt, purpose, iterations, length);
-    let (key, iv) = (|length| derive(Pkcs12KeyType::EncryptionKey, length), || derive(Pkcs12KeyType::Iv, 8));
+    let key = |length| derive(Pkcs12KeyType::EncryptionKey, length);
+    let iv = || derive(Pkcs12KeyType::Iv, 8);
     require_der(match oid.as_str() {
         // RFC 7292, appendix C.
         "1.2.840.113549.1.12.1.3" => decrypt_cbc::<TdesEde3>(&key(24)?, &iv()?, data),

@@ -28,7 +28,8 @@ pub fn parse(text: &str) -> Result<JaasConfig, String> {
 /// # Errors
 /// What is missing, without values.
 pub fn parse_file(text: &str) -> Result<Vec<(String, JaasConfig)>, String> {
-    let (mut tokens, mut logins) = (JaasTokenizer { rest: text }, Vec::new());
+    let mut tokens = JaasTokenizer { rest: text };
+    let mut logins = Vec::new();
     loop {
         tokens.consume(';');
         if tokens.rest.is_empty() {

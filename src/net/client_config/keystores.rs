@@ -289,7 +289,9 @@ fn decrypt_jks_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>, KeySt
     let (salt, rest) =
         info.encrypted_data.as_bytes().split_at_checked(SHA1_BYTES).ok_or(KeyStoreDecryptionError::Damaged)?;
     let (key, check) = rest.split_last_chunk::<SHA1_BYTES>().ok_or(KeyStoreDecryptionError::Damaged)?;
-    let (password, mut pad, mut plain) = (utf16_password(password), salt.to_vec(), Vec::with_capacity(key.len()));
+    let password = utf16_password(password);
+    let mut pad = salt.to_vec();
+    let mut plain = Vec::with_capacity(key.len());
     for block in key.chunks(SHA1_BYTES) {
         pad = sha1(&[&password, &pad]).to_vec();
         plain.extend(block.iter().zip(&pad).map(|(encrypted, pad)| encrypted ^ pad));
@@ -367,7 +369,8 @@ mod tests {
         } else {
             parse_client_identity(bytes, password(secret).as_ref(), None)?
         };
-        let (length, verification) = (found.chain.len(), crate::tls::CertVerification::Disabled);
+        let length = found.chain.len();
+        let verification = crate::tls::CertVerification::Disabled;
         TlsClientConfig::new(ClientTlsOptions { identity: Some(found), verification, ..ClientTlsOptions::default() })
             .map(|_| length)
     }
@@ -419,7 +422,8 @@ mod tests {
     #[test]
     fn no_changed_byte_changes_what_a_store_holds() {
         for name in ["formats/pbmac1.p12", "formats/sha224.p12"] {
-            let (complete, changeit) = (fixture(name), password("changeit"));
+            let complete = fixture(name);
+            let changeit = password("changeit");
             let original = parse_certificates(&complete, changeit.as_ref()).expect(name);
             for at in 0..complete.len() {
                 let mut changed = complete.clone();

@@ -215,7 +215,9 @@ impl ClientProperties {
         if let Some(value) = self.values.get(key).filter(|value| !value.text.is_empty()) {
             return Ok(Some(Secret::from(value.text.as_str())));
         }
-        let (variable, file, command) = (format!("{key}.env"), format!("{key}.file"), format!("{key}.command"));
+        let variable = format!("{key}.env");
+        let file = format!("{key}.file");
+        let command = format!("{key}.command");
         let (location, text) = if let Some(name) = self.get(&variable) {
             let text = std::env::var(name)
                 .map_err(|_| self.config_error(&variable, format!("the variable {name} is not set")))?;

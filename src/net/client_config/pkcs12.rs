@@ -89,7 +89,8 @@ fn strip_mac_and_encryption(
 /// # Errors
 /// See `KeyStoreDecryptionError`.
 pub fn strip_encryption(bytes: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreDecryptionError> {
-    let (mut pfx, password) = (Pfx::from_der(bytes)?, KeyStorePassword::new(password));
+    let mut pfx = Pfx::from_der(bytes)?;
+    let password = KeyStorePassword::new(password);
     decrypt_contents(&mut pfx, &password, None)?;
     if let Some(mac) = &mut pfx.mac_data {
         mac.mac.digest = OctetString::new(compute_mac(mac, &password, pfx.auth_safe.content.value())?)?;
@@ -149,7 +150,8 @@ fn compute_mac(
         D: Digest + FixedOutputReset + BlockSizeUser,
     {
         check_iterations(mac.iterations)?;
-        let (salt, length) = (mac.mac_salt.as_bytes(), <D as Digest>::output_size());
+        let salt = mac.mac_salt.as_bytes();
+        let length = <D as Digest>::output_size();
         let key = derive_key::<D>(&password.utf16, salt, Pkcs12KeyType::Mac, mac.iterations, length)?;
         let hmac = SimpleHmac::<D>::new_from_slice(&key).expect("HMAC takes keys of any length");
         Ok(hmac.chain_update(contents).finalize().into_bytes().to_vec())

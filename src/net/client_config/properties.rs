@@ -93,7 +93,8 @@ fn parse_java(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
             logical_line.push_str(next.trim_start());
         }
         let (key, value) = split_key_value(&logical_line);
-        let (key, value) = (unescape(key, number)?, unescape(value, number)?);
+        let key = unescape(key, number)?;
+        let value = unescape(value, number)?;
         if key.is_empty() || (value.is_empty() && !logical_line.contains(['=', ':'])) {
             return Err(invalid_line_error(number));
         }

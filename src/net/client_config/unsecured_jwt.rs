@@ -20,7 +20,10 @@ pub(crate) fn is_requested(jaas: &JaasConfig) -> bool {
 /// # Errors
 /// If a number is invalid, or no claim names the user.
 pub(crate) fn from_jaas(jaas: &JaasConfig) -> Result<OAuthTokenProvider, String> {
-    let (mut claims, mut extensions, mut lifetime_s, mut principal_claim) = (Map::new(), Vec::new(), LIFETIME_S, "sub");
+    let mut claims = Map::new();
+    let mut extensions = Vec::new();
+    let mut lifetime_s = LIFETIME_S;
+    let mut principal_claim = "sub";
     for (option, value) in &jaas.options {
         let (Some(option), value) = (option.strip_prefix(PREFIX), value.reveal()) else { continue };
         let no_number = || format!("{PREFIX}{option} is not a valid number");
@@ -51,8 +54,12 @@ pub(crate) fn from_jaas(jaas: &JaasConfig) -> Result<OAuthTokenProvider, String>
 /// # Errors
 /// If a pair is unknown or invalid, or `principal` is missing.
 pub(crate) fn from_librdkafka(config: &str) -> Result<OAuthTokenProvider, String> {
-    let (mut principal, mut scope, mut extensions, mut lifetime_s) = (None, None, Vec::new(), LIFETIME_S);
-    let (mut principal_claim, mut scope_claim) = ("sub", "scope");
+    let mut principal = None;
+    let mut scope = None;
+    let mut extensions = Vec::new();
+    let mut lifetime_s = LIFETIME_S;
+    let mut principal_claim = "sub";
+    let mut scope_claim = "scope";
     for (pair, number) in config.split_whitespace().zip(1..) {
         // The text of a pair is in no error: it may be a secret that is meant for a callback.
         let invalid = || format!("option {number} is unknown, or has an invalid value");

@@ -181,7 +181,9 @@ fn peer_message_fields(message: &PeerMessage) -> (Vec<NetworkMessageField>, usiz
         let (name, value) = trimmed.split_once(": ").unwrap_or((trimmed.trim_end_matches(':'), ""));
         // The type of a nested structure is not shown.
         let value = if has_more { "" } else { value };
-        let (name, value, note) = (name.to_owned(), truncate_value(value), String::new());
+        let name = name.to_owned();
+        let value = truncate_value(value);
+        let note = String::new();
         fields.push(NetworkMessageField { name, value, note, depth, range: None });
     }
     (fields, left_out)

@@ -95,15 +95,16 @@ pub struct CapturedMessageHeader {
 impl CapturedMessageHeader {
     /// For a message between brokers, with its size in bytes.
     pub fn from_peer(message: &PeerMessage, size: u64) -> CapturedMessageHeader {
-        let (api, is_response) =
-            (summary::peer_api_name(message), matches!(message.body, PeerMessageBody::Response(_)));
+        let api = summary::peer_api_name(message);
+        let is_response = matches!(message.body, PeerMessageBody::Response(_));
         CapturedMessageHeader { api, version: None, correlation_id: message.correlation_id, is_response, size }
     }
 
     /// For a client's message, with the size of its records.
     pub fn from_client(header: &RequestHeader, is_response: bool, bytes: usize) -> CapturedMessageHeader {
         let correlation_id = u64::from(header.correlation_id.cast_unsigned());
-        let (api, version) = (header.api.name(), Some(header.version));
+        let api = header.api.name();
+        let version = Some(header.version);
         CapturedMessageHeader { api, version, correlation_id, is_response, size: bytes as u64 }
     }
 }
@@ -413,8 +414,8 @@ mod tests {
             let request = BeginQuorumEpochRequest { epoch: 7, leader: BrokerId(1) };
             let body = PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(request));
             let message = PeerMessage::new(number, body);
-            let (from, to) =
-                (CapturedMessageEndpoint::Broker(BrokerId(1)), CapturedMessageEndpoint::Broker(BrokerId(2)));
+            let from = CapturedMessageEndpoint::Broker(BrokerId(1));
+            let to = CapturedMessageEndpoint::Broker(BrokerId(2));
             ring.record_sent(Instant::from_millis(number), key(number), from, to, CapturedMessageBody::Peer(message));
         }
         ring
@@ -432,8 +433,8 @@ mod tests {
     #[test]
     fn a_client_request_outlives_routine_messages() {
         let mut ring = MessageCaptureRing::default();
-        let (client, broker) =
-            (CapturedMessageEndpoint::Client("shop".into()), CapturedMessageEndpoint::Broker(BrokerId(1)));
+        let client = CapturedMessageEndpoint::Client("shop".into());
+        let broker = CapturedMessageEndpoint::Broker(BrokerId(1));
         for number in 0..CAPTURED_MESSAGES_MAX as u64 + 100 {
             let api = if number == 7 { "Produce" } else { "Fetch" };
             let outline =

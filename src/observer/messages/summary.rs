@@ -112,7 +112,10 @@ struct CapturedMessageSummary {
 impl CapturedMessageSummary {
     fn from_frame(frame: &[u8], tree: Option<&FrameFieldTree>) -> CapturedMessageSummary {
         let mut found = CapturedMessageSummary::default();
-        let (mut topic, mut partition, mut offset, mut group) = (None, None, None, None);
+        let mut topic = None;
+        let mut partition = None;
+        let mut offset = None;
+        let mut group = None;
         for node in tree.iter().flat_map(|tree| &tree.nodes) {
             let text = || node.format_value(frame);
             match node.name {
@@ -175,7 +178,8 @@ pub(super) fn peer_api_name(message: &PeerMessage) -> &'static str {
 }
 
 fn summarize_peer_message(message: &PeerMessage) -> NetworkMessageSummary {
-    let (api, is_response) = (peer_api_name(message), matches!(message.body, PeerMessageBody::Response(_)));
+    let api = peer_api_name(message);
+    let is_response = matches!(message.body, PeerMessageBody::Response(_));
     let (summary, error, is_routine) = match &message.body {
         PeerMessageBody::Request(request) => {
             let (summary, is_routine) = describe_peer_request(request, api);

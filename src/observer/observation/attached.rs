@@ -85,7 +85,8 @@ impl Observer {
     /// Sets a broker's port for clients. A node that looked like a controller while it was down may be a broker too.
     pub fn set_broker_port(&mut self, id: BrokerId, port: u16) {
         if let Some(broker) = self.brokers.get_mut(&id) {
-            (broker.port, broker.is_controller_only) = (port, false);
+            broker.port = port;
+            broker.is_controller_only = false;
         }
     }
 

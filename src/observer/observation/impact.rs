@@ -198,7 +198,8 @@ impl Observer {
         let faults = report.map_or(LinkFaults::default(), |report| report.faults);
         let acting = self.faults.iter().filter(|fault| fault.links.contains(&(from, to)));
         let since_ms = acting.clone().map(|fault| fault.since_ms).min();
-        let (copies, reverse) = (self.link_replication_stats(from, to), self.link_replication_stats(to, from));
+        let copies = self.link_replication_stats(from, to);
+        let reverse = self.link_replication_stats(to, from);
         // The plan of a simulation can cut links too: only the list of faults has those.
         let stops = |link: Link| {
             let of_link = self.faults.iter().filter(move |fault| fault.links.contains(&link));
@@ -238,7 +239,8 @@ impl Observer {
             return Some(LinkTraffic { messages: None, bytes, over_ms: 1_000 });
         }
         let link = self.links.get(&link).filter(|link| link.report.passed.is_some())?;
-        let (messages, bytes) = (link.messages.per_second(), link.bytes.per_second());
+        let messages = link.messages.per_second();
+        let bytes = link.bytes.per_second();
         Some(LinkTraffic { messages: Some(messages), bytes, over_ms: 1_000 })
     }
 

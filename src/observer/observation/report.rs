@@ -138,7 +138,8 @@ impl Observer {
         for one in self.group_data_source().share_partition_lags(&group.name) {
             report.lag = Some(report.lag.unwrap_or(0) + one.lag);
             let PartitionName { topic, partition } = one.name;
-            let (high_watermark, lag) = (Some(one.end), Some(one.lag));
+            let high_watermark = Some(one.end);
+            let lag = Some(one.lag);
             report.offsets.push(CommittedOffsetReport { topic, partition, committed: one.start, high_watermark, lag });
         }
         report.lag =

@@ -218,7 +218,8 @@ mod tests {
     #[test]
     fn it_agrees_with_a_map_and_its_copies_stay_as_they_were() {
         let mut rng = Prng::new(11);
-        let (mut shared, mut model) = (CowMap::default(), BTreeMap::new());
+        let mut shared = CowMap::default();
+        let mut model = BTreeMap::new();
         let mut copies = Vec::new();
         for step in 0..6_000_u64 {
             let key = rng.next_below(900);

@@ -247,7 +247,8 @@ impl ObservedClientTraffic {
             for stream in Arc::make_mut(client).streams.values_mut() {
                 if is_gap {
                     // The records of the gap would count as if they had passed now.
-                    (stream.records_rate, stream.bytes_rate) = (RateMeter::default(), RateMeter::default());
+                    stream.records_rate = RateMeter::default();
+                    stream.bytes_rate = RateMeter::default();
                 }
                 stream.sample_rates(at_ms);
             }

@@ -316,7 +316,8 @@ impl<'a> PipelineGraphBuilder<'a> {
         if readers.is_empty() && groups.len() == 1 {
             readers.extend(groups.iter().cloned());
         }
-        let (share, samples) = (readers.len().max(1) as u64, self.input.samples);
+        let share = readers.len().max(1) as u64;
+        let samples = self.input.samples;
         for group in &readers {
             let owner = PipelineApplicationIdentity::from_known_name(&self.application_of_group[group]);
             self.application_builder_for(owner, key, client).add_read(topic, stream, share, samples);
@@ -584,7 +585,8 @@ fn find_bottleneck(applications: &[PipelineApplication], topics: &[PipelineTopic
     let found = candidates.filter_map(|(one, edge)| {
         let offered_per_s = topics.iter().find(|topic| topic.name == edge.topic)?.records_per_s;
         // Clients fetch ahead, so the committed offsets show better what is processed.
-        let (waits, takes_per_s) = (edge.waits?, edge.commits_per_s.or(edge.records_per_s)?);
+        let waits = edge.waits?;
+        let takes_per_s = edge.commits_per_s.or(edge.records_per_s)?;
         let behind_ms = (waits * 1_000).checked_div(offered_per_s)?;
         let is_slow = takes_per_s * 10 < offered_per_s * 9;
         let candidate = PipelineBottleneck {

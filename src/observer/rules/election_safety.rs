@@ -52,7 +52,8 @@ mod tests {
     #[test]
     fn two_leaders_of_one_epoch_are_detected_also_with_a_late_event() {
         let mut leaders = ElectionSafetyChecker::default();
-        let (one, other) = (BrokerId(1), BrokerId(2));
+        let one = BrokerId(1);
+        let other = BrokerId(2);
         assert_eq!(leaders.check_event(one, &leads(3)), Ok(()));
         assert_eq!(leaders.check_event(other, &leads(4)), Ok(()));
         assert_eq!(leaders.check_event(one, &leads(3)), Ok(()));

@@ -59,7 +59,9 @@ impl HighWatermarkChecker {
 /// # Errors
 /// If it is.
 pub fn check_within_log(broker: BrokerId, replica: &ReplicaStateReport) -> Result<(), InvariantViolation> {
-    let (partition, offset, end) = (replica.partition, replica.high_watermark, replica.log_end);
+    let partition = replica.partition;
+    let offset = replica.high_watermark;
+    let end = replica.log_end;
     if offset <= end {
         return Ok(());
     }

@@ -30,7 +30,8 @@ pub fn check(
 
 /// The violation of this rule by a partition.
 pub fn build_violation(topic: &str, id: PartitionId, state: &PartitionState, wrong: &str) -> InvariantViolation {
-    let (isr, elr) = (&state.isr, &state.elr);
+    let isr = &state.isr;
+    let elr = &state.elr;
     InvariantViolation { rule: RULE, what: format!("{topic}-{}: {wrong}, ISR {isr:?}, ELR {elr:?}", id.partition) }
 }
 

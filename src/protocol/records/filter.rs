@@ -37,7 +37,8 @@ pub fn filter_batch(
     let base_timestamp = delete_horizon_ms.unwrap_or(header.base_timestamp);
     let mut records = iter_records(batch)?;
     let mut body = BytesMut::with_capacity(records.bytes.len());
-    let (mut count, mut max_timestamp) = (0, -1);
+    let mut count = 0;
+    let mut max_timestamp = -1;
     for _ in 0..header.record_count.max(0) {
         let mut bytes = take_nullable_bytes(&mut records.bytes)?.ok_or(BatchBodyError::Malformed)?;
         let record = decode_record(&batch.header, bytes.clone())?;

@@ -187,7 +187,8 @@ impl<'a> AvroCompatChecker<'a> {
 
     fn report_type_mismatch(&mut self, read: &AvroType, written: &AvroType, at: &str) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
-        let (read, written) = (self.reader.type_name(read), self.writer.type_name(written));
+        let read = self.reader.type_name(read);
+        let written = self.writer.type_name(written);
         self.add_incompatibility(
             "TYPE_MISMATCH",
             at,
@@ -214,7 +215,8 @@ impl<'a> AvroCompatChecker<'a> {
     }
 
     fn compare_definitions(&mut self, (read, written): (usize, usize), at: &str) {
-        let (one, other) = (self.reader.named_type(read), self.writer.named_type(written));
+        let one = self.reader.named_type(read);
+        let other = self.writer.named_type(written);
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         if std::mem::discriminant(&one.kind) != std::mem::discriminant(&other.kind) {
             return self.report_type_mismatch(&AvroType::Named(read), &AvroType::Named(written), at);

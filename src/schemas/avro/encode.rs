@@ -101,7 +101,8 @@ fn parse_float(value: &Json, is_plain: bool) -> Option<f64> {
 
 impl<'a> AvroEncoder<'a> {
     fn new(avro: &'a AvroSchema) -> AvroEncoder<'a> {
-        let (bytes, work_limit) = (BytesMut::new(), limits::DEFAULTS_WORK);
+        let bytes = BytesMut::new();
+        let work_limit = limits::DEFAULTS_WORK;
         AvroEncoder { avro, bytes, depth: 0, is_default: false, is_expanding: false, work: 0, work_limit }
     }
 
@@ -306,7 +307,8 @@ impl<'a> AvroEncoder<'a> {
 
     /// Writes the default value of a missing field.
     fn encode_default(&mut self, field: &AvroField, default: &Json) -> EncodeResult {
-        let (length, depth) = (self.bytes.len(), self.depth);
+        let length = self.bytes.len();
+        let depth = self.depth;
         let was_default = std::mem::replace(&mut self.is_default, true);
         let was_expanding = std::mem::replace(&mut self.is_expanding, true);
         let mut written = self.encode_value(&field.kind, default);

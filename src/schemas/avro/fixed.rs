@@ -41,7 +41,9 @@ impl AvroFixedLogicalType {
             AvroFixedLogicalType::Duration => {
                 let part =
                     |at: usize| bytes.get(at..at + 4).and_then(|part| part.try_into().ok()).map(u32::from_le_bytes);
-                let (months, days, millis) = (part(0)?, part(4)?, part(8)?);
+                let months = part(0)?;
+                let days = part(4)?;
+                let millis = part(8)?;
                 Some(format!("P{months}M{days}DT{}.{:03}S", millis / 1_000, millis % 1_000))
             }
         }

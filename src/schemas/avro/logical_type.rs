@@ -139,7 +139,8 @@ pub(super) fn format_decimal(bytes: &[u8], scale: u32) -> Option<String> {
     let scale = usize::try_from(scale).expect("a small number");
     let digits = format!("{:0>width$}", number.magnitude().to_string(), width = scale + 1);
     let (integer, rest) = digits.split_at(digits.len() - scale);
-    let (sign, point) = (if number.sign() == Sign::Minus { "-" } else { "" }, if scale > 0 { "." } else { "" });
+    let sign = if number.sign() == Sign::Minus { "-" } else { "" };
+    let point = if scale > 0 { "." } else { "" };
     Some(format!("{sign}{integer}{point}{rest}"))
 }
 

@@ -95,7 +95,8 @@ fn compatibility_follows_the_avro_rules() {
 
 #[test]
 fn an_incompatibility_names_its_path_and_schemas() {
-    let (old, new) = (record(r#"{"name":"total","type":"double"}"#), record(r#"{"name":"sum","type":"double"}"#));
+    let old = record(r#"{"name":"total","type":"double"}"#);
+    let new = record(r#"{"name":"sum","type":"double"}"#);
     let found = CompatibilityLevel::Backward.find_incompatibilities(&schema(&new), &schema(&old), "version 3", false);
     assert_eq!(
         found.iter().map(ToString::to_string).collect::<Vec<_>>(),

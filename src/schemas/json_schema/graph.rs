@@ -181,7 +181,8 @@ impl SchemaGraph {
     /// # Errors
     /// If they form a cycle, or exceed a limit.
     pub(crate) fn check_in_place_limits(&self) -> Result<(), String> {
-        let (mut extents, mut work) = (vec![None; self.nodes.len()], 0_usize);
+        let mut extents = vec![None; self.nodes.len()];
+        let mut work = 0_usize;
         for (id, node) in self.nodes.iter().enumerate() {
             let extent = self.in_place_extent(id, &mut Vec::new(), &mut extents)?;
             if node.has_unevaluated_keyword() {

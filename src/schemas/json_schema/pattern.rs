@@ -150,7 +150,9 @@ impl Pattern {
 fn escape_annex_b(source: &str) -> String {
     let is_class_escape = |text: &str| [r"\d", r"\D", r"\s", r"\S", r"\w", r"\W"].iter().any(|it| text.starts_with(it));
     let mut strict = String::with_capacity(source.len());
-    let (mut rest, mut previous, mut is_in_class) = (source, "", false);
+    let mut rest = source;
+    let mut previous = "";
+    let mut is_in_class = false;
     while let Some(first) = rest.chars().next() {
         let escaped = rest.chars().nth(1).filter(|_| first == '\\');
         let (token, after) = rest.split_at(first.len_utf8() + escaped.map_or(0, char::len_utf8));
@@ -164,7 +166,8 @@ fn escape_annex_b(source: &str) -> String {
         };
         is_in_class = token == "[" || is_in_class && token != "]";
         strict.extend([if is_literal { "\\" } else { "" }, token]);
-        (rest, previous) = (after, token);
+        rest = after;
+        previous = token;
     }
     strict
 }

@@ -93,7 +93,8 @@ impl<'a> ReferenceResolver<'a> {
     pub(crate) fn new(root: &'a Json, others: &'a [(String, Json)]) -> Result<ReferenceResolver<'a>, String> {
         let mut resolver = ReferenceResolver::default();
         resolver.add_document(root, "", Draft::default())?;
-        let (base, draft) = (resolver.resources[0].uri.clone(), resolver.root().draft);
+        let base = resolver.resources[0].uri.clone();
+        let draft = resolver.root().draft;
         for (name, other) in others {
             let uri = resolve_uri(&base, name.trim_end_matches('#'));
             // An `$id` that repeats the name is relative to the same base.
@@ -146,7 +147,8 @@ impl<'a> ReferenceResolver<'a> {
     fn index(&mut self, located: LocatedSchema<'a>) -> Result<(), String> {
         let LocatedSchema { schema, resource, .. } = located;
         self.located.insert(schema, located);
-        let (document, dynamic) = (self.resources[resource].document, schema.get_str("$dynamicAnchor"));
+        let document = self.resources[resource].document;
+        let dynamic = schema.get_str("$dynamicAnchor");
         for anchor in [split_id(schema).1, schema.get_str("$anchor"), dynamic].into_iter().flatten() {
             self.anchors_by_resource.entry((resource, anchor)).or_insert(located);
             self.anchors_by_document.entry((document, anchor)).or_insert(located);

@@ -56,7 +56,8 @@ fn digits_and_exponent(number: &Decimal) -> (String, i128) {
 
 /// Whether a number is a whole multiple of another one. It takes [`division_steps`].
 pub(super) fn is_multiple_of(value: &Decimal, step: &Decimal) -> bool {
-    let ((value, value_exponent), (step, step_exponent)) = (digits_and_exponent(value), digits_and_exponent(step));
+    let (value, value_exponent) = digits_and_exponent(value);
+    let (step, step_exponent) = digits_and_exponent(step);
     let (Ok(value), Ok(step)) = (value.parse::<BigUint>(), step.parse::<BigUint>()) else { return value.is_empty() };
     // The last digit of the value is not 0, so it cannot be in a lower place than that of the step.
     let Ok(zeros) = BigUint::try_from(value_exponent - step_exponent) else { return false };

@@ -92,7 +92,8 @@ fn defaults_that_double_at_each_level_are_not_expanded() {
 
 /// Records that each contain the one before, in `arrays` arrays.
 fn avro_chain(length: usize, arrays: usize) -> String {
-    let (open, close) = (r#"{"type":"array","items":"#.repeat(arrays), "}".repeat(arrays));
+    let open = r#"{"type":"array","items":"#.repeat(arrays);
+    let close = "}".repeat(arrays);
     let link = |n: usize| record(&format!("R{}", n + 1), &format!(r#"{{"name":"a","type":{open}"R{n}"{close}}}"#));
     format!("[{},{}]", record("R0", ""), join(length, ",", link))
 }
@@ -164,7 +165,8 @@ proptest! {
     ) {
         let mut words: Vec<&str> = text.split_inclusive(' ').collect();
         for (from, to) in copies {
-            let (word, to) = (*from.get(&words), to.index(words.len()));
+            let word = *from.get(&words);
+            let to = to.index(words.len());
             words[to] = word;
         }
         let Ok(schema) = parse(kind, &words.concat()) else { return Ok(()) };

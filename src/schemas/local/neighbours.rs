@@ -42,7 +42,8 @@ impl Documents {
 
     fn all(&self) -> &[(PathBuf, Json)] {
         self.read.get_or_init(|| {
-            let (mut found, mut size_bytes) = (Vec::new(), 0);
+            let mut found = Vec::new();
+            let mut size_bytes = 0;
             for path in self.paths() {
                 // A file that is no schema matters only if it should declare a name, and that name is reported.
                 let Ok(text) = read_schema_text(&path) else { continue };
@@ -57,11 +58,14 @@ impl Documents {
     }
 
     fn paths(&self) -> Vec<PathBuf> {
-        let (mut paths, mut folders, mut left) = (Vec::new(), VecDeque::from([self.folder.clone()]), ENTRIES_MAX);
+        let mut paths = Vec::new();
+        let mut folders = VecDeque::from([self.folder.clone()]);
+        let mut left = ENTRIES_MAX;
         while let Some(folder) = folders.pop_front() {
             for entry in fs::read_dir(folder).into_iter().flatten().flatten().take(left) {
                 left -= 1;
-                let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+                let path = entry.path();
+                let name = entry.file_name().to_string_lossy().into_owned();
                 if name.starts_with('.') || SKIPPED_FOLDERS.contains(&name.as_str()) {
                     continue;
                 }
@@ -147,7 +151,9 @@ fn choose_declaration<'a>(name: &str, mut candidates: Vec<AvroCandidate<'a>>) ->
 pub(super) fn read_json_schema(path: &Path, folders: &[PathBuf]) -> Result<UnorderedFiles, SchemaFileError> {
     let root = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let places = Documents::around(path, folders, "json");
-    let (mut files, mut size_bytes, mut unread) = (BTreeMap::new(), 0, vec![(root.clone(), path.to_owned())]);
+    let mut files = BTreeMap::new();
+    let mut size_bytes = 0;
+    let mut unread = vec![(root.clone(), path.to_owned())];
     while let Some((subject, path)) = unread.pop() {
         if files.contains_key(&subject) {
             continue;
@@ -157,7 +163,9 @@ pub(super) fn read_json_schema(path: &Path, folders: &[PathBuf]) -> Result<Unord
         size_bytes += text.len();
         limits::REFERENCES.check(files.len()).and_then(|()| limits::TOTAL_SIZE.check(size_bytes)).map_err(invalid)?;
         let json = Json::parse(&text).map_err(invalid)?;
-        let (mut names, mut ids, mut references) = (BTreeSet::new(), Vec::new(), Vec::new());
+        let mut names = BTreeSet::new();
+        let mut ids = Vec::new();
+        let mut references = Vec::new();
         collect_references(&json, &mut names, &mut ids);
         let base = id_of(&json).unwrap_or_default();
         let own: BTreeSet<String> = ids.iter().map(|id| resolve_uri(base, id)).collect();

@@ -42,7 +42,8 @@ fn encode(schemas: &TopicSchemas, json: &str) -> Result<Vec<u8>, String> {
 #[test]
 fn a_proto_file_finds_its_imports_in_any_encoding() {
     let utf16: Vec<u8> = format!("\u{feff}{CUSTOMER}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let (json, bytes) = (r#"{"id":7,"customer":{"zip":"8001"}}"#, b"\x08\x07\x12\x06\x0a\x048001");
+    let json = r#"{"id":7,"customer":{"zip":"8001"}}"#;
+    let bytes = b"\x08\x07\x12\x06\x0a\x048001";
     for (root, import) in [("api/shop/order.proto", "api/shop"), ("schema.proto", "vendor/shop")] {
         let folder = folder_with(&[(root, ORDER.as_bytes()), (&format!("{import}/customer.proto"), &utf16)]);
         let schemas = load(&folder, root, Some("Order")).expect(root);
@@ -99,7 +100,8 @@ fn a_descriptor_set_needs_its_imports_in_any_order() {
 #[test]
 fn an_avro_value_is_read_with_and_without_a_prefix() {
     let schemas = load(&folder_with(&[("shop.avsc", AVRO)]), "shop.avsc", Some("Order")).expect("a schema");
-    let (json, bytes) = (r#"{"key":{"id":0},"city":"Bern"}"#, b"\0\x08Bern");
+    let json = r#"{"key":{"id":0},"city":"Bern"}"#;
+    let bytes = b"\0\x08Bern";
     assert_eq!(encode(&schemas, json).as_deref(), Ok(&bytes[..]));
     for prefix in [&b""[..], b"\0\0\0\0\x09", b"\xC3\x0112345678"] {
         assert_eq!(decode(&schemas, &[prefix, bytes].concat()).as_deref(), Ok(json));

@@ -168,7 +168,8 @@ pub(super) fn well_known_name(message: &MessageDescriptor) -> Option<&str> {
     let known = well_known_pool().get_message_by_name(message.full_name())?;
     let is_same = message.fields().len() == known.fields().len()
         && message.fields().zip(known.fields()).all(|(one, other)| {
-            let (one, other) = (one.field_descriptor_proto(), other.field_descriptor_proto());
+            let one = one.field_descriptor_proto();
+            let other = other.field_descriptor_proto();
             (&one.name, one.number, one.label, one.r#type, &one.type_name)
                 == (&other.name, other.number, other.label, other.r#type, &other.type_name)
         });

@@ -33,7 +33,8 @@ impl ProtobufSchema {
             incompatibilities: Vec::new(),
             work: 0,
         };
-        let (old, new) = (writer.file.package_name(), self.file.package_name());
+        let old = writer.file.package_name();
+        let new = self.file.package_name();
         if old != new {
             let reason = format!("{} has the package {old:?}, and {} {new:?}", context.writer, context.reader);
             checker.add_incompatibility("PACKAGE_CHANGED", "/", reason);
@@ -134,7 +135,8 @@ impl ProtoCompatChecker<'_> {
         let by_number = |message: &MessageDescriptor| -> BTreeMap<u32, FieldDescriptor> {
             message.fields().map(|field| (field.number(), field)).collect()
         };
-        let (before, after) = (by_number(old), by_number(new));
+        let before = by_number(old);
+        let after = by_number(new);
         self.work += before.len() + after.len() + new.oneofs().len();
         self.compare_oneofs(&before, new, at);
         // The removal of a complete `oneof` is compatible.
@@ -142,7 +144,8 @@ impl ProtoCompatChecker<'_> {
         let remaining_oneofs: HashSet<String> = kept.chain(new.oneofs().map(|it| it.name().to_owned())).collect();
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         for (number, field) in &before {
-            let (at, name) = (format!("{at}/{number}"), field.name());
+            let at = format!("{at}/{number}");
+            let name = field.name();
             if let Some(other) = after.get(number) {
                 self.compare_field(field, other, &at);
             } else if field.is_required() {
@@ -189,7 +192,8 @@ impl ProtoCompatChecker<'_> {
     fn compare_field(&mut self, old: &FieldDescriptor, new: &FieldDescriptor, at: &str) {
         let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         let name = new.name();
-        let (before, after) = (old.kind(), new.kind());
+        let before = old.kind();
+        let after = new.kind();
         if old.is_map() != new.is_map()
             || (wire_type_group(&before) == ProtobufEncodingClass::Message)
                 != (wire_type_group(&after) == ProtobufEncodingClass::Message)

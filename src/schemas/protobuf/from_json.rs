@@ -185,7 +185,8 @@ fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
     };
     let kind = field.kind();
     let entry = kind.as_message().expect("a map's entries are messages");
-    let (keys, values) = (entry.map_entry_key_field().kind(), entry.map_entry_value_field().kind());
+    let keys = entry.map_entry_key_field().kind();
+    let values = entry.map_entry_value_field().kind();
     let mut entries = HashMap::with_capacity(members.len());
     for (name, json) in members {
         let inside = |error: SchemaMismatchError| error.with_parent_field(name);

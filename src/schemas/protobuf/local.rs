@@ -66,7 +66,9 @@ fn read_source_files(path: &Path, import_paths: &[PathBuf]) -> Result<SourceFile
     let folders: Vec<&Path> = folders.collect();
     // No import has such a name, since imports are relative.
     let root = absolute.to_string_lossy().into_owned();
-    let (mut files, mut missing, mut size_bytes) = (BTreeMap::new(), Vec::new(), 0);
+    let mut files = BTreeMap::new();
+    let mut missing = Vec::new();
+    let mut size_bytes = 0;
     let mut unread = vec![(root.clone(), path.to_owned())];
     while let Some((name, path)) = unread.pop() {
         if files.contains_key(&name) {
@@ -77,7 +79,8 @@ fn read_source_files(path: &Path, import_paths: &[PathBuf]) -> Result<SourceFile
         let mut text = read_schema_text(&path)?;
         size_bytes += text.len();
         limits::TOTAL_SIZE.check(size_bytes).map_err(invalid)?;
-        let (mut imports, mut not_found) = (parser::parse(&name, &text).map_err(invalid)?.proto.dependency, Vec::new());
+        let mut imports = parser::parse(&name, &text).map_err(invalid)?.proto.dependency;
+        let mut not_found = Vec::new();
         for import in imports.iter().filter(|import| !is_google_protobuf_file(import)) {
             match find_import(import, &folders).map_err(invalid)? {
                 Some(found) => unread.push((import.clone(), found)),
@@ -98,8 +101,8 @@ fn read_source_files(path: &Path, import_paths: &[PathBuf]) -> Result<SourceFile
     if !missing.is_empty()
         && let Err(reason) = resolve_files(&files)
     {
-        let (names, reason) =
-            (format_choices(missing.iter().map(String::as_str)), reason.replace(&format!("{root}: "), ""));
+        let names = format_choices(missing.iter().map(String::as_str));
+        let reason = reason.replace(&format!("{root}: "), "");
         let reason =
             format!("the import {names} is not found ({reason}): name the folder that has it with --proto-path");
         return Err(SchemaFileError::invalid(path, reason));

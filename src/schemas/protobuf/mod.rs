@@ -151,9 +151,11 @@ impl ProtobufSchema {
 
     /// The file's descriptor in Base64, for clients without a parser.
     pub fn descriptor_base64(&self) -> String {
-        let (pooled, mut bytes) = (self.file.file_descriptor_proto(), self.file.encode_to_vec());
+        let pooled = self.file.file_descriptor_proto();
+        let mut bytes = self.file.encode_to_vec();
         if pooled.dependency != self.dependency || pooled.syntax != self.syntax {
-            let (dependency, syntax) = (self.dependency.clone(), self.syntax.clone());
+            let dependency = self.dependency.clone();
+            let syntax = self.syntax.clone();
             let written = FileDescriptorProto { dependency, syntax, ..FileDescriptorProto::default() };
             bytes =
                 replace_fields(&bytes, &[DEPENDENCY_FIELD, SYNTAX_FIELD], &written).expect("the pool has encoded it");

@@ -81,7 +81,8 @@ impl ProtoPoolBuilder {
     /// # Errors
     /// Why it is invalid, or the limit that it exceeds.
     pub(crate) fn add_file(&mut self, file: &UnresolvedFile, is_main: bool) -> Result<FileDescriptor, String> {
-        let (proto, name) = (&file.proto, file.proto.name());
+        let proto = &file.proto;
+        let name = file.proto.name();
         self.work.add_file(proto)?;
         for imported in &proto.dependency {
             if imported == name {
@@ -137,7 +138,8 @@ impl ProtoPoolBuilder {
 
     /// The imports of a file, and after them the files that these pass on. Notes what the file passes on itself.
     fn visible_files(&mut self, file: &FileDescriptorProto) -> Result<Vec<String>, String> {
-        let (mut indirect, mut exports) = (BTreeSet::new(), BTreeSet::new());
+        let mut indirect = BTreeSet::new();
+        let mut exports = BTreeSet::new();
         for (index, imported) in (0..).zip(&file.dependency) {
             let is_public = file.public_dependency.contains(&index);
             exports.extend(is_public.then(|| imported.clone()));

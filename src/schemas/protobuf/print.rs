@@ -35,7 +35,8 @@ impl ProtoSourceWriter {
 }
 
 pub(super) fn format_file(schema: &ProtobufSchema) -> String {
-    let (descriptor, file) = (&schema.file, schema.file.file_descriptor_proto());
+    let descriptor = &schema.file;
+    let file = schema.file.file_descriptor_proto();
     let is_proto3 = schema.syntax.as_deref() == Some("proto3");
     let mut out = ProtoSourceWriter { text: String::new(), depth: 0, is_proto3 };
     out.write_line(&format!("syntax = \"{}\";", if is_proto3 { "proto3" } else { "proto2" }));
@@ -191,7 +192,8 @@ fn format_field(
     omits_label: bool,
     mut options: Vec<String>,
 ) -> String {
-    let (name, number) = (field.name(), field.number());
+    let name = field.name();
+    let number = field.number();
     if let Some(default) = &field.default_value {
         options.push(match field.r#type() {
             Type::String => format!("default = {}", quote_string(default.as_bytes())),
@@ -238,9 +240,11 @@ fn write_service(descriptor: &ServiceDescriptor, out: &mut ProtoSourceWriter) {
         out.write_options(&descriptor.options());
         for method in descriptor.methods() {
             let stream = |is_one: bool| if is_one { "stream " } else { "" };
-            let (input, output) = (stream(method.is_client_streaming()), stream(method.is_server_streaming()));
+            let input = stream(method.is_client_streaming());
+            let output = stream(method.is_server_streaming());
             let proto = method.method_descriptor_proto();
-            let (from, to) = (proto.input_type(), proto.output_type());
+            let from = proto.input_type();
+            let to = proto.output_type();
             let head = format!("rpc {}({input}{from}) returns ({output}{to})", method.name());
             let of = method.options();
             if format_options(&of).is_empty() {

@@ -34,7 +34,9 @@ fn split_field_options<'a, 'b>(mut tokens: &'a [Token<'b>]) -> Vec<&'a [Token<'b
 /// The first invalid token.
 pub(super) fn remove_imports_and_options(source: &str, imports: &[String]) -> Result<String, String> {
     let tokens = tokenize(source)?.0;
-    let (mut result, mut copied, mut at) = (String::new(), 0, 0);
+    let mut result = String::new();
+    let mut copied = 0;
+    let mut at = 0;
     let is_removed = |name: &[u8]| imports.iter().any(|import| import.as_bytes() == name);
     while at < tokens.len() {
         let starts_statement = at == 0 || matches!(tokens[at - 1].0, Symbol(';' | '{' | '}'));
@@ -58,10 +60,12 @@ pub(super) fn remove_imports_and_options(source: &str, imports: &[String]) -> Re
                 continue;
             }
         };
-        let (start, end) = (tokens[at].1, tokens.get(last).map_or(source.len(), |(_, position)| position + 1));
+        let start = tokens[at].1;
+        let end = tokens.get(last).map_or(source.len(), |(_, position)| position + 1);
         let lines = source[start..end].matches('\n').count().saturating_sub(replacement.matches('\n').count());
         result.extend([&source[copied..start], &replacement, &"\n".repeat(lines)]);
-        (copied, at) = (end, last + 1);
+        copied = end;
+        at = last + 1;
     }
     Ok(result + &source[copied..])
 }

@@ -47,7 +47,8 @@ fn compatibility_follows_confluents_rules() {
         ("message Line { } ", "", &["MESSAGE_REMOVED"]),
         ("Order next = 1; int32 a = 2;", "Order next = 1; string a = 2;", &["FIELD_SCALAR_KIND_CHANGED"]),
     ] {
-        let (old, new) = (schema(&message(written)), schema(&message(read)));
+        let old = schema(&message(written));
+        let new = schema(&message(read));
         let found = new.incompatibilities(
             &old,
             SchemaCompatibilityOptions { reader: "the new schema", writer: "version 1", is_lenient: false },
@@ -138,7 +139,8 @@ fn every_record_decodes_to_json() {
         ("003a020805", r#"{"city":"","count":5"#),
         ("0042070a034348461002", r#"{"city":"","price":{"currency_code":"CHF","units":2,"nanos":0}"#),
     ] {
-        let (bytes, text) = (from_hex(bytes), format!("{text}{rest}"));
+        let bytes = from_hex(bytes);
+        let text = format!("{text}{rest}");
         assert_eq!(event.decode_to_json(&bytes), Ok(text.clone()));
         assert_eq!(encoded(&event, &text).and_then(|bytes| event.decode_to_json(&bytes)), Ok(text));
     }
@@ -196,7 +198,9 @@ fn options_and_extensions_are_written_as_source_too() {
 /// Each text follows a `syntax` or `edition`. protoc 35 refuses all of them.
 #[test]
 fn what_protoc_refuses_cannot_be_registered_but_stays_usable() {
-    let (proto2, proto3, edition) = ("", "syntax = 'proto3';", "edition = '2024';");
+    let proto2 = "";
+    let proto3 = "syntax = 'proto3';";
+    let edition = "edition = '2024';";
     for (head, body, rule) in [
         (proto3, "reserved 'a'; int32 a = 1;", "the name a is reserved"),
         (proto3, "reserved 1 to 5, 3;", "overlap"),

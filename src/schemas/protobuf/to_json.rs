@@ -42,7 +42,8 @@ impl ProtoJsonWriter {
 /// # Errors
 /// If it is too long: an empty message takes two bytes, and its text has every field.
 pub(super) fn to_json(message: &DynamicMessage, bytes: usize) -> Result<String, String> {
-    let (text, limit) = (String::with_capacity(3 * bytes), limits::DECODED_SIZE.for_record(bytes));
+    let text = String::with_capacity(3 * bytes);
+    let limit = limits::DECODED_SIZE.for_record(bytes);
     let mut out = ProtoJsonWriter { text, any_depth: 0, depth: 0, fields: 0, limit };
     self::write_message(message, &mut out);
     limit.check(out.size()).map(|()| out.text)
@@ -120,8 +121,10 @@ fn try_write_well_known(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> 
 
 fn write_any(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
     let get = |name| message.get_field_by_name(name).expect("each Any has it");
-    let (url, bytes) = (get("type_url"), get("value"));
-    let (url, bytes) = (url.as_str().unwrap_or_default(), bytes.as_bytes().cloned().unwrap_or_default());
+    let url = get("type_url");
+    let bytes = get("value");
+    let url = url.as_str().unwrap_or_default();
+    let bytes = bytes.as_bytes().cloned().unwrap_or_default();
     if url.is_empty() && bytes.is_empty() {
         out.text.push_str("{}");
         return true;

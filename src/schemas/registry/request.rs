@@ -74,7 +74,9 @@ impl RegisterSchemaRequest {
         let text = &mut self.source;
         if text.schema.is_empty() {
             let last = last.ok_or_else(|| invalid_schema_error("there is no schema in it"))?;
-            (text.kind, text.schema, text.references) = (last.kind, last.schema.clone(), last.references.clone());
+            text.kind = last.kind;
+            text.schema = last.schema.clone();
+            text.references = last.references.clone();
         }
         text.metadata = text.metadata.take().or_else(|| last?.metadata.clone());
         text.rule_set = text.rule_set.take().or_else(|| last?.rule_set.clone());

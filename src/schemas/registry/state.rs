@@ -236,8 +236,8 @@ impl RegistryState {
 
     /// The effective settings of a subject.
     pub fn effective_config(&self, subject: &str) -> EffectiveSubjectConfig {
-        let (own, all) =
-            (self.explicit_config(subject).unwrap_or_default(), self.explicit_config("").unwrap_or_default());
+        let own = self.explicit_config(subject).unwrap_or_default();
+        let all = self.explicit_config("").unwrap_or_default();
         EffectiveSubjectConfig {
             compatibility: own.compatibility.or(all.compatibility).unwrap_or(CompatibilityLevel::Backward),
             is_lenient: own.is_lenient.or(all.is_lenient).unwrap_or(false),

@@ -53,7 +53,8 @@ fn the_same_schema_has_one_id_and_one_version_per_subject() {
 #[test]
 fn each_compatibility_level_accepts_the_right_schemas() {
     // After a schema with only an id, and one with an optional note: the result of each level for three next ones.
-    let (with_note, without) = (order(&[ID, NOTE]), order(&[ID]));
+    let with_note = order(&[ID, NOTE]);
+    let without = order(&[ID]);
     let other = order(&[r#"{"name":"number","type":"long"}"#]);
     for (level, verdicts) in [
         ("NONE", [true, true, true]),
@@ -290,7 +291,8 @@ fn set_mode(state: &mut RegistryState, name: &str) -> Result<RegistryMode, u32> 
 #[test]
 fn a_known_schema_is_found_before_it_inherits_metadata_and_in_every_mode() {
     let state = &mut RegistryState::default();
-    let (first, second) = (order(&[ID]), order(&[ID, NOTE_OR_NONE]));
+    let first = order(&[ID]);
+    let second = order(&[ID, NOTE_OR_NONE]);
     register(state, "a", &first).expect("version 1");
     register(state, "a", &with_field(&second, "metadata", r#"{"properties":{"owner":"billing"}}"#)).expect("version 2");
     assert_eq!((register(state, "a", &first), register(state, "a", &second)), (Ok((1, 1)), Ok((2, 2))));

@@ -61,7 +61,8 @@ impl SchemasTopicThread {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (requests, receiver) = mpsc::unbounded_channel();
         let is_stopped = Arc::new(AtomicBool::new(false));
-        let (servers, ending) = (servers.to_owned(), Arc::clone(&is_stopped));
+        let servers = servers.to_owned();
+        let ending = Arc::clone(&is_stopped);
         let thread = std::thread::Builder::new().name("schemas".to_owned()).spawn(move || {
             while !ending.load(Ordering::Acquire) {
                 match ensure_topic(&servers, replicas).and_then(|()| check_high_watermark(&servers)) {

@@ -84,7 +84,8 @@ impl SqlSession {
         progress: &mut StreamQueryProgress,
         on_progress: &mut dyn FnMut(StreamQueryProgress, Option<&str>),
     ) -> Result<Option<String>, String> {
-        let (mut leaving, mut in_flight) = (None, 0);
+        let mut leaving = None;
+        let mut in_flight = 0;
         loop {
             if self.shared.monitor.should_stop() {
                 let since = *leaving.get_or_insert_with(Instant::now);

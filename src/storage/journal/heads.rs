@@ -36,7 +36,8 @@ impl ParsedJournalSegment {
         }
         file.read_exact_at(&mut head, 0)?;
         let Some((JournalFormat::Current, seed, first_op)) = parse_header(&head) else { return Ok(None) };
-        let (mut at, mut records) = (SEGMENT_HEADER as u64, Vec::new());
+        let mut at = SEGMENT_HEADER as u64;
+        let mut records = Vec::new();
         let mut buffer = [0; RECORD_HEAD_BYTES];
         for number in first_op.. {
             let available = usize::try_from(length - at).map_or(RECORD_HEAD_BYTES, |left| left.min(RECORD_HEAD_BYTES));
@@ -46,7 +47,8 @@ impl ParsedJournalSegment {
             let start = &mut buffer[..available];
             file.read_exact_at(start, at)?;
             let mut fields = &start[..];
-            let (size, crc) = (fields.get_u32_le(), fields.get_u32_le());
+            let size = fields.get_u32_le();
+            let crc = fields.get_u32_le();
             if fields.get_u64_le() != number {
                 return Ok(None);
             }
@@ -60,7 +62,9 @@ impl ParsedJournalSegment {
             if next > length || size < FIXED_BYTES as u32 || available < PREFIX_BYTES + FIXED_BYTES {
                 return Ok(None);
             }
-            let (previous, log, kind) = (fields.get_u64_le(), LogId(fields.get_u64_le()), fields.get_u8());
+            let previous = fields.get_u64_le();
+            let log = LogId(fields.get_u64_le());
+            let kind = fields.get_u8();
             let payload_position = at + (PREFIX_BYTES + FIXED_BYTES) as u64;
             let op = if kind == APPEND {
                 if available < RECORD_HEAD_BYTES || seed.crc(size, &start[PREFIX_BYTES..]) != crc {

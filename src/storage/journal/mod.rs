@@ -150,7 +150,8 @@ impl JournalEncoder {
         self.has_votes = false;
         let mut bytes = END_MARK;
         for (number, op) in (first_op..).zip(ops) {
-            let (from, log) = (self.arena.len(), op::owning_log(op));
+            let from = self.arena.len();
+            let log = op::owning_log(op);
             self.payload_positions.push(position + (bytes - END_MARK + PREFIX_BYTES + FIXED_BYTES) as u64);
             // A flush drops the batches of a deleted log after any sync, so that has to cover the deletion (`start_offsets.rs`).
             self.has_votes |= log == LogId::METADATA || matches!(op, StorageOp::DeleteLog { .. });
@@ -201,7 +202,8 @@ impl JournalEncoder {
         let Some(JournalWriteChunk::Arena(first)) = self.chunks.first_mut() else { return Ok(()) };
         let is_at_once = position / PAGE == (position + bytes - 1) / PAGE;
         let held_back = if is_at_once { 0 } else { END_MARK };
-        let (start, rest) = (first.start, first.start + held_back);
+        let start = first.start;
+        let rest = first.start + held_back;
         first.start = rest;
         file.run_observed_change(|file| self.write_chunks(file, position + held_back as u64))?;
         if !is_at_once {
@@ -290,7 +292,8 @@ impl JournalSegment {
     pub(crate) fn from_replay(replay: &ParsedJournalSegment, all: bool) -> io::Result<JournalSegment> {
         let file = DataFile::open(&replay.path)?;
         let has_votes = replay.records.iter().any(|record| record.log == LogId::METADATA);
-        let (position, next_op) = (replay.end as u64, replay.next_op_number());
+        let position = replay.end as u64;
+        let next_op = replay.next_op_number();
         let is_synced = all || has_votes;
         if is_synced {
             file.as_file().sync_data()?;
@@ -316,7 +319,8 @@ impl JournalSegment {
     /// The disk's error; the segment must not be written to after that.
     pub(crate) fn append(&mut self, ops: &[StorageOp], encoder: &mut JournalEncoder) -> io::Result<()> {
         let bytes = encoder.encode(self.seed, self.next_op, self.position, ops);
-        let (file, end) = (self.file.get_or_open()?, self.position + bytes);
+        let file = self.file.get_or_open()?;
+        let end = self.position + bytes;
         if end > self.length {
             self.length = end.next_multiple_of(GROWTH_BYTES);
             file.set_len(self.length)?;

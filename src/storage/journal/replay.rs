@@ -206,7 +206,8 @@ impl ParsedJournalSegment {
 impl JournalSegmentParser<'_> {
     fn parse_frames(mut self, path: &Path, first_op: Option<WriteSeq>) -> ParsedJournalSegment {
         let mut at = SEGMENT_HEADER.min(self.bytes.len());
-        let (mut records, mut damage) = (Vec::new(), Vec::new());
+        let mut records = Vec::new();
+        let mut damage = Vec::new();
         loop {
             let frame = self.frame_at(at).or_else(|| self.parse_torn_end_mark(at)).or_else(|| {
                 let found = self.next_valid_frame(at)?;
@@ -296,7 +297,8 @@ impl JournalSegmentParser<'_> {
 
     /// Where records can begin from a place on: not in zeros, which are at the end of a file and where the disk has lost data.
     fn candidate_frame_positions(&self, from: usize) -> impl Iterator<Item = usize> {
-        let (mut at, mut next_nonzero) = (from, from);
+        let mut at = from;
+        let mut next_nonzero = from;
         std::iter::from_fn(move || {
             if next_nonzero <= at {
                 next_nonzero = at + self.bytes.get(at..)?.iter().position(|byte| *byte != 0)?;
@@ -324,13 +326,16 @@ impl JournalSegmentParser<'_> {
             return None;
         }
         let mut prefix = head;
-        let (length, crc) = (prefix.get_u32_le(), prefix.get_u32_le());
+        let length = prefix.get_u32_le();
+        let crc = prefix.get_u32_le();
         if length == 0 {
             return (self.seed.crc(0, &head[8..]) == crc).then_some(JournalFrame::End(number));
         }
         let (payload_position, next) = self.payload(at, length, FIXED_BYTES)?;
         let mut fixed = &payload_position[8..];
-        let (previous, log, kind) = (fixed.get_u64_le(), LogId(fixed.get_u64_le()), fixed.get_u8());
+        let previous = fixed.get_u64_le();
+        let log = LogId(fixed.get_u64_le());
+        let kind = fixed.get_u8();
         if !self.is_crc_valid(length, crc, kind, payload_position, FIXED_BYTES) {
             return None;
         }
@@ -349,17 +354,19 @@ impl JournalSegmentParser<'_> {
 
     fn parse_v1_frame(&self, at: usize) -> Option<JournalFrame> {
         let mut prefix = self.bytes.get(at..at.checked_add(PREFIX_BYTES)?)?;
-        let (length, crc) = (prefix.get_u32_le(), prefix.get_u32_le());
+        let length = prefix.get_u32_le();
+        let crc = prefix.get_u32_le();
         let (payload_position, next) = self.payload(at, length, V1_FIXED_BYTES)?;
-        let (log, kind) = (LogId((&payload_position[..8]).get_u64_le()), payload_position[8]);
+        let log = LogId((&payload_position[..8]).get_u64_le());
+        let kind = payload_position[8];
         if !self.is_crc_valid(length, crc, kind, payload_position, V1_FIXED_BYTES) {
             return None;
         }
         let body = self.bytes.slice(next - payload_position.len() + V1_FIXED_BYTES..next);
         let op = op::parse_op(log, kind, body, self.checks_batches)?;
         let log = op::owning_log(&op);
-        let (number, payload_position) =
-            (self.expected.unwrap_or(1), (next - payload_position.len() + V1_FIXED_BYTES) as u64);
+        let number = self.expected.unwrap_or(1);
+        let payload_position = (next - payload_position.len() + V1_FIXED_BYTES) as u64;
         Some(JournalFrame::Record(JournalRecord { number, previous: None, log, op, payload_position }, next))
     }
 
@@ -397,8 +404,10 @@ pub(super) fn parse_header(head: &[u8]) -> Option<(JournalFormat, JournalChecksu
     let fields = head.get(MAGIC.len()..SEGMENT_HEADER)?;
     let with_mark = |mark: &[u8; 8], to: usize| crc32c::crc32c_append(crc32c::crc32c(mark), &fields[..to]);
     let mut rest = fields;
-    let (generation, first_op) = (rest.get_u64_le(), rest.get_u64_le());
-    let (salt, crc) = (rest.get_u32_le(), rest.get_u32_le());
+    let generation = rest.get_u64_le();
+    let first_op = rest.get_u64_le();
+    let salt = rest.get_u32_le();
+    let crc = rest.get_u32_le();
     if with_mark(MAGIC, 20) == crc {
         return Some((JournalFormat::Current, JournalChecksumSeed { generation, salt }, first_op));
     }

@@ -17,7 +17,8 @@ fn batch(base_offset: i64, body: usize) -> Batch {
 }
 
 fn ops() -> Vec<StorageOp> {
-    let (log, partition) = (LogId(4), PartitionId::new(TopicId::METADATA, 2));
+    let log = LogId(4);
+    let partition = PartitionId::new(TopicId::METADATA, 2);
     vec![
         StorageOp::CreateLog { log, partition, topic: "orders".to_owned() },
         StorageOp::Append { log, batch: batch(0, 10) },
@@ -70,12 +71,10 @@ fn every_operation_reads_back_and_names_the_one_before_it() {
 fn reading_heads_matches_a_full_read_and_rejects_damage() {
     let ops: Vec<StorageOp> = ops().into_iter().filter(|op| !matches!(op, StorageOp::Rewrite { .. })).collect();
     let (_directory, segment) = write_segment(&ops);
-    let (full, heads) = (
-        read(segment.path()),
-        ParsedJournalSegment::read_with_selected_bodies(segment.path(), &|_, _| false)
-            .expect("readable")
-            .expect("sound"),
-    );
+    let full = read(segment.path());
+    let heads = ParsedJournalSegment::read_with_selected_bodies(segment.path(), &|_, _| false)
+        .expect("readable")
+        .expect("sound");
     assert_eq!((heads.first_op, heads.next_op_number(), heads.end), (full.first_op, full.next_op_number(), full.end));
     for (head, full) in heads.records.iter().zip(&full.records) {
         assert_eq!(

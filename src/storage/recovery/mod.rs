@@ -197,8 +197,11 @@ struct RecoveredJournalSegments<'a> {
 
 impl RecoveredJournalSegments<'_> {
     fn new(options: &StoreOptions, flushed: WriteSeq) -> RecoveredJournalSegments<'_> {
-        let (damaged, after_damage, obsolete) = (Vec::new(), Vec::new(), Vec::new());
-        let (waiting, locations) = (VecDeque::new(), JournalIndex::default());
+        let damaged = Vec::new();
+        let after_damage = Vec::new();
+        let obsolete = Vec::new();
+        let waiting = VecDeque::new();
+        let locations = JournalIndex::default();
         RecoveredJournalSegments { options, flushed, waiting, locations, damaged, after_damage, obsolete }
     }
 
@@ -299,7 +302,8 @@ fn to_store_error(path: &Path, error: JournalReadError) -> StoreError {
 
 /// The journal's files: those that hold something, in order, and the paths of the others.
 fn find_segments(directory: &Path) -> Result<(Vec<JournalSegmentHeader>, Vec<PathBuf>), StoreError> {
-    let (mut heads, mut obsolete) = (Vec::new(), Vec::new());
+    let mut heads = Vec::new();
+    let mut obsolete = Vec::new();
     for path in segment_paths(directory).map_err(io_error_at(directory))? {
         match JournalSegmentHeader::read(&path).map_err(|error| to_store_error(&path, error))? {
             Some(head) => heads.push(head),

@@ -129,7 +129,8 @@ impl DbFlushWriter<'_> {
     /// Removes the batches of the stream that begin within a range.
     fn remove_from_stream(&mut self, log: LogId, range: &Range<i64>, end_position: u64) -> Result<()> {
         let Some(from) = search_start_position(&self.index, log, range.start)? else { return Ok(()) };
-        let (mut begin, mut after) = (None, None);
+        let mut begin = None;
+        let mut after = None;
         visit_headers(&self.data, log, from, end_position, |header, position| {
             if header.base_offset >= range.end {
                 after = Some((header.base_offset, position));

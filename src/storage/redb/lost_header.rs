@@ -51,7 +51,8 @@ fn parse_root(page: &[u8]) -> Option<(&[u8], u16)> {
         let end = ends.get(count.checked_sub(1)? * 4..)?.first_chunk()?;
         page.get(..usize::try_from(u32::from_le_bytes(*end)).ok()?)
     };
-    let (keys, content) = (up_to_end(tables.into())?, up_to_end(usize::from(tables) * 2)?);
+    let keys = up_to_end(tables.into())?;
+    let content = up_to_end(usize::from(tables) * 2)?;
     keys.ends_with(LAST_TABLE_NAMES).then_some((content, tables))
 }
 

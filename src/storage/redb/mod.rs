@@ -364,7 +364,8 @@ impl LogDatabase {
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
         let (intact, is_all) = self.range_before_damage(log, within.clone())?;
-        let (mut next, mut is_visiting) = (intact.start, false);
+        let mut next = intact.start;
+        let mut is_visiting = false;
         let scanned = catch_redb_panic(|| {
             self.scan_intact_headers(log, intact.clone(), &mut |header| {
                 next = header.next_offset();

@@ -44,7 +44,8 @@ impl LogDatabase {
         max_bytes: usize,
         into: &mut Vec<Batch>,
     ) -> Result<bool> {
-        let (before, mut is_complete) = (into.len(), true);
+        let before = into.len();
+        let mut is_complete = true;
         let hole = self.visit_until_damage(log, within.clone(), &mut |batches| {
             let wanted = batches.iter().filter(|batch| batch.header.last_offset() >= within.start);
             is_complete = collect_within_max_bytes(wanted, max_bytes, into);
@@ -188,7 +189,8 @@ impl LogDatabase {
 
     /// Everything but the batches, as far as it can be read, and what is missing.
     fn salvage_metadata(&self, reason: &str) -> Result<(LogDatabaseMetadata, StoreDataLoss)> {
-        let (mut contents, mut lost) = (LogDatabaseMetadata::default(), StoreDataLoss::default());
+        let mut contents = LogDatabaseMetadata::default();
+        let mut lost = StoreDataLoss::default();
         let Some(database) = self.database() else { return Ok((contents, lost)) };
         let read = catch_redb_panic(|| Ok(database.begin_read()?))?;
         let flushed = catch_redb_panic(|| {
@@ -326,7 +328,8 @@ fn salvage_log_infos(read: &ReadTransaction, into: &mut BTreeMap<LogId, StoredLo
             Ok(found.map(|(id, row)| (id.value(), StoredLogMetadata::decode(row.value()))))
         })
     };
-    let (mut is_all, mut from) = (true, 0);
+    let mut is_all = true;
+    let mut from = 0;
     loop {
         match at(from) {
             Ok(None) => return is_all,
@@ -338,13 +341,15 @@ fn salvage_log_infos(read: &ReadTransaction, into: &mut BTreeMap<LogId, StoredLo
             Err(_) => {
                 is_all = false;
                 // The start of the next page is unknown: search in growing steps, and then between the last two.
-                let (mut bad, mut step) = (from, 1_u64);
+                let mut bad = from;
+                let mut step = 1_u64;
                 let mut good = loop {
                     let Some(next) = bad.checked_add(step) else { return false };
                     if at(next).is_ok() {
                         break next;
                     }
-                    (bad, step) = (next, step.saturating_mul(2));
+                    bad = next;
+                    step = step.saturating_mul(2);
                 };
                 while good - bad > 1 {
                     let middle = bad.midpoint(good);

@@ -132,7 +132,8 @@ fn copy_table<K: Key + 'static, V: Value + 'static>(
     let mut entries = source.iter()?.peekable();
     while !is_cancelled() {
         let write = copy.begin_write()?;
-        let (mut table, mut bytes) = (write.open_table(definition)?, 0);
+        let mut table = write.open_table(definition)?;
+        let mut bytes = 0;
         while bytes < CHUNK_BYTES
             && let Some((key, value)) = entries.next().transpose()?
         {

@@ -61,7 +61,9 @@ pub async fn run_copy(
     let filter = |read: &ConsumerRecord| options.filter.matches(&to_display_record(read));
     let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
         if options.filter.is_match_all() { None } else { Some(&filter) };
-    let (mut bytes, mut started_at, mut leaving) = (TXN_BYTES_INITIAL, Instant::now(), None);
+    let mut bytes = TXN_BYTES_INITIAL;
+    let mut started_at = Instant::now();
+    let mut leaving = None;
     let mut oversized = None;
     loop {
         let is_busy = target.client.has_transaction();
@@ -121,7 +123,8 @@ pub async fn run_copy(
 fn describe_oversized_batch(batches: &BTreeMap<TopicPartition, Vec<Batch>>, copier: &TopicCopier) -> Option<String> {
     copier.partition_copies().find_map(|(from, copy)| {
         let size = batches.get(&copy.to)?.iter().map(Batch::size).max().filter(|size| *size > copy.bytes_max)?;
-        let (topic, limit) = (&copy.to.topic, copy.bytes_max);
+        let topic = &copy.to.topic;
+        let limit = copy.bytes_max;
         Some(format!(
             "{}: a record of {from} needs {size} bytes, and the target's {topic} takes {limit} at most: raise its max.message.bytes",
             ErrorCode::MessageTooLarge
@@ -160,7 +163,8 @@ fn advance_transaction(
     if let Some(at) = producer.written_base_offsets() {
         let (positions, metadata) = copier.on_batches_written(&at);
         producer.set_commit_metadata(metadata);
-        let (group, MemberIdAndGeneration { member_id, generation }) = (group.to_owned(), lock.member_generation());
+        let group = group.to_owned();
+        let MemberIdAndGeneration { member_id, generation } = lock.member_generation();
         producer.set_offsets_to_commit(TxnGroupOffsets { group, member_id, instance_id: None, generation, positions });
     }
     match producer.take_outcome() {

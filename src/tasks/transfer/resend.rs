@@ -123,7 +123,8 @@ pub async fn run_resend(
     let mut target =
         TcpClientDriver::from_config(new_transfer_producer(&config.transactional_id), config.connection.clone());
     let mut resender = DeadLetterResender::new(config, partitions, std::mem::take(stats));
-    let (mut started_at, mut leaving) = (Instant::now(), None);
+    let mut started_at = Instant::now();
+    let mut leaving = None;
     let mut largest: LargestRecord = None;
     let end = loop {
         let is_busy = target.client.has_transaction();
@@ -186,7 +187,9 @@ impl<'a> DeadLetterResender<'a> {
     ) -> DeadLetterResender<'a> {
         let checked_to =
             partitions.iter().map(|(at, partition_state)| (at.clone(), partition_state.done.before)).collect();
-        let (waiting, in_flight, uncommitted) = (VecDeque::new(), Vec::new(), BTreeMap::new());
+        let waiting = VecDeque::new();
+        let in_flight = Vec::new();
+        let uncommitted = BTreeMap::new();
         DeadLetterResender { config, partitions, checked_to, waiting, in_flight, uncommitted, stats, round_robin: 0 }
     }
 
@@ -206,7 +209,8 @@ impl<'a> DeadLetterResender<'a> {
         &mut self,
         membership: &MemberIdAndGeneration,
     ) -> Result<Option<(TransactionRecordsAndOffsets, CommitMetadata)>, String> {
-        let (mut records, mut bytes) = (Vec::new(), 0);
+        let mut records = Vec::new();
+        let mut bytes = 0;
         self.uncommitted = BTreeMap::new();
         let left = usize::try_from(self.config.max_records - self.stats.sent).unwrap_or(usize::MAX);
         while records.len() < left.min(TXN_RECORDS_MAX) && bytes < TXN_BYTES_MAX {
@@ -251,7 +255,8 @@ impl<'a> DeadLetterResender<'a> {
 
     /// What to send for a dead letter, if it is wanted and was not sent before.
     fn record_to_resend(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
-        let (at, offset) = (&read.partition, read.record.offset);
+        let at = &read.partition;
+        let offset = read.record.offset;
         let partition_state = self
             .uncommitted
             .get(at)

@@ -52,7 +52,8 @@ pub(super) fn with_pause(headline: StatusHeadline, view: &ClusterView) -> Status
     let Some(pause) = view.health.diagnoses.iter().find(|one| one.cause == DiagnosisCause::Paused) else {
         return headline;
     };
-    let (symptom, key) = (waiting_span(format!("{} ", pause.symptom)), key_hint_span("Space resumes."));
+    let symptom = waiting_span(format!("{} ", pause.symptom));
+    let key = key_hint_span("Space resumes.");
     let short = vec![symptom.clone(), key.clone()];
     if headline.level == HeadlineSeverity::Good {
         let long = vec![strong_span(format!("{} ", pause.summary)), symptom, key];
@@ -105,7 +106,8 @@ pub(super) fn group_lag_headline(lagging: &GroupLagDiagnosis) -> StatusHeadline 
     let behind = lagging.behind_ms.filter(|ms| *ms > 0);
     let behind = behind.map_or_else(|| format!("{} records", format_count(lagging.lag)), format_duration);
     let subject = waiting_span(format!("{} is {behind} behind", lagging.group));
-    let (label, doubt) = (diagnosis.cause.label(), if diagnosis.is_certain { "." } else { "?" });
+    let label = diagnosis.cause.label();
+    let doubt = if diagnosis.is_certain { "." } else { "?" };
     let short = vec![subject.clone(), plain_span(format!(": {label}{doubt}"))];
     let medium = vec![subject, plain_span(format!(". {}", diagnosis.summary))];
     let long = vec![waiting_span(&diagnosis.symptom), plain_span(format!(" {}", diagnosis.summary))];

@@ -16,7 +16,9 @@ fn format_lost_offsets(loss: &DiskRecordLossView) -> String {
 
 /// No replica has them.
 pub(super) fn permanent_loss_headline(loss: &DiskRecordLossView) -> StatusHeadline {
-    let (broker, name, offsets) = (loss.broker, &loss.name, format_lost_offsets(loss));
+    let broker = loss.broker;
+    let name = &loss.name;
+    let offsets = format_lost_offsets(loss);
     let (lacks, chip) = if loss.is_certain { ("lacks", "RECORDS LOST") } else { ("may lack", "DISK DAMAGED") };
     new_headline(
         chip,
@@ -37,7 +39,8 @@ pub(super) fn permanent_loss_headline(loss: &DiskRecordLossView) -> StatusHeadli
 
 /// A replica has them.
 pub(super) fn repairable_loss_headline(loss: &DiskRecordLossView) -> StatusHeadline {
-    let (broker, name) = (strong_span(loss.broker.to_string()), &loss.name);
+    let broker = strong_span(loss.broker.to_string());
+    let name = &loss.name;
     let fetches = |text: String| vec![broker.clone(), waiting_span(" fetches again"), plain_span(text)];
     new_headline(
         "DISK DAMAGED",

@@ -490,7 +490,8 @@ fn reassignment_headline(view: &ClusterView) -> StatusHeadline {
     let totals = view.user_totals();
 
     let reassignments = pluralize(u64::from(totals.moving), "reassignment");
-    let (copied, total) = (totals.moving_copied, totals.moving_bytes);
+    let copied = totals.moving_copied;
+    let total = totals.moving_bytes;
     let subject = || strong_span(format!("{reassignments} in progress"));
     if total == 0 {
         let sentence = vec![subject(), plain_span(".")];

@@ -48,7 +48,8 @@ fn healthy_view() -> ClusterView {
 }
 
 fn worst(severity: PartitionSeverity, broker: i32) -> UnhealthyPartition {
-    let (name, waits_for) = (PartitionName::new("payments", 2), Some(BrokerId(broker)));
+    let name = PartitionName::new("payments", 2);
+    let waits_for = Some(BrokerId(broker));
     let candidates = kafkarium_view::LeaderCandidates { eligible: vec![BrokerId(broker)], ..Default::default() };
     UnhealthyPartition { name, severity, since_ms: 3_597_900, waits_for, candidates }
 }
@@ -97,7 +98,8 @@ fn quorum_cases() -> Vec<(&'static str, ClusterView)> {
     let contested =
         |contest| HealthSummary { no_controller_since_ms, election: Some(contest), ..HealthSummary::default() };
     let with = |contest| ClusterView { health: contested(contest), ..healthy_view() };
-    let (cut_off, next) = (Some((BrokerId(1), Some(3_600_620))), Some((BrokerId(3), 3_600_620)));
+    let cut_off = Some((BrokerId(1), Some(3_600_620)));
+    let next = Some((BrokerId(3), 3_600_620));
     let standing = || vec![(BrokerId(3), 1, true)];
     let split = Some(vec![(BrokerId(2), 1), (BrokerId(3), 1)]);
     let mut after_a_cut = quorum(QuorumReachability::Minority, 3_599_900);
@@ -128,7 +130,8 @@ fn quorum_cases() -> Vec<(&'static str, ClusterView)> {
 }
 
 fn stuck() -> StuckGroup {
-    let (name, partition) = ("orders-app".into(), PartitionName::new("payments", 2));
+    let name = "orders-app".into();
+    let partition = PartitionName::new("payments", 2);
     StuckGroup { name, partition, partitions: 5, stalled_ms: 42_100, behind: 1_214 }
 }
 

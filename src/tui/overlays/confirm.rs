@@ -159,7 +159,8 @@ impl ConfirmDialog {
         }
         let height = u16::try_from(rows.len()).unwrap_or(u16::MAX).saturating_add(9);
         let inside = draw_dialog_frame(pen, area, width, height, ColorRole::Dead, &self.title, &[]);
-        let (x, mut y) = (inside.x + 1, inside.y);
+        let x = inside.x + 1;
+        let mut y = inside.y;
         let last = inside.bottom().saturating_sub(4);
         for (index, (label, text)) in rows.iter().enumerate() {
             y += u16::from(index == text_rows);

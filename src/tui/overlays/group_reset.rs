@@ -61,7 +61,8 @@ impl GroupResetForm {
     }
 
     fn command_line(&self, execute: bool) -> Option<String> {
-        let (topic, to) = (self.fields[0].value().to_owned(), self.fields[1].value().parse().ok()?);
+        let topic = self.fields[0].value().to_owned();
+        let to = self.fields[1].value().parse().ok()?;
         let name = self.group.clone();
         (!topic.is_empty()).then(|| Command::Group(GroupCommand::Reset { name, topic, to, execute }).to_string())
     }
@@ -149,10 +150,12 @@ impl GroupResetForm {
         let theme = *pen.theme;
         let is_ready = matches!(self.current_preview(), Some(Ok(_)));
         let keys = [("↵", if is_ready { "reset" } else { "preview again" }), ("Tab", "next field"), ("Esc", "close")];
-        let (cells, title) = (76.min(area.width.saturating_sub(2)), format!("Reset {}", self.group));
+        let cells = 76.min(area.width.saturating_sub(2));
+        let title = format!("Reset {}", self.group);
         let inside = draw_dialog_frame(pen, area, cells, 18.min(area.height), ColorRole::Focus, &title, &keys);
         for (index, y) in (0..self.fields.len()).zip(inside.y..inside.bottom()) {
-            let (row, validation) = (Rect { y, height: 1, ..inside }, self.validate_field(index));
+            let row = Rect { y, height: 1, ..inside };
+            let validation = self.validate_field(index);
             self.fields[index].draw(
                 pen,
                 row,

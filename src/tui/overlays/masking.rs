@@ -26,7 +26,9 @@ pub(super) fn mask_secrets(line: &str) -> String {
 /// The words of a line, with the values of secret settings hidden. Quoted blanks do not end a word.
 fn mask_secret_settings(line: &str) -> String {
     let mut masked = String::with_capacity(line.len());
-    let (mut word, mut quote, mut is_hidden) = (String::new(), None, false);
+    let mut word = String::new();
+    let mut quote = None;
+    let mut is_hidden = false;
     for letter in line.chars() {
         if quote.is_none() && letter.is_whitespace() {
             is_hidden = false;

@@ -129,7 +129,8 @@ pub(crate) fn draw_dialog_frame(
     keys: &[(&str, &str)],
 ) -> Rect {
     let theme = pen.theme;
-    let (width, height) = (width.min(area.width), height.min(area.height));
+    let width = width.min(area.width);
+    let height = height.min(area.height);
     let rect = Rect { x: area.x + (area.width - width) / 2, y: area.y + (area.height - height) / 2, width, height };
     pen.clear(rect, ThemeBackgroundRole::Raised);
     let inside = pen.draw_border(rect, theme.fg(role), false, &[styled(title, theme.bold(role))], &[]);

@@ -51,7 +51,9 @@ impl PlainModeReporter {
     pub fn report_summary(&mut self, view: &ClusterView) -> Vec<String> {
         let headline = headline::cluster_headline(view);
         self.last_event = Some(newest_event_id(view));
-        (self.at_ms, self.clock, self.chip) = (view.at_ms, view.clock, headline.chip);
+        self.at_ms = view.at_ms;
+        self.clock = view.clock;
+        self.chip = headline.chip;
         self.ledger_counts = view.ledger.as_ref().map(ledger_counts);
         let mut lines = sentences::describe_name_and_addresses(view);
         lines.extend(sentences::describe_status(view));
@@ -120,7 +122,8 @@ impl PlainModeReporter {
         for event in &new {
             of_kind.entry(event.kind).or_default().push(event);
         }
-        let (mut one_by_one, mut counts) = (Vec::new(), Vec::new());
+        let mut one_by_one = Vec::new();
+        let mut counts = Vec::new();
         for (kind, mut same_kind) in of_kind {
             if same_kind.len() > SAME_KIND_MAX {
                 let last_ms = same_kind.iter().map(|event| event.at_ms).max().unwrap_or(view.at_ms);

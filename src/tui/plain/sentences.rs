@@ -119,7 +119,8 @@ pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
     if node.is_dedicated_controller {
         return line + ".";
     }
-    let (leads, of) = (format_count(u64::from(card.leaders)), pluralize(u64::from(card.replicas), "replica"));
+    let leads = format_count(u64::from(card.leaders));
+    let of = pluralize(u64::from(card.replicas), "replica");
     let _ = write!(line, ", leads {leads} of its {of}.");
     line
 }

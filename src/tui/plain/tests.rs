@@ -58,7 +58,9 @@ fn the_line_rate_is_bounded_and_omitted_lines_are_counted() {
         TimelineEventKind::LeaderElected,
         TimelineEventKind::IsrShrunk,
     ];
-    let (mut lines, mut reported, mut happened) = (Vec::new(), 0, 0);
+    let mut lines = Vec::new();
+    let mut reported = 0;
+    let mut happened = 0;
     for poll in 1..=40_u64 {
         let events: Vec<_> = (0..).zip(kinds).map(|(index, kind)| (poll * 10 + index, kind, "something")).collect();
         happened += events.len() as u64;

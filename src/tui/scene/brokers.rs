@@ -94,8 +94,10 @@ fn is_catching_up(input: &SceneInput<'_>, partition: &PartitionDetailView, card:
 }
 
 fn add_frame(scene: &mut Scene, input: &SceneInput<'_>, card: &BrokerCard, area: Rect) {
-    let (is_dead, is_selected) = (card.state.is_dead(), input.options.selected_broker == Some(card.id));
-    let (has_box, is_wide) = (input.geometry.has_boxes, area.width >= WIDE_BROKER);
+    let is_dead = card.state.is_dead();
+    let is_selected = input.options.selected_broker == Some(card.id);
+    let has_box = input.geometry.has_boxes;
+    let is_wide = area.width >= WIDE_BROKER;
     let (glyph, word, role) = describe_broker(input, card);
     let border = if is_dead { ColorRole::Line } else { ColorRole::Dim };
     let border = if is_selected { ColorRole::Focus } else { border };
@@ -183,11 +185,13 @@ impl OffsetAxis {
         let pitch = 2 + if input.has_layer(SceneLayer::Offsets) { width(&end.to_string()) } else { 0 };
         let value_pitch = value_pitch(input, partition, end - start, columns);
         let pitch = value_pitch.unwrap_or(pitch);
-        let (count, records_per_cell) = (((columns.records.width + 1) / pitch).max(1), columns.records_per_cell);
+        let count = ((columns.records.width + 1) / pitch).max(1);
+        let records_per_cell = columns.records_per_cell;
         // A long diverged log does not push the leader's records out of view.
         let end = end.min(partition.log_end().unwrap_or(end) + i64::from(count / 2) * records_per_cell);
         // The row moves by a third at a time: if it moved by one cell, a full row would never change.
-        let (first, step) = (start / records_per_cell, i64::from(count / 3).max(1));
+        let first = start / records_per_cell;
+        let step = i64::from(count / 3).max(1);
         let excess = ((end + records_per_cell - 1) / records_per_cell - first - i64::from(count)).max(0);
         let first = (first + (excess + step - 1) / step * step) * records_per_cell;
         OffsetAxis { first, records_per_cell, count, pitch, has_values: value_pitch.is_some() }
@@ -298,7 +302,8 @@ fn add_records(
     let has_watermark = input.has_layer(SceneLayer::HighWatermark) && partition.leader == Some(replica.broker);
     for index in 0..=axis.count {
         let first = axis.first + i64::from(index) * axis.records_per_cell;
-        let (cell, at) = (first..first + axis.records_per_cell, Position::new(row.x + index * axis.pitch, row.y));
+        let cell = first..first + axis.records_per_cell;
+        let at = Position::new(row.x + index * axis.pitch, row.y);
         if has_watermark && partition.high_watermark.is_some_and(|offset| cell.contains(&offset)) {
             scene.add_symbol(Position { x: at.x - 1, ..at }, SceneSymbol::HighWatermark, ColorRole::Text);
         }

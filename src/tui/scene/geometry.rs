@@ -103,9 +103,11 @@ impl<'a> SceneGeometry<'a> {
         legend += if width < ROOMY_WIDTH || !options.layers.is_empty() { take(1) + take(1) } else { 0 };
         quorum_rows += if quorum_rows > 0 && density.has_boxes { 2 * take(2) } else { 0 };
         let client_rows = if is_vertical { 1 + 2 * take(4) } else { 0 };
-        let (above_legend, gap) = (take(1), take(brokers.saturating_sub(1)));
+        let above_legend = take(1);
+        let gap = take(brokers.saturating_sub(1));
         legend += take(1);
-        let (above_brokers, padding) = (take(1), if density.has_boxes { 2 * take(2 * brokers) } else { 0 });
+        let above_brokers = take(1);
+        let padding = if density.has_boxes { 2 * take(2 * brokers) } else { 0 };
         let area = Rect { y: area.y + spare / 3, height: area.height - spare, ..area };
         let top = area.y + sentence + above_brokers;
         let body = Rect { y: top, height: area.bottom() - legend - above_legend - quorum_rows - top, ..area };
@@ -131,7 +133,8 @@ impl<'a> SceneGeometry<'a> {
         if is_vertical {
             let (left, right) = VERTICAL_LANES;
             let row = Rect::new(body.x + left, top, width - left - right, client_rows);
-            (geometry.producers, geometry.consumers) = (row, Rect { y: body.bottom() - client_rows, ..row });
+            geometry.producers = row;
+            geometry.consumers = Rect { y: body.bottom() - client_rows, ..row };
             let first = Rect { y: row.bottom(), height: broker_height, ..row };
             geometry.stack_brokers(&cards, first, gap, density.rack_frames > 0);
             return geometry;
@@ -146,7 +149,8 @@ impl<'a> SceneGeometry<'a> {
     /// Places the brokers one below the other. `next` is the place of the first.
     fn stack_brokers(&mut self, cards: &[&'a BrokerCard], mut next: Rect, gap: u16, has_rack_frames: bool) {
         for rack in cards.chunk_by(|one, next| one.rack == next.rack) {
-            let (first, top): (&'a BrokerCard, u16) = (rack[0], next.y);
+            let first: &'a BrokerCard = rack[0];
+            let top: u16 = next.y;
             let name = first.rack.as_deref().filter(|_| has_rack_frames);
             next.y += u16::from(name.is_some());
             for &card in rack {

@@ -29,7 +29,9 @@ impl SceneSymbol {
 /// The entries, the most important first.
 fn entries(scene: &Scene, input: &SceneInput<'_>, records_per_cell: i64) -> Vec<(Option<SceneSymbol>, String)> {
     use SceneSymbol::{Committed, Cross, Diverged, HighWatermark, Leader, Message, Missing, Uncommitted};
-    let (view, geometry, selected) = (input.view, &input.geometry, &input.options.partition);
+    let view = input.view;
+    let geometry = &input.geometry;
+    let selected = &input.options.partition;
     let is_in_log = |wanted: SceneSymbol| {
         let is_it =
             |shape: &SceneShape| matches!(shape, SceneShape::Symbol { symbol, log: Some(_), .. } if *symbol == wanted);
@@ -46,7 +48,8 @@ fn entries(scene: &Scene, input: &SceneInput<'_>, records_per_cell: i64) -> Vec<
     let hidden = view.brokers.len() - geometry.brokers.len();
     let hidden_text = format!("{} not shown", pluralize(hidden as u64, "broker"));
     let parts = format!("the topic has {} partitions", input.topic.partition_count);
-    let (controller, has_messages) = (format!("{} controller: picks leaders", glyphs::CONTROLLER), view.wire.is_some());
+    let controller = format!("{} controller: picks leaders", glyphs::CONTROLLER);
+    let has_messages = view.wire.is_some();
     let all: [(bool, Option<SceneSymbol>, &str); 17] = [
         (true, Some(Committed), &format!("{records}{place}")),
         (is_in_log(Diverged), Some(Diverged), "will be deleted"),

@@ -44,7 +44,8 @@ pub(super) fn route(
     partition: &PartitionDetailView,
     message: &NetworkMessageRow,
 ) -> Option<(BrokerId, BrokerId, RecordTrafficKind)> {
-    let (traffic, name) = (message.traffic.as_ref()?, &partition.name);
+    let traffic = message.traffic.as_ref()?;
+    let name = &partition.name;
     if matches!(&message.to, CapturedMessageEndpoint::Client(client) if is_audit_reader(client)) {
         return None;
     }
@@ -219,7 +220,8 @@ fn links_of<'a>(
         }
         SceneLink { partition, from, to, cells }
     };
-    let (left, right) = (of_leader.x, of_leader.right());
+    let left = of_leader.x;
+    let right = of_leader.right();
     let (source_x, sink_turn_x, sink_x) = match input.geometry.is_vertical {
         true => (source.x - 1, right + 4, sink.right()),
         false => (source.right(), sink.x - 2, sink.x - 1),

@@ -184,7 +184,9 @@ fn describe_stall(_: &SceneInput<'_>, partition: &PartitionDetailView) -> Option
 
 fn describe_follower(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
     let replica = partition.replicas.iter().find(|one| !one.in_isr || !input.is_responsive(one.broker))?;
-    let (broker, leader, missing) = (replica.broker, partition.leader?, pluralize(replica.behind, "record"));
+    let broker = replica.broker;
+    let leader = partition.leader?;
+    let missing = pluralize(replica.behind, "record");
     Some(match (describe_absence(input, broker), replica.behind) {
         (Some(absence), 0) => format!("Broker {broker} {absence}, and broker {leader} leads without it."),
         (Some(absence), _) => format!("Broker {broker} {absence} and lacks {missing}, while broker {leader} leads."),

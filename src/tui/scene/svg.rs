@@ -45,7 +45,8 @@ impl Scene {
         let share = |cells: i32, margin: i32, all: u16, size: i32| {
             1_000 * (cells * size + margin) / (i32::from(all) * size + 2 * MARGIN)
         };
-        let (left, top) = (i32::from(cells.x) - i32::from(self.area.x), i32::from(cells.y) - i32::from(self.area.y));
+        let left = i32::from(cells.x) - i32::from(self.area.x);
+        let top = i32::from(cells.y) - i32::from(self.area.y);
         [
             share(left, MARGIN, self.area.width, CELL_SIZE.0),
             share(top, MARGIN, self.area.height, CELL_SIZE.1),
@@ -57,7 +58,8 @@ impl Scene {
     /// The scene as an `svg` element, in the colours of a theme.
     pub fn to_svg(&self, theme: &Theme) -> String {
         let canvas = color_to_hex(theme.bg(ThemeBackgroundRole::Canvas).bg.unwrap_or_default(), true);
-        let (x, y) = (i32::from(self.area.x) * CELL_SIZE.0 - MARGIN, i32::from(self.area.y) * CELL_SIZE.1 - MARGIN);
+        let x = i32::from(self.area.x) * CELL_SIZE.0 - MARGIN;
+        let y = i32::from(self.area.y) * CELL_SIZE.1 - MARGIN;
         let wide = i32::from(self.area.width) * CELL_SIZE.0 + 2 * MARGIN;
         let high = i32::from(self.area.height) * CELL_SIZE.1 + 2 * MARGIN;
         let shapes: Vec<String> = self.shapes.iter().map(|shape| shape_to_svg(shape, theme, &canvas)).collect();
@@ -96,7 +98,8 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
             format!("<polyline points=\"{points}\" fill=\"none\" {}/>", stroke(*role, *is_dashed))
         }
         SceneShape::Text { at, text, role, is_bold } => {
-            let ((x, y), shown) = (centre(*at), text.trim());
+            let (x, y) = centre(*at);
+            let shown = text.trim();
             let left = x - CELL_SIZE.0 / 2;
             // It covers the border that it stands on.
             let ground = rect((left, y - 7), i32::from(width(text)) * CELL_SIZE.0, 14, &format!("fill=\"{canvas}\""));
@@ -112,12 +115,14 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
             )
         }
         SceneShape::Symbol { at, symbol, role, .. } => {
-            let ((x, y), (outline, is_filled)) = (centre(*at), symbol.outline());
+            let (x, y) = centre(*at);
+            let (outline, is_filled) = symbol.outline();
             let fill = if is_filled { color(*role) } else { canvas.to_owned() };
             format!("<path d=\"M{x} {y}{outline}\" fill=\"{fill}\" {}/>", stroke(*role, false))
         }
         SceneShape::Timer { area, elapsed_permille } => {
-            let ((x, y), wide) = (centre(area.as_position()), i32::from(area.width - 1) * CELL_SIZE.0);
+            let (x, y) = centre(area.as_position());
+            let wide = i32::from(area.width - 1) * CELL_SIZE.0;
             let done = wide * i32::from(*elapsed_permille) / 1_000;
             rect((x, y - 5), wide, 10, &format!("fill=\"{canvas}\" {}", stroke(ColorRole::Lag, false)))
                 + &rect((x, y - 5), done, 10, &format!("fill=\"{}\"", color(ColorRole::Lag)))

@@ -156,8 +156,8 @@ fn install_panic_hook() {
         std::panic::set_hook(Box::new(move |info| {
             let ours = *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner);
             if ACTIVE.load(Ordering::SeqCst) && (is_expected() || ours != Some(std::thread::current().id())) {
-                let (mut others, message) =
-                    (OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner), info.to_string());
+                let mut others = OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner);
+                let message = info.to_string();
                 // A simulated cluster may fail the same assertion for every view.
                 if !others.contains(&message) {
                     others.push(message);
@@ -261,7 +261,9 @@ fn parse_is_light_background(response: &[u8]) -> Option<bool> {
         let digits = channel.get(..2).unwrap_or(channel);
         u32::from_str_radix(digits, 16).ok()
     });
-    let (red, green, blue) = (channels.next()??, channels.next()??, channels.next()??);
+    let red = channels.next()??;
+    let green = channels.next()??;
+    let blue = channels.next()??;
     Some(2_126 * red + 7_152 * green + 722 * blue > 10_000 * 128)
 }
 

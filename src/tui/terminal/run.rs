@@ -535,7 +535,8 @@ struct LateOscReplyFilter {
 impl LateOscReplyFilter {
     /// Whether a key is a part of such a response.
     fn consumes_key(&mut self, key: &KeyEvent) -> bool {
-        let (alt, control) = (key.modifiers.contains(KeyModifiers::ALT), key.modifiers.contains(KeyModifiers::CONTROL));
+        let alt = key.modifiers.contains(KeyModifiers::ALT);
+        let control = key.modifiers.contains(KeyModifiers::CONTROL);
         match (self.response.take(), key.code) {
             (_, KeyCode::Char(']')) if alt => self.response = Some("]".to_owned()),
             (Some(response), KeyCode::Char('g' | '\\')) if alt || control => {

@@ -187,7 +187,8 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         let summary = self.reporter.report_summary(&view);
         self.out.print_lines(&summary)?;
         self.print_incident(&view)?;
-        let (mut had_lines, mut has_ended) = (false, false);
+        let mut had_lines = false;
+        let mut has_ended = false;
         while !is_ending.load(Ordering::Acquire) && !self.has_quit {
             if self.pending_command.is_some() || self.is_checking_repair || has_ended {
                 self.backend.await_reply(POLL_INTERVAL);

@@ -40,7 +40,8 @@ pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
 
 /// Whether both the Cluster and the Topics screen have selected a topic.
 fn is_topic_selected(model: &Model, topic: &Arc<str>) -> bool {
-    let (partitions, topics) = (&model.cluster.list, &model.topics.list);
+    let partitions = &model.cluster.list;
+    let topics = &model.topics.list;
     !partitions.is_item_pending
         && !topics.is_item_pending
         && partitions.selected.as_ref().is_some_and(|name| name.topic == *topic)

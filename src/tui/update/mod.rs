@@ -138,8 +138,10 @@ fn on_cluster_switched(model: &mut Model) {
         (screen.spec().on_cluster_change)(model);
     }
     model.toasts.clear();
-    (model.pending_confirm, model.pending_change) = (None, None);
-    (model.last_event, model.past) = (None, None);
+    model.pending_confirm = None;
+    model.pending_change = None;
+    model.last_event = None;
+    model.past = None;
     model.marks.clear();
     model.rewound_from.clear();
 }
@@ -213,7 +215,8 @@ fn apply_dialog_response(model: &mut Model, outcome: DialogResponse) -> Vec<Cmd>
 
 /// Runs the action of a key on the open screen. The name is that of the tables.
 pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
-    let (screen, spec) = (model.screen, model.screen_spec());
+    let screen = model.screen;
+    let spec = model.screen_spec();
     let cmds = match (keymap::list_move_for_key(name), keymap::find_binding(spec, name)) {
         (Some(to), _) => (spec.on_move)(model, to),
         (None, Some(row)) => run_binding(model, row),
@@ -221,7 +224,8 @@ pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
     };
     if model.screen != screen {
         // An effect belongs to the keys of the other screen.
-        (model.pending_confirm, model.pending_change) = (None, None);
+        model.pending_confirm = None;
+        model.pending_change = None;
     }
     cmds
 }

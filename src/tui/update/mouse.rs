@@ -54,7 +54,8 @@ fn on_wheel(model: &mut Model, wheel: MouseWheel) -> Vec<Cmd> {
 }
 
 fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
-    let (now, (x, y)) = (model.now_ms, at);
+    let now = model.now_ms;
+    let (x, y) = at;
     let again =
         |&(at, column, row): &(u64, u16, u16)| column == x && row == y && now.saturating_sub(at) < DOUBLE_CLICK_MS;
     let is_double = model.last_click.as_ref().is_some_and(again);

@@ -193,7 +193,8 @@ pub(super) fn drop_cmds_in_past(model: &mut Model, cmds: &mut Vec<Cmd>) {
         reject_change_in_past(model);
     }
     cmds.retain(|cmd| !matches!(cmd, Cmd::RequestForecast(_)));
-    (model.pending_confirm, model.pending_change) = (None, None);
+    model.pending_confirm = None;
+    model.pending_change = None;
 }
 
 /// Reports that the past cannot be changed.
@@ -228,7 +229,8 @@ pub(crate) fn seek_to(model: &mut Model, at_ms: u64) {
     let window_ms = model.cluster.window_ms;
     let end_ms = if at_ms + window_ms <= end_ms { at_ms + window_ms / 2 } else { end_ms };
     model.past = Some(PlaybackPosition { at_ms, end_ms, played_at_ms: None });
-    (model.pending_confirm, model.pending_change) = (None, None);
+    model.pending_confirm = None;
+    model.pending_change = None;
 }
 
 fn seek_forward_to(model: &mut Model, at_ms: Option<u64>) {

@@ -73,7 +73,9 @@ fn truncate_rack(rack: &str, cells: u16) -> String {
 fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerCard) -> u16 {
     let (leaders, replicas) = user_partition_counts(view, card);
     let theme = pen.theme;
-    let (x, end, mut y) = (inside.x, inside.right(), inside.y);
+    let x = inside.x;
+    let end = inside.right();
+    let mut y = inside.y;
     let long = inside.width >= 17;
     let suffix = if long { " leads" } else { "" };
     let leads = [
@@ -114,7 +116,8 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
 /// The last row: the disk usage, or the first fault.
 fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard) {
     let theme = pen.theme;
-    let (end, y) = (row.right(), row.y);
+    let end = row.right();
+    let y = row.y;
     let x = pen.draw_text(row.x, y, 5, "disk ", theme.fg(ColorRole::Dim));
     let chips: Vec<String> =
         card.faults.iter().map(|chip| format!("{} {}", mark::fault_indicator(chip.kind).glyph, chip.text)).collect();
@@ -146,7 +149,9 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
     let theme = pen.theme;
     let mark = mark::broker_indicator(card);
     let ago = format_duration(view.at_ms.saturating_sub(card.since_ms));
-    let (x, mut y, cells) = (inside.x, inside.y, inside.width);
+    let x = inside.x;
+    let mut y = inside.y;
+    let cells = inside.width;
     let chip = format!(" {} ", mark.label.to_uppercase());
     let was_never_up = was_never_up(view, card);
     let since = if was_never_up { String::new() } else { format!(" {ago}") };
@@ -210,8 +215,10 @@ fn user_partition_counts(view: &ClusterView, card: &BrokerCard) -> (u32, u32) {
 /// `● broker 1`, or `● 1` in fewer `cells`. Brackets around it show the selection without colours.
 fn styled_name(theme: &Theme, card: &BrokerCard, cells: u16, is_selected: bool) -> StyledText<'static> {
     let mark = mark::broker_indicator(card);
-    let (long, short) = (format!("{} broker {}", mark.glyph, card.id), format!("{} {}", mark.glyph, card.id));
-    let (name, style) = (longest_fitting(&[&long, &short], cells), theme.bold(mark.role));
+    let long = format!("{} broker {}", mark.glyph, card.id);
+    let short = format!("{} {}", mark.glyph, card.id);
+    let name = longest_fitting(&[&long, &short], cells);
+    let style = theme.bold(mark.role);
     if is_selected {
         styled(format!("[{name}]"), style.add_modifier(Modifier::REVERSED))
     } else {
@@ -221,7 +228,8 @@ fn styled_name(theme: &Theme, card: &BrokerCard, cells: u16, is_selected: bool) 
 
 /// The first of two rows: name, and state or role. The bracket of a selected broker stands before `row`.
 pub(crate) fn draw_title(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard, is_selected: bool) {
-    let (theme, mark) = (pen.theme, mark::broker_indicator(card));
+    let theme = pen.theme;
+    let mark = mark::broker_indicator(card);
     let name = styled_name(theme, card, row.width.saturating_sub(3), is_selected);
     let mut x =
         pen.draw_styled(row.x - u16::from(is_selected), row.y, row.width + 2, &[name]) + 1 + u16::from(!is_selected);
@@ -242,7 +250,8 @@ pub(crate) fn draw_title(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card:
 
 /// The second of two rows: the key that brings a broker back, its first fault, or its load.
 pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard) {
-    let (theme, dim) = (pen.theme, pen.theme.fg(ColorRole::Dim));
+    let theme = pen.theme;
+    let dim = pen.theme.fg(ColorRole::Dim);
     if !card.state.is_responsive() {
         if !view.host.can.faults {
             pen.draw_text(row.x, row.y, row.width, mark::broker_indicator(card).label, dim);
@@ -255,7 +264,8 @@ pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card
         return;
     }
     let count = format_count(user_partition_counts(view, card).0.into());
-    let (long, short) = (format!("leads {count}"), format!("{} {count}", glyphs::LEADER));
+    let long = format!("leads {count}");
+    let short = format!("{} {count}", glyphs::LEADER);
     let x = pen.draw_text(row.x, row.y, row.width, longest_fitting(&[&long, &short], row.width), dim) + 1;
     let rate = card.bytes_in_per_s.map_or_else(|| format!("{} rec", format_lag(card.records_in_per_s)), format_bytes);
     sparkline::draw(pen, x, row.y, row.right().saturating_sub(x + 11), &card.in_history, theme.fg(ColorRole::SyncLow));

@@ -93,7 +93,8 @@ fn render_line_chart(points: &[(f64, f64)], title: &str, width: u16, height: u16
         let least = points.iter().map(of).fold(f64::INFINITY, f64::min);
         [least, points.iter().map(of).fold(f64::NEG_INFINITY, f64::max)]
     };
-    let (across, mut up) = (ends(|point| point.0), ends(|point| point.1));
+    let across = ends(|point| point.0);
+    let mut up = ends(|point| point.1);
     // The scale starts at zero, and a constant line needs a height.
     up[0] = up[0].min(0.0);
     up[1] = if up[0] == up[1] { up[1] + 1.0 } else { up[1] };

@@ -24,7 +24,9 @@ impl KeyHintRow {
     /// Begins a screen's hint row.
     pub(crate) fn draw_global_keys(pen: &mut Pen<'_>, frame: ScreenLayout) -> KeyHintRow {
         let theme = pen.theme;
-        let (x, y, end) = (frame.area.x + 1, frame.hints, frame.area.right().saturating_sub(1));
+        let x = frame.area.x + 1;
+        let y = frame.hints;
+        let end = frame.area.right().saturating_sub(1);
         let tail = [
             styled(":", theme.bold(ColorRole::Focus)),
             styled(" command  ", theme.fg(ColorRole::Dim)),

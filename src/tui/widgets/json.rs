@@ -83,7 +83,8 @@ fn push_tokens(lines: &mut [StyledJsonLine], tokens: &[(ColorRole, String)]) {
 
 /// The end of the object or list that begins at `at`, if it is short enough for one line and not empty.
 fn find_inline_end(tokens: &[(ColorRole, String)], at: usize) -> Option<usize> {
-    let (mut depth, mut cells) = (0_usize, 0);
+    let mut depth = 0_usize;
+    let mut cells = 0;
     for (index, (_, token)) in tokens.iter().enumerate().skip(at) {
         cells += token.chars().count() + 1;
         match token.as_str() {

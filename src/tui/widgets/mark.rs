@@ -76,10 +76,8 @@ pub(crate) fn partition_health_indicator(severity: PartitionSeverity) -> StatusI
 
 /// `50 partitions, 31 under-replicated`: the text of a topic with a single row.
 pub(crate) fn format_collapsed_topic(folded: CollapsedPartitions) -> String {
-    let (short, all) = (
-        partition_health_indicator(PartitionSeverity::MissingCopy).label,
-        partition_health_indicator(PartitionSeverity::Healthy).label,
-    );
+    let short = partition_health_indicator(PartitionSeverity::MissingCopy).label;
+    let all = partition_health_indicator(PartitionSeverity::Healthy).label;
     let how = if folded.under_replicated == 0 {
         all.to_owned()
     } else {

@@ -34,7 +34,8 @@ fn append(row: &mut StyledLine, text: &str, style: Style) {
 /// `pieces` in rows of at most `cells` cells; a word that is too long is broken too.
 pub(crate) fn wrap(pieces: &[(Cow<'_, str>, Style)], cells: u16) -> Vec<StyledLine> {
     let cells = cells.max(1);
-    let (mut rows, mut used): (Vec<StyledLine>, u16) = (vec![StyledLine::new()], 0);
+    let mut rows: Vec<StyledLine> = vec![StyledLine::new()];
+    let mut used: u16 = 0;
     let mut space = None;
     let mut word = StyledWord::default();
     let mut put = |word: &mut StyledWord, space: &mut Option<Style>| {

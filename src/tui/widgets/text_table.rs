@@ -25,7 +25,8 @@ pub(crate) fn table_rows(
         let columns: Vec<Vec<StyledLine>> =
             record.iter().zip(&widths).map(|(cell, width)| wrap(cell, *width)).collect();
         let row = |index: usize| {
-            let (mut row, mut pending) = (StyledLine::new(), 0);
+            let mut row = StyledLine::new();
+            let mut pending = 0;
             for ((column, width), alignment) in columns.iter().zip(&widths).zip(alignments) {
                 let text = column.get(index).map_or(&[][..], Vec::as_slice);
                 let free = width.saturating_sub(styled_width(text));
@@ -62,7 +63,8 @@ pub(crate) fn table_rows(
 /// The width of each column; the widest ones shrink first. `None`: their longest words do not fit.
 fn column_widths(table: &[Vec<StyledLine>], columns: usize, cells: u16) -> Option<Vec<u16>> {
     let available = usize::from(cells).checked_sub(usize::from(GAP) * columns.saturating_sub(1))?;
-    let (mut widths, mut longest_words) = (vec![1; columns], vec![1; columns]);
+    let mut widths = vec![1; columns];
+    let mut longest_words = vec![1; columns];
     for (column, cell) in table.iter().flat_map(|record| record.iter().take(columns).enumerate()) {
         let text: String = cell.iter().map(|(text, _)| &**text).collect();
         widths[column] = styled_width(cell).min(cells).max(widths[column]);

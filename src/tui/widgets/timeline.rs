@@ -296,13 +296,15 @@ fn draw_event_text(
     });
     let Some((text, (from, to))) = place else { return };
     pen.draw_text(axis.x + from as u16, y, width(text), text, style);
-    let (from, to) = (from.saturating_sub(1), (to + 1).min(taken.len()));
+    let from = from.saturating_sub(1);
+    let to = (to + 1).min(taken.len());
     taken[from..to].fill(true);
 }
 
 fn draw_metrics(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, axis: TimeAxis) {
     let theme = pen.theme;
-    let (stalls_y, bytes_y) = (area.y + 3, area.y + 4);
+    let stalls_y = area.y + 3;
+    let bytes_y = area.y + 4;
     pen.draw_text(area.x + 1, stalls_y, 10, "Stalls", theme.fg(ColorRole::Dim));
     let stalls: Vec<u64> = view.timeline.stalls.iter().map(|&count| u64::from(count)).collect();
     let most = stalls.iter().copied().max().unwrap_or(0);

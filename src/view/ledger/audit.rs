@@ -114,7 +114,8 @@ mod tests {
 
     #[test]
     fn only_acknowledged_records_count_as_unread_or_deleted() {
-        let (mut audit, partition) = (RecordAudit::default(), TopicPartition::new("orders", 0));
+        let mut audit = RecordAudit::default();
+        let partition = TopicPartition::new("orders", 0);
         // Offset 3 is the marker of a transaction.
         [0, 1, 2, 4, 5, 6].into_iter().for_each(|offset| audit.on_acked(&partition, offset));
         [(0, false), (1, true), (5, false)]
@@ -128,7 +129,8 @@ mod tests {
 
     #[test]
     fn a_full_audit_stops_growing_and_reports_no_unread_record() {
-        let (mut audit, partition) = (RecordAudit::default(), TopicPartition::new("orders", 0));
+        let mut audit = RecordAudit::default();
+        let partition = TopicPartition::new("orders", 0);
         for number in 0..5_000 {
             audit.on_acked(&partition, 2 * number);
             audit.on_read("billing", &partition, 2 * number + 1, false);

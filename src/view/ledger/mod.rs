@@ -104,7 +104,8 @@ impl LedgerReport {
     /// The sum of two ledgers' reports.
     #[must_use]
     pub fn merge(mut self, other: LedgerReport) -> LedgerReport {
-        let (one, two) = (self.counts, other.counts);
+        let one = self.counts;
+        let two = other.counts;
         let counts = LedgerView {
             acked: one.acked + two.acked,
             readable: one.readable + two.readable,

@@ -99,7 +99,8 @@ mod tests {
 
     /// A ledger and a consumer at 0, with records 1 to 6 acknowledged at offsets 0 to 5 and the first four read.
     fn partly_read() -> (Ledger, LedgerConsumerPositionTracker) {
-        let (mut ledger, mut tracker) = (Ledger::default(), LedgerConsumerPositionTracker::default());
+        let mut ledger = Ledger::default();
+        let mut tracker = LedgerConsumerPositionTracker::default();
         ledger.start_workload(LOAD, Acks::Leader);
         tracker.update_position(&mut ledger, &partition(), None, -1);
         assert!(!tracker.has_at_least_positions(1));

@@ -65,7 +65,9 @@ mod tests {
 
     #[test]
     fn it_agrees_with_a_plain_set() {
-        let (mut rng, mut ranges, mut model) = (Prng::new(3), RangeSet::default(), BTreeSet::new());
+        let mut rng = Prng::new(3);
+        let mut ranges = RangeSet::default();
+        let mut model = BTreeSet::new();
         for _ in 0..20_000 {
             let number = rng.next_below(200);
             if rng.chance(1, 2) {

@@ -184,7 +184,8 @@ fn data_in_use_are_left_alone() {
 fn a_closed_pipe_is_no_error() {
     let home = home();
     for args in [&["completions", "bash"][..], &["sim", "--mutants"], &["sim", "--seed", "1", "--log"]] {
-        let (out, err) = (Stdio::piped(), Stdio::piped());
+        let out = Stdio::piped();
+        let err = Stdio::piped();
         let mut child = ChildProcess::spawn(kafkarium(home.path()).args(args).stdout(out).stderr(err));
         let mut first = [0_u8; 16];
         child.stdout.take().expect("piped").read_exact(&mut first).expect("some output");

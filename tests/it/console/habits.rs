@@ -63,7 +63,8 @@ fn a_preview_of_one_screen_does_not_hide_the_keys_of_another() {
 fn a_message_covers_neither_the_newest_part_of_the_timeline_nor_any_keys() {
     for (columns, rows) in [(80, 24), (120, 36), (160, 45)] {
         let mut console = FakeConsole::dark(Scenario::Failover, columns, rows);
-        let (frame, before) = (console.model.layout().expect("large enough"), console.text());
+        let frame = console.model.layout().expect("large enough");
+        let before = console.text();
         console.send(Msg::Notice { is_ok: false, text: "Something did not work out".into() });
         let after = console.text();
         let below = usize::from(frame.timeline.y);

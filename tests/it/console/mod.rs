@@ -49,7 +49,9 @@ fn parse_asciicast(text: &str) -> Vec<(String, String)> {
     assert_eq!(header["version"], 3);
     assert!(header["term"]["cols"].as_u64() > Some(0) && header["term"]["rows"].as_u64() > Some(0), "{header}");
     let event = |line: serde_json::Value| {
-        let (interval, code, data) = (line[0].as_f64(), line[1].as_str(), line[2].as_str());
+        let interval = line[0].as_f64();
+        let code = line[1].as_str();
+        let data = line[2].as_str();
         assert!(line.as_array().map(Vec::len) == Some(3) && interval >= Some(0.0), "{line}");
         let code = code.filter(|code| ["o", "i", "m", "r", "x"].contains(code)).expect("a kind of event");
         (code.to_owned(), data.expect("data").to_owned())

@@ -89,7 +89,8 @@ fn every_screen_shows_the_same_moment_and_the_end_of_the_axis_stays() {
     assert_eq!(console.model.view.timeline.end_ms, NOW_MS);
     console.model.cluster.window_ms = 5_000;
     (0..4).for_each(|_| console.keys("["));
-    let (at_ms, end_ms) = (console.model.view.at_ms, console.model.view.timeline.end_ms);
+    let at_ms = console.model.view.at_ms;
+    let end_ms = console.model.view.timeline.end_ms;
     assert!((end_ms - 5_000..end_ms).contains(&at_ms), "the moment is on the axis: {at_ms} {end_ms}");
 }
 

@@ -80,7 +80,8 @@ fn piped_commands_run_in_order_and_print_lines() {
                   topics  rm orders\nyes\npartitions orders\nstatus\nquit\nkill 1\n";
     let Output { status, stdout, stderr } =
         run_binary(&["up", "--sim", "--seed", "7", "--empty", "--speed", "10", "--plain"], script);
-    let (out, err) = (text(&stdout), text(&stderr));
+    let out = text(&stdout);
+    let err = text(&stderr);
     assert_eq!((status.code(), &err[..]), (Some(1), ""), "one line was misspelt:\n{out}");
     let mut rest = &out[..];
     for part in [
@@ -140,7 +141,8 @@ fn a_session_is_saved_as_a_lesson_that_passes_its_check() {
                   link cut 1 to 2\nkill 3\nwait alive = 2 --within 60s\nsave two words\nsave done\nsave done\nquit\n";
     let args = ["up", "--sim", "--seed", "7", "--empty", "--speed", "10", "--plain"];
     let Output { status, stdout, stderr } = run_binary_in(folder.path(), &args, script);
-    let (out, err) = (text(&stdout), text(&stderr));
+    let out = text(&stdout);
+    let err = text(&stderr);
     assert_eq!((status.code(), &err[..]), (Some(0), ""), "{out}");
     for part in [
         "Failed: nothing was broken yet",

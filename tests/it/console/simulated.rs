@@ -39,7 +39,8 @@ fn a_world_is_rewound_to_an_event_and_a_command_there_begins_another_history() {
 #[test]
 fn a_console_is_recorded() {
     let home = tempfile::tempdir().expect("a folder");
-    let (first, second) = (home.path().join("first.cast"), home.path().join("second.cast"));
+    let first = home.path().join("first.cast");
+    let second = home.path().join("second.cast");
     let mut command = kafkarium_command(home.path());
     command.args(["up", "--sim", "--seed", "7", "--record", &first.to_string_lossy()]);
     let mut terminal = PtyTerminal::start(command, 100, 30);

@@ -91,7 +91,8 @@ fn offset_at(server: &ServerProcess, topic: &str, timestamp_ms: i64) -> Offset {
 fn topics_are_created_described_altered_and_deleted() {
     let server = ServerProcess::start(&["--durability=memory"]);
     create_topic(&server, "orders", 3);
-    let (admin, options) = (admin(&server), admin_options());
+    let admin = admin(&server);
+    let options = admin_options();
     let described = |name: &str| {
         let metadata = admin.inner().fetch_metadata(Some(name), TIMEOUT).expect("an answer");
         let topic = &metadata.topics()[0];

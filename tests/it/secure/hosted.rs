@@ -12,7 +12,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 #[test]
 fn kafkas_own_settings_make_a_listener_that_wants_a_certificate() {
-    let (plain, tls) = (free_ports(3), free_ports(3));
+    let plain = free_ports(3);
+    let tls = free_ports(3);
     let listeners = format!("listeners=PLAINTEXT://:{plain},SSL://:{tls}");
     let server = ServerProcess::start_at(plain, &["--set", &listeners, "--set", "ssl.client.auth=required"]);
     let folder = settings_folder(&server);
@@ -46,7 +47,8 @@ fn https_needs_a_secured_cluster() {
 
 #[test]
 fn tokens_are_checked_with_the_keys_of_an_identity_provider() {
-    let (random, algorithm) = (SystemRandom::new(), &ECDSA_P256_SHA256_FIXED_SIGNING);
+    let random = SystemRandom::new();
+    let algorithm = &ECDSA_P256_SHA256_FIXED_SIGNING;
     let key = EcdsaKeyPair::generate_pkcs8(algorithm, &random).expect("a key");
     let key = EcdsaKeyPair::from_pkcs8(algorithm, key.as_ref(), &random).expect("it was just made");
     let encoded = |bytes: &[u8]| BASE64_URL_SAFE_NO_PAD.encode(bytes);
@@ -60,7 +62,8 @@ fn tokens_are_checked_with_the_keys_of_an_identity_provider() {
     let text = [json!({"alg": "ES256"}), claims].map(|part| encoded(part.to_string().as_bytes())).join(".");
     let signature = key.sign(&random, text.as_bytes()).expect("a signature");
 
-    let (plain, tls) = (free_ports(3), free_ports(3));
+    let plain = free_ports(3);
+    let tls = free_ports(3);
     let settings = [
         format!("listeners=PLAINTEXT://:{plain},SASL_SSL://:{tls}"),
         "sasl.enabled.mechanisms=OAUTHBEARER".to_owned(),
@@ -72,7 +75,8 @@ fn tokens_are_checked_with_the_keys_of_an_identity_provider() {
         let path = server.folder().join("client.conf");
         let file = server.folder().join("token");
         std::fs::write(&file, token).expect("written");
-        let (ca, file) = (server.folder().join("data/secure/ca.pem"), file.display().to_string());
+        let ca = server.folder().join("data/secure/ca.pem");
+        let file = file.display().to_string();
         let text = format!(
             "bootstrap.servers=localhost:{tls}\nsecurity.protocol=SASL_SSL\nsasl.mechanism=OAUTHBEARER\n\
              ssl.ca.location={}\nsasl.oauthbearer.token.file={file}\n",

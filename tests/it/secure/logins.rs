@@ -14,7 +14,8 @@ const METADATA: &[u8] = b"\0\x03\0\x01\0\0\0\x02\xff\xff\0\0\0\0";
 
 /// A cluster, and the first port of its `SASL_PLAINTEXT` listener. An `SSL` listener begins three ports later.
 fn start(settings: &[&str]) -> (ServerProcess, u16) {
-    let (plain, sasl) = (free_ports(3), free_ports(6));
+    let plain = free_ports(3);
+    let sasl = free_ports(6);
     let listeners = format!("listeners=PLAINTEXT://:{plain},SASL_PLAINTEXT://:{sasl},SSL://:{}", sasl + 3);
     let own = [listeners.as_str(), "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER"];
     let flags: Vec<&str> = own.iter().chain(settings).flat_map(|setting| ["--set", setting]).collect();

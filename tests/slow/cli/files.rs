@@ -51,7 +51,8 @@ impl TopicFixture {
 
     /// The last records, a line each: key, headers and value, separated by bars.
     fn last_records(&self, records: usize) -> String {
-        let (bootstrap, from) = (self.server.bootstrap(), format!("-{records}"));
+        let bootstrap = self.server.bootstrap();
+        let from = format!("-{records}");
         let args = ["consume", "t", "-b", &bootstrap, "--from", &from, "--with", "key,headers", "--separator", "|"];
         run(self.home.path(), &args).1
     }

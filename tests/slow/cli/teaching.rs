@@ -9,7 +9,8 @@ use std::process::Stdio;
 
 #[test]
 fn a_served_incident_shows_its_symptom_to_an_attached_class() {
-    let (home, port) = (tempfile::tempdir().expect("a folder"), free_ports(3).to_string());
+    let home = tempfile::tempdir().expect("a folder");
+    let port = free_ports(3).to_string();
     let args = ["serve", "--incident", "checkout-times-out", "--seed", "1", "--end-with-stdin", "--port", &port];
     let mut command = kafkarium_command(home.path());
     command.args(args).args(tolerant_flags()).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
@@ -34,7 +35,8 @@ struct PlainConsole {
 
 impl PlainConsole {
     fn open(home: &Path, name: &str, args: &[&str]) -> PlainConsole {
-        let (output, mut command) = (home.join(name), kafkarium_command(home));
+        let output = home.join(name);
+        let mut command = kafkarium_command(home);
         let file = std::fs::File::create(&output).expect("a file");
         command.args(args).stdin(Stdio::piped()).stderr(file.try_clone().expect("a file")).stdout(file);
         PlainConsole { process: ChildProcess::spawn(&mut command), output }
@@ -50,7 +52,8 @@ impl PlainConsole {
 
 #[test]
 fn a_class_of_two_finds_the_cause_and_sees_the_ending_when_the_teacher_has_repaired_it() {
-    let (home, port) = (tempfile::tempdir().expect("a folder"), free_ports(5));
+    let home = tempfile::tempdir().expect("a folder");
+    let port = free_ports(5);
     let args = ["up", "--incident", "writes-are-refused", "--seed", "1", "--port", &port.to_string()];
     let flags: Vec<String> = tolerant_flags().collect();
     let args: Vec<&str> = args.into_iter().chain(flags.iter().map(String::as_str)).collect();
@@ -58,7 +61,8 @@ fn a_class_of_two_finds_the_cause_and_sees_the_ending_when_the_teacher_has_repai
     let page = teacher.type_until("", "Where is the cause?");
     let topic =
         ["orders", "payments", "bookings", "carts"].into_iter().find(|name| page.contains(&format!("{name}-0")));
-    let (topic, servers) = (topic.expect("a topic"), format!("127.0.0.1:{port}"));
+    let topic = topic.expect("a topic");
+    let servers = format!("127.0.0.1:{port}");
     let mut students =
         ["ann", "ben"].map(|name| PlainConsole::open(home.path(), name, &["attach", "-b", &servers, "--operate"]));
     for student in &mut students {

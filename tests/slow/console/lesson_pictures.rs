@@ -127,7 +127,8 @@ fn the_picture_of_a_group_has_every_member_on_a_small_terminal() {
     while reader.state() != LessonState::Finished {
         reader.press(KeyCode::Enter);
         reader.wait_for_step();
-        let (picture, view) = (picture(&mut reader), reader.model.view.clone());
+        let picture = picture(&mut reader);
+        let view = reader.model.view.clone();
         let members = view.groups.iter().flat_map(|groups| &groups.detail).flat_map(|group| &group.members);
         let clients: Vec<&str> = members.map(|member| &*member.client).collect();
         assert!(clients.iter().all(|client| picture.contains(client)), "{clients:?}\n{picture}");

@@ -226,7 +226,8 @@ fn end_returns_from_the_past_of_a_world_before_it_follows() {
 fn a_value_is_wrapped_once_and_not_for_every_frame() {
     let mut world = records_console(dark(), 120, 36);
     let value = format!("a long text {}", "and so on ".repeat(30_000));
-    let (topic, key) = ("customers".to_owned(), Some("long".into()));
+    let topic = "customers".to_owned();
+    let key = Some("long".into());
     let record = RawRecordFields { key, value: Some(value.into()), headers: Vec::new() };
     world.produce(&ProduceFormInput { topic, record, count: 1, ..ProduceFormInput::default() });
     world.advance(500);

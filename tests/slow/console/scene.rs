@@ -67,7 +67,8 @@ fn stored_epochs(world: &World, broker: BrokerId, partition: PartitionId) -> Vec
 fn assert_agreement(scene: &Scene, world: &World, number: i32, context: &str) -> usize {
     let image = world.newest_image().expect("metadata");
     let topic = image.topic_by_name("orders").expect("the topic");
-    let (id, state) = (PartitionId { topic: topic.id, partition: number }, &topic.partitions[&number]);
+    let id = PartitionId { topic: topic.id, partition: number };
+    let state = &topic.partitions[&number];
     let of_logs = symbols(scene).filter_map(|(at, symbol, log)| Some((at, symbol, log?)));
     let drawn: Vec<_> = of_logs.filter(|(.., log)| log.partition == number).collect();
     let marked = drawn.iter().filter(|(_, symbol, _)| *symbol == SceneSymbol::Leader).map(|(.., log)| log.broker);
@@ -83,7 +84,8 @@ fn assert_agreement(scene: &Scene, world: &World, number: i32, context: &str) ->
     let records: Vec<_> = drawn.iter().filter(|(_, symbol, _)| is_record(*symbol)).collect();
     let first = records.iter().map(|(.., log)| log.offsets.start).min().unwrap_or(0);
     for broker in &state.replicas {
-        let (epochs, mut next) = (stored_epochs(world, *broker, id), first);
+        let epochs = stored_epochs(world, *broker, id);
+        let mut next = first;
         for (at, symbol, log) in records.iter().filter(|(.., log)| log.broker == *broker) {
             assert_eq!(std::mem::replace(&mut next, log.offsets.end), log.offsets.start, "{context}: {log:?}");
             let mut same_offset = records.iter().filter(|(.., other)| other.offsets.start == log.offsets.start);
@@ -116,7 +118,8 @@ fn the_scene_agrees_with_the_simulator_over_50_seeds() {
     let seeds = sample(1..=50_u64, 7);
     on_all_cores(&seeds, |&seed| {
         let mut sim = InteractiveSim::new(SimRun::interactive(seed, if seed % 5 == 0 { 5 } else { 3 }), seed);
-        let (partitions, rate) = (1 + (seed % 3) as i32, if seed % 10 == 3 { 100 } else { 20 });
+        let partitions = 1 + (seed % 3) as i32;
+        let rate = if seed % 10 == 3 { 100 } else { 20 };
         let create = format!(
             "topic create orders --assignment {}",
             ["1:2:3", "2:3:1", "3:1:2"][..partitions as usize].join(",")
@@ -162,7 +165,8 @@ fn a_dot_is_a_message_of_the_topic_and_follows_the_clock() {
         dots(&mut sim, false).len() == 1
     });
     assert!(is_on_its_way, "the record takes 200 ms to broker 2");
-    let (before, still) = (dots(&mut sim, false), dots(&mut sim, true));
+    let before = dots(&mut sim, false);
+    let still = dots(&mut sim, true);
     execute(&mut sim, &["run 100ms"]);
     assert!(dots(&mut sim, false).len() == 1 && dots(&mut sim, false) != before, "it moves");
     assert_eq!(dots(&mut sim, true), still);
@@ -246,7 +250,8 @@ fn partitions_racks_layers_and_many_brokers() {
 fn keys_and_clicks_act_on_the_scene() {
     let mut console = console(SimRun::interactive(11, 3), "1:2:3", 4, Theme::new(ThemeName::Dark), (80, 24));
     let row = console.text().lines().position(|line| line.contains("╭ broker 3")).expect("its box");
-    let (kind, row) = (MouseEventKind::Down(MouseButton::Left), row as u16);
+    let kind = MouseEventKind::Down(MouseButton::Left);
+    let row = row as u16;
     console.send(Msg::Mouse(MouseEvent { kind, column: 40, row, modifiers: KeyModifiers::NONE }));
     assert_eq!(console.model.cluster.broker, Some(BrokerId(3)));
     assert!(console.text().contains("[broker 3]"), "{}", console.text());
@@ -258,7 +263,8 @@ fn keys_and_clicks_act_on_the_scene() {
 #[test]
 fn the_slow_motion_of_the_first_lesson_shows_each_step_of_a_record_and_ends_soon() {
     let mut reader = LessonConsole::new("what-kafka-is-for", ThemeName::Dark, 80, 24);
-    let (mut screens, mut real_ms) = (String::new(), 0);
+    let mut screens = String::new();
+    let mut real_ms = 0;
     while reader.state() != LessonState::Finished {
         if matches!(reader.state(), LessonState::Running(_)) {
             reader.stage.advance(Duration::from_millis(40));

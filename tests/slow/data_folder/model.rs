@@ -309,7 +309,8 @@ impl FolderRun {
             OfflineStep::CompactOnFullDisk => self.compact_on_full_disk(),
             OfflineStep::Reset => {
                 run(&self.server, &["data", "reset", "--yes", "--data=data"]);
-                (self.brokers, self.log_dirs) = (3, 1);
+                self.brokers = 3;
+                self.log_dirs = 1;
                 self.model.clear();
                 self.init_lines.clear();
             }
@@ -382,7 +383,8 @@ fn check_seed(seed: u64, step_count: usize) {
 
 #[test]
 fn clients_read_what_the_model_holds_after_every_step() {
-    let (first, count) = (env_number("FOLDER_SEED", 1), env_number("FOLDER_SEEDS", sweep_size(1, 2)));
+    let first = env_number("FOLDER_SEED", 1);
+    let count = env_number("FOLDER_SEEDS", sweep_size(1, 2));
     let step_count = usize::try_from(env_number("FOLDER_STEPS", STEPS.len() as u64)).expect("few");
     // Two at a time: a run mostly waits.
     std::thread::scope(|scope| {

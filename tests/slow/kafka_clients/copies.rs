@@ -24,7 +24,8 @@ fn command(args: &[&str]) -> Command {
 fn run(args: &[&str], code: i32) -> (String, String) {
     let output = command(args).output().expect("it starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let (out, err) = (text(&output.stdout), text(&output.stderr));
+    let out = text(&output.stdout);
+    let err = text(&output.stderr);
     assert_eq!(output.status.code(), Some(code), "{args:?}\n{out}\n{err}");
     (out, err)
 }
@@ -81,7 +82,8 @@ fn write_transactions(server: &ServerProcess, topic: &str, count: i32, bytes: us
     for (part, numbers) in (0..count).collect::<Vec<_>>().chunks(50).enumerate() {
         producer.begin_transaction().expect("a transaction");
         for number in numbers {
-            let (key, mut value) = (format!("k{number}"), format!("record {number} ").into_bytes());
+            let key = format!("k{number}");
+            let mut value = format!("record {number} ").into_bytes();
             // Nothing that lz4 makes small.
             let noise = (0_u64..).map(|at| (at.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 56) as u8 ^ (number % 251) as u8);
             value.extend(noise.take(bytes));
@@ -116,7 +118,8 @@ fn total_end_offset(server: &ServerProcess, topic: &str) -> i64 {
 
 #[test]
 fn a_killed_copy_resumes_and_writes_every_record_once() {
-    let (prod, local) = (single_broker(), single_broker());
+    let prod = single_broker();
+    let local = single_broker();
     prod.ctl("topic create orders --partitions 3 --replicas 1 --config retention.ms=-1 --config message.timestamp.type=CreateTime");
     write_transactions(&prod, "orders", 1_500, 20_000);
     let args = ["copy", &prod.bootstrap(), &local.bootstrap(), "--topics", "orders"];
@@ -162,7 +165,8 @@ fn committed_offsets(server: &ServerProcess, group: &str) -> Vec<(i32, i64)> {
 
 #[test]
 fn a_group_reads_the_same_next_though_records_were_left_out() {
-    let (prod, local) = (single_broker(), single_broker());
+    let prod = single_broker();
+    let local = single_broker();
     prod.ctl("topic create orders --partitions 3 --replicas 1 --config retention.ms=-1");
     write_transactions(&prod, "orders", 900, 10);
     let offsets: Vec<(i32, i64)> = vec![(0, 100), (1, 7), (2, 300)];
@@ -205,7 +209,8 @@ fn a_group_reads_the_same_next_though_records_were_left_out() {
 
 #[test]
 fn a_following_copy_keeps_group_offsets_in_sync() {
-    let (prod, local) = (single_broker(), single_broker());
+    let prod = single_broker();
+    let local = single_broker();
     prod.ctl("topic create orders --partitions 3 --replicas 1 --config retention.ms=-1");
     write_transactions(&prod, "orders", 90, 10);
     let read_on =
@@ -268,7 +273,8 @@ fn dead_letters_go_back_once_each() {
 fn a_copy_onto_itself_or_to_a_read_only_cluster_is_rejected() {
     let server = single_broker();
     server.ctl("topic create orders --partitions 3 --replicas 1");
-    let (bootstrap, folder) = (server.bootstrap(), server.folder());
+    let bootstrap = server.bootstrap();
+    let folder = server.folder();
     let file = folder.join("clusters.toml");
     std::fs::write(&file, format!("[prod]\nbootstrap.servers = \"{bootstrap}\"\nread-only = true\n")).expect("written");
     let (_, reason) = run(&["copy", &bootstrap, &bootstrap], 2);

@@ -25,7 +25,8 @@ fn pick_fault(random: &mut Prng, left: &mut Vec<usize>) -> (String, Option<Strin
     }
     let kind = left.swap_remove(usize::try_from(random.next_below(left.len() as u64)).expect("small"));
     let broker = 1 + random.next_below(3);
-    let (next, after) = (broker % 3 + 1, (broker + 1) % 3 + 1);
+    let next = broker % 3 + 1;
+    let after = (broker + 1) % 3 + 1;
     let (fault, end) = match kind {
         0 => (format!("kill {broker}"), Some(format!("start {broker}"))),
         1 => (format!("suspend {broker}"), Some(format!("resume {broker}"))),
@@ -55,7 +56,8 @@ fn nothing_acknowledged_is_lost_while_brokers_and_links_fail() {
     let client: BaseConsumer = client_config(&server).create().expect("a client");
     let mut load = Load::start(&server, TOPIC);
     load.await_progress(&server, "before the first fault");
-    let (started, mut left) = (Instant::now(), Vec::new());
+    let started = Instant::now();
+    let mut left = Vec::new();
     for event in 0..events {
         let (fault, end) = pick_fault(&mut random, &mut left);
         eventually("no broker is the last in-sync replica", || tolerates_one_failure(&client).then_some(()));

@@ -91,7 +91,8 @@ impl Load {
         config.set("retry.backoff.ms", "20").set("topic.metadata.refresh.fast.interval.ms", "50");
         let producer = config.create_with_context(DeliveryContext(Arc::clone(&shared))).expect("a producer");
         let thread = std::thread::spawn({
-            let (shared, topic) = (Arc::clone(&shared), topic.to_owned());
+            let shared = Arc::clone(&shared);
+            let topic = topic.to_owned();
             move || produce_loop(&producer, &shared, &topic)
         });
         Load { topic: topic.to_owned(), shared, thread: Some(thread) }
@@ -192,7 +193,8 @@ fn produce_loop(producer: &BaseProducer<DeliveryContext>, shared: &LoadState, to
             ledger.sent[partition] += 1;
             ledger.sent[partition] - 1
         };
-        let (value, index) = (number.to_string(), i32::try_from(partition).expect("small"));
+        let value = number.to_string();
+        let index = i32::try_from(partition).expect("small");
         let record: BaseRecord<'_, [u8], str, Box<u64>> =
             BaseRecord::with_opaque_to(topic, Box::new(number)).partition(index).payload(&value);
         producer.send(record).map_err(|(error, _)| error).expect("room in the queue");

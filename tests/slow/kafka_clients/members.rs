@@ -53,7 +53,8 @@ impl ConsumerProcess {
             for line in out.lines().map_while(Result::ok) {
                 let mut parts = line.split('\t');
                 let mut number = || parts.next().and_then(|part| part.parse::<i64>().ok()).expect("a number");
-                let (partition, offset) = (number(), number());
+                let partition = number();
+                let offset = number();
                 read.lock().expect("no panic").push((i32::try_from(partition).expect("small"), offset));
             }
         });

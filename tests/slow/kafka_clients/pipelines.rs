@@ -20,7 +20,8 @@ fn produce_orders(mut client: ClientConfig, is_over: &AtomicBool) {
         if is_over.load(Ordering::Relaxed) {
             return;
         }
-        let (key, payload) = (format!("eu-{}", number % 100), format!("{{\"id\":{number}}}"));
+        let key = format!("eu-{}", number % 100);
+        let payload = format!("{{\"id\":{number}}}");
         // A full queue waits for its leader like the records in it.
         drop(producer.send(BaseRecord::to("orders").key(&key).payload(&payload)));
         producer.poll(Duration::from_millis(5));
@@ -47,7 +48,8 @@ fn copy_orders(client: &ClientConfig, is_over: &AtomicBool) -> Result<(), KafkaE
         }
         producer.begin_transaction()?;
         for record in &given {
-            let (key, payload) = (record.key().unwrap_or_default(), record.payload().unwrap_or_default());
+            let key = record.key().unwrap_or_default();
+            let payload = record.payload().unwrap_or_default();
             producer.send(BaseRecord::to("big-orders").key(key).payload(payload)).map_err(|(error, _)| error)?;
         }
         drop(given);
@@ -60,7 +62,8 @@ fn copy_orders(client: &ClientConfig, is_over: &AtomicBool) -> Result<(), KafkaE
 
 /// Runs a client until `is_over`. The test does not wait for its end: a client may take long to leave a stopped cluster.
 fn spawn_client(client: &ClientConfig, is_over: &Arc<AtomicBool>, work: fn(ClientConfig, &AtomicBool)) {
-    let (client, is_over) = (client.clone(), Arc::clone(is_over));
+    let client = client.clone();
+    let is_over = Arc::clone(is_over);
     std::thread::spawn(move || work(client, &is_over));
 }
 
@@ -69,7 +72,8 @@ fn producers_and_consumers_are_detected_while_a_broker_dies() {
     let server = ServerProcess::start(&["--durability=memory"]);
     create_topic(&server, "orders", 6);
     create_topic(&server, "big-orders", 3);
-    let (client, is_over) = (client_config(&server), Arc::new(AtomicBool::new(false)));
+    let client = client_config(&server);
+    let is_over = Arc::new(AtomicBool::new(false));
     // Whatever fails here ends the others too.
     let _stop = StopGuard(Arc::clone(&is_over));
     spawn_client(&client, &is_over, produce_orders);

@@ -23,7 +23,8 @@ fn kill_repeatedly(mode: &str, kills: u64) {
     server.ctl("wait under-replicated = 0 --within 60s");
     replicas::assert_equal(&server, "orders", PARTITIONS);
     opened.sort();
-    let (middle, longest) = (opened[opened.len() / 2], opened[opened.len() - 1]);
+    let middle = opened[opened.len() / 2];
+    let longest = opened[opened.len() - 1];
     println!(
         "mode {mode}: {kills} kills, {acknowledged} records acknowledged, open again in {middle:.2?} (median), {longest:.2?} at most; \
          at most {gap:.2?} without an acknowledgement"

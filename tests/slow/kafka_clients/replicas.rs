@@ -39,7 +39,8 @@ fn read_replica_log(server: &ServerProcess, broker: u16, topic: &str, partition:
         (Some(watermark) == fetch(&mut leader, topic, partition, 0).map(|(watermark, _)| watermark))
             .then_some(watermark)
     });
-    let (mut log, mut next) = (Vec::new(), 0);
+    let mut log = Vec::new();
+    let mut next = 0;
     while next < watermark {
         let (_, batches) = fetch(&mut stream, topic, partition, next).expect("no error");
         assert!(!batches.is_empty(), "nothing at {next} of {topic}-{partition} on broker {broker}, below {watermark}");

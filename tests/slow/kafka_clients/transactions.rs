@@ -162,7 +162,9 @@ fn a_topic_is_copied_once_while_the_coordinator_dies_between_records_and_commits
     let group = group_on_other_broker(&server);
     let source = source(&server, &group);
     let mut next = seek_to_committed(&source);
-    let (mut round, mut kills, mut dead) = (0, 0, None);
+    let mut round = 0;
+    let mut kills = 0;
+    let mut dead = None;
     while next < RECORDS {
         let mut records = Vec::new();
         eventually("records to copy", || {
@@ -196,7 +198,8 @@ fn a_topic_is_copied_once_while_the_coordinator_dies_between_records_and_commits
                 if round % 5 == 2 {
                     let victim = coordinator(&source, TRANSACTIONS_TOPIC, TRANSACTIONAL_ID);
                     server.ctl(&format!("kill {victim}"));
-                    (dead, kills) = (Some(victim), kills + 1);
+                    dead = Some(victim);
+                    kills = kills + 1;
                 }
             })
         };

@@ -45,7 +45,8 @@ impl SnapshotFeed {
             image.voters.insert(*id, DirectoryId(Uuid::nil()));
         }
         for first in (0..partitions).step_by(PARTITIONS_PER_TOPIC) {
-            let (name, id) = (format!("topic-{first}"), TopicId(Uuid::from_u128(1 + first as u128)));
+            let name = format!("topic-{first}");
+            let id = TopicId(Uuid::from_u128(1 + first as u128));
             let count = PARTITIONS_PER_TOPIC.min(partitions - first);
             let replicas = |number: usize| (0..3).map(|index| brokers[(number + index) % brokers.len()]).collect();
             let state = |number: usize| PartitionState::new(replicas(number), replicas(number));
@@ -64,7 +65,8 @@ impl SnapshotFeed {
     }
 
     fn set_observer_time(&mut self) {
-        let (at_ms, wall_ms) = (self.now_ms, i64::try_from(self.now_ms).expect("a few hours"));
+        let at_ms = self.now_ms;
+        let wall_ms = i64::try_from(self.now_ms).expect("a few hours");
         self.observer.set_time(ClusterTime { at_ms, wall_ms, clock: ViewTimeMode::default() });
     }
 

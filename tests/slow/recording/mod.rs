@@ -24,7 +24,8 @@ fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, ClusterSt
     let of_observer = held_bytes() - before;
     drop(alone);
     let before = held_bytes();
-    let (mut feed, mut recorder) = (SnapshotFeed::new(3, partitions, busy), ClusterStateRecorder::new(LIMITS));
+    let mut feed = SnapshotFeed::new(3, partitions, busy);
+    let mut recorder = ClusterStateRecorder::new(LIMITS);
     for _ in 0..seconds * 4 {
         advance(&mut feed);
         recorder.record_if_due(&feed.observer);
@@ -63,7 +64,8 @@ fn a_recording_reports_its_size_and_ten_busy_minutes_take_less_than_150_mib() {
 
 #[test]
 fn a_recording_reports_the_size_of_short_lived_clients() {
-    let (mut feed, mut recorder) = (SnapshotFeed::new(3, 3, 0), ClusterStateRecorder::new(LIMITS));
+    let mut feed = SnapshotFeed::new(3, 3, 0);
+    let mut recorder = ClusterStateRecorder::new(LIMITS);
     for number in 0..240 {
         feed.advance(FRAME_INTERVAL_MS);
         let topic = *feed.observer.metadata_image().topics.keys().next().expect("a topic");
@@ -81,7 +83,8 @@ fn a_recording_reports_the_size_of_short_lived_clients() {
         feed.observer.apply_client_counts(&[report], |_| None);
         recorder.record_if_due(&feed.observer);
     }
-    let (with_recording, reported) = (held_bytes(), recorder.memory_bytes());
+    let with_recording = held_bytes();
+    let reported = recorder.memory_bytes();
     drop(recorder);
     let held = usize::try_from(with_recording - held_bytes()).expect("a recording takes something");
     assert!(held < reported * 5 / 4, "{held} bytes are held, {reported} reported");

@@ -45,7 +45,8 @@ fn a_compaction_that_finds_the_disk_full_at_any_change_loses_nothing() {
     rig.step(&StoreAction::Append { log: 0, gap: 0, records: 1, body: 30_000 });
     rig.persist(true);
     drop(rig.store.take());
-    let (files, allowed) = (FolderImage::read(template.path()), [rig.model().clone()]);
+    let files = FolderImage::read(template.path());
+    let allowed = [rig.model().clone()];
 
     for succeeding in (0..).step_by(if is_exhaustive() { 1 } else { 3 }) {
         let folder = tempfile::tempdir().expect("a folder");

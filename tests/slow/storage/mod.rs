@@ -279,7 +279,8 @@ impl<'a> StoreHarness<'a> {
     fn step(&mut self, action: &StoreAction) {
         match action {
             StoreAction::Create => {
-                let (log, partition) = (LogId(self.next_log), PartitionId::new(TopicId::METADATA, 7));
+                let log = LogId(self.next_log);
+                let partition = PartitionId::new(TopicId::METADATA, 7);
                 self.next_log += 1;
                 self.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
             }
@@ -334,7 +335,8 @@ impl<'a> StoreHarness<'a> {
                     let body = batch.body().iter().copied().chain(std::iter::repeat_n(7, *grow)).collect();
                     Batch::from_parts(batch.header, body)
                 });
-                let (from, to) = (&range[0].header, &range[range.len() - 1].header);
+                let from = &range[0].header;
+                let to = &range[range.len() - 1].header;
                 StorageOp::Rewrite {
                     log,
                     first_offset: from.base_offset,

@@ -26,7 +26,8 @@ pub struct SecureFixture {
 impl SecureFixture {
     pub fn new() -> SecureFixture {
         let broker = ServerProcess::start_on(1, &["--ephemeral"], |_| ());
-        let (home, authority) = (tempfile::tempdir().expect("a folder"), TestCa::new());
+        let home = tempfile::tempdir().expect("a folder");
+        let authority = TestCa::new();
         let fixture = SecureFixture { broker, home, authority };
         fixture.write("ca.pem", fixture.authority.certificate.pem());
         fixture

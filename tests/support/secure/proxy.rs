@@ -126,7 +126,8 @@ async fn serve(stream: TcpStream, shared: &Arc<ProxyState>) -> io::Result<()> {
     let writer: Writer = Arc::new(tokio::sync::Mutex::new(writer));
     let (mut from_broker, mut to_broker) = TcpStream::connect(("127.0.0.1", shared.broker)).await?.into_split();
     let in_flight = Arc::new(Mutex::new(std::collections::VecDeque::<RequestHeader>::new()));
-    let (pending, back) = (Arc::clone(&in_flight), Arc::clone(&writer));
+    let pending = Arc::clone(&in_flight);
+    let back = Arc::clone(&writer);
     let outwards = Arc::clone(shared);
     let responder = tokio::spawn(async move {
         while let Ok(frame) = read_frame(&mut from_broker, None).await {
@@ -156,10 +157,12 @@ async fn handle_requests(
     shared: &ProxyState,
 ) -> io::Result<()> {
     let mut login: Option<SaslServer> = None;
-    let (mut logins, mut until) = (0, None);
+    let mut logins = 0;
+    let mut until = None;
     loop {
         let frame = read_frame(reader, Some(shared)).await?;
-        let (key, version) = (frame.slice(..2).get_i16(), frame.slice(2..4).get_i16());
+        let key = frame.slice(..2).get_i16();
+        let version = frame.slice(2..4).get_i16();
         let id = frame.slice(4..8).get_i32();
         if let Some(sasl) = &shared.settings.sasl {
             let body = frame.slice(8 + 2 + usize::try_from(frame.slice(8..10).get_i16()).unwrap_or(0)..);
@@ -217,7 +220,8 @@ async fn handle_requests(
 /// An answer in which the broker is where the front is, and serves SASL.
 fn rewrite_response(header: &RequestHeader, frame: Bytes, shared: &ProxyState) -> Bytes {
     let (_, mut response) = codec::decode_response(header.api, header.version, frame).expect("our broker's answer");
-    let (host, port) = (StrBytes::from_static_str("localhost"), i32::from(shared.port));
+    let host = StrBytes::from_static_str("localhost");
+    let port = i32::from(shared.port);
     match &mut response {
         Response::ApiVersions(response) if shared.settings.sasl.is_some() => {
             let sasl = [(SASL_HANDSHAKE, 1), (SASL_AUTHENTICATE, 2)];

@@ -79,7 +79,8 @@ impl AttachedConsole {
         });
         self.feed.report_changes(&mut self.poller, &mut self.attached, now_ms, wall_time(now).0);
         let groups = self.shows_groups.then(|| self.attached.group_names(usize::MAX));
-        let (partitions, transactions) = (self.attached.partitions_to_poll(), self.shows_groups);
+        let partitions = self.attached.partitions_to_poll();
+        let transactions = self.shows_groups;
         self.poller.set_scope(AttachedClusterPollScope { partitions, groups, transactions, ..Default::default() });
         for request in self.poller.poll(now_ms).requests {
             let broker = match request.to {

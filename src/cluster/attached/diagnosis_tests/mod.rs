@@ -55,7 +55,8 @@ impl DiagnosisCase {
     /// Injects the fault, and reads both consoles for a while. `each_second` runs meanwhile. Returns what was wrong.
     fn run(&self, simulation: &mut ObservedSimulation, seconds: u64, each_second: &[&str]) -> Option<String> {
         simulation.execute(&self.fault);
-        let (mut named, mut attached_last) = (None, String::from("-"));
+        let mut named = None;
+        let mut attached_last = String::from("-");
         let mut has_symptom = false;
         for sample in 0..seconds * 1_000 / SAMPLE_MS {
             if sample % 4 == 0 && !each_second.is_empty() {
@@ -122,9 +123,11 @@ fn replicated_partition() -> (ObservedSimulation, [BrokerId; 3]) {
 /// Every kind of fault of one broker. `peer` is the other end of faults of a single link.
 fn broker_faults(broker: BrokerId, peer: BrokerId, third: BrokerId) -> Vec<DiagnosisCase> {
     use DiagnosisCause::{BrokerDown, DiskFailed, LinkDown, LinkLosesMessages, SlowDisk, SlowLink};
-    let (process, disk) = ([FaultSuspect::Broker { broker }], [FaultSuspect::Disk { broker }]);
+    let process = [FaultSuspect::Broker { broker }];
+    let disk = [FaultSuspect::Disk { broker }];
     let links = [FaultSuspect::link(broker, peer), FaultSuspect::link(broker, third)];
-    let (link, name) = (&links[..1], format!("broker {broker}"));
+    let link = &links[..1];
+    let name = format!("broker {broker}");
     let possible =
         |fault, culprits: &[FaultSuspect]| DiagnosisCase { fault, culprits: culprits.to_vec(), expected: None };
     vec![
@@ -199,9 +202,10 @@ fn reading_group(options: &str) -> ObservedSimulation {
 #[ignore = "slow"]
 fn every_cause_of_lag_is_named() {
     use DiagnosisCause::{HotPartition, NoMember, OpenTransaction, Quota, Rebalances, SlowConsumer};
-    let (group, client) =
-        (FaultSuspect::Group { group: "billing".into() }, FaultSuspect::Client { client: "worker".into() });
-    let (readers, quota) = ([group, client], [FaultSuspect::Quota { group: "billing".into() }]);
+    let group = FaultSuspect::Group { group: "billing".into() };
+    let client = FaultSuspect::Client { client: "worker".into() };
+    let readers = [group, client];
+    let quota = [FaultSuspect::Quota { group: "billing".into() }];
     let hot = [FaultSuspect::Partition { partition: PartitionName::new("orders", 1) }];
     let transaction = [FaultSuspect::Transaction { transactional_id: "checkout".into() }];
     let slow = || "consume slow worker 5/s".to_owned();

@@ -178,7 +178,8 @@ impl ClusterPoller {
         if self.scope == scope {
             return;
         }
-        let (before, now) = (&self.scope, &scope);
+        let before = &self.scope;
+        let now = &scope;
         let mut fresh: Vec<fn(&AttachedClusterPollKind) -> bool> = Vec::new();
         let has_new =
             |now: &[Arc<str>], before: &[Arc<str>]| now.iter().any(|name| before.binary_search(name).is_err());
@@ -351,7 +352,8 @@ impl ClusterPoller {
 
     /// How often the data in view is requested, in milliseconds: more often while something happens, less often if it takes many requests.
     fn view_period_ms(&self, now_ms: u64) -> u64 {
-        let (mut leaders, mut hosts) = (BTreeSet::new(), BTreeSet::new());
+        let mut leaders = BTreeSet::new();
+        let mut hosts = BTreeSet::new();
         for state in self.scope.partitions.iter().filter_map(|id| self.remote.image.partition(*id)) {
             leaders.extend(state.leader);
             hosts.extend(state.replicas.iter().copied());
@@ -440,7 +442,8 @@ impl ClusterPoller {
             AttachedClusterPollKind::EligibleLeaders,
             AttachedClusterPollKind::Reassignments,
         ];
-        let (view_ms, quiet_ms) = (self.view_period_ms(now_ms), self.per_broker_period_ms(IDLE_PROBE_MS));
+        let view_ms = self.view_period_ms(now_ms);
+        let quiet_ms = self.per_broker_period_ms(IDLE_PROBE_MS);
         for broker in self.remote.nodes.keys().copied() {
             if self.unresponsive.contains_key(&broker) || self.suspect.contains(&broker) {
                 kinds.push(AttachedClusterPollKind::Probe(broker));
@@ -484,7 +487,8 @@ impl ClusterPoller {
 
     /// The partitions of which a broker is the leader, and whose end is needed.
     fn led_partitions_in_scope(&self, broker: BrokerId) -> PartitionsByTopic<'_> {
-        let (shown, read) = (&self.scope.partitions, &self.scope.ends);
+        let shown = &self.scope.partitions;
+        let read = &self.scope.ends;
         let only_read = read.iter().filter(|id| shown.binary_search(id).is_err());
         self.partitions_by_topic(shown.iter().chain(only_read), |state| state.leader == Some(broker))
     }

@@ -89,7 +89,8 @@ fn parse_consumer_state(name: &str) -> ConsumerGroupState {
 }
 
 pub(super) fn new_committed_offset(offset: i64, leader_epoch: i32) -> CommittedOffset {
-    let (metadata, topic_id) = (Arc::from(""), TopicId::NONE);
+    let metadata = Arc::from("");
+    let topic_id = TopicId::NONE;
     CommittedOffset { offset, leader_epoch, metadata, committed_at_ms: 0, expires_at_ms: None, topic_id }
 }
 
@@ -142,7 +143,8 @@ fn consumer_member_snapshot(reported: &newer::Member) -> GroupMemberSnapshot {
         };
         assignment.topic_partitions.iter().flat_map(of).collect()
     };
-    let (owns, target) = (partitions_of(&reported.assignment), partitions_of(&reported.target_assignment));
+    let owns = partitions_of(&reported.assignment);
+    let target = partitions_of(&reported.target_assignment);
     let pending_revocation: Vec<(String, i32)> =
         owns.iter().filter(|partition| !target.contains(partition)).cloned().collect();
     let state = match (pending_revocation.is_empty(), target.iter().all(|partition| owns.contains(partition))) {
@@ -407,7 +409,8 @@ impl PolledClusterState {
         for (name, mut offsets) in all {
             offsets.retain(|_, partitions| !partitions.is_empty());
             if let Some(group) = self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(&name)) {
-                (group.snapshot.offsets, group.offsets_ms) = (offsets, Some(now_ms));
+                group.snapshot.offsets = offsets;
+                group.offsets_ms = Some(now_ms);
                 self.updated_brokers.insert(broker);
             }
         }

@@ -324,7 +324,8 @@ impl PolledClusterState {
         response: &m::ListOffsetsResponse,
     ) {
         self.updated_brokers.insert(broker);
-        let (mut refused, mut follower_responded) = (None, false);
+        let mut refused = None;
+        let mut follower_responded = false;
         for topic in &response.topics {
             for reported in &topic.partitions {
                 let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index) else { continue };
@@ -415,7 +416,9 @@ impl PolledClusterState {
             return;
         }
         self.updated_brokers.insert(broker);
-        let (mut used, mut total, mut logs) = (0_u64, 0_u64, 0_u64);
+        let mut used = 0_u64;
+        let mut total = 0_u64;
+        let mut logs = 0_u64;
         for dir in &response.results {
             if !self.check_success_with_acl(AttachedClusterDataKind::Sizes, dir.error_code, cluster_describe_acl, hint)
             {
@@ -423,7 +426,8 @@ impl PolledClusterState {
             }
             let unsigned = |bytes: i64| u64::try_from(bytes).ok();
             if let (Some(all), Some(free)) = (unsigned(dir.total_bytes), unsigned(dir.usable_bytes)) {
-                (total, used) = (total + all, used + all.saturating_sub(free));
+                total = total + all;
+                used = used + all.saturating_sub(free);
             }
             for topic in &dir.topics {
                 for log in topic.partitions.iter().filter(|log| !log.is_future_key) {

@@ -50,7 +50,8 @@ impl PolledClusterState {
                     let topics = member.subscribed_topic_names.iter().map(|topic| Arc::from(topic.as_str()));
                     member_snapshot([&member.member_id, &member.client_id, &member.client_host], topics.collect())
                 });
-                let (state, members) = (parse_group_state(&group.group_state), members.collect());
+                let state = parse_group_state(&group.group_state);
+                let members = members.collect();
                 let protocol = Some(Arc::from(group.assignor_name.as_str()));
                 self.update_group(now_ms, broker, &group.group_id, |known| GroupSnapshot {
                     state,
@@ -76,7 +77,8 @@ impl PolledClusterState {
                 let members = group.members.iter().map(|member| {
                     member_snapshot([&member.member_id, &member.client_id, &member.client_host], topics.clone())
                 });
-                let (state, members) = (parse_group_state(&group.group_state), members.collect());
+                let state = parse_group_state(&group.group_state);
+                let members = members.collect();
                 self.update_group(now_ms, broker, &group.group_id, |known| GroupSnapshot { state, members, ..known });
             }
         }

@@ -73,7 +73,8 @@ impl PolledClusterState {
                     client_version: 0,
                 },
             });
-            (one.state.status, one.state.producer_id) = (status, state.producer_id.0);
+            one.state.status = status;
+            one.state.producer_id = state.producer_id.0;
             reported.insert(id, one);
         }
         self.transactions.insert(broker, reported);
@@ -96,9 +97,10 @@ impl PolledClusterState {
             };
             let state = &mut known.state;
             state.status = parse_transaction_state(reported.transaction_state.as_str());
-            (state.producer_id, state.producer_epoch) = (reported.producer_id.0, reported.producer_epoch);
-            (state.timeout_ms, state.started_at_ms) =
-                (reported.transaction_timeout_ms, reported.transaction_start_time_ms);
+            state.producer_id = reported.producer_id.0;
+            state.producer_epoch = reported.producer_epoch;
+            state.timeout_ms = reported.transaction_timeout_ms;
+            state.started_at_ms = reported.transaction_start_time_ms;
             state.partitions = reported.topics.iter().flat_map(of_topic).collect();
             self.updated_brokers.insert(broker);
         }

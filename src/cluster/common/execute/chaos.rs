@@ -60,7 +60,8 @@ fn fault_schedule(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = Chaos
     let possible: Vec<_> = possible.collect();
     let mut kinds = possible.clone();
     kinds.retain(|_| rng.chance(2, 3));
-    let (kinds, brokers) = (if kinds.is_empty() { possible } else { kinds }, brokers.to_vec());
+    let kinds = if kinds.is_empty() { possible } else { kinds };
+    let brokers = brokers.to_vec();
     std::iter::from_fn(move || {
         let (begin, end) = *rng.choose(&kinds)?;
         let one = *rng.choose(&brokers)?;
@@ -85,7 +86,9 @@ pub(super) fn run_chaos(host: &mut impl ClusterCommandHost, seed: Option<u64>, t
     // It is random on a live cluster. In a simulated cluster it is the same in every run.
     let seed = seed.unwrap_or(started_at.0 / 1_000 % RANDOM_SEED_MAX);
     let brokers = host.node_ids();
-    let (heals, mut done, mut planned) = (host.heal_count(), Vec::new(), Duration::ZERO);
+    let heals = host.heal_count();
+    let mut done = Vec::new();
+    let mut planned = Duration::ZERO;
     wait_for_recovery(host, heals, seed, "the beginning")?;
     let mut refusal = None;
     for (index, fault) in fault_schedule(seed, &brokers).enumerate() {

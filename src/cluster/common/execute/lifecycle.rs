@@ -114,7 +114,8 @@ fn check_quorum_survives(host: &mut impl ClusterCommandHost, wiped: &[BrokerId])
         let directory = host.directory_id(*id).map(|(directory, _)| directory);
         directory.is_some() && image.voters.get(id) == directory.as_ref()
     };
-    let (all, needed) = (image.voters.len(), image.voters.len() / 2 + 1);
+    let all = image.voters.len();
+    let needed = image.voters.len() / 2 + 1;
     let left = image.voters.keys().filter(|id| has_its_log(id) && !wiped.contains(id)).count();
     if left >= needed || !wiped.iter().any(has_its_log) {
         return Ok(());

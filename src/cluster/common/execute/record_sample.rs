@@ -130,7 +130,8 @@ fn record_age_ms(pipelines: &PipelineGraph, one: &PipelineApplication) -> i64 {
 impl PipelineRecordSampler<'_> {
     /// The records of topics, and whether there are more.
     fn read_records(&mut self, topics: &[String], from: TailStart, max: usize) -> (Vec<SampledPipelineRecord>, bool) {
-        let (mut all, mut is_truncated) = (Vec::new(), false);
+        let mut all = Vec::new();
+        let mut is_truncated = false;
         for topic in topics {
             match (self.read)(&TopicTailRequest { topic: topic.clone(), from, ..TopicTailRequest::default() }, max) {
                 Ok(records) => {
@@ -186,7 +187,8 @@ impl PipelineRecordSampler<'_> {
     ) -> Vec<PipelineRecordPair> {
         let written = self.sample_outputs(writes);
         let with_key = written.iter().filter(|record| record.key.is_some()).count();
-        let (mut best, mut is_truncated) = (InputOutputRecordPairing::default(), false);
+        let mut best = InputOutputRecordPairing::default();
+        let mut is_truncated = false;
         if let Some(first_ms) =
             written.iter().filter(|record| record.key.is_some()).map(|record| record.timestamp).min()
         {

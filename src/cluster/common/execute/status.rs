@@ -147,7 +147,8 @@ pub(super) fn execute_status(host: &mut impl ClusterCommandHost) -> Reply {
             under_replicated: out_of_sync,
         }),
     };
-    let (up, all) = (status.running_broker_count(), brokers.len());
+    let up = status.running_broker_count();
+    let all = brokers.len();
     let headline = match controller {
         Some(id) => format!("{up} of {all} brokers are up, {id} is the controller"),
         None => format!("{up} of {all} brokers are up, there is no controller"),

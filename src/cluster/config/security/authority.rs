@@ -63,8 +63,8 @@ impl CertAuthority {
         let mut number = [0; 4];
         SystemRandom::new().fill(&mut number).expect("the system has randomness");
         let name = format!("kafkarium {:08x}", u32::from_be_bytes(number));
-        let (params, key) =
-            (cert_params(&name, &[], CertPurpose::Authority, validity_for_hours(CA_VALIDITY_HOURS)), generate_key());
+        let params = cert_params(&name, &[], CertPurpose::Authority, validity_for_hours(CA_VALIDITY_HOURS));
+        let key = generate_key();
         let certificate = params.self_signed(&key).expect("valid parameters").into();
         CertAuthority { certificate, issuer: Issuer::new(params, key) }
     }
@@ -246,7 +246,8 @@ mod tests {
         let show = |auth| {
             CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), auth, ListenerStores::default())
         };
-        let (required, requested) = (show(SslClientAuth::Required), show(SslClientAuth::Requested));
+        let required = show(SslClientAuth::Required);
+        let requested = show(SslClientAuth::Requested);
         let issue = |authority: &CertAuthority| Some(authority.issue("app", &[], CertPurpose::Client, None));
         let known = handshake(&authority, &required, "localhost", issue(&authority));
         assert_eq!(known, Ok(Some("CN=app".to_owned())));
@@ -272,7 +273,8 @@ mod tests {
     #[test]
     fn a_ca_is_kept_beyond_2049_and_refused_with_another_key() {
         let folder = tempfile::tempdir().expect("a folder");
-        let (path, text) = (folder.path().join("authority.pem"), fixture("x509/ca.pem") + &fixture("x509/ca.key"));
+        let path = folder.path().join("authority.pem");
+        let text = fixture("x509/ca.pem") + &fixture("x509/ca.key");
         fs::write(&path, &text).expect("written");
         CertAuthority::open(&path).expect("read");
         assert_eq!(fs::read_to_string(&path).expect("there"), text);
@@ -284,7 +286,8 @@ mod tests {
     fn a_ca_of_version_0_1_issues_certificates_with_its_key_identifier() {
         let authority = Arc::new(CertAuthority::from_pem(fixture("authority-0.1.pem").as_bytes()).expect("read"));
         let certified = authority.issue("app", &[], CertPurpose::Client, None);
-        let (ca, issued) = (x509::parse(authority.certificate()), x509::parse(&certified.certificate));
+        let ca = x509::parse(authority.certificate());
+        let issued = x509::parse(&certified.certificate);
         let own = ca.expect("valid").iter_extensions().find_map(|extension| match extension.parsed_extension() {
             ParsedExtension::SubjectKeyIdentifier(id) => Some(id.0.to_vec()),
             _ => None,
@@ -340,7 +343,8 @@ mod tests {
         let stored = keystore::build_keystore("app", &certified.key, &chain, "changeit");
         let found = keystores::parse_client_identity(&stored, Some(&password), None).expect("opened");
         assert_eq!((found.key, found.chain), (certified.private_key(), chain.to_vec()));
-        let (trusted, ca) = (keystore::build_truststore(authority.certificate(), "changeit"), authority.certificate());
+        let trusted = keystore::build_truststore(authority.certificate(), "changeit");
+        let ca = authority.certificate();
         assert_eq!(keystores::parse_certificates(&trusted, Some(&password)), Ok(vec![ca.clone()]));
         assert!(trusted.windows(ca.len()).any(|bytes| bytes == ca.as_ref()), "Java reads it without a password");
         assert!(keystores::parse_certificates(&trusted, Some(&Secret::from("another"))).is_err());

@@ -42,7 +42,8 @@ pub(crate) fn cert_params(
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
     let time = |at: Timestamp| ASN1Time::from_timestamp(at.as_second()).expect("before the year 10000").to_datetime();
-    (params.not_before, params.not_after) = (time(validity.from), time(validity.until));
+    params.not_before = time(validity.from);
+    params.not_after = time(validity.until);
     params.use_authority_key_identifier_extension = true;
     (params.is_ca, params.key_usages, params.extended_key_usages) = match purpose {
         CertPurpose::Authority => (IsCa::Ca(BasicConstraints::Unconstrained), vec![KeyCertSign, CrlSign], Vec::new()),

@@ -166,7 +166,8 @@ impl UserClientFileInputs<'_> {
     }
 
     fn node_source(&self) -> String {
-        let (user, password) = (json!(self.user), json!(self.password()));
+        let user = json!(self.user);
+        let password = json!(self.password());
         let servers = self.servers_json();
         format!(
             "// {}\nconst ca = require('node:fs').readFileSync({}, 'utf8')\n\n// KafkaJS: new Kafka(kafkajs)\n\
@@ -251,7 +252,8 @@ pub fn write_user_files(
         let folder = root.join(user);
         files::create_private_dir(&folder)?;
         let own = authority.issue(user, &[], CertPurpose::Client, None);
-        let (certificate, key) = (certificate_pem(&own.certificate), own.key.serialize_pem());
+        let certificate = certificate_pem(&own.certificate);
+        let key = own.key.serialize_pem();
         let stored = keystore::build_keystore(
             user,
             &own.key,

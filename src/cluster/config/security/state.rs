@@ -117,7 +117,8 @@ mod tests {
     type FolderSnapshot = BTreeMap<PathBuf, (u32, Option<Vec<u8>>)>;
 
     fn snapshot(data: &Path) -> FolderSnapshot {
-        let (mut found, mut folders) = (FolderSnapshot::new(), vec![data.to_owned()]);
+        let mut found = FolderSnapshot::new();
+        let mut folders = vec![data.to_owned()];
         while let Some(folder) = folders.pop() {
             for entry in fs::read_dir(folder).expect("a folder") {
                 let path = entry.expect("an entry").path();
@@ -153,12 +154,14 @@ mod tests {
 
     /// Kills a start at each crash point, and starts again. `kept` are the files that both starts must not change.
     fn start_after_each_crash(before: &FolderSnapshot, kept: &[&str]) {
-        let (data, (sender, receiver)) = (restore(before), std::sync::mpsc::channel());
+        let data = restore(before);
+        let (sender, receiver) = std::sync::mpsc::channel();
         let path = data.path().to_owned();
         let guard = observe_changes(data.path(), move || sender.send(snapshot(&path)).expect("a receiver"));
         start(data.path());
         drop(guard);
-        let (mut states, complete): (Vec<FolderSnapshot>, _) = (receiver.into_iter().collect(), snapshot(data.path()));
+        let mut states: Vec<FolderSnapshot> = receiver.into_iter().collect();
+        let complete = snapshot(data.path());
         states.dedup();
         assert!(states.len() > 100 && states.last() == Some(&complete), "{} crash points", states.len());
         let file = |state: &FolderSnapshot, name: &str| {
@@ -208,7 +211,8 @@ mod tests {
     #[test]
     #[ignore = "slow"]
     fn the_renewal_of_an_expired_ca_can_be_killed_at_any_point() {
-        let (key, mut params) = (rcgen::KeyPair::generate().expect("a key"), rcgen::CertificateParams::default());
+        let key = rcgen::KeyPair::generate().expect("a key");
+        let mut params = rcgen::CertificateParams::default();
         params.not_after = rcgen::date_time_ymd(1999, 1, 1);
         let expired = params.self_signed(&key).expect("signed");
         let before = started_with("authority.pem", &(expired.pem() + &key.serialize_pem()));
@@ -234,7 +238,8 @@ mod tests {
             let mut users: BTreeSet<String> = ["User:deploy".to_owned()].into_iter().collect();
             add_anonymous_super_user(&options, &mut users).map(|()| users.iter().cloned().collect::<Vec<_>>().join(";"))
         };
-        let (listeners, both) = ("listeners=PLAINTEXT://:1,SSL://:11", Ok("User:ANONYMOUS;User:deploy".to_owned()));
+        let listeners = "listeners=PLAINTEXT://:1,SSL://:11";
+        let both = Ok("User:ANONYMOUS;User:deploy".to_owned());
         assert_eq!(super_users(&[]), both);
         assert_eq!(super_users(&[listeners, "ssl.client.auth=required"]), both);
         let refused = super_users(&[listeners, "ssl.client.auth=requested"]).expect_err("anonymous clients");

@@ -110,7 +110,9 @@ mod tests {
             params.not_after = rcgen::date_time_ymd(last_year, 1, 1);
             params.signed_by(&key(), &issuer).expect("a certificate").der().clone()
         };
-        let (trusted, expired, sibling) = (issue(4_000), issue(2_000), issue(4_000));
+        let trusted = issue(4_000);
+        let expired = issue(2_000);
+        let sibling = issue(4_000);
         let provider = Arc::new(kafkarium_net::tls::crypto_provider());
         let verifier = CaClientCertVerifier::new(vec![trusted.clone(), expired.clone()], true, provider);
         let is_accepted = |certificate| verifier.verify_client_cert(&certificate, &[], UnixTime::now()).is_ok();

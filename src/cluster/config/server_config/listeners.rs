@@ -111,7 +111,8 @@ fn parse_configured(
     let default = ListenerSpec { name: "PLAINTEXT".to_owned(), host: String::new(), port: options.first_port };
     let own = listeners.as_ref().map_or(Some(vec![default]), &mut parse);
     let public = advertised.as_ref().map_or(Some(Vec::new()), &mut parse);
-    let (own, public) = (own?, public?);
+    let own = own?;
+    let public = public?;
     if let Some((list, unknown)) = advertised.as_ref().zip(public.iter().find(|one| !is_named(&own, &one.name))) {
         settings.refuse(list, format!("there is no listener {}: add it to {LISTENERS}", unknown.name));
     }
@@ -148,7 +149,8 @@ fn parse_listeners(text: &str) -> Result<Vec<ListenerSpec>, String> {
         let is_anywhere = authority.starts_with(':');
         let full = if is_anywhere { format!("any{authority}") } else { authority.to_owned() };
         let address: BrokerAddress = full.parse().map_err(|_| wrong())?;
-        let (name, host) = (name.to_ascii_uppercase(), if is_anywhere { String::new() } else { address.host });
+        let name = name.to_ascii_uppercase();
+        let host = if is_anywhere { String::new() } else { address.host };
         listeners.push(ListenerSpec { name, host, port: address.port });
     }
     Ok(listeners)
@@ -211,7 +213,8 @@ fn interleave_ports(listeners: &mut [ExtraListenerOptions], brokers: u8) -> Resu
     let mut taken = BTreeSet::new();
     for index in 0..brokers {
         for listener in &mut fixed {
-            let (name, first) = (&listener.name, listener.first_port);
+            let name = &listener.name;
+            let first = listener.first_port;
             let last = if index == 0 { first } else { u16::MAX };
             let port = (first..=last).find(|port| taken.insert(*port));
             listener.ports.push(port.ok_or_else(|| format!("{name} finds no port from {first} on: move it"))?);
@@ -237,11 +240,15 @@ fn choose_plain_listener(options: &mut ClusterOptions, first_own: usize, is_impo
     match options.listeners[first_own..].iter().position(is_usable) {
         Some(index) => {
             let plain = options.listeners.remove(first_own + index);
-            (options.first_port, options.ports, options.advertise) = (plain.first_port, plain.ports, plain.host);
+            options.first_port = plain.first_port;
+            options.ports = plain.ports;
+            options.advertise = plain.host;
             options.listen = plain.listen.unwrap_or(options.listen);
         }
         None => {
-            (options.first_port, options.advertise, options.listen) = (0, None, Ipv4Addr::LOCALHOST.into());
+            options.first_port = 0;
+            options.advertise = None;
+            options.listen = Ipv4Addr::LOCALHOST.into();
             options.is_plain_listener_internal = true;
         }
     }
@@ -305,7 +312,8 @@ fn take_prefixed(
     names.extend(portless.iter().map(|name| (*name).to_owned()));
     // `SASL_SSL` before `SASL`.
     names.sort_by_key(|name| std::cmp::Reverse(name.len()));
-    let (mut own, mut shared) = (BTreeMap::<String, SecuritySettings>::new(), BTreeMap::new());
+    let mut own = BTreeMap::<String, SecuritySettings>::new();
+    let mut shared = BTreeMap::new();
     for setting in settings.take_where(|key| key.starts_with(LISTENER_PREFIX)) {
         let rest = normalize(&setting.key[LISTENER_PREFIX.len()..]);
         let found = names.iter().find_map(|name| Some((name, rest.strip_prefix(&format!("{}.", normalize(name)))?)));

@@ -267,7 +267,8 @@ impl BrokerSettings {
         let split = |list: &str| -> Vec<String> {
             list.split([',', ';', ' ']).filter(|item| !item.is_empty()).map(str::to_owned).collect()
         };
-        let (users, passwords) = (split(&users), split(&passwords));
+        let users = split(&users);
+        let passwords = split(&passwords);
         if users.len() != passwords.len() {
             return self.refuse_at(PASSWORDS, format!("write one password for each user in {USERS}"));
         }

@@ -14,7 +14,8 @@ pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), Invar
         let node = &world.nodes[&id];
         let (Some(broker), Some(log)) = (&node.broker, node.disk.log(LogId::METADATA)) else { continue };
         let Some(last) = log.batches.get(log.batch_index(offset - 1)) else { continue };
-        let (epoch, own_epoch) = (last.header.leader_epoch, broker.quorum().epoch());
+        let epoch = last.header.leader_epoch;
+        let own_epoch = broker.quorum().epoch();
         if epoch != own_epoch && broker.quorum().is_leader() {
             let what = format!(
                 "broker {id}, leader in epoch {own_epoch}, commits up to {offset} by a record of epoch {epoch}"

@@ -72,7 +72,9 @@ fn check_start_offset(
     if log.start_offset <= allowed {
         return Ok(());
     }
-    let (topic, number, start) = (&log.topic, partition.partition, log.start_offset);
+    let topic = &log.topic;
+    let number = partition.partition;
+    let start = log.start_offset;
     let what =
         format!("{topic}-{number} begins at {start} on broker {id}: {allowed} was asked for at most and is committed");
     Err(InvariantViolation { rule: RULE, what })

@@ -80,7 +80,8 @@ fn check_replica(
         return Err(InvariantViolation { rule: RULE, what });
     }
     if leads_in.is_some_and(|epoch| replica.last_epoch() != Some(epoch)) {
-        let (epoch, last) = (leads_in.unwrap_or(-1), replica.last_epoch());
+        let epoch = leads_in.unwrap_or(-1);
+        let last = replica.last_epoch();
         let what = format!("{partition}: broker {id} leads in epoch {epoch}, its log knows of {last:?} only");
         return Err(InvariantViolation { rule: RULE, what });
     }

@@ -194,7 +194,8 @@ impl CommittedBatchHistory {
         id: PartitionId,
         leader: BrokerId,
     ) -> bool {
-        let (node, controller) = (&world.nodes[&leader], &world.nodes[&controller]);
+        let node = &world.nodes[&leader];
+        let controller = &world.nodes[&controller];
         let has_lost = node.power_losses > 0
             && node.disk.partition_log(id).is_some_and(|log| log.end_offset < self.end_offset(id));
         let Some(image) = controller.broker.as_ref().map(|broker| broker.metadata_image()) else { return false };

@@ -145,7 +145,9 @@ fn find_share_group_blocker(world: &World) -> Option<String> {
             let leader = image.partition(partition).and_then(|state| state.leader);
             let end = leader.and_then(|id| Some(world.nodes[&id].disk.partition_log(partition)?.end_offset));
             if stored.is_none() || stored != end {
-                let (group, name, partition) = (&config.group, &config.topic, partition.partition);
+                let group = &config.group;
+                let name = &config.topic;
+                let partition = partition.partition;
                 return Some(format!("{group} is done with {name}-{partition} up to {stored:?} of {end:?}"));
             }
         }
@@ -162,7 +164,8 @@ fn find_partition_blocker(world: &World, image: &MetadataImage, down: Option<Bro
         let name = format!("{}-{}", topic.name, partition.partition);
         let Some(leader) = state.leader else { return Some(format!("{name} has no leader")) };
         if state.is_reassigning() && !down.is_some_and(|down| state.replicas.contains(&down)) {
-            let (adding, removing) = (&state.adding, &state.removing);
+            let adding = &state.adding;
+            let removing = &state.removing;
             return Some(format!("{name} is still moving: {adding:?} come, {removing:?} go"));
         }
         let live: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| Some(*id) != down).collect();
@@ -192,7 +195,8 @@ fn unsettled_leader_reason(
     if replica.role != ReplicaRole::Leader {
         return Some(format!("the leader of {name} does not know yet that it is"));
     }
-    let (high_watermark, end) = (replica.high_watermark, replica.log_end);
+    let high_watermark = replica.high_watermark;
+    let end = replica.log_end;
     if high_watermark < end {
         return Some(format!("the high watermark of {name} stands at {high_watermark} of {end}"));
     }

@@ -93,9 +93,11 @@ fn compare_replicas(
 
 /// The last place where both logs have a batch of the same epoch and offset.
 fn last_common_batch(a: &SimDiskPartitionLog, b: &SimDiskPartitionLog) -> Option<(usize, usize)> {
-    let (mut at_a, mut at_b) = (a.batches.len().checked_sub(1)?, b.batches.len().checked_sub(1)?);
+    let mut at_a = a.batches.len().checked_sub(1)?;
+    let mut at_b = b.batches.len().checked_sub(1)?;
     loop {
-        let (ours, theirs) = (&a.batches[at_a].header, &b.batches[at_b].header);
+        let ours = &a.batches[at_a].header;
+        let theirs = &b.batches[at_b].header;
         match ours.base_offset.cmp(&theirs.base_offset) {
             Ordering::Equal if ours.leader_epoch == theirs.leader_epoch => return Some((at_a, at_b)),
             Ordering::Equal => (at_a, at_b) = (at_a.checked_sub(1)?, at_b.checked_sub(1)?),

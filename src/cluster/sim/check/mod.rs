@@ -127,7 +127,8 @@ impl SimInvariantCheckers {
         new_commits: &[SimNewlyCommittedBatches],
         before: Option<&MetadataImage>,
     ) -> Result<(), InvariantViolation> {
-        let (history, metadata) = (&self.history, &self.metadata);
+        let history = &self.history;
+        let metadata = &self.metadata;
         self.high_watermark.check(world, outcome)?;
         self.idempotent_append.check(history, world, new_commits)?;
         leader_completeness::check(history, world, outcome)?;

@@ -33,7 +33,9 @@ impl RecordLossChecker {
             let mut topics =
                 history.topic_ids_by_name(&producer.config().topic).map(|id| PartitionId::new(id, acked.partition));
             let matches = |batch: &SimCommittedBatch| batch.header.crc == acked.crc;
-            let (topic, partition, offset) = (&producer.config().topic, acked.partition, acked.base_offset);
+            let topic = &producer.config().topic;
+            let partition = acked.partition;
+            let offset = acked.base_offset;
             let is_known = topics.any(|id| history.batch_at(id, offset).is_some_and(matches));
             if !is_known && !history.was_committed_and_removed(topic, partition, offset) {
                 let what =

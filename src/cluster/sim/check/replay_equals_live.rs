@@ -64,8 +64,8 @@ fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Resul
         false => producer,
         true => DescribedProducerState { last_timestamp: 0, ..producer },
     };
-    let (live, replayed): (Vec<DescribedProducerState>, Vec<DescribedProducerState>) =
-        (live.producers().map(comparable).collect(), replayed.producers().map(comparable).collect());
+    let live: Vec<DescribedProducerState> = live.producers().map(comparable).collect();
+    let replayed: Vec<DescribedProducerState> = replayed.producers().map(comparable).collect();
     if live == replayed {
         return Ok(());
     }
@@ -77,7 +77,8 @@ fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Resul
 fn check_metadata(id: BrokerId, node: &SimBroker, live: &MetadataImage) -> Result<(), InvariantViolation> {
     let Some(log) = node.disk.log(LogId::METADATA).filter(|log| log.start_offset == 0) else { return Ok(()) };
     let broken = |what: String| InvariantViolation { rule: RULE, what: format!("metadata on broker {id}: {what}") };
-    let (mut image, mut delta) = (MetadataImage::default(), MetadataDelta::default());
+    let mut image = MetadataImage::default();
+    let mut delta = MetadataDelta::default();
     for batch in log.batches.iter().filter(|batch| batch.header.next_offset() <= live.end_offset) {
         let decoded = records::decode(batch).map_err(|error| broken(error.to_string()))?;
         for (offset, value) in (batch.header.base_offset..).zip(decoded) {

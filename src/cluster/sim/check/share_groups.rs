@@ -78,7 +78,9 @@ impl ShareGroupChecker {
             self.terms.remove(&(id, partition));
             return;
         };
-        let (incarnation, leader_epoch, since_ms) = (node.incarnation, replica.leader_epoch, world.now.as_millis());
+        let incarnation = node.incarnation;
+        let leader_epoch = replica.leader_epoch;
+        let since_ms = world.now.as_millis();
         let highest = self.epochs.entry(partition).or_insert(leader_epoch);
         *highest = leader_epoch.max(*highest);
         let known =
@@ -177,7 +179,10 @@ impl ShareGroupChecker {
                     && self.is_from_current_leader(world, held)
             };
             if let Some(held) = theirs.unacknowledged_ranges().iter().find(has) {
-                let (partition, id, first, last) = (&delivery.partition, other.id().0, held.first, held.last);
+                let partition = &delivery.partition;
+                let id = other.id().0;
+                let first = held.first;
+                let last = held.last;
                 let what =
                     format!("client {id} has {first} to {last} of {partition}, and client {} too", client.id().0);
                 return Err(InvariantViolation { rule: ONE_MEMBER, what });
@@ -190,7 +195,8 @@ impl ShareGroupChecker {
     /// earlier connection can end it, without the member's knowledge.
     fn is_session_open(&self, world: &World, client: &SimClient, held: &AcquiredOffsetRange) -> bool {
         let then = self.connections.get(&(client.id(), held.broker, held.session));
-        let (now, node) = (client.connections.main_connection(held.broker), &world.nodes[&held.broker]);
+        let now = client.connections.main_connection(held.broker);
+        let node = &world.nodes[&held.broker];
         let has_session = |id| node.broker.as_ref().is_some_and(|broker| broker.has_share_session(id));
         now.is_some_and(|now| Some(&now.id) == then && now.incarnation == node.incarnation && has_session(now.id))
     }

@@ -55,7 +55,8 @@ pub struct SimConnection {
 impl SimConnection {
     /// A connection that is being opened.
     pub fn new(id: ConnectionId, incarnation: u32) -> SimConnection {
-        let (queued, in_flight) = (Vec::new(), VecDeque::new());
+        let queued = Vec::new();
+        let in_flight = VecDeque::new();
         SimConnection { id, incarnation, versions: None, queued, in_flight, last_arrival: Instant::ZERO }
     }
 
@@ -91,7 +92,9 @@ pub struct SimConnectionPool {
 impl SimConnectionPool {
     /// A client that knows these brokers' addresses.
     pub fn new(bootstrap: Vec<BrokerId>) -> SimConnectionPool {
-        let (addresses, connections, deadlines) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
+        let addresses = BTreeSet::new();
+        let connections = BTreeMap::new();
+        let deadlines = BTreeMap::new();
         SimConnectionPool { bootstrap, addresses, connections, deadlines, rotation: AddressRotation::default() }
     }
 

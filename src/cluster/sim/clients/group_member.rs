@@ -389,7 +389,8 @@ impl SimGroupMember {
         let Some(worker) = &mut self.worker else { return };
         let (events, errors, taken) = match worker {
             SimConsumerOrProcessor::Consumer(consumer) => {
-                let (events, errors) = (consumer.take_events(), consumer.take_errors());
+                let events = consumer.take_events();
+                let errors = consumer.take_errors();
                 let taken: Vec<ConsumerRecord> = if can_take { consumer.take_records(100) } else { Vec::new() };
                 if can_take && taken.is_empty() {
                     // A position that was found without a record is committed too.
@@ -398,7 +399,8 @@ impl SimGroupMember {
                 (events, errors, taken.len())
             }
             SimConsumerOrProcessor::Processor(processor) => {
-                let ((events, has_lost), errors) = (processor.take_events(), processor.consumer.take_errors());
+                let (events, has_lost) = processor.take_events();
+                let errors = processor.consumer.take_errors();
                 let must_restart = processor.handle_transaction_outcome(trace) || has_lost;
                 let taken = if can_take && !must_restart { processor.take_input_records() } else { 0 };
                 if must_restart {

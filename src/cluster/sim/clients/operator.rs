@@ -261,7 +261,8 @@ impl SimAdminClient {
 
     fn random_retention_change(&mut self) -> Option<Command> {
         let entity = ConfigResourceArg::Topic(self.config.expiring.clone()?.0);
-        let (keys, by_size) = (["retention.ms", "retention.bytes"], self.rng.chance(1, 2));
+        let keys = ["retention.ms", "retention.bytes"];
+        let by_size = self.rng.chance(1, 2);
         let key = keys[usize::from(by_size)].to_owned();
         if self.rng.chance(1, 4) {
             return Some(Command::Config(ConfigCommand::Alter { entity, set: Vec::new(), delete: vec![key] }));
@@ -280,7 +281,8 @@ impl SimAdminClient {
             return Some(Command::Topic(TopicCommand::Delete { name }));
         }
         let replicas = i16::try_from(self.config.replication_factor).ok();
-        let (assignment, config) = (None, Vec::new());
+        let assignment = None;
+        let config = Vec::new();
         Some(Command::Topic(TopicCommand::Create {
             name,
             partitions: Some(partitions),

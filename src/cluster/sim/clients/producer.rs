@@ -165,7 +165,8 @@ impl SimProducer {
             }
             self.client = Producer::new(producer_options(&self.load));
             // Records that the previous producer gave up can still arrive: two producers have no order.
-            (self.id, self.is_new) = (WorkloadId(self.id.0 + (1 << 32)), true);
+            self.id = WorkloadId(self.id.0 + (1 << 32));
+            self.is_new = true;
             self.in_flight.clear();
             self.schedule_restart(now);
         }

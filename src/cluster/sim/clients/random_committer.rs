@@ -68,7 +68,8 @@ impl SimNonTransactionalCommitter {
             }
         };
         self.call = Some((self.last_call, self.coordinator.is_none()));
-        let (id, timeout_ms) = (self.last_call, REQUEST_TIMEOUT_MS);
+        let id = self.last_call;
+        let timeout_ms = REQUEST_TIMEOUT_MS;
         output.requests.push(OutgoingClientRequest { id, to, request, timeout_ms, expects_response: true });
         output
     }

@@ -192,8 +192,9 @@ impl SimShareMember {
     pub(super) fn collect_results(&mut self, cx: &ClientContext, trace: &mut dyn FnMut(std::fmt::Arguments)) {
         let now = cx.now;
         let Some(consumer) = &mut self.consumer else { return };
-        let (delivered, settled, errors) =
-            (consumer.take_acquired_ranges(), consumer.take_ack_results(), consumer.take_unexpected_errors());
+        let delivered = consumer.take_acquired_ranges();
+        let settled = consumer.take_ack_results();
+        let errors = consumer.take_unexpected_errors();
         let has_left = consumer.has_left();
         if let Some(error) = errors.into_iter().next() {
             self.violation.get_or_insert(format!("a member of a share group got {error}"));
@@ -204,7 +205,10 @@ impl SimShareMember {
                 ShareAckOutcome::Invalid => "rejected",
                 ShareAckOutcome::Unknown => "unknown",
             };
-            let (first, last, partition, kind) = (range.first, range.last, &range.partition, *ack_type as i8);
+            let first = range.first;
+            let last = range.last;
+            let partition = &range.partition;
+            let kind = *ack_type as i8;
             trace(format_args!("acknowledges {first} to {last} of {partition} with type {kind}: {outcome}"));
         }
         self.ack_results.extend(settled);

@@ -157,7 +157,8 @@ mod tests {
 
     fn has_damage(seed: u64) -> bool {
         let brokers = [BrokerId(1), BrokerId(2), BrokerId(3)];
-        let (from, until) = (Instant::from_millis(1_000), Instant::from_millis(20_000));
+        let from = Instant::from_millis(1_000);
+        let until = Instant::from_millis(20_000);
         let mut plan = FaultPlan::default();
         plan_faults(&mut plan, Prng::new(seed).fork("damages"), &brokers, from, until);
         !plan.faults.is_empty()

@@ -69,7 +69,8 @@ pub(crate) fn plan_faults(
         let Some(fault) = rng.choose(&possible).copied().filter(|_| at < until) else { return };
         let broker = *rng.choose(brokers).expect("a cluster has brokers");
         let back = at.plus_millis(rng.next_between(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
-        let (heal, start) = (SimFault::Disk(broker, SimDiskFault::Heal), SimFault::Start(broker));
+        let heal = SimFault::Disk(broker, SimDiskFault::Heal);
+        let start = SimFault::Start(broker);
         match fault {
             SimDiskFault::DamageTail => {
                 // After the power loss, so that the damage hits the last write that survived.

@@ -148,7 +148,8 @@ pub(crate) fn plan_faults(
                 plan.faults.push((back, SimFault::Link(from, to, SimLinkFault::Heal)));
             }
             PlannableFaultKind::Drop => {
-                let (api, of_responses) = (*rng.choose(&DROPPED_APIS).expect("an API"), rng.chance(3, 4));
+                let api = *rng.choose(&DROPPED_APIS).expect("an API");
+                let of_responses = rng.chance(3, 4);
                 plan.faults.push((at, SimFault::DropNext { broker, api, of_responses }));
             }
             PlannableFaultKind::Clock => {

@@ -87,7 +87,8 @@ impl Nemesis {
             if let Some(scenario) = &mut self.scenario
                 && scenario.on_event(&mut injector, broker, &event.kind)
             {
-                (self.scenario, self.cooldown_until) = (None, world.now.plus_millis(1_000));
+                self.scenario = None;
+                self.cooldown_until = world.now.plus_millis(1_000);
                 continue;
             }
             match event.kind {
@@ -142,7 +143,8 @@ impl Nemesis {
         let followers: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| *id != leader).collect();
         let Some(follower) = injector.rng.choose(&followers).copied() else { return };
         if power_losses && injector.rng.chance(1, 100) {
-            let (at_us, recover_ms) = (injector.rng.next_between(500, 30_000), injector.rng.next_between(30, 400));
+            let at_us = injector.rng.next_between(500, 30_000);
+            let recover_ms = injector.rng.next_between(30, 400);
             injector.schedule_with_recovery(
                 at_us,
                 SimFault::PowerLoss(follower),
@@ -150,7 +152,8 @@ impl Nemesis {
                 SimFault::Start(follower),
             );
         } else if writers && injector.rng.chance(1, 400) {
-            let (at_us, recover_ms) = (injector.rng.next_between(60, 900), injector.rng.next_between(20, 1_500));
+            let at_us = injector.rng.next_between(60, 900);
+            let recover_ms = injector.rng.next_between(20, 1_500);
             injector.schedule_with_recovery(at_us, SimFault::Kill(follower), recover_ms, SimFault::Start(follower));
         } else if one_way_leaders && is_cooled_down && injector.rng.chance(1, 60) {
             cut_leader_from_controller(&mut injector, leader);
@@ -206,7 +209,8 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
         return false;
     };
     let position = u32::try_from(injector.rng.next_between(0, u64::from(u32::MAX))).expect("32 bits");
-    let (soon_ms, late_ms) = (injector.random_ms(20, 300), injector.random_ms(1_000, 2_500));
+    let soon_ms = injector.random_ms(20, 300);
+    let late_ms = injector.random_ms(1_000, 2_500);
     let is_cut_off = injector.rng.chance(1, 2);
     if is_cut_off {
         let reconnect_ms = injector.random_ms(4_000, 8_000);
@@ -274,11 +278,13 @@ fn kill_leader_during_follower_catch_up(
     let successor = state.isr.iter().copied().find(|id| *id != leader && is_up(id));
     let lagging = state.replicas.iter().copied().find(|id| !state.isr.contains(id) && is_up(id));
     let (Some(successor), Some(lagging)) = (successor, lagging) else { return false };
-    let (behind, own_end) = (end(&lagging), end(&leader));
+    let behind = end(&lagging);
+    let own_end = end(&leader);
     if behind >= own_end || behind < high_watermark(world, successor, partition) {
         return false;
     }
-    let (at_us, recover_ms) = (injector.rng.next_between(300, 4_000), injector.rng.next_between(1_500, 4_000));
+    let at_us = injector.rng.next_between(300, 4_000);
+    let recover_ms = injector.rng.next_between(1_500, 4_000);
     injector.schedule_with_recovery(0, SimFault::CutOneWay(leader, successor), recover_ms, SimFault::HealLinks);
     injector.schedule_with_recovery(at_us, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
     true

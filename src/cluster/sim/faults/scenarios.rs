@@ -45,7 +45,8 @@ impl FaultScenario {
             return None;
         }
         let mut others = state.replicas.iter().copied().filter(|id| *id != leader);
-        let (next, last) = (others.next()?, others.next()?);
+        let next = others.next()?;
+        let last = others.next()?;
         if injector.rng.chance(1, 2) {
             return Some(begin_divergent_tails(injector, partition, leader, next));
         }
@@ -81,7 +82,9 @@ impl FaultScenario {
                 _ => false,
             },
             FaultScenario::StaleFollower { partition, leader, follower, phase } => {
-                let (partition, leader, follower) = (*partition, *leader, *follower);
+                let partition = *partition;
+                let leader = *leader;
+                let follower = *follower;
                 match (*phase, event) {
                     (StaleFollowerPhase::NewLeader, EventKind::BecameLeader { partition: now, .. })
                         if *now == partition && broker != leader =>
@@ -166,7 +169,8 @@ fn begin_stale_follower(
 fn stop_current_leader(injector: &mut FaultInjector, partition: PartitionId, successor: BrokerId, source: BrokerId) {
     let Some(state) = injector.partition_state(source, partition) else { return };
     let Some(leader) = state.leader.filter(|leader| *leader != successor) else { return };
-    let (at_ms, is_controlled) = (injector.random_ms(20, 300), injector.rng.chance(2, 3));
+    let at_ms = injector.random_ms(20, 300);
+    let is_controlled = injector.rng.chance(2, 3);
     let fault = if is_controlled { SimFault::Stop(leader) } else { SimFault::Kill(leader) };
     let recover_ms = at_ms + injector.random_ms(1_500, 3_000);
     injector.schedule_with_recovery(at_ms * 1_000, fault, recover_ms, SimFault::Start(leader));

@@ -128,7 +128,8 @@ impl InteractiveSim {
 
     /// The lesson and its page, unless it is a user's incident or has a plan.
     pub(super) fn lesson_origin(&self) -> Option<SimOrigin> {
-        let (page, lesson) = (self.lesson.as_ref()?.page(), self.lesson_view()?.lesson);
+        let page = self.lesson.as_ref()?.page();
+        let lesson = self.lesson_view()?.lesson;
         let name = lesson.name.clone();
         let text = (!kafkarium_lessons::is_builtin(&lesson)).then(|| lesson.source.clone());
         match lesson.incident {

@@ -56,7 +56,8 @@ fn the_rules_forget_compacted_records() {
 fn after_many_deletions_rewind_is_refused_with_the_earliest_time() {
     let mut sim = sim_after(&[SHORT_TOPIC, "produce orders --rate 4/s --size 100000", "run 75s"]);
     let limit = sim.timeline().rewind_limit().expect("checkpoints have expired").at;
-    let (now, hash) = (sim.timeline().now(), sim.timeline().world().trace.hash());
+    let now = sim.timeline().now();
+    let hash = sim.timeline().world().trace.hash();
     assert!((60..70).contains(&now.duration_since(limit).as_secs()), "{limit} at {now}");
     let earliest = format!("rewind --to {}s", limit.as_millis() / 1_000 + 1);
     for line in ["rewind 70s", "rewind --to 1s", "step --back 9999999"] {

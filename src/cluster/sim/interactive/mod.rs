@@ -195,7 +195,8 @@ impl InteractiveSim {
     pub fn seek_and_report_violation(&mut self) -> bool {
         let is_broken = self.go_to_violation();
         if let Some(violation) = self.timeline.first_violation().filter(|_| is_broken) {
-            let (reason, hint) = (violation.violation.to_string(), "`rewind 1s` goes to before it".to_owned());
+            let reason = violation.violation.to_string();
+            let hint = "`rewind 1s` goes to before it".to_owned();
             self.push_reply(
                 SubmittedCommandId(0),
                 "rewind --violation",

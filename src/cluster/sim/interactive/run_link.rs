@@ -156,7 +156,8 @@ impl RunLink {
         let commands = self.commands.iter().map(|(moment, command)| (moment, command)).chain(of_inputs);
         let produced = commands.map(|(moment, command)| {
             let Command::Produce(ProduceOrStopCommand::Records(produce)) = command else { return 0 };
-            let (options, time) = (&produce.records, end.duration_since(moment.at) + Duration::from_secs(60));
+            let options = &produce.records;
+            let time = end.duration_since(moment.at) + Duration::from_secs(60);
             let at_rate = options.rate.map_or(1, |rate| time.as_nanos() / rate.interval().as_nanos().max(1));
             let size = u128::from(options.size.map_or(0, |size| size.0)) + command.to_string().len() as u128;
             options.count.map_or(at_rate, u128::from).saturating_mul(size + RECORD_OVERHEAD_BYTES)

@@ -94,7 +94,8 @@ const SHARE_PARTITIONS: i32 = 2;
 pub(crate) fn configure_cluster(world: &mut World, mut rng: Prng) {
     if rng.chance(1, 3) {
         let mut bytes = || rng.next_between(COORDINATORS_SEGMENT_MIN, COORDINATORS_SEGMENT_MAX);
-        let (offsets_bytes, txn_bytes) = (bytes(), bytes());
+        let offsets_bytes = bytes();
+        let txn_bytes = bytes();
         world.configure_brokers(|cluster| {
             cluster.offsets_topic_segment_bytes = offsets_bytes;
             cluster.transaction_topic_segment_bytes = txn_bytes;

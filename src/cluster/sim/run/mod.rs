@@ -251,7 +251,8 @@ impl SimRun {
     /// The same run without a nemesis, healing or an end. Faults that are already scheduled still happen.
     #[must_use]
     pub(crate) fn into_interactive(mut self) -> SimRun {
-        (self.phase, self.nemesis) = (SimPhase::Interactive, None);
+        self.phase = SimPhase::Interactive;
+        self.nemesis = None;
         self
     }
 

@@ -58,7 +58,10 @@ pub fn render_table(results: &[MutantSearchResult]) -> String {
             Some((seed, checker)) => (seed.to_string(), checker),
             None => (NOT_FOUND.to_owned(), ""),
         };
-        let (name, breaks, source, seeds) = (info.name, info.breaks, info.source, result.seeds);
+        let name = info.name;
+        let breaks = info.breaks;
+        let source = info.source;
+        let seeds = result.seeds;
         writeln!(text, "| `{name}` | {breaks} | {source} | {checker} | {seed} | {seeds} |")
             .expect("a string takes what is written");
     }
@@ -102,7 +105,8 @@ mod tests {
 
     #[test]
     fn a_table_that_was_written_is_read_again() {
-        let (found, missed) = (Mutant::AckBeforeIsr, Mutant::NoPreVote);
+        let found = Mutant::AckBeforeIsr;
+        let missed = Mutant::NoPreVote;
         let results = [
             MutantSearchResult {
                 mutant: found,

@@ -95,7 +95,9 @@ impl FaultPlanFile {
     /// # Errors
     /// The line that cannot be read, and why.
     pub fn parse(text: &str) -> Result<FaultPlanFile, String> {
-        let (mut options, mut plan, mut has_seed) = (SimOptions::for_seed(0), FaultPlan::default(), false);
+        let mut options = SimOptions::for_seed(0);
+        let mut plan = FaultPlan::default();
+        let mut has_seed = false;
         let mut commands = Vec::new();
         for (number, line) in (1..).zip(text.lines()) {
             let line = line.trim();
@@ -149,7 +151,8 @@ impl FaultPlanFile {
         let mut text = format!("---\ntitle: {title}\nteaches: {teaches}\n---\n{description}\n\n```plan\n{plan}```\n");
         let mut first = "focus cluster\n";
         let mut add_step = |description: &str, milliseconds: u64| {
-            let (first, time) = (std::mem::take(&mut first), format_duration_arg(Duration::from_millis(milliseconds)));
+            let first = std::mem::take(&mut first);
+            let time = format_duration_arg(Duration::from_millis(milliseconds));
             write!(text, "\n{description}\n\n```kafkarium\n{first}run {time}\n```\n")
                 .expect("a string takes everything");
         };
@@ -206,7 +209,8 @@ fn parse_fault_line(moment: &str, line: &str) -> Result<(Instant, String, SimFau
 fn parse_time(text: &str) -> Option<Instant> {
     let (seconds, micros) = text.split_once('.')?;
     let is_digits = micros.len() == 6 && micros.bytes().all(|byte| byte.is_ascii_digit());
-    let (seconds, micros): (u64, u64) = (seconds.parse().ok()?, micros.parse().ok()?);
+    let seconds: u64 = seconds.parse().ok()?;
+    let micros: u64 = micros.parse().ok()?;
     let nanos = seconds.checked_mul(1_000_000_000)?.checked_add(micros * 1_000)?;
     is_digits.then_some(Instant(nanos))
 }
@@ -328,7 +332,8 @@ mod tests {
 
     #[test]
     fn what_is_written_is_read_again() {
-        let (a, b) = (BrokerId(1), BrokerId(3));
+        let a = BrokerId(1);
+        let b = BrokerId(3);
         let faults = [
             SimFault::Kill(a),
             SimFault::PowerLoss(a),

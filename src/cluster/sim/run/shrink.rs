@@ -11,7 +11,8 @@ pub fn find_broken_rule(options: SimOptions, plan: &FaultPlan) -> Option<&'stati
 
 /// Removes faults that are not needed to fail, in so many tries at most. Returns the plan and the number of tries.
 pub fn shrink(plan: &FaultPlan, tries_max: usize, mut fails: impl FnMut(&FaultPlan) -> bool) -> (FaultPlan, usize) {
-    let (mut smallest, mut tries) = (plan.clone(), 0);
+    let mut smallest = plan.clone();
+    let mut tries = 0;
     let mut size = smallest.faults.len().div_ceil(2);
     while size > 0 {
         let mut from = 0;

@@ -198,12 +198,15 @@ mod tests {
     fn it_holds_what_a_plain_list_holds_whatever_is_done_to_it() {
         for seed in 0..50 {
             let mut rng = Prng::new(seed);
-            let (mut chunks, mut plain, mut next) = (ChunkedList::default(), Vec::new(), 0);
+            let mut chunks = ChunkedList::default();
+            let mut plain = Vec::new();
+            let mut next = 0;
             for _ in 0..200 {
                 let copy = (chunks.clone(), plain.clone());
                 let index =
                     |rng: &mut Prng| usize::try_from(rng.next_between(0, plain.len() as u64 + 2)).expect("small");
-                let (from, to) = (index(&mut rng), index(&mut rng));
+                let from = index(&mut rng);
+                let to = index(&mut rng);
                 match rng.next_between(0, 9) {
                     0 => {
                         chunks.truncate(from);

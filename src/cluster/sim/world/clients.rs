@@ -71,7 +71,8 @@ impl InFlightSimRequest {
 
     /// Its data for the ring of messages.
     pub(super) fn fields_for_capture(&self) -> (SimClientId, BrokerId, InFlightMessageKey, RequestHeader, &Request) {
-        let (api, version) = (self.request.api(), self.version);
+        let api = self.request.api();
+        let version = self.version;
         let correlation_id = to_correlation_id(self.attempt);
         let header = RequestHeader { api, version, correlation_id, client_id: None, client_host: None };
         (self.client, self.broker, self.message_key(), header, &self.request)
@@ -256,7 +257,8 @@ impl World {
         for token in dropped {
             let pending = self.pending_requests.remove(&token).expect("just seen");
             if pending.client == ADMIN_CLIENT {
-                let (connection, attempt) = (pending.connection, pending.attempt);
+                let connection = pending.connection;
+                let attempt = pending.attempt;
                 self.schedule(
                     self.now,
                     ScheduledSimEvent::Response { client: ADMIN_CLIENT, connection, attempt, response: None },
@@ -408,7 +410,8 @@ impl World {
     }
 
     fn poll_client(&mut self, client: &mut SimClient) {
-        let (now, id) = (self.now, client.id());
+        let now = self.now;
+        let id = client.id();
         while let Some(route) = client.connections.timed_out_connection(now) {
             self.fail_connection(client, route, "no answer in time");
         }
@@ -479,7 +482,8 @@ impl World {
             let id = connection.id;
             client.connections.insert(route, connection);
             if let Some(held_ms) = self.throttle_new_connection(route.broker) {
-                let (client, attempt) = (client.id(), API_VERSIONS_CALL_ID);
+                let client = client.id();
+                let attempt = API_VERSIONS_CALL_ID;
                 let closed = ScheduledSimEvent::Response { client, connection: id, attempt, response: None };
                 self.schedule(now.plus_millis(held_ms), closed);
             } else {
@@ -538,7 +542,8 @@ impl World {
         let base_arrival = self.arrival_time_with_faults(link, base_arrival, bytes);
         let id = client.id();
         let connection = client.connections.connection(route).expect("a connection that was opened");
-        let (at, incarnation) = (connection.schedule_arrival(base_arrival), connection.incarnation);
+        let at = connection.schedule_arrival(base_arrival);
+        let incarnation = connection.incarnation;
         let sent = InFlightSimRequest {
             client: id,
             connection: connection.id,
@@ -566,7 +571,8 @@ impl World {
         }
         // The broker notices it after all earlier messages.
         let at = connection.schedule_arrival(Instant(now.0 + CONNECTION_REFUSED_NS) + client.delay);
-        let (incarnation, connection) = (connection.incarnation, connection.id);
+        let incarnation = connection.incarnation;
+        let connection = connection.id;
         self.send_over_link(
             (CLIENTS, route.broker),
             at,
@@ -600,9 +606,10 @@ impl World {
     pub fn send_admin_request(&mut self, broker: BrokerId, request: Request) -> u64 {
         self.last_admin_request += 1;
         let version = max_request_version(request.api());
-        let (at, incarnation) =
-            (Instant(self.now.0 + ADMIN_DELAY_NS), self.nodes.get(&broker).map_or(0, |node| node.incarnation));
-        let (connection, attempt) = (ADMIN_CONNECTION, self.last_admin_request);
+        let at = Instant(self.now.0 + ADMIN_DELAY_NS);
+        let incarnation = self.nodes.get(&broker).map_or(0, |node| node.incarnation);
+        let connection = ADMIN_CONNECTION;
+        let attempt = self.last_admin_request;
         let sent =
             InFlightSimRequest { client: ADMIN_CLIENT, connection, broker, incarnation, attempt, version, request };
         self.record_request_sent(None, &sent, Some(at));

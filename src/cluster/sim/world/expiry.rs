@@ -63,7 +63,8 @@ mod tests {
             timeline.run_to_time(Instant::from_millis(at_ms));
             timeline.world().nodes.values().map(|node| node.deferred.len()).sum::<usize>()
         };
-        let (early, late) = (waiting_at(WAIT_MAX_MS), waiting_at(2 * WAIT_MAX_MS));
+        let early = waiting_at(WAIT_MAX_MS);
+        let late = waiting_at(2 * WAIT_MAX_MS);
         assert!(early > 20 && late < early + early / 4, "{early}, then {late}");
         execute_line(&mut timeline, "heal");
         execute_line(&mut timeline, "wait isr orders-0 = 1,2,3 --within 10s");

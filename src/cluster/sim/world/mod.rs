@@ -542,7 +542,8 @@ impl World {
         message: PeerMessage,
     ) {
         let Some(target) = self.nodes.get(&to) else { return };
-        let (power, incarnation) = (target.power, target.incarnation);
+        let power = target.power;
+        let incarnation = target.incarnation;
         let key = wire_capture::peer_message_key(from, to, &message);
         let Some(arrival) = self.network.reserve_arrival(from, to, self.now, &mut self.rng) else {
             return self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "link is cut"));

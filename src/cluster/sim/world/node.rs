@@ -136,13 +136,15 @@ impl SimBroker {
         let Some(mut broker) = copy.broker.take().map(Broker::clone_with_authorizer) else { return Vec::new() };
         let mut out = Vec::new();
         for (number, (version, request)) in (0..).zip(requests) {
-            let (local, wall) = (copy.clock.local_time(now), copy.wall_time(now));
+            let local = copy.clock.local_time(now);
+            let wall = copy.wall_time(now);
             let id = self.config.broker;
             let cx = Ctx::new(id, local, wall, None, &mut copy.rng, &mut copy.disk, &mut copy.seqs, &mut out);
             let api = request.api();
             let header = RequestHeader { api, version, correlation_id: 0, client_id: None, client_host: None };
             // No simulated client has such ids.
-            let (token, connection) = (RequestToken(u64::MAX - 1 - number), ConnectionId(u64::MAX));
+            let token = RequestToken(u64::MAX - 1 - number);
+            let connection = ConnectionId(u64::MAX);
             broker.step(cx, Input::Request { token, connection, header, request });
         }
         let response_of = |effect| match effect {

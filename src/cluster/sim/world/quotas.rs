@@ -65,7 +65,8 @@ impl World {
     /// Opens a client's connection. Returns after how long it is closed, in milliseconds; `None` if it is served.
     pub(super) fn throttle_new_connection(&mut self, id: BrokerId) -> Option<u64> {
         let broker = self.nodes.get(&id)?.broker.as_ref()?;
-        let (quotas, windows) = (&broker.metadata_image().quotas, broker.config().cluster.clients.quota);
+        let quotas = &broker.metadata_image().quotas;
+        let windows = broker.config().cluster.clients.quota;
         if quotas.is_empty() {
             return None;
         }

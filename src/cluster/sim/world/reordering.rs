@@ -28,7 +28,8 @@ impl World {
     /// Records a message that overtakes them, and may repeat the request of one.
     pub(super) fn record_overtaking_message(&mut self, link: Link, message: &PeerMessage) {
         let now = self.now;
-        let (mut overtaken, mut duplicates) = (0, 0);
+        let mut overtaken = 0;
+        let mut duplicates = 0;
         for earlier in self.overtaken.iter_mut().filter(|earlier| earlier.link == link && earlier.arrives_at > now) {
             overtaken += u64::from(!std::mem::replace(&mut earlier.is_overtaken, true));
             let is_request = matches!(message.body, PeerMessageBody::Request(_));

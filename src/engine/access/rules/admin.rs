@@ -130,7 +130,8 @@ macro_rules! impl_config_rules {
             fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> AuthzResult {
                 let mut responses = Vec::new();
                 self.resources.retain(|resource| {
-                    let (kind, name) = (resource.resource_type, &resource.resource_name);
+                    let kind = resource.resource_type;
+                    let name = &resource.resource_name;
                     let Some(error) = config_authorization_error(authorizer, $operation, kind, name) else { return true };
                     let answer = <$result>::default().with_resource_type(kind).with_resource_name(name.clone());
                     responses.push(answer.with_error_code(error.code()).with_error_message(None));

@@ -46,7 +46,8 @@ fn is_authorization_error(response: &Response, version: i16) -> bool {
 
 /// The secrets in a response that its request does not contain.
 fn leaked_secrets<'a>(request: &Request, response: &Response, secrets: &[&'a str]) -> Vec<&'a str> {
-    let (request, response) = (format!("{request:?}"), format!("{response:?}"));
+    let request = format!("{request:?}");
+    let response = format!("{response:?}");
     secrets.iter().copied().filter(|secret| response.contains(secret) && !request.contains(secret)).collect()
 }
 
@@ -106,7 +107,8 @@ fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
     use m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as ShareOffsets;
     use m::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
     let [consumers, sharers, streamers, payments] = EXISTING_IDS.map(to_str_bytes);
-    let (consumers, sharers) = (m::GroupId(consumers), m::GroupId(sharers));
+    let consumers = m::GroupId(consumers);
+    let sharers = m::GroupId(sharers);
     let offsets = |topics| {
         let group = with!(OffsetFetchRequestGroup, group_id = consumers.clone(), topics = topics);
         Request::OffsetFetch(with!(
@@ -169,7 +171,8 @@ fn a_client_without_rights_changes_nothing_and_learns_nothing() {
                 let writes = cluster.write_count();
                 let response = cluster.request(version, request.clone());
                 let is_served = needs_rights && !is_authorization_error(&response, version);
-                let (writes, leaked) = (cluster.write_count() - writes, leaked_secrets(&request, &response, &secrets));
+                let writes = cluster.write_count() - writes;
+                let leaked = leaked_secrets(&request, &response, &secrets);
                 if is_served || writes > 0 || !leaked.is_empty() {
                     let api = request.api().name();
                     failures.push(format!("{api} {version}: served {is_served}, {writes} writes, reveals {leaked:?}"));

@@ -232,7 +232,8 @@ fn describe_does_not_delete_a_topic_that_only_the_controller_has() {
 #[test]
 fn records_for_an_unknown_id_do_not_reach_the_handler() {
     let cluster = secured_cluster(|_| {});
-    let (image, config) = (cluster.broker().metadata_image(), &cluster.broker().config().cluster);
+    let image = cluster.broker().metadata_image();
+    let config = &cluster.broker().config().cluster;
     let authorizer = Authorizer { image, config, client: &ClientPrincipalAndHost::anonymous(None), last_denial: None };
     let mut request = requests::all_requests(Uuid::max(), 13).swap_remove(0);
     let AuthzResult::Partial(Response::Produce(refused)) = rules::authorize(&mut request, &authorizer, 13) else {

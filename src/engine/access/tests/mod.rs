@@ -105,7 +105,8 @@ impl Cluster {
     fn is_served(&mut self) -> bool {
         let before = self.closed.len();
         let token = self.send(12, Request::Metadata(m::MetadataRequest::default()));
-        let (has_response, is_closed) = (self.responses.remove(&token).is_some(), self.closed.len() > before);
+        let has_response = self.responses.remove(&token).is_some();
+        let is_closed = self.closed.len() > before;
         assert_ne!(has_response, is_closed);
         has_response
     }
@@ -260,7 +261,8 @@ fn metadata_lists_describable_topics_and_the_authorized_operations() {
         .with_include_topic_authorized_operations(true)
         .with_include_cluster_authorized_operations(true);
     let metadata = call!(cluster, Metadata, 10, both);
-    let (read, describe) = (1 << Operation::Read.code(), 1 << Operation::Describe.code());
+    let read = 1 << Operation::Read.code();
+    let describe = 1 << Operation::Describe.code();
     assert_eq!(metadata.cluster_authorized_operations, describe);
     assert_eq!(metadata.topics[0].topic_authorized_operations, read | describe);
     assert_eq!(metadata.topics[1].error_code, ErrorCode::TopicAuthorizationFailed.code());

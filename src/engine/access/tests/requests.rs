@@ -318,7 +318,8 @@ fn transaction_requests() -> Vec<Request> {
 
 /// Requests that change or describe the cluster.
 fn cluster_requests(id: Uuid, version: i16) -> Vec<Request> {
-    let (kind, name) = (2, to_str_bytes("orders"));
+    let kind = 2;
+    let name = to_str_bytes("orders");
     let grown = with!(m::create_partitions_request::CreatePartitionsTopic, name = topic(), count = 9);
     let delete = if version >= 6 {
         with!(m::DeleteTopicsRequest, topics = vec![with!(m::delete_topics_request::DeleteTopicState, topic_id = id)])

@@ -172,7 +172,8 @@ fn nonces_and_token_ids_depend_on_the_key_of_the_host() {
         cluster.handshake("SCRAM-SHA-256");
         (id, cluster.authenticate("n,,n=app,r=abc".to_owned()).auth_bytes)
     };
-    let (one, other) = (with_key(1), with_key(2));
+    let one = with_key(1);
+    let other = with_key(2);
     assert_eq!(one, with_key(1), "a simulated run is repeatable");
     assert!(one.0 != other.0 && one.1 != other.1, "{one:?}");
 }
@@ -193,7 +194,8 @@ fn each_refused_login_has_one_event_with_its_reason() {
         );
         attempt(&mut cluster);
         assert!(!cluster.is_served());
-        let (host, user) = ("10.0.0.7".to_owned(), user.map(str::to_owned));
+        let host = "10.0.0.7".to_owned();
+        let user = user.map(str::to_owned);
         let event = EventKind::AuthenticationFailed { host, mechanism, user, error };
         let events = cluster.node(1).events.drain(..).map(|event| event.kind);
         let failed: Vec<_> = events.filter(|event| matches!(event, EventKind::AuthenticationFailed { .. })).collect();

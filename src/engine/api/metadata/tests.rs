@@ -45,7 +45,8 @@ fn sample() -> (MetadataImage, ClusterConfig) {
     let replicas: Vec<BrokerId> = [1, 2, 3].map(BrokerId).to_vec();
     let state = PartitionState::new(replicas, vec![BrokerId(1), BrokerId(2)]);
     let led_by_3 = PartitionState { leader: Some(BrokerId(3)), elr: vec![BrokerId(2)], ..state.clone() };
-    let (orders, payments) = (TopicId(Uuid::from_u128(5)), TopicId(Uuid::from_u128(6)));
+    let orders = TopicId(Uuid::from_u128(5));
+    let payments = TopicId(Uuid::from_u128(6));
     let records = [
         MetadataRecord::Topic { name: "orders".to_owned(), id: orders },
         MetadataRecord::Partition { topic: orders, partition: 0, state: state.clone() },

@@ -98,7 +98,9 @@ fn parse_acl(creation: &AclCreation) -> Result<Acl, ApiError> {
         let message = "expected a string in format principalType:principalName but got";
         return invalid_request(format!("Could not parse principal from `{principal}`: {message} {principal}"));
     }
-    let (name, principal, host) = (name.to_owned(), principal.to_owned(), creation.host.to_string());
+    let name = name.to_owned();
+    let principal = principal.to_owned();
+    let host = creation.host.to_string();
     Ok(Acl { resource, name, pattern, principal, host, operation, permission })
 }
 

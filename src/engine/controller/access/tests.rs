@@ -46,7 +46,8 @@ fn delete(cluster: &mut ControllerHarness, name: Option<&'static str>) -> Vec<us
 #[test]
 fn acls_are_created_once_and_deleted_by_filter() {
     let mut cluster = cluster();
-    let (literal, prefixed) = (PatternType::Literal, PatternType::Prefixed);
+    let literal = PatternType::Literal;
+    let prefixed = PatternType::Prefixed;
     let creations =
         vec![acl_creation("orders", literal), acl_creation("orders", literal), acl_creation("ord", prefixed)];
     assert_eq!(create(&mut cluster, creations.clone()), [ErrorCode::None; 3]);

@@ -40,7 +40,8 @@ fn build_create_response(
     owner: &str,
     requester: &str,
 ) -> CreateDelegationTokenResponse {
-    let ((kind, name), (requester_kind, requester_name)) = (split_principal(owner), split_principal(requester));
+    let (kind, name) = split_principal(owner);
+    let (requester_kind, requester_name) = split_principal(requester);
     let response = CreateDelegationTokenResponse::default()
         .with_error_code(error.code())
         .with_principal_type(to_str_bytes(kind))
@@ -72,7 +73,8 @@ impl ControllerAdminRequestHandler for CreateDelegationTokenRequest {
         let Some(key) = &config.clients.tokens.key else {
             return self.error_response(context.version, ErrorCode::DelegationTokenAuthDisabled);
         };
-        let (now_ms, requester) = (context.wall_ms, context.principal.to_owned());
+        let now_ms = context.wall_ms;
+        let requester = context.principal.to_owned();
         let longest_ms = i64::try_from(config.clients.tokens.max_lifetime_ms).unwrap_or(i64::MAX);
         let lifetime_ms = if self.max_lifetime_ms > 0 { longest_ms.min(self.max_lifetime_ms) } else { longest_ms };
         let max_ms = now_ms.saturating_add(lifetime_ms);

@@ -139,7 +139,8 @@ fn resolve_resource(
     key: &ConfigResourceKey,
     duplicates: &BTreeSet<ConfigResourceKey>,
 ) -> Result<ConfigResource, ApiError> {
-    let (kind, name) = (key.0, key.1.as_str());
+    let kind = key.0;
+    let name = key.1.as_str();
     if duplicates.contains(key) {
         return Err((ErrorCode::InvalidRequest, "Each resource must appear at most once.".to_owned()));
     }
@@ -306,7 +307,8 @@ impl UnwrittenConfigRecords {
         let set = set.map(|(name, value)| (name, Some(value.clone())));
         let unset = before.keys().filter(|name| !after.contains_key(*name)).map(|name| (name, None));
         for (key, value) in set.chain(unset) {
-            let (resource, key) = (resource.clone(), key.clone());
+            let resource = resource.clone();
+            let key = key.clone();
             self.records.push(MetadataRecord::Config { resource, key, value });
         }
         self.after.insert(resource, after);

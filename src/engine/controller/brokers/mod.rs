@@ -353,7 +353,8 @@ pub(super) fn fence_expired_brokers(
     let is_unfenced = |broker: &BrokerId| image.brokers.get(broker).is_some_and(|registration| !registration.fenced);
     let is_expired = |session: &BrokerHeartbeatSession| session.expires_at <= now && !session.is_fenced;
     let expired = sessions.by_broker.iter_mut().filter(|(id, session)| is_expired(session) && is_unfenced(id));
-    let (mut brokers, mut unclean) = (Vec::new(), Vec::new());
+    let mut brokers = Vec::new();
+    let mut unclean = Vec::new();
     for (broker, session) in expired {
         session.is_fenced = true;
         session.shutdown_offset = None;

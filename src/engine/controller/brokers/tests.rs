@@ -348,7 +348,8 @@ fn blocks_of_producer_ids_do_not_overlap_and_need_a_current_broker() {
         }
     };
     assert_eq!(allocate(-5).error, ErrorCode::StaleBrokerEpoch);
-    let (first, second) = (allocate(epoch), allocate(epoch));
+    let first = allocate(epoch);
+    let second = allocate(epoch);
     assert_eq!((first.first, first.length), (0, 1_000));
     assert_eq!(second.first, 1_000);
 }

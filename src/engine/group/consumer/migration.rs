@@ -141,7 +141,8 @@ pub(crate) fn downgrade_records(
     update: ConsumerGroupUpdater,
     without: &[Arc<str>],
 ) -> Vec<GroupRecord> {
-    let (image, env) = (update.image().clone(), update.env());
+    let image = update.image().clone();
+    let env = update.env();
     let mut records = update.into_records();
     let consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };
     records.extend(image.tombstones().into_iter().map(consumer));

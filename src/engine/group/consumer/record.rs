@@ -499,7 +499,8 @@ mod tests {
     fn every_record_round_trips_and_every_truncation_is_rejected() {
         for record in sample_records() {
             let record = GroupRecord::Consumer { group: Arc::from("g"), record };
-            let (key, value) = (record.encode_key(), record.encode_value());
+            let key = record.encode_key();
+            let value = record.encode_value();
             assert_eq!(GroupRecord::decode(&key, value.as_deref()), Ok(Some(record.clone())));
             for cut in 0..key.len() {
                 assert_eq!(

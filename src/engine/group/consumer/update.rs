@@ -155,7 +155,8 @@ impl<'a> ConsumerGroupUpdater<'a> {
     /// Gives a static member another id. It keeps its partitions and restarts at epoch 0 (KIP-345).
     pub(crate) fn replace_static_member(&mut self, old: &Arc<str>, new: &Arc<str>) {
         let Some(member) = self.image.member(old).map(|member| (**member).clone()) else { return };
-        let (target, current) = (self.image.target_assignment(old), self.image.current_assignment(old));
+        let target = self.image.target_assignment(old);
+        let current = self.image.current_assignment(old);
         self.remove_member(old);
         self.push_record(ConsumerGroupRecord::Member(Arc::clone(new), Some(member)));
         self.push_record(ConsumerGroupRecord::Target(Arc::clone(new), Some(target)));

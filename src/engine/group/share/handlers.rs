@@ -85,8 +85,8 @@ impl GroupShard {
                 update.delete_classic_group();
             }
         }
-        let (before, is_new) =
-            (group_stability_status(update.image()), update.image().member(&heartbeat.member).is_none());
+        let before = group_stability_status(update.image());
+        let is_new = update.image().member(&heartbeat.member).is_none();
         let (current, sends_assignment) = update.handle_heartbeat(heartbeat, context.env.config.share.max_size)?;
         let missing =
             if self.is_initializing_share_states(id) { Vec::new() } else { update.mark_partitions_initializing() };
@@ -173,7 +173,8 @@ impl GroupShard {
         let before = group_stability_status(update.image());
         update.remove_members(members);
         let after = group_stability_status(update.image());
-        let (records, events) = (update.into_records(), after.change_events_from(before, id, cause));
+        let records = update.into_records();
+        let events = after.change_events_from(before, id, cause);
         self.apply_operation_result(
             cx,
             context,

@@ -207,7 +207,8 @@ fn read_partitions_without_epochs(
 }
 
 fn read_current_assignment(from: &mut CoordinatorRecordFieldReader) -> Result<ShareAssignment, CoordinatorDecodeError> {
-    let (epoch, previous_epoch) = (from.read_i32()?, from.read_i32()?);
+    let epoch = from.read_i32()?;
+    let previous_epoch = from.read_i32()?;
     from.read_i8()?;
     Ok(ShareAssignment { epoch, previous_epoch, assigned: read_partitions_without_epochs(from)? })
 }
@@ -219,7 +220,8 @@ fn read_topic_id(from: &mut CoordinatorRecordFieldReader) -> Result<TopicId, Coo
 fn read_topics(from: &mut CoordinatorRecordFieldReader) -> Result<ShareStateTopics, CoordinatorDecodeError> {
     let mut topics = ShareStateTopics::new();
     for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
-        let (id, name) = (read_topic_id(from)?, from.read_string()?);
+        let id = read_topic_id(from)?;
+        let name = from.read_string()?;
         let partitions = read_numbers(from)?.into_iter().collect();
         from.skip_tagged_fields()?;
         topics.insert(id, ShareGroupTopicPartitions { name, partitions });
@@ -230,10 +232,12 @@ fn read_topics(from: &mut CoordinatorRecordFieldReader) -> Result<ShareStateTopi
 fn read_state_partition_metadata(
     from: &mut CoordinatorRecordFieldReader,
 ) -> Result<ShareGroupStatePartitions, CoordinatorDecodeError> {
-    let (initializing, initialized) = (read_topics(from)?, read_topics(from)?);
+    let initializing = read_topics(from)?;
+    let initialized = read_topics(from)?;
     let mut deleting = BTreeMap::new();
     for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
-        let (id, name) = (read_topic_id(from)?, from.read_string()?);
+        let id = read_topic_id(from)?;
+        let name = from.read_string()?;
         from.skip_tagged_fields()?;
         deleting.insert(id, name);
     }
@@ -288,7 +292,8 @@ mod tests {
     fn every_record_round_trips_and_every_truncation_is_rejected() {
         for record in sample_records() {
             let record = GroupRecord::Share { group: Arc::from("g"), record };
-            let (key, value) = (record.encode_key(), record.encode_value().expect("a value"));
+            let key = record.encode_key();
+            let value = record.encode_value().expect("a value");
             assert_eq!(GroupRecord::decode(&key, Some(&value)), Ok(Some(record)));
             for cut in 0..value.len() {
                 assert_eq!(

@@ -96,7 +96,8 @@ impl<'a> ShareGroupUpdater<'a> {
         }
         self.update_target_assignment(has_changed);
         let before = self.image.current_assignment(&heartbeat.member);
-        let (epoch, assigned) = (self.image.target_epoch(), self.image.target_assignment(&heartbeat.member));
+        let epoch = self.image.target_epoch();
+        let assigned = self.image.target_assignment(&heartbeat.member);
         // A member with an older epoch has not received the response with the new one.
         let is_behind = heartbeat.epoch == 0 || heartbeat.epoch != before.epoch;
         let sends_assignment = is_behind || heartbeat.topics.is_some() || before.assigned != assigned;

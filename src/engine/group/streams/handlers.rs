@@ -296,7 +296,8 @@ impl GroupShard {
         let before = group_stability_status(update.image());
         update.remove_members(members);
         let after = group_stability_status(update.image());
-        let (records, events) = (update.into_records(), after.change_events_from(before, id, cause));
+        let records = update.into_records();
+        let events = after.change_events_from(before, id, cause);
         self.apply_operation_result(
             cx,
             context,

@@ -249,8 +249,10 @@ fn write_epoch(to: &mut BytesMut, value: &StreamsEpochRecord) {
 }
 
 fn read_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<StreamsEpochRecord, CoordinatorDecodeError> {
-    let (epoch, metadata_hash) = (from.read_i32()?, from.read_i64()?);
-    let (mut validated_topology_epoch, mut configs) = (NOT_VALIDATED, BTreeMap::new());
+    let epoch = from.read_i32()?;
+    let metadata_hash = from.read_i64()?;
+    let mut validated_topology_epoch = NOT_VALIDATED;
+    let mut configs = BTreeMap::new();
     for (tag, bytes) in from.read_tagged_fields()? {
         match tag {
             0 => validated_topology_epoch = CoordinatorRecordFieldReader::for_tagged_field(bytes).read_i32()?,
@@ -333,7 +335,8 @@ fn read_tasks(
     let mut read = || {
         let mut tasks = SubtopologyTasks::new();
         for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
-            let (subtopology, numbers) = (from.read_string()?, read_numbers(from)?);
+            let subtopology = from.read_string()?;
+            let numbers = read_numbers(from)?;
             for (tag, bytes) in from.read_tagged_fields()? {
                 if tag == 0 {
                     let epochs = read_numbers(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
@@ -387,7 +390,8 @@ pub(in crate::group) mod tests {
 
     #[test]
     fn every_record_and_its_tombstone_round_trip() {
-        let (group, member): (Arc<str>, Arc<str>) = (Arc::from("shop"), Arc::from("a"));
+        let group: Arc<str> = Arc::from("shop");
+        let member: Arc<str> = Arc::from("a");
         let pair = || (Arc::from("num.standby.replicas"), Arc::from("1"));
         let set = TasksByRole {
             active: tasks(&[("0", &[0, 2]), ("1", &[1])]),

@@ -195,7 +195,8 @@ fn repartition_partition_counts(
     let mut counts: BTreeMap<Arc<str>, i32> =
         explicit.map(|info| (Arc::from(info.name.as_str()), info.partitions)).collect();
     loop {
-        let (mut has_moved, mut is_waiting) = (false, false);
+        let mut has_moved = false;
+        let mut is_waiting = false;
         for one in all {
             let repartition =
                 one.repartition_source_topics.iter().filter_map(|info| counts.get(info.name.as_str()).copied());

@@ -200,7 +200,8 @@ impl<'a> StreamsGroupUpdater<'a> {
         let Some(old) = self.image.static_member_id(instance).filter(|holder| *holder != new).cloned() else {
             return Ok(None);
         };
-        let (target, current) = (self.image.target_assignment(&old), self.image.current_assignment(&old));
+        let target = self.image.target_assignment(&old);
+        let current = self.image.current_assignment(&old);
         // A member that is in the group already could still run the tasks that it would lose.
         if current.epoch != STATIC_LEAVE_EPOCH || self.image.member(new).is_some() {
             return Err(unreleased_instance_error(&old, new, instance));
@@ -230,13 +231,15 @@ impl<'a> StreamsGroupUpdater<'a> {
 
     /// Stores what a heartbeat changes in its member. Returns whether the group needs a new assignment.
     fn update_member(&mut self, heartbeat: &StreamsHeartbeat) -> bool {
-        let (updated, before) = (self.updated_member(heartbeat), self.image.member(&heartbeat.member));
+        let updated = self.updated_member(heartbeat);
+        let before = self.image.member(&heartbeat.member);
         if before.is_some_and(|before| **before == updated) {
             return false;
         }
         // A static member returns with another client id or host, and causes no rebalance.
         let is_same_instance = before.filter(|before| before.instance.is_some()).is_some_and(|before| {
-            let (client_id, client_host) = (Arc::clone(&before.client_id), Arc::clone(&before.client_host));
+            let client_id = Arc::clone(&before.client_id);
+            let client_host = Arc::clone(&before.client_host);
             **before == StreamsMember { client_id, client_host, ..updated.clone() }
         });
         self.push_record(StreamsGroupRecord::Member(Arc::clone(&heartbeat.member), Some(updated)));

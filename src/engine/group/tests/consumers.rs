@@ -126,7 +126,8 @@ pub(super) fn settle(cluster: &mut Cluster, consumers: &mut [&mut TestConsumer])
 #[test]
 fn the_second_member_waits_for_partitions_that_the_first_revokes() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    let mut a = TestConsumer::new("a");
+    let mut b = TestConsumer::new("b");
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!((a.epoch, a.partitions()), (1, vec![0, 1]));
     assert_eq!(cluster.consumer_state(), "Stable");
@@ -168,7 +169,8 @@ fn the_second_member_waits_for_partitions_that_the_first_revokes() {
 #[test]
 fn a_partition_that_a_member_does_not_own_yet_is_not_revoked() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    let mut a = TestConsumer::new("a");
+    let mut b = TestConsumer::new("b");
     a.heartbeat(&mut cluster);
     b.heartbeat(&mut cluster);
     assert_eq!((a.partitions(), b.partitions()), (vec![0, 1], vec![]));
@@ -197,7 +199,8 @@ fn a_partition_that_a_member_does_not_own_yet_is_not_revoked() {
 #[test]
 fn a_partition_that_is_reported_as_not_owned_twice_is_revoked() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    let mut a = TestConsumer::new("a");
+    let mut b = TestConsumer::new("b");
     a.heartbeat(&mut cluster);
     b.heartbeat(&mut cluster);
     a.owned.clear();
@@ -242,7 +245,8 @@ fn invalid_heartbeats_are_rejected() {
 #[test]
 fn a_member_with_another_epoch_is_fenced_unless_its_response_was_lost() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    let mut a = TestConsumer::new("a");
+    let mut b = TestConsumer::new("b");
     settle(&mut cluster, &mut [&mut a, &mut b]);
     let before = a.clone();
     assert_eq!(b.leave(&mut cluster, -1), ErrorCode::None);
@@ -270,7 +274,8 @@ fn a_member_with_another_epoch_is_fenced_unless_its_response_was_lost() {
 #[test]
 fn a_member_that_reconnects_gets_its_assignment_again() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    let mut a = TestConsumer::new("a");
+    let mut b = TestConsumer::new("b");
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
     let unchanged =
@@ -284,7 +289,8 @@ fn a_member_that_reconnects_gets_its_assignment_again() {
 #[test]
 fn members_that_time_out_or_do_not_revoke_are_removed() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    let mut a = TestConsumer::new("a");
+    let mut b = TestConsumer::new("b");
     settle(&mut cluster, &mut [&mut a, &mut b]);
     cluster.advance(9_000);
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
@@ -317,7 +323,8 @@ fn each_revocation_restarts_the_rebalance_timeout() {
         consumer.topics.push("more".to_owned());
         consumer
     };
-    let (mut a, mut b) = (new_consumer("a"), new_consumer("b"));
+    let mut a = new_consumer("a");
+    let mut b = new_consumer("b");
     assert_eq!((a.heartbeat(&mut cluster), b.heartbeat(&mut cluster)), (ErrorCode::None, ErrorCode::None));
     let mut others = vec![b];
     for id in ["c", "d"] {
@@ -391,7 +398,8 @@ fn a_regex_is_resolved_and_follows_the_topics() {
 fn a_static_member_keeps_its_assignment_after_it_leaves() {
     let mut cluster = Cluster::new();
     let with_instance = |id: &str| TestConsumer { instance: Some("desk".to_owned()), ..TestConsumer::new(id) };
-    let (mut a, mut b) = (with_instance("a"), TestConsumer::new("b"));
+    let mut a = with_instance("a");
+    let mut b = TestConsumer::new("b");
     settle(&mut cluster, &mut [&mut a, &mut b]);
     let had = a.partitions();
     let mut thief = with_instance("thief");
@@ -418,7 +426,8 @@ fn a_static_member_keeps_its_assignment_after_it_leaves() {
 #[test]
 fn an_administrator_removes_members() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    let mut a = TestConsumer::new("a");
+    let mut b = TestConsumer::new("b");
     let mut desk = TestConsumer { instance: Some("desk".to_owned()), ..TestConsumer::new("c") };
     settle(&mut cluster, &mut [&mut a, &mut b, &mut desk]);
     assert_eq!(desk.leave(&mut cluster, -2), ErrorCode::None);
@@ -462,7 +471,8 @@ fn no_response_is_sent_before_its_records_are_committed() {
 #[test]
 fn a_new_coordinator_loads_all_members_and_starts_their_sessions() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    let mut a = TestConsumer::new("a");
+    let mut b = TestConsumer::new("b");
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
     let mut cluster = cluster.restart();
@@ -493,7 +503,8 @@ fn commit(cluster: &mut Cluster, version: i16, member: &str, epoch: i32, number:
 #[test]
 fn a_member_with_a_stale_epoch_commits_for_partitions_owned_since_then() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    let mut a = TestConsumer::new("a");
+    let mut b = TestConsumer::new("b");
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!((a.epoch, a.partitions()), (1, vec![0, 1]));
     settle(&mut cluster, &mut [&mut a, &mut b]);
@@ -640,7 +651,8 @@ fn a_groups_own_timeouts_apply_from_the_next_heartbeat_on() {
 #[test]
 fn a_full_group_rejects_new_members() {
     let mut cluster = Cluster::with_config(|config| config.group_consumer_max_size = 1);
-    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    let mut a = TestConsumer::new("a");
+    let mut b = TestConsumer::new("b");
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!(b.heartbeat(&mut cluster), ErrorCode::GroupMaxSizeReached);
     a.epoch = 0;

@@ -64,7 +64,8 @@ impl EagerConsumer {
             self.id.clear();
             return;
         }
-        (self.id, self.generation) = (joined.member_id.to_string(), joined.generation_id);
+        self.id = joined.member_id.to_string();
+        self.generation = joined.generation_id;
         let token = cluster.sync(3, &self.id, self.generation, &[]);
         let (error, assignment) = cluster.sync_response(token);
         if error.is_none() {
@@ -191,7 +192,8 @@ fn no_partition_has_two_members_and_replay_equals_live() {
         let rng = Prng::new(seed);
         let cluster =
             Cluster::with_config(|config| config.group_consumer_migration_policy = GroupMigrationPolicy::Upgrade);
-        let (consumers, eager) = (Vec::new(), EagerConsumer::default());
+        let consumers = Vec::new();
+        let eager = EagerConsumer::default();
         let mut run = RandomGroupHistory { rng, cluster, consumers, eager, partitions: 2, last_id: 0 };
         for _ in 0..120 {
             run = run.step();

@@ -115,7 +115,8 @@ fn a_new_group_waits_for_more_members_and_longer_while_they_come() {
     cluster.advance(400);
     assert!(cluster.responses.is_empty(), "the delay restarted");
     cluster.advance(300);
-    let (first, second) = (cluster.join_response(first), cluster.join_response(second));
+    let first = cluster.join_response(first);
+    let second = cluster.join_response(second);
     assert_eq!((first.generation_id, second.generation_id, first.members.len()), (1, 1, 2));
 }
 
@@ -129,7 +130,8 @@ fn a_member_that_joins_or_leaves_starts_a_rebalance() {
     let a_joins = cluster.join(3, &a, |_| {});
     assert!(cluster.responses.is_empty(), "b has not joined yet");
     let b_joins = cluster.join(3, &b, |_| {});
-    let (third, a_joined) = (cluster.join_response(third), cluster.join_response(a_joins));
+    let third = cluster.join_response(third);
+    let a_joined = cluster.join_response(a_joins);
     assert_eq!((a_joined.generation_id, a_joined.members.len(), third.members.len()), (2, 3, 0));
     assert_eq!(cluster.join_response(b_joins).leader, a_joined.leader);
     assert_eq!(cluster.describe().group_state.as_str(), "CompletingRebalance");
@@ -137,7 +139,8 @@ fn a_member_that_joins_or_leaves_starts_a_rebalance() {
     let b_syncs = cluster.sync(0, &b, 2, &[]);
     assert_eq!(leave(&mut cluster, 5, &third.member_id).members[0].error_code, 0);
     assert_eq!(cluster.sync_response(b_syncs).0, ErrorCode::RebalanceInProgress);
-    let (a_joins, b_joins) = (cluster.join(3, &a, |_| {}), cluster.join(3, &b, |_| {}));
+    let a_joins = cluster.join(3, &a, |_| {});
+    let b_joins = cluster.join(3, &b, |_| {});
     assert_eq!((cluster.join_response(a_joins).generation_id, cluster.join_response(b_joins).generation_id), (3, 3));
 }
 
@@ -168,18 +171,17 @@ fn members_that_time_out_or_do_not_rejoin_in_time_are_removed() {
 #[test]
 fn a_static_member_with_a_rebalance_timeout_of_zero_blocks_no_other() {
     let mut cluster = Cluster::new();
-    let (first, second) = (
-        cluster.join(5, "", |_| {}),
-        cluster.join(5, "", |join| {
-            with_instance_id("i")(join);
-            join.rebalance_timeout_ms = 0;
-        }),
-    );
+    let first = cluster.join(5, "", |_| {});
+    let second = cluster.join(5, "", |join| {
+        with_instance_id("i")(join);
+        join.rebalance_timeout_ms = 0;
+    });
     let first = cluster.join_response(first);
     assert_eq!(error_code(&first), ErrorCode::MemberIdRequired);
     let a = cluster.join(5, &first.member_id, |_| {});
     cluster.advance(10);
-    let (a, i) = (cluster.join_response(a), cluster.join_response(second));
+    let a = cluster.join_response(a);
+    let i = cluster.join_response(second);
     assert_eq!((a.generation_id, i.generation_id), (1, 1));
     let leader = if a.members.is_empty() { &i.member_id } else { &a.member_id };
     cluster.sync(3, leader, 1, &[]);
@@ -192,9 +194,11 @@ fn a_static_member_with_a_rebalance_timeout_of_zero_blocks_no_other() {
 #[test]
 fn a_member_that_joins_and_never_syncs_is_removed() {
     let mut cluster = Cluster::new();
-    let (first, second) = (cluster.join(3, "", |_| {}), cluster.join(3, "", |_| {}));
+    let first = cluster.join(3, "", |_| {});
+    let second = cluster.join(3, "", |_| {});
     cluster.advance(10);
-    let (a, b) = (cluster.join_response(first).member_id, cluster.join_response(second).member_id);
+    let a = cluster.join_response(first).member_id;
+    let b = cluster.join_response(second).member_id;
     let b_syncs = cluster.sync(0, &b, 1, &[]);
     for _ in 0..10 {
         cluster.advance(1_001);

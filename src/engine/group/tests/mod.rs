@@ -193,11 +193,14 @@ impl Cluster {
 
     /// Two members in a stable group: their ids, the leader first.
     fn join_two_members(&mut self) -> (String, String) {
-        let (first, second) = (self.join(3, "", |_| {}), self.join(3, "", |_| {}));
+        let first = self.join(3, "", |_| {});
+        let second = self.join(3, "", |_| {});
         self.advance(10);
-        let (first, second) = (self.join_response(first), self.join_response(second));
+        let first = self.join_response(first);
+        let second = self.join_response(second);
         assert_eq!((first.generation_id, second.generation_id), (1, 1));
-        let (a, b) = (first.member_id.to_string(), second.member_id.to_string());
+        let a = first.member_id.to_string();
+        let b = second.member_id.to_string();
         assert_eq!((&*first.leader, &*second.leader, first.members.len()), (&*a, &*a, 2));
         let b_syncs = self.sync(0, &b, 1, &[]);
         let a_syncs = self.sync(0, &a, 1, &[(&a, b"first"), (&b, b"second")]);

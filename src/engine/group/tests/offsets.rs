@@ -136,7 +136,8 @@ fn only_members_of_the_current_generation_can_commit() {
     // During a rebalance a member can still commit the offsets of partitions that it revokes.
     let third = cluster.join(3, "", |_| {});
     assert_eq!(cluster.commit(8, 6, &a, 1), ErrorCode::None);
-    let (a_joins, b_joins) = (cluster.join(3, &a, |_| {}), cluster.join(3, &b, |_| {}));
+    let a_joins = cluster.join(3, &a, |_| {});
+    let b_joins = cluster.join(3, &b, |_| {});
     for token in [third, a_joins, b_joins] {
         assert_eq!(cluster.join_response(token).generation_id, 2);
     }

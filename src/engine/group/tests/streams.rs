@@ -162,7 +162,8 @@ fn a_static_member_returns_to_its_tasks_without_a_rebalance() {
     let mut cluster = cluster();
     let mut other = start_member(&mut cluster);
     let instance = |id| StreamsMember { instance: Some("billing-1"), ..StreamsMember::new(id) };
-    let (mut old, mut new) = (instance("old"), instance("new"));
+    let mut old = instance("old");
+    let mut new = instance("new");
     for _ in 0..3 {
         old.heartbeat(&mut cluster);
         other.heartbeat(&mut cluster);
@@ -188,9 +189,11 @@ fn a_static_member_returns_to_its_tasks_without_a_rebalance() {
 #[test]
 fn the_number_of_standby_tasks_follows_the_config() {
     let mut cluster = Cluster::with_config(|config| {
-        (config.streams.is_on, config.streams.num_standby_replicas) = (true, 1);
+        config.streams.is_on = true;
+        config.streams.num_standby_replicas = 1;
     });
-    let (mut first, mut second) = (start_member(&mut cluster), StreamsMember::new("b"));
+    let mut first = start_member(&mut cluster);
+    let mut second = StreamsMember::new("b");
     for _ in 0..4 {
         second.heartbeat(&mut cluster);
         first.heartbeat(&mut cluster);
@@ -204,9 +207,11 @@ fn the_number_of_standby_tasks_follows_the_config() {
 #[test]
 fn a_new_group_waits_for_more_members() {
     let mut cluster = Cluster::with_config(|config| {
-        (config.streams.is_on, config.streams.initial_rebalance_delay_ms) = (true, 500);
+        config.streams.is_on = true;
+        config.streams.initial_rebalance_delay_ms = 500;
     });
-    let (mut first, mut second) = (StreamsMember::new("a"), StreamsMember::new("b"));
+    let mut first = StreamsMember::new("a");
+    let mut second = StreamsMember::new("b");
     let codes = |response: &StreamsGroupHeartbeatResponse| -> Vec<i8> {
         response.status.iter().flatten().map(|status| status.status_code).collect()
     };
@@ -226,7 +231,8 @@ fn a_new_group_waits_for_more_members() {
 #[test]
 fn a_member_that_leaves_can_shut_the_others_down() {
     let mut cluster = cluster();
-    let (mut first, mut second) = (start_member(&mut cluster), StreamsMember::new("b"));
+    let mut first = start_member(&mut cluster);
+    let mut second = StreamsMember::new("b");
     second.heartbeat(&mut cluster);
     let last = StreamsGroupHeartbeatRequest { member_epoch: -1, shutdown_application: true, ..second.request() };
     assert_eq!(error(&send_heartbeat(&mut cluster, last)), ErrorCode::None);
@@ -327,7 +333,8 @@ fn an_older_epoch_commits_for_the_tasks_that_the_member_has_had_since_then() {
 fn each_revocation_has_its_own_epoch_and_the_whole_rebalance_timeout() {
     let mut cluster = cluster();
     let mut first = start_member(&mut cluster);
-    let (old, all) = (first.epoch, first.request());
+    let old = first.epoch;
+    let all = first.request();
     let mut others = ["b", "c", "d"].map(StreamsMember::new);
     others[0].heartbeat(&mut cluster);
     first.heartbeat(&mut cluster);

@@ -68,7 +68,8 @@ fn invalid_client_batches_are_rejected_with_kafkas_error_code() {
         assert_eq!(append_error(&mut fixture, batch), code, "case {index}");
     }
     for batches in [Vec::new(), vec![plain_batch(1), plain_batch(1)]] {
-        let (log, config) = (&mut fixture.log, &fixture.config);
+        let log = &mut fixture.log;
+        let config = &fixture.config;
         let error = fixture.harness.step(|cx| log.append_as_leader(cx, batches, 0, config, true));
         assert_eq!(error.expect_err("a refusal").code, ErrorCode::InvalidRecord);
     }
@@ -135,7 +136,8 @@ fn a_follower_appends_the_leaders_batches_and_detects_the_same_duplicates() {
     leader.append(3, transactional_batch(5, 0, 0, 1)).expect("appended");
     leader.append_internal(3, vec![marker(5, 0, false)]).expect("appended");
     let mut follower = TestLog::new();
-    let (log, batches) = (&mut follower.log, leader.batches());
+    let log = &mut follower.log;
+    let batches = leader.batches();
     follower.harness.step(|cx| log.append_as_follower(cx, batches)).expect("appended");
     assert_eq!(follower.batches(), leader.batches());
     assert_eq!(follower.log.epochs, leader.log.epochs);
@@ -170,7 +172,8 @@ fn a_replica_that_starts_within_a_batch_appends_all_of_it() {
     leader.append_plain(1, 2);
     leader.trim(4);
     let mut follower = TestLog::new();
-    let (log, batches) = (&mut follower.log, leader.batches());
+    let log = &mut follower.log;
+    let batches = leader.batches();
     follower
         .harness
         .step(|cx| {

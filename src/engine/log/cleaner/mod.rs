@@ -138,7 +138,9 @@ impl PartitionLog {
         if !config.cleanup_compact || end <= first_dirty {
             return None;
         }
-        let (mut clean_slice, mut dirty, mut oldest) = (0, 0, None);
+        let mut clean_slice = 0;
+        let mut dirty = 0;
+        let mut oldest = None;
         for segment in self.segments.as_slice().iter().filter(|segment| segment.base_offset < end) {
             if self.segments.end_offset_of(segment) <= first_dirty {
                 clean_slice += segment.size_bytes;
@@ -161,7 +163,8 @@ impl PartitionLog {
     /// When the result of [`PartitionLog::cleaning_priority`] may change without a write, in milliseconds of wall time.
     pub(crate) fn next_cleaning_check_ms(&self, wall: WallTime, config: &TopicConfig) -> Option<i64> {
         let (_, closed) = self.segments.as_slice().split_last().expect("a log has a segment");
-        let (min_lag_ms, max_lag_ms) = (config.min_compaction_lag_ms, config.max_compaction_lag_ms);
+        let min_lag_ms = config.min_compaction_lag_ms;
+        let max_lag_ms = config.max_compaction_lag_ms;
         let after = |at: i64, lag_ms: u64| at.saturating_add(i64::try_from(lag_ms).unwrap_or(i64::MAX));
         let dirty = closed.iter().filter(|segment| self.segments.end_offset_of(segment) > self.first_dirty_offset());
         let deadlines = dirty.flat_map(|segment| {

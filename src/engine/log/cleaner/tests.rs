@@ -39,7 +39,8 @@ fn clean(fixture: &mut TestLog) -> Option<CleanerStats> {
 }
 
 fn clean_up_to(fixture: &mut TestLog, high_watermark: i64) -> Option<CleanerStats> {
-    let (log, config) = (&mut fixture.log, &fixture.config);
+    let log = &mut fixture.log;
+    let config = &fixture.config;
     log.cleaning_priority(fixture.harness.wall, high_watermark, config)?;
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, high_watermark, config));
     loop {
@@ -191,7 +192,8 @@ fn a_listed_aborted_transaction_keeps_its_marker() {
     assert!(has_marker(&fixture) && is_listed(&fixture));
     // The broker crashes after a pass has set the marker's delete horizon, and before its end.
     put(&mut fixture, &[("x", Some("2"))]);
-    let (log, end) = (&mut fixture.log, 6);
+    let log = &mut fixture.log;
+    let end = 6;
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, end, &config));
     for _ in 0..3 {
         fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, &config)).expect("readable");
@@ -313,7 +315,8 @@ fn a_truncation_aborts_the_current_pass() {
     for value in ["1", "2", "3"] {
         put(&mut fixture, &[("a", Some(value))]);
     }
-    let (log, config) = (&mut fixture.log, &fixture.config);
+    let log = &mut fixture.log;
+    let config = &fixture.config;
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, 3, config));
     fixture.harness.step(|cx| log.truncate(cx, 1, crate::observe::TruncationReason::DivergingEpoch)).expect("cut");
     let progress = fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, config)).expect("readable");
@@ -343,7 +346,8 @@ fn a_replica_that_copies_a_compacted_log_dates_an_epoch_from_where_the_one_befor
     leader.append(2, keyed_batch(&[("c", Some("1"))]).build().expect("a batch")).expect("appended");
     clean(&mut leader).expect("dirty");
     let mut follower = TestLog::with_config(compacted_config());
-    let (log, copied) = (&mut follower.log, batches(&leader));
+    let log = &mut follower.log;
+    let copied = batches(&leader);
     assert_eq!(copied.iter().map(|batch| batch.header.base_offset).collect::<Vec<_>>(), [0, 2, 3]);
     follower.harness.step(|cx| log.append_as_follower(cx, &copied)).expect("appended");
     assert_eq!(follower.log.end_offset(), 4);
@@ -386,7 +390,8 @@ proptest! {
     #[ignore = "slow"]
     fn compaction_preserves_the_last_value_of_each_key(actions in actions()) {
         let mut fixture = TestLog::with_config(compacted_config());
-        let (mut written, mut cleaning): (Vec<Record>, Option<CleaningPass>) = (Vec::new(), None);
+        let mut written: Vec<Record> = Vec::new();
+        let mut cleaning: Option<CleaningPass> = None;
         for action in actions {
             match action {
                 Action::Put(records, codec) => {
@@ -401,7 +406,8 @@ proptest! {
                     written.extend(records::decode(&batch.with_offset_and_epoch(first, 1)).expect("records"));
                 }
                 Action::Slice => {
-                    let (log, config) = (&mut fixture.log, &fixture.config);
+                    let log = &mut fixture.log;
+                    let config = &fixture.config;
                     let end = log.end_offset();
                     let mut pass = match cleaning.take() {
                         Some(pass) => pass,
@@ -427,7 +433,8 @@ proptest! {
             for record in &found {
                 prop_assert!(expected.contains(record), "{record:?} was never written");
             }
-            let (expected, found) = (latest_values(&expected), latest_values(&found));
+            let expected = latest_values(&expected);
+            let found = latest_values(&found);
             for (key, (offset, value)) in &expected {
                 match found.get(key) {
                     Some(last) => prop_assert_eq!(last, &(*offset, value.clone())),

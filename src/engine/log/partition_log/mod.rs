@@ -192,7 +192,8 @@ impl PartitionLog {
             return Ok(true);
         }
         let removed = self.plan_truncation(cx, end_offset)?;
-        let (from, end_offset) = (self.end_offset, removed.end_offset);
+        let from = self.end_offset;
+        let end_offset = removed.end_offset;
         let retained = self.checkpoints.partition_point(|&offset| offset <= end_offset);
         for offset in self.checkpoints.split_off(retained) {
             self.delete_checkpoint(cx, offset);
@@ -246,7 +247,8 @@ impl PartitionLog {
 
     /// Deletes all records and restarts at an offset: for a replica that is too far behind, or after a snapshot.
     pub(crate) fn reset_to_offset(&mut self, cx: &mut Ctx<'_>, offset: i64, reason: TruncationReason) {
-        let (from, held_records) = (self.end_offset, self.start_offset < self.end_offset);
+        let from = self.end_offset;
+        let held_records = self.start_offset < self.end_offset;
         self.clear(cx, offset);
         if held_records {
             cx.emit(EventKind::Truncated { partition: self.partition, from, to: offset, reason });
@@ -412,7 +414,8 @@ impl PartitionLog {
         if !std::mem::take(&mut self.has_dirty_epochs) && !have_changed {
             return;
         }
-        let (key, value) = (self.epochs_key(), self.epochs.encode());
+        let key = self.epochs_key();
+        let value = self.epochs.encode();
         self.write_storage_op(cx, StorageOp::PutMeta { key, value });
     }
 

@@ -114,7 +114,8 @@ fn persisting_an_old_write_does_not_cover_appends_after_a_truncation() {
 #[test]
 fn writes_of_one_step_are_persisted_together() {
     let mut fixture = TestLog::new();
-    let (log, config) = (&mut fixture.log, &fixture.config);
+    let log = &mut fixture.log;
+    let config = &fixture.config;
     let seq = fixture.harness.step(|cx| {
         for _ in 0..3 {
             log.append_as_leader(cx, vec![plain_batch(2)], 1, config, true).expect("appended");

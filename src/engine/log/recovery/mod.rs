@@ -99,7 +99,8 @@ impl PartitionLog {
         from: i64,
     ) -> Result<Vec<PartlyAppliedTxnMarker>, LogReadError> {
         let mut unresolved = Vec::new();
-        let (id, start_offset) = (self.id, self.start_offset);
+        let id = self.id;
+        let start_offset = self.start_offset;
         let mut end = from;
         read.scan_headers(id, from, &mut |header| {
             // The first batch may start before the log start offset. But one that starts before a checkpoint is already
@@ -127,7 +128,8 @@ impl PartitionLog {
         let from = checkpoint.as_ref().map_or(self.start_offset, |checkpoint| checkpoint.offset.max(self.start_offset));
         self.producers = checkpoint.map(|checkpoint| checkpoint.producers).unwrap_or_default();
         let producers = &mut self.producers;
-        let (start_offset, mut unresolved) = (self.start_offset, Vec::new());
+        let start_offset = self.start_offset;
+        let mut unresolved = Vec::new();
         read.scan_headers(self.id, from, &mut |header: &BatchHeader| {
             if header.base_offset >= from || from == start_offset {
                 unresolved.extend(producers.apply_header(header));

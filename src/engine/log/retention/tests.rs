@@ -16,7 +16,8 @@ fn one_batch_per_segment(config: TopicConfig, batches: i64) -> TestLog {
 }
 
 fn apply_retention(fixture: &mut TestLog, high_watermark: i64) -> Option<i64> {
-    let (log, config) = (&mut fixture.log, &fixture.config);
+    let log = &mut fixture.log;
+    let config = &fixture.config;
     fixture.harness.step(|cx| log.apply_retention(cx, high_watermark, config))
 }
 

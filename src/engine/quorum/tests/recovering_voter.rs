@@ -75,7 +75,8 @@ fn a_recovering_voter_waits_for_all_other_voters() {
 fn world_with_lost_records() -> (World, [BrokerId; 3]) {
     let (mut world, leader) = world_with_leader(3);
     let others: Vec<BrokerId> = world.ids().into_iter().filter(|broker| *broker != leader).collect();
-    let (damaged, lagging) = (others[0], others[1]);
+    let damaged = others[0];
+    let lagging = others[1];
     world.isolate(lagging);
     let end = world.quorum(leader).log_end();
     for _ in 0..3 {

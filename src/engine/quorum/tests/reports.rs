@@ -24,8 +24,10 @@ fn world_with_leader() -> (World, BrokerId, Vec<BrokerId>) {
 #[test]
 fn a_voter_reports_why_it_rejects_a_vote() {
     let (mut world, leader, others) = world_with_leader();
-    let (voter, requester) = (others[0], others[1]);
-    let (epoch, log_end) = (world.quorum(leader).epoch(), world.quorum(voter).log_end());
+    let voter = others[0];
+    let requester = others[1];
+    let epoch = world.quorum(leader).epoch();
+    let log_end = world.quorum(voter).log_end();
     let base = VoteRequest {
         epoch,
         candidate: requester,

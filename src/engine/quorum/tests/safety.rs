@@ -189,6 +189,7 @@ fn random_runs_keep_all_invariants_and_recover() {
 
 #[test]
 fn a_seed_repeats_its_world_step_by_step() {
-    let (a, b) = (run_seed(7), run_seed(7));
+    let a = run_seed(7);
+    let b = run_seed(7);
     assert_eq!((a.steps, a.now, &a.fixture.committed), (b.steps, b.now, &b.fixture.committed));
 }

@@ -60,7 +60,8 @@ fn three_fresh_brokers_have_a_leader_before_an_election_timeout_has_passed() {
 fn an_idle_quorum_holds_no_election_and_sends_few_messages() {
     let (mut world, leader) = world_with_leader(3, 1);
     world.advance(SECOND);
-    let (epoch, steps) = (world.quorum(leader).epoch(), world.steps);
+    let epoch = world.quorum(leader).epoch();
+    let steps = world.steps;
     world.advance(10 * SECOND);
     assert_eq!((world.leader(), world.quorum(leader).epoch()), (Some(leader), epoch));
     assert!(world.steps - steps < 1_200, "{} steps in ten idle seconds with three fetchers", world.steps - steps);
@@ -147,7 +148,8 @@ fn a_split_vote_resolves() {
     for seed in 0..20 {
         let mut world = World::new(seed, 3, 0);
         let latency = world.latency();
-        (latency.delay_us, latency.persist_us) = (1, 1);
+        latency.delay_us = 1;
+        latency.persist_us = 1;
         for broker in [id(2), id(3)] {
             world.start(broker);
         }
@@ -213,7 +215,8 @@ fn a_minority_cannot_commit_and_its_records_are_truncated() {
     write_and_commit(&mut world, old);
     world.isolate(old);
     assert!(world.write(old));
-    let (end, committed) = (world.quorum(old).log_end(), world.quorum(old).high_watermark());
+    let end = world.quorum(old).log_end();
+    let committed = world.quorum(old).high_watermark();
     world.run_until(2 * SECOND, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
     let new = world.leader().expect("it was just there");
     write_and_commit(&mut world, new);
@@ -348,7 +351,8 @@ fn a_wiped_voter_is_readmitted_when_it_has_caught_up() {
 #[test]
 fn a_wiped_voter_is_not_readmitted_without_a_majority_of_intact_ones() {
     let (mut world, leader) = world_with_leader(3, 0);
-    let (wiped, stopped) = (other_brokers(&world, leader)[0], other_brokers(&world, leader)[1]);
+    let wiped = other_brokers(&world, leader)[0];
+    let stopped = other_brokers(&world, leader)[1];
     write_and_commit(&mut world, leader);
     let old = world.quorum(leader).voters()[&wiped];
     world.kill(stopped);
@@ -395,7 +399,8 @@ fn the_voters_change_only_by_a_leader_that_knows_what_is_committed() {
 fn a_stopped_voter_is_removed_and_added_again_after_its_restart() {
     let (mut world, leader) = world_with_leader(3, 0);
     write_and_commit(&mut world, leader);
-    let (stopped, left) = (other_brokers(&world, leader)[0], other_brokers(&world, leader)[1]);
+    let stopped = other_brokers(&world, leader)[0];
+    let left = other_brokers(&world, leader)[1];
     let directory = world.quorum(leader).voters()[&stopped];
     let remove = |world: &mut World, voter, directory| {
         world.step(leader, |process, cx| process.quorum.remove_voter(cx, voter, directory))
@@ -421,7 +426,8 @@ fn a_stopped_voter_is_removed_and_added_again_after_its_restart() {
 fn no_voter_is_removed_if_the_others_could_not_commit_it() {
     let (mut world, leader) = world_with_leader(3, 0);
     write_and_commit(&mut world, leader);
-    let (stopped, left) = (other_brokers(&world, leader)[0], other_brokers(&world, leader)[1]);
+    let stopped = other_brokers(&world, leader)[0];
+    let left = other_brokers(&world, leader)[1];
     let directory = world.quorum(leader).voters()[&left];
     world.kill(stopped);
     let still_leads = |world: &World| world.quorum(leader).is_leader();
@@ -485,7 +491,8 @@ fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
 fn a_follower_with_an_active_leader_rejects_pre_votes() {
     let (mut world, leader) = world_with_leader(3, 0);
     world.advance(300);
-    let (follower, requester) = (other_brokers(&world, leader)[0], other_brokers(&world, leader)[1]);
+    let follower = other_brokers(&world, leader)[0];
+    let requester = other_brokers(&world, leader)[1];
     let epoch = world.quorum(leader).epoch();
     let request = VoteRequest {
         epoch,

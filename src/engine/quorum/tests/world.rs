@@ -50,7 +50,8 @@ impl Fixture for QuorumFixture {
     type QuorumProcess = QuorumProcess;
 
     fn start(world: &mut World, id: BrokerId) {
-        let (config, now) = (world.broker_config(id), world.now);
+        let config = world.broker_config(id);
+        let now = world.now;
         let harness = &mut world.node(id).harness;
         let losses = StoreDataLoss::read(&harness.store);
         let mut quorum = Quorum::recover(&config, &harness.store, &losses, now, &mut harness.rng).expect("readable");
@@ -89,7 +90,8 @@ impl Fixture for QuorumFixture {
 impl World {
     /// This many voters and observers, none of them running.
     pub(super) fn new(seed: u64, voters: i32, observers: i32) -> World {
-        let (mut world, mut rng) = (World::stopped(voters, observers), Prng::new(seed));
+        let mut world = World::stopped(voters, observers);
+        let mut rng = Prng::new(seed);
         for (id, node) in &mut world.nodes {
             node.harness.rng = rng.fork(&format!("node {}", id.0));
         }
@@ -112,7 +114,8 @@ impl World {
 
     /// Ends a process silently, and removes a random part of what was not synced.
     pub(super) fn power_loss(&mut self, id: BrokerId) {
-        let (synced, written) = (self.nodes[&id].synced_ops, self.store(id).ops().len());
+        let synced = self.nodes[&id].synced_ops;
+        let written = self.store(id).ops().len();
         let left = usize::try_from(self.latency().rng.next_between(synced as u64, written as u64)).expect("a count");
         self.power_loss_after(id, left);
     }
@@ -195,7 +198,8 @@ impl World {
         let has_committed = quorum.is_leader() && high_watermark > process.high_watermark;
         process.high_watermark = high_watermark;
         if quorum.is_leader() {
-            let (epoch, leader) = (quorum.epoch(), self.fixture.leaders.entry(quorum.epoch()).or_insert(id));
+            let epoch = quorum.epoch();
+            let leader = self.fixture.leaders.entry(quorum.epoch()).or_insert(id);
             assert_eq!(*leader, id, "ElectionSafety: two leaders in epoch {epoch}");
         }
         if has_committed {
@@ -238,7 +242,8 @@ impl World {
         let logs: Vec<_> = self.nodes.values().filter(|node| !node.harness.store.log_summaries().is_empty()).collect();
         for (n, a) in logs.iter().enumerate() {
             for b in &logs[n + 1..] {
-                let (a, b) = (a.harness.store.batches(LogId::METADATA), b.harness.store.batches(LogId::METADATA));
+                let a = a.harness.store.batches(LogId::METADATA);
+                let b = b.harness.store.batches(LogId::METADATA);
                 let theirs: BTreeMap<i64, _> = b.iter().map(|batch| (batch.header.base_offset, batch)).collect();
                 let shared = a.iter().filter_map(|batch| Some((batch, *theirs.get(&batch.header.base_offset)?)));
                 let mut must_match = false;

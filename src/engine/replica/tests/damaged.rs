@@ -29,7 +29,8 @@ fn apply_controller_decision(world: &mut World, broker: i32, leader: i32, isr: &
     world.change_partition(P0, |state| {
         state.damaged = vec![DamagedReplica { broker: BrokerId(broker), end_offset }];
         state.leader_epoch += i32::from(state.leader == Some(BrokerId(leader)));
-        (state.leader, state.isr) = (Some(BrokerId(leader)), ids(isr));
+        state.leader = Some(BrokerId(leader));
+        state.isr = ids(isr);
     });
 }
 

@@ -50,7 +50,8 @@ impl World {
         let node = self.node(broker);
         let ops = node.harness.store.ops().to_vec();
         let ends = [(); LogDirNumber::MAX as usize].map(|()| {
-            let (least, most) = (node.persisted_ops as u64, ops.len() as u64);
+            let least = node.persisted_ops as u64;
+            let most = ops.len() as u64;
             usize::try_from(rng.next_between(least, most)).expect("a length")
         });
         let survives =
@@ -89,7 +90,8 @@ fn a_replica_moves_during_writes_and_its_old_log_is_deleted() {
         world.produce(1, -1, &["a record"]);
         world.run_until_idle();
     }
-    let (before, old) = (world.log(1), world.replica(1).log);
+    let before = world.log(1);
+    let old = world.replica(1).log;
     assert_eq!((world.dir(1), world.move_to(1, 2)), (1, ErrorCode::None));
     world.advance(10);
     let size = i64::try_from(before[0].size()).expect("small");
@@ -121,7 +123,8 @@ fn a_rate_limit_for_moves_applies_and_can_be_raised() {
     }
     let limit = |world: &mut World, batches: usize| {
         let bytes = batches * world.log(1)[0].size();
-        let (of, name) = (ConfigResource::Broker(BrokerId(1)), "replica.alter.log.dirs.io.max.bytes.per.second");
+        let of = ConfigResource::Broker(BrokerId(1));
+        let name = "replica.alter.log.dirs.io.max.bytes.per.second";
         world.fixture.image.configs.entry(of.clone()).or_default().insert(name.to_owned(), bytes.to_string());
         world.publish(MetadataDelta { configs: [of].into(), ..MetadataDelta::default() });
     };

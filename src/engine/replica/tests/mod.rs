@@ -309,7 +309,8 @@ impl World {
     ) -> T {
         self.with_node(id, |node, _, config| {
             let QuorumProcess { replicas, rpc, image, broker_epoch } = node.process.as_mut().expect("it runs");
-            let (broker_epoch, controller) = (Some(*broker_epoch), Some(CONTROLLER));
+            let broker_epoch = Some(*broker_epoch);
+            let controller = Some(CONTROLLER);
             let env = ReplicaManagerContext { config, broker: id, broker_epoch, image, controller, is_fenced: false };
             node.harness.step(|cx| run(replicas, cx, rpc, &env))
         })

@@ -41,15 +41,19 @@ impl RandomReplicaRun {
     /// Brokers with three log directories, and replicas that move between them.
     fn with_dirs(seed: u64) -> RandomReplicaRun {
         let mut run = RandomReplicaRun::new(seed);
-        (run.world.config.log_dirs, run.world.config.replica_fetch_max_bytes) = (3, 1);
+        run.world.config.log_dirs = 3;
+        run.world.config.replica_fetch_max_bytes = 1;
         run.moves = Some(Prng::new(seed).fork("moves"));
         run
     }
 
     fn maybe_move(&mut self) {
         let Some(rng) = self.moves.as_mut() else { return };
-        let (is_now, broker, dir) = (rng.chance(1, 5), rng.next_between(1, 3), rng.next_between(1, 3));
-        let (broker, dir) = (i32::try_from(broker).expect("small"), u8::try_from(dir).expect("small"));
+        let is_now = rng.chance(1, 5);
+        let broker = rng.next_between(1, 3);
+        let dir = rng.next_between(1, 3);
+        let broker = i32::try_from(broker).expect("small");
+        let dir = u8::try_from(dir).expect("small");
         if is_now && self.world.is_up(broker) {
             self.world.move_to(broker, dir);
         }
@@ -77,7 +81,8 @@ impl RandomReplicaRun {
             10 => self.kill(),
             11 | 12 => self.restart(),
             13 => {
-                let (a, b) = (self.any_broker(), self.any_broker());
+                let a = self.any_broker();
+                let b = self.any_broker();
                 let link = match self.prng.next_below(4) {
                     0 => (BrokerId(a), CONTROLLER),
                     1 => (CONTROLLER, BrokerId(b)),
@@ -234,7 +239,8 @@ impl RandomReplicaRun {
         }
         for (a, b) in up.iter().flat_map(|a| up.iter().map(move |b| (*a, *b))).filter(|(a, b)| a < b) {
             let common = self.world.replica(a).high_watermark.min(self.world.replica(b).high_watermark);
-            let (ours, theirs) = (self.values(a), self.values(b));
+            let ours = self.values(a);
+            let theirs = self.values(b);
             assert!(ours.range(..common).eq(theirs.range(..common)), "brokers {a} and {b} differ below {common}");
         }
         // Each replica that the controller may elect has every acknowledged record.
@@ -319,7 +325,8 @@ fn replicas_that_move_between_directories_keep_the_same_rules() {
 
 #[test]
 fn the_same_seed_repeats_the_same_run() {
-    let (one, other) = (run_seed(5, 200), run_seed(5, 200));
+    let one = run_seed(5, 200);
+    let other = run_seed(5, 200);
     for broker in 1..=BROKERS {
         assert_eq!(one.world.log(broker), other.world.log(broker));
         let id = BrokerId(broker);

@@ -46,7 +46,8 @@ impl ShareInFlightRecords {
             free => (request.max_records.min(free), i64::MAX),
         };
         let until = self.last_throttled_offset(request.delivery_limit).unwrap_or(until);
-        let (mut at, first_new) = (self.next_available_offset(), self.end_offset);
+        let mut at = self.next_available_offset();
+        let first_new = self.end_offset;
         let mut acquired: Vec<AcquiredRecords> = Vec::new();
         for batch in batches {
             // Records that were first delivered together are delivered together again.
@@ -116,7 +117,9 @@ impl ShareInFlightRecords {
         if self.next_available_offset() < batch_first {
             return Some(batch_first - 1);
         }
-        let (mut count, mut max_count, mut until) = (0, None, None);
+        let mut count = 0;
+        let mut max_count = None;
+        let mut until = None;
         for (first, range) in available().take_while(|(first, _)| *first <= batch_last) {
             if range.delivery_count >= delivery_limit - 1 {
                 return until.or(Some(first));

@@ -411,7 +411,8 @@ impl ShareInFlightRecords {
     /// after it are finished, and the state of each range. A current delivery does not count.
     pub(crate) fn to_stored(&self) -> (i64, i32, Vec<ShareStateBatch>) {
         let mut batches: Vec<ShareStateBatch> = Vec::with_capacity(self.ranges.len());
-        let (mut start, mut complete) = (self.end_offset, 0_i64);
+        let mut start = self.end_offset;
+        let mut complete = 0_i64;
         for (first, range) in self.ranges() {
             let (state, count) = match &range.state {
                 InFlightState::Available => (DeliveryState::Available, range.delivery_count),

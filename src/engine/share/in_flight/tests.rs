@@ -141,7 +141,8 @@ fn records_that_were_first_delivered_together_are_delivered_together_again() {
 
 /// The deliveries to a member that releases all that it gets together with a bad record, and accepts the rest.
 fn deliveries_around(bad: i64, log: &[ShareLogBatchOffsets], delivery_limit: i16) -> (Vec<i64>, ShareInFlightRecords) {
-    let (mut records, mut sizes) = (ShareInFlightRecords::new(0), Vec::new());
+    let mut records = ShareInFlightRecords::new(0);
+    let mut sizes = Vec::new();
     let request = ShareAcquireParams { delivery_limit, max_locks: 1_000, batch_size: 500, ..request("a", 500) };
     while records.start_offset() <= log[log.len() - 1].last {
         let from = log.partition_point(|batch| batch.last < records.next_available_offset());
@@ -225,7 +226,8 @@ fn every_record_is_accepted_once_whatever_happens() {
         let mut records = ShareInFlightRecords::new(0);
         let log: Vec<ShareLogBatchOffsets> = (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
         let mut accepted = BTreeSet::new();
-        let (mut now, mut write) = (0, 0);
+        let mut now = 0;
+        let mut write = 0;
         while records.start_offset() < 50 {
             now += 10;
             let member = *rng.choose(&["a", "b", "c"]).expect("three");

@@ -72,7 +72,8 @@ fn a_leader_that_has_a_successor_cannot_write() {
     a.fetch(&mut world, 0, &[]);
     let (state_epoch, known) =
         world.stored_state(0).map(|stored| (stored.state_epoch, stored.leader_epoch)).expect("kept");
-    let (to, partition) = (state_coordinator(&world, 0), world.partition(TOPIC, 0));
+    let to = state_coordinator(&world, 0);
+    let partition = world.partition(TOPIC, 0);
     let mut operation = |operation| {
         let request = ShareStateRequest { group: Arc::from(GROUP), partition, op: operation };
         match world.request_as_peer(to, FAKE_PEER, PeerRequest::ShareState(request)).expect("a response") {

@@ -7,7 +7,8 @@ use crate::io::Input;
 use kafkarium_protocol::api::ApiKey;
 
 fn member_with_a_record() -> (World, TestShareMember) {
-    let (mut world, mut member) = (World::with_shares(1), TestShareMember::new("a"));
+    let mut world = World::with_shares(1);
+    let mut member = TestShareMember::new("a");
     member.join(&mut world);
     world.produce_records(0, 1);
     assert_eq!(member.fetch(&mut world, 0, &[]).1, [(0, 0, 1)]);

@@ -195,7 +195,8 @@ impl World {
 #[test]
 fn members_share_a_partition_and_each_record_goes_to_one_of_them() {
     let mut world = World::with_shares(1);
-    let (mut a, mut b) = (TestShareMember::new("a"), TestShareMember::new("b"));
+    let mut a = TestShareMember::new("a");
+    let mut b = TestShareMember::new("b");
     a.join(&mut world);
     assert_eq!(a.assigned.len(), 2);
     b.join(&mut world);
@@ -216,7 +217,8 @@ fn members_share_a_partition_and_each_record_goes_to_one_of_them() {
 #[test]
 fn a_fetch_waits_for_records_and_a_lock_ends() {
     let mut world = World::with_shares(1);
-    let (mut a, mut b) = (TestShareMember::new("a"), TestShareMember::new("b"));
+    let mut a = TestShareMember::new("a");
+    let mut b = TestShareMember::new("b");
     a.join(&mut world);
     let waits = a.begin_fetch(&mut world, 1, &[], 5_000);
     world.advance(500);
@@ -238,7 +240,8 @@ fn a_fetch_waits_for_records_and_a_lock_ends() {
 #[test]
 fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
     let mut world = World::with_shares(1);
-    let (mut a, mut b) = (TestShareMember::new("a"), TestShareMember::new("b"));
+    let mut a = TestShareMember::new("a");
+    let mut b = TestShareMember::new("b");
     a.join(&mut world);
     world.produce_records(0, 2);
     a.session_epoch = 7;
@@ -270,7 +273,8 @@ fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
 #[test]
 fn a_session_ends_with_the_connection_that_it_began_on() {
     let mut world = World::with_shares(1);
-    let (mut a, mut b) = (TestShareMember::new("a"), TestShareMember::new("b"));
+    let mut a = TestShareMember::new("a");
+    let mut b = TestShareMember::new("b");
     a.join(&mut world);
     world.produce_records(0, 2);
     assert_eq!(a.fetch(&mut world, 0, &[]).1, [(0, 1, 1)]);

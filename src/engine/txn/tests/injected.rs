@@ -57,7 +57,8 @@ fn a_producer_without_a_transaction_is_fenced_and_its_successor_is_not() {
 #[test]
 fn fencing_outlasts_the_coordinator_and_the_connection() {
     let (mut world, producer, partition) = open_transaction();
-    let (coordinator, leader) = (world.coordinator(), world.leader(TOPIC, partition));
+    let coordinator = world.coordinator();
+    let leader = world.leader(TOPIC, partition);
     world.kill(coordinator);
     world.fail_next(ApiKey::Produce, ProducerFenced);
     let token = world.send_batch(12, producer, partition, 1, "b");

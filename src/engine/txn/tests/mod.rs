@@ -193,7 +193,8 @@ impl World {
         let mut values = Vec::new();
         let batches: Vec<Batch> = part.records.clone();
         for batch in batches {
-            let (producer, header) = (batch.header.producer_id, batch.header);
+            let producer = batch.header.producer_id;
+            let header = batch.header;
             for found in aborted.iter().filter(|found| found.first_offset <= header.last_offset()) {
                 if header.base_offset <= found.first_offset || !header.is_control() {
                     skipped.insert(found.producer_id);

@@ -162,7 +162,9 @@ impl ObservedBroker {
             _ if is_outage && !was_down => {
                 let last_election_ms = at_ms;
                 let state = state.clone();
-                let (elected, back_at_ms, was_unclean) = (0, None, false);
+                let elected = 0;
+                let back_at_ms = None;
+                let was_unclean = false;
                 self.outage = Some(BrokerOutage {
                     at_ms,
                     state,
@@ -179,7 +181,9 @@ impl ObservedBroker {
             _ => {}
         }
         if state == BrokerState::Starting {
-            (self.broker_epoch, self.was_unfenced, self.quorum) = (None, false, None);
+            self.broker_epoch = None;
+            self.was_unfenced = false;
+            self.quorum = None;
         }
         if !matches!(state, BrokerState::Running | BrokerState::Stopping) {
             self.next_wake = None;
@@ -229,7 +233,8 @@ impl ObservedBroker {
         if state == BrokerState::Running {
             self.disk_error.take_if(|_| self.state != BrokerState::Running);
             // For a broker that is down, the metadata may be older than the event of its fencing.
-            (self.fenced_at_ms, self.fencing) = (None, None);
+            self.fenced_at_ms = None;
+            self.fencing = None;
         } else if is_fenced && state != BrokerState::Starting && self.fenced_at_ms.is_none() {
             self.fenced_at_ms = Some(at_ms);
         }
@@ -242,7 +247,8 @@ impl ObservedBroker {
             outage.back_at_ms = Some(at_ms);
             self.is_back = true;
         }
-        (self.state, self.since_ms) = (state, at_ms);
+        self.state = state;
+        self.since_ms = at_ms;
         true
     }
 

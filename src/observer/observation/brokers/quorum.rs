@@ -96,7 +96,8 @@ impl ObservedQuorumHistory {
                 Some(known) if known.epoch > one.epoch => {}
                 Some(known) if known.epoch == one.epoch => {
                     if is_final && !known.is_final {
-                        (known.text, known.is_final) = (describe_record(&one.record, names).into(), true);
+                        known.text = describe_record(&one.record, names).into();
+                        known.is_final = true;
                     }
                 }
                 _ => {
@@ -220,7 +221,8 @@ fn divergence_offset(log: &QuorumMemberView, leader: &QuorumMemberView) -> Optio
 impl Observer {
     /// Applies what a broker reports of the quorum. Called before its metadata is adopted.
     pub(crate) fn apply_quorum_snapshot(&mut self, snapshot: &BrokerSnapshot) {
-        let (quorum, at_ms) = (&snapshot.quorum, snapshot.at.as_millis());
+        let quorum = &snapshot.quorum;
+        let at_ms = snapshot.at.as_millis();
         let names =
             MetadataRecordTopicNames { images: [&snapshot.image, &self.image], records: &quorum.recent_records };
         self.quorum.apply_records(at_ms, quorum, snapshot.image.end_offset, names);

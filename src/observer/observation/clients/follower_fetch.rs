@@ -23,7 +23,8 @@ impl Observer {
         let readers = self.flows.clients().filter_map(|(key, client)| {
             let broker = follower_serving_client(client, partition)?;
             let rack = self.image.brokers.get(&broker).and_then(|broker| broker.rack.as_deref()).map(str::to_owned);
-            let (client, host) = (key.client_id.clone(), key.host.clone());
+            let client = key.client_id.clone();
+            let host = key.host.clone();
             Some(FollowerFetchConsumer { client, host, broker, rack })
         });
         readers.collect()
@@ -50,7 +51,8 @@ impl Observer {
         }
         let step = |(broker, (names, rack)): (BrokerId, (Vec<String>, Option<String>))| {
             let rack = rack.map(|rack| format!(" of rack {rack}")).unwrap_or_default();
-            let (names, reads) = (names.join(", "), if names.len() == 1 { "reads" } else { "read" });
+            let reads = if names.len() == 1 { "reads" } else { "read" };
+            let names = names.join(", ");
             let text =
                 format!("{names} {reads} {} from broker {broker}, the replica{rack} (client.rack).", partition.name);
             CausalExplanationStep {

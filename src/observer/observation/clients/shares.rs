@@ -100,8 +100,12 @@ fn leader_reports<'a>(
 }
 
 fn empty_partition_view(name: PartitionName) -> GroupPartitionView {
-    let (committed, end, owner, behind_ms) = (None, None, None, None);
-    let (follower, lag_history) = (None, Vec::new());
+    let committed = None;
+    let end = None;
+    let owner = None;
+    let behind_ms = None;
+    let follower = None;
+    let lag_history = Vec::new();
     GroupPartitionView { name, committed, end, owner, follower, behind_ms, stalled_ms: 0, lag_history }
 }
 
@@ -141,7 +145,10 @@ pub fn to_share_partition(
     let next = ranges.last().map_or(snapshot.start, |of| of.last + 1);
     if next < end {
         // These records were not delivered yet.
-        let (state, deliveries, member, until) = (ShareRecordState::Available, 0, None, None);
+        let state = ShareRecordState::Available;
+        let deliveries = 0;
+        let member = None;
+        let until = None;
         ranges.push(ShareRecordRange { first: next, last: end - 1, state, deliveries, member, until });
     }
     let count = |state: ShareRecordState| {

@@ -67,7 +67,8 @@ impl Observer {
 
     /// The problems of brokers, disks and links, then those of clients.
     pub(in crate::observation) fn all_diagnoses(&self) -> Vec<ClusterProblemDiagnosis> {
-        let (mut found, errors) = (self.cluster_diagnoses(), self.recent_client_errors());
+        let mut found = self.cluster_diagnoses();
+        let errors = self.recent_client_errors();
         let failing = errors.iter().filter_map(|error| match &error.key.resource {
             ClientErrorResource::Topic(topic) => self.partitions.by_name(topic, error.partition?),
             _ => None,
@@ -90,7 +91,8 @@ impl Observer {
     /// Real brokers that are paused. The clients of a simulated cluster are paused with it.
     pub(in crate::observation) fn diagnose_pause(&self) -> Option<ClusterProblemDiagnosis> {
         (self.time.clock == ViewTimeMode::Paused { stale_ms: None } && !self.setup.can.step).then(|| {
-            let (symptom, summary) = ("No client gets a response.".to_owned(), "The brokers are paused.".to_owned());
+            let symptom = "No client gets a response.".to_owned();
+            let summary = "The brokers are paused.".to_owned();
             let diagnosis = certain_diagnosis(DiagnosisCause::Paused, Vec::new(), symptom, summary, self.time.at_ms);
             let advice = "The clients' timeouts continue. Space or `run` resumes the brokers.".to_owned();
             ClusterProblemDiagnosis { details: vec![advice], ..diagnosis }
@@ -123,7 +125,8 @@ impl Observer {
         let links = self.client_errors.slow_links.iter().filter(|(_, link)| self.time.at_ms < link.until_ms);
         let (_, slowest) = links.clone().max_by_key(|(_, link)| link.transit_ms)?;
         let brokers: Vec<_> = links.map(|(broker, _)| *broker).collect();
-        let (ids, took) = (join_ids(&brokers), format_duration(slowest.transit_ms));
+        let ids = join_ids(&brokers);
+        let took = format_duration(slowest.transit_ms);
         let summary = format!("Link {ids} ⇄ clients takes {took} for a message.");
         let suspects = brokers.into_iter().map(|broker| FaultSuspect::ClientLink { broker }).collect();
         let symptom = "Clients get their responses late.".to_owned();
@@ -131,7 +134,9 @@ impl Observer {
     }
 
     pub(in crate::observation) fn diagnose_client_error(&self, error: &ClientError) -> ClusterProblemDiagnosis {
-        let (client, meaning, location) = (&error.key.client, error.key.kind.meaning(), error.location());
+        let client = &error.key.client;
+        let meaning = error.key.kind.meaning();
+        let location = error.location();
         let (symptom, summary) = match &error.key.kind {
             ClientErrorKind::TlsHandshake(reason) => {
                 (format!("A TLS handshake with {location} has failed."), format!("{client} cannot connect: {reason}."))

@@ -22,7 +22,8 @@ impl Observer {
         found.extend(self.diagnose_full_disks());
         found.extend(self.diagnose_io_anomalies());
         found.extend(self.disk_loss_view().map(|loss| {
-            let (broker, name) = (loss.broker, loss.name);
+            let broker = loss.broker;
+            let name = loss.name;
             let symptom = format!("{name} lacks records on broker {broker}.");
             let summary = format!("Broker {broker}'s disk has lost records.");
             let suspects = vec![FaultSuspect::Disk { broker }];
@@ -38,7 +39,8 @@ impl Observer {
         if !known.state.is_dead() && known.state != BrokerState::Suspended {
             return None;
         }
-        let (broker, since_ms) = (known.id, known.since_ms);
+        let broker = known.id;
+        let since_ms = known.since_ms;
         let name = known.name();
         let effect = if known.is_controller_only { "does not vote" } else { "serves no client" };
         let symptom = self.worst_symptom_of_brokers(&[broker]).unwrap_or_else(|| format!("{name:#} {effect}."));
@@ -177,7 +179,8 @@ impl Observer {
                 || found.iter().any(|one| blocking.is_none_or(|broker| one.involves_broker(broker)))
         };
         let partition = self.unhealthy_partitions().find(|partition| !is_explained(partition))?;
-        let (state, symptom) = (&partition.state, self.partition_symptom(partition));
+        let state = &partition.state;
+        let symptom = self.partition_symptom(partition);
         let out_of_sync: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| !state.isr.contains(id)).collect();
         let behind = match partition.counted.severity {
             PartitionSeverity::Stalled if out_of_sync.is_empty() => partition.isr_members_behind(),
@@ -200,7 +203,8 @@ impl Observer {
             true => "Kafka does not report disks and links to clients.",
             false => "No disk or link is measurably slow.",
         };
-        let (cause, since_ms) = (DiagnosisCause::Unknown, partition.severity_since_ms);
+        let cause = DiagnosisCause::Unknown;
+        let since_ms = partition.severity_since_ms;
         let diagnosis = certain_diagnosis(cause, suspects.into_iter().collect(), symptom, summary.to_owned(), since_ms);
         Some(ClusterProblemDiagnosis { is_certain: false, ..diagnosis })
     }

@@ -105,7 +105,9 @@ impl BrokerIoAnomalyDetector {
 
     /// Judges the disk of a running broker, and the links to it. A sender repeats a request after `request_timeout_ms`.
     pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot, request_timeout_ms: u64) {
-        let (id, now_ms, metrics) = (snapshot.broker, snapshot.at.as_millis(), &snapshot.io);
+        let id = snapshot.broker;
+        let now_ms = snapshot.at.as_millis();
+        let metrics = &snapshot.io;
         let before = self.reports.remove(&id);
         let running_since_ms = before.as_ref().map_or(now_ms, |before| before.running_since_ms);
         self.set_anomaly(MonitoredDiskOrLink::Disk(id), detect_disk_anomaly(metrics, running_since_ms, now_ms));

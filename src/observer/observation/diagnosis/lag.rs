@@ -129,7 +129,8 @@ impl Observer {
             None if is_growing && lag > 0 => self.diagnose_growing_lag(&group),
             None => return None,
         };
-        let (records, grows) = (format_number(lag), if is_growing { ", and its lag grows" } else { "" });
+        let records = format_number(lag);
+        let grows = if is_growing { ", and its lag grows" } else { "" };
         diagnosis.symptom = match behind_ms.filter(|ms| *ms > 0) {
             Some(behind_ms) => format!("{name} is {} behind ({records} records){grows}.", format_duration(behind_ms)),
             None => format!("{name} is {records} records behind{grows}."),
@@ -217,13 +218,15 @@ impl Observer {
     }
 
     fn rebalance_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
-        let (detail, now_ms) = (&group.detail, self.time.at_ms);
+        let detail = &group.detail;
+        let now_ms = self.time.at_ms;
         let recent = detail.rebalances.iter().take_while(|one| now_ms < one.at_ms + REBALANCES_WINDOW_MS);
         let count = recent.filter(|one| one.generation.is_some()).count();
         let lasts_ms = now_ms.saturating_sub(detail.stable_until_ms.unwrap_or(detail.since_ms)) / 1_000 * 1_000;
         let summary = match detail.state {
             GroupState::NoCoordinator => {
-                let (broker, summary) = (detail.coordinator, "It has no coordinator, so it cannot commit.".to_owned());
+                let broker = detail.coordinator;
+                let summary = "It has no coordinator, so it cannot commit.".to_owned();
                 return Some((DiagnosisCause::BrokerDown, vec![FaultSuspect::Broker { broker }], summary));
             }
             GroupState::Empty if now_ms >= detail.since_ms + COMMIT_DELAY_MS => return None,
@@ -298,7 +301,8 @@ fn hot_partition_cause(group: &LaggingGroup) -> Option<LagCause> {
     let others: Vec<_> = others.iter().filter(|other| other.name.topic == hot.name.topic).collect();
     let (written, lag) = others.iter().fold((0, 0), |sum, other| (sum.0 + other.written_per_min, sum.1 + other.lag));
     let average = written.checked_div(others.len() as u64)?;
-    let (rate, usual) = (format_number(hot.written_per_min / 60), format_number(average / 60));
+    let rate = format_number(hot.written_per_min / 60);
+    let usual = format_number(average / 60);
     let summary = format!("{} is hot: it gets {rate} records/s, the others {usual}.", hot.name);
     let is_hot = hot.written_per_min > average * HOT_FACTOR && hot.lag > lag * HOT_FACTOR;
     is_hot
@@ -334,7 +338,8 @@ fn slow_consumer_cause(group: &LaggingGroup) -> LagCause {
 
 /// What helps, or a further observation.
 fn advice(group: &LaggingGroup, cause: DiagnosisCause) -> Option<String> {
-    let (members, partitions) = (group.detail.members.len(), group.partitions.len());
+    let members = group.detail.members.len();
+    let partitions = group.partitions.len();
     Some(match cause {
         DiagnosisCause::Rebalances | DiagnosisCause::NoMember => {
             format!("Its last rebalance: {}.", shorten_member_ids(&group.detail.rebalances.first()?.cause))

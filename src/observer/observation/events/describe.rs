@@ -115,7 +115,8 @@ impl Observer {
                 self.on_log_damage(event)
             }
             EventKind::LogDirChanged { partition, from, to } => self.partitions.get(*partition).map(|partition| {
-                let (broker, name) = (event.id.broker, &partition.name);
+                let broker = event.id.broker;
+                let name = &partition.name;
                 let text = format!("{name} moved from log directory {from} to {to} on broker {broker}");
                 EventDescription::new(TimelineKind::TopicChanged, text)
                     .with_partition(partition.id, partition.name.clone())
@@ -233,7 +234,8 @@ impl Observer {
     ) -> Option<EventDescription> {
         let partition = self.partitions.get(partition)?;
         let number = |count: u64| i64::try_from(count).map_or_else(|_| count.to_string(), format_thousands);
-        let (before, after) = (number(done.records_before), number(done.records_after));
+        let before = number(done.records_before);
+        let after = number(done.records_after);
         let text = format!("{} compacted on broker {broker}: {before} records to {after}", partition.name);
         let about = Some((partition.id, partition.name.clone()));
         Some(
@@ -270,13 +272,15 @@ impl Observer {
         Some(match kind {
             EventKind::BrokerFenced { broker: id, .. } => {
                 if let Some(broker) = self.brokers.get_mut(id) {
-                    (broker.fenced_at_ms, broker.fencing) = (Some(at_ms), Some(event));
+                    broker.fenced_at_ms = Some(at_ms);
+                    broker.fencing = Some(event);
                 }
                 EventDescription::new(TimelineKind::Fenced, format!("fenced {id}")).with_broker(*id)
             }
             EventKind::BrokerUnfenced { broker } => {
                 if let Some(known) = self.brokers.get_mut(broker) {
-                    (known.fenced_at_ms, known.fencing) = (None, None);
+                    known.fenced_at_ms = None;
+                    known.fencing = None;
                 }
                 EventDescription::new(TimelineKind::BrokerUp, format!("{} is up", self.node_name(*broker)))
                     .with_broker(*broker)
@@ -461,7 +465,8 @@ impl Observer {
             loss.first_offset,
             loss.last_offset
         );
-        let (event, at_ms) = (self.events.allocate_host_event_id(), self.time.at_ms);
+        let event = self.events.allocate_host_event_id();
+        let at_ms = self.time.at_ms;
         let kind = TimelineKind::RecordsLost;
         self.events.add_or_merge(NewClusterEvent {
             event,
@@ -490,7 +495,8 @@ fn describe_client_event(reporter: BrokerId, kind: &EventKind) -> Option<EventDe
         }
         EventKind::AuthorizationFailed { principal, operation, resource, name, is_denied, .. } => {
             let on = AclResource { kind: *resource, name: name.clone() };
-            let (user, right) = (principal.trim_start_matches("User:"), operation.name());
+            let user = principal.trim_start_matches("User:");
+            let right = operation.name();
             let advice = if *is_denied {
                 "an ACL denies it".to_owned()
             } else {

@@ -220,7 +220,8 @@ impl EventRing {
     }
 
     fn insert_cause_link(&mut self, event: CausalEventId, link: EventCauseLink) {
-        let (links, order) = (Arc::make_mut(&mut self.links), Arc::make_mut(&mut self.order));
+        let links = Arc::make_mut(&mut self.links);
+        let order = Arc::make_mut(&mut self.order);
         if links.insert(event, link).is_none() {
             order.push_back(event);
         }
@@ -415,7 +416,8 @@ impl EventRing {
     /// The entries that follow from an event, directly or not, up to a time, oldest first.
     pub(crate) fn consequences_of(&self, from: CausalEventId, until_ms: u64) -> Vec<&ClusterEvent> {
         let Ok(Some(first)) = self.entry_or_nearest_cause(from) else { return Vec::new() };
-        let (mut known, mut found) = (BTreeSet::from([first.id]), Vec::new());
+        let mut known = BTreeSet::from([first.id]);
+        let mut found = Vec::new();
         for entry in self.ring.events_after(first.id).filter(|entry| entry.at_ms <= until_ms) {
             let cause = entry.cause.and_then(|cause| self.entry_or_nearest_cause(cause).ok().flatten());
             if cause.is_some_and(|cause| known.contains(&cause.id)) {
@@ -641,7 +643,8 @@ mod tests {
         let death = new(&mut events, 1_000, TimelineEventKind::BrokerDied, None, None);
         let cause = death.event;
         events.add_or_merge(death);
-        let (middle, last) = (events.allocate_host_event_id(), events.allocate_host_event_id());
+        let middle = events.allocate_host_event_id();
+        let last = events.allocate_host_event_id();
         events.link_cause(middle, Some(cause));
         events.link_cause(last, Some(middle));
         assert_eq!(

@@ -63,7 +63,8 @@ pub(crate) fn describe_record(record: &MetadataRecord, names: MetadataRecordTopi
         MetadataRecord::Topic { name, .. } => format!("topic {name} created"),
         MetadataRecord::RemoveTopic { id } => format!("{} deleted", names.topic_name(*id)),
         MetadataRecord::Partition { topic, partition, state } => {
-            let (name, replicas) = (names.topic_name(*topic), format_broker_ids(&state.replicas));
+            let name = names.topic_name(*topic);
+            let replicas = format_broker_ids(&state.replicas);
             format!("{name}-{partition} created on {replicas}")
         }
         MetadataRecord::PartitionChange { topic, partition, state } => {
@@ -129,10 +130,13 @@ mod tests {
 
     #[test]
     fn a_record_is_described_with_the_name_of_its_topic() {
-        let (image, id) = (MetadataImage::default(), TopicId(Uuid::from_u128(0xABCDEF << 104)));
+        let image = MetadataImage::default();
+        let id = TopicId(Uuid::from_u128(0xABCDEF << 104));
         let state = PartitionState::new(vec![BrokerId(1), BrokerId(2)], vec![BrokerId(1), BrokerId(2)]);
         let mut change = state.clone();
-        (change.leader, change.isr, change.elr) = (None, Vec::new(), vec![BrokerId(2)]);
+        change.leader = None;
+        change.isr = Vec::new();
+        change.elr = vec![BrokerId(2)];
         let created = MetadataRecord::Partition { topic: id, partition: 3, state };
         let changed = MetadataRecord::PartitionChange { topic: id, partition: 3, state: change };
         let alone = MetadataRecordTopicNames { images: [&image, &image], records: &[] };

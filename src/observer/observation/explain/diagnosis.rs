@@ -35,7 +35,8 @@ fn cause_step(diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
 
 impl Observer {
     fn symptom_step(&self, diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
-        let (at_ms, kind) = (self.time.at_ms, TimelineEventKind::HighWatermarkStalled);
+        let at_ms = self.time.at_ms;
+        let kind = TimelineEventKind::HighWatermarkStalled;
         CausalExplanationStep { at_ms, kind, text: diagnosis.symptom.clone(), expected: false }
     }
 

@@ -65,7 +65,8 @@ impl Observer {
         let wait_ms = |member: &&GroupMember| self.flows.max_throttle_ms(&member.client, &member.host);
         let worst = group.members.iter().max_by_key(wait_ms)?;
         let wait_ms = Some(wait_ms(&worst)).filter(|wait_ms| *wait_ms > 0)?;
-        let (client, wait) = (&worst.client, format_duration(wait_ms));
+        let client = &worst.client;
+        let wait = format_duration(wait_ms);
         let text = format!("{client} has used up a quota: brokers make it wait up to {wait} after a request.");
         Some(CausalExplanationStep {
             at_ms: self.time.at_ms,
@@ -81,7 +82,8 @@ impl Observer {
         let measured = |member: &GroupMember| self.flows.client_metrics(&member.client, &member.host);
         let between_ms = |member: &GroupMember| measured(member).between_polls_us.unwrap_or(0) / 1_000;
         let slowest = group.members.iter().max_by_key(|member| between_ms(member))?;
-        let (between_ms, max_poll_ms) = (between_ms(slowest), slowest.rebalance_timeout_ms);
+        let between_ms = between_ms(slowest);
+        let max_poll_ms = slowest.rebalance_timeout_ms;
         let text = format!(
             "The application {} takes {} between polls, and may take {} (max.poll.interval.ms).",
             slowest.client,
@@ -129,7 +131,8 @@ impl Observer {
         }
         let member = known.and_then(|known| group.members.get(known.owner?));
         if let Some(member) = member {
-            let (client, heartbeat_ms) = (&member.client, member.last_request_ms.unwrap_or(now_ms));
+            let client = &member.client;
+            let heartbeat_ms = member.last_request_ms.unwrap_or(now_ms);
             let silent_ms = now_ms.saturating_sub(heartbeat_ms);
             let session = format_duration(member.session_timeout_ms);
             // Clients send at least three heartbeats per session timeout.

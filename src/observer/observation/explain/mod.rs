@@ -111,7 +111,8 @@ impl Observer {
 
     /// The steps that lead to an event, the first cause first, and whether the first ones are no longer kept.
     fn cause_chain(&self, from: Option<CausalEventId>) -> (Vec<CausalExplanationStep>, bool) {
-        let (mut steps, mut next) = (Vec::new(), from);
+        let mut steps = Vec::new();
+        let mut next = from;
         let mut last_id = u64::MAX;
         while let Some(event) = next {
             match self.events.entry_or_nearest_cause(event) {
@@ -435,7 +436,8 @@ impl Observer {
                 let text = format!(
                     "{id} follows everywhere until its preferred partitions are given back to it: elect preferred does so now."
                 );
-                let (at_ms, kind) = (self.time.at_ms, TimelineEventKind::LeaderElected);
+                let at_ms = self.time.at_ms;
+                let kind = TimelineEventKind::LeaderElected;
                 explanation.steps.push(CausalExplanationStep { at_ms, kind, text, expected: true });
             }
         }
@@ -449,7 +451,8 @@ impl Observer {
             && self.loss_report().is_none_or(|report| report.counts.lost == 0)
             && self.partitions.health_counts().no_leader == 0;
         let text = "Each new leader was in sync: it has every record that acks=all acknowledged, so none is lost.";
-        let (at_ms, kind) = (loss.last_election_ms, TimelineEventKind::LeaderElected);
+        let at_ms = loss.last_election_ms;
+        let kind = TimelineEventKind::LeaderElected;
         if is_lossless {
             let after = explanation.steps.partition_point(|step| step.at_ms <= at_ms);
             explanation
@@ -552,7 +555,8 @@ impl Observer {
     /// Why no new leaders can be elected, if that is so.
     fn no_majority_step(&self) -> Option<CausalExplanationStep> {
         let election = self.quorum_outage().filter(|election| election.reachable < election.needed)?;
-        let (down, voters) = (election.voters - election.up, election.voters);
+        let down = election.voters - election.up;
+        let voters = election.voters;
         let text = match (election.up < election.needed, down) {
             (true, 1) => format!("1 of {voters} voters is down: no controller can elect another."),
             (true, _) => format!("{down} of {voters} voters are down: no controller can elect another."),

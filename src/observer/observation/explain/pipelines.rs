@@ -47,8 +47,9 @@ impl Observer {
                 let text = "Its consumers poll regularly: processing is slower than records arrive.";
                 add_step(TimelineEventKind::GroupStable, text.to_owned());
             }
-            let (takes, offered, waits) =
-                (format_number(*takes_per_s), format_number(*offered_per_s), format_number(*waits));
+            let takes = format_number(*takes_per_s);
+            let offered = format_number(*offered_per_s);
+            let waits = format_number(*waits);
             let text = format!("It takes {takes} records/s of {offered}, and {waits} wait.");
             add_step(TimelineEventKind::HighWatermarkStalled, text);
         } else if one.throttle_ms == 0 {

@@ -25,10 +25,8 @@ impl Observer {
             }
             TopicCommand::Create { replicas: Some(replicas), .. } => {
                 // Brokers that are down count: they create their replicas when they are back.
-                let (known, requested) = (
-                    self.brokers.values().filter(|node| !node.is_controller_only).count(),
-                    usize::try_from(*replicas).unwrap_or(0),
-                );
+                let known = self.brokers.values().filter(|node| !node.is_controller_only).count();
+                let requested = usize::try_from(*replicas).unwrap_or(0);
                 (requested > known).then(|| {
                     predicted_effect(
                         CommandEffectSeverity::Refused,
@@ -210,7 +208,8 @@ impl Observer {
         if let Some(unknown) = to.iter().find(|id| self.brokers.get(id).is_none_or(|node| node.is_controller_only)) {
             return predicted_effect(CommandEffectSeverity::Refused, format!("There is no broker {unknown}."));
         }
-        let (mut copied, mut unreported) = (0, 0);
+        let mut copied = 0;
+        let mut unreported = 0;
         for name in named {
             let Some(partition) = self.find_partition(name) else {
                 return predicted_effect(CommandEffectSeverity::Refused, format!("There is no partition {name}."));

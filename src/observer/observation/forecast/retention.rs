@@ -48,8 +48,8 @@ impl Observer {
         };
         overrides(&self.image).iter().zip(&overrides(&changed)).all(|(old, new)| {
             self.brokers.keys().all(|broker| {
-                let (before, after) =
-                    (self.retention_on(&self.image, *broker, old), self.retention_on(&changed, *broker, new));
+                let before = self.retention_on(&self.image, *broker, old);
+                let after = self.retention_on(&changed, *broker, new);
                 before.zip(after).is_some_and(|(before, after)| !after.deletes_more_than(before))
             })
         })

@@ -96,7 +96,8 @@ impl PartitionDetailTracker {
                 && *report.epochs == *detail.epochs
         };
         if !self.reports.get(&broker).is_some_and(is_same) {
-            let (batches, epochs) = (detail.batches.as_slice().into(), detail.epochs.as_slice().into());
+            let batches = detail.batches.as_slice().into();
+            let epochs = detail.epochs.as_slice().into();
             let detail = ReplicaLogOutline { batches: Vec::new(), epochs: Vec::new(), ..detail.clone() };
             self.reports.insert(broker, Arc::new(ReportedReplicaLogDetail { batches, epochs, detail }));
         }
@@ -202,7 +203,8 @@ impl Observer {
         };
         self.xray.read.insert(broker, range);
         let Some(log) = current_logs(store).into_iter().find(|log| log.partition == range.partition) else { return };
-        let (mut batches, mut epochs) = (Vec::new(), Vec::<(i32, i64)>::new());
+        let mut batches = Vec::new();
+        let mut epochs = Vec::<(i32, i64)>::new();
         let visited = store.scan_headers(log.log, log.start_offset, &mut |header| {
             if epochs.last().is_none_or(|(epoch, _)| *epoch != header.leader_epoch) {
                 epochs.push((header.leader_epoch, header.base_offset));
@@ -307,7 +309,8 @@ impl Observer {
     /// The offset where a replica's log diverges from the leader's, if it has records beyond.
     fn replica_divergence_offset(&self, partition: &ObservedPartition, bar: &ReplicaView) -> Option<i64> {
         let leader = partition.state.leader.filter(|leader| *leader != bar.broker)?;
-        let (ahead, own) = (partition.replica_report(leader)?, partition.replica_report(bar.broker)?);
+        let ahead = partition.replica_report(leader)?;
+        let own = partition.replica_report(bar.broker)?;
         if ahead.role != ReplicaRole::Leader || ahead.leader_epoch < partition.state.leader_epoch {
             return None;
         }

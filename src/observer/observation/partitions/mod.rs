@@ -408,7 +408,9 @@ impl ObservedPartitions {
 
     /// A copy without the measurements.
     pub(super) fn clone_for_recording(&self) -> ObservedPartitions {
-        let (map, names, tally) = (self.map.clone(), Arc::clone(&self.names), self.tally.clone());
+        let map = self.map.clone();
+        let names = Arc::clone(&self.names);
+        let tally = self.tally.clone();
         ObservedPartitions { map, names, tally, rates: BTreeMap::new(), poll_period_ms: 0, rows_touched: 0 }
     }
 
@@ -576,7 +578,8 @@ impl ObservedPartitions {
     pub(super) fn unshared_bytes(&self, other: &ObservedPartitions) -> usize {
         let own = self.map.unshared_bytes(&other.map, ObservedPartition::memory_bytes);
         let names = if Arc::ptr_eq(&self.names, &other.names) { 0 } else { self.names.len() * 2 * NAME_BYTES };
-        let (tally, theirs) = (&self.tally, &other.tally);
+        let tally = &self.tally;
+        let theirs = &other.tally;
         let is_shared = Arc::ptr_eq(&tally.attention, &theirs.attention);
         let attention = if is_shared { 0 } else { tally.attention.len() * NAME_BYTES };
         let no_tree = TopicTree::default();

@@ -202,7 +202,8 @@ impl ObservedPartition {
             return None;
         }
         let state = Arc::make_mut(&mut self.state);
-        (state.leader, state.leader_epoch) = (leader, epoch);
+        state.leader = leader;
+        state.leader_epoch = epoch;
         // The stall was that of the former leader.
         self.stalled_since_ms = None;
         self.leader_since_ms = at_ms;
@@ -256,7 +257,8 @@ impl ObservedPartition {
             return (!is_same).then_some(ObservedReplicaUpdate { report, of_leader: None });
         }
         let unsigned = |offset: i64| u64::try_from(offset).unwrap_or(0);
-        let (watermark, end) = (unsigned(replica.high_watermark), unsigned(replica.log_end));
+        let watermark = unsigned(replica.high_watermark);
+        let end = unsigned(replica.log_end);
         let stalled_since_ms = replica.stalled_since.map(|since| since.as_millis());
         let is_unchanged = is_same
             && rates.watermark.is_redundant_sample(watermark)
@@ -265,7 +267,8 @@ impl ObservedPartition {
             && stalled_since_ms.is_none();
         rates.watermark.record_polled(at_ms, watermark, poll_period_ms);
         rates.end.record_polled(at_ms, end, poll_period_ms);
-        let (watermark_per_s, end_per_s) = (rates.watermark.per_second(), rates.end.per_second());
+        let watermark_per_s = rates.watermark.per_second();
+        let end_per_s = rates.end.per_second();
         let open_transaction_offset =
             Some(replica.last_stable_offset).filter(|offset| *offset < replica.high_watermark);
         let of_leader = Some(LeaderReportedPartitionStats {
@@ -288,7 +291,8 @@ impl ObservedPartition {
             self.high_watermark = Some(report.high_watermark);
             self.open_transaction_offset = leader_report.open_transaction_offset;
             self.stalled_since_ms = leader_report.stalled_since_ms;
-            (self.watermark_per_s, self.end_per_s) = (leader_report.watermark_per_s, leader_report.end_per_s);
+            self.watermark_per_s = leader_report.watermark_per_s;
+            self.end_per_s = leader_report.end_per_s;
         }
     }
 
@@ -296,7 +300,8 @@ impl ObservedPartition {
     pub(crate) fn set_stored_offsets(&mut self, broker: BrokerId, log_start: i64, log_end: i64) {
         match self.replica_reports.iter_mut().find(|report| report.broker == broker) {
             Some(report) => {
-                (report.log_start, report.log_end) = (log_start, log_end);
+                report.log_start = log_start;
+                report.log_end = log_end;
                 report.persisted_end = report.persisted_end.min(log_end);
             }
             // It ended before it could report a new partition.

@@ -108,7 +108,8 @@ impl<K: Ord + Clone> RankedSet<K> {
 
     /// The members from an index on.
     pub(crate) fn iter_from_rank(&self, index: usize) -> impl Iterator<Item = &K> {
-        let (mut at, mut skip) = (0, index);
+        let mut at = 0;
+        let mut skip = index;
         while let Some(chunk) = self.chunks.get(at)
             && skip >= chunk.len()
         {
@@ -128,7 +129,8 @@ mod tests {
     #[test]
     fn it_agrees_with_a_sorted_set_whatever_comes_and_goes() {
         let mut rng = Prng::new(7);
-        let (mut ranking, mut model) = (RankedSet::default(), BTreeSet::new());
+        let mut ranking = RankedSet::default();
+        let mut model = BTreeSet::new();
         for step in 0..20_000 {
             let key = rng.next_below(3_000);
             if rng.chance(3, 5) {

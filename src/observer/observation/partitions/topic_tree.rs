@@ -140,7 +140,8 @@ impl TopicTree {
         let is_search = !request.filter.is_empty() && !request.filter.starts_with('!');
         let selected = request.selected.as_ref().filter(|name| name.is_all_of_topic() || selected_rank.is_some());
         let selected = selected.map(TopicKey::of);
-        let (mut window, mut rank) = (TreeWindow::default(), 0);
+        let mut window = TreeWindow::default();
+        let mut rank = 0;
         for (position, (key, sums)) in self.topics.iter().enumerate() {
             let is_opened = request.opened.as_ref().is_none_or(|opened| match key {
                 TopicKey::User(topic) => opened.contains(topic),

@@ -253,7 +253,9 @@ impl ObservedTopics {
     }
 
     fn rebuild_listing(&mut self, request: &TopicsViewRequest) {
-        let (internal, filter, sort) = (request.internal, request.filter.clone(), request.sort);
+        let internal = request.internal;
+        let filter = request.filter.clone();
+        let sort = request.sort;
         let listing = SortedTopicRows { internal, filter, sort, ..SortedTopicRows::default() };
         self.rows_touched += self.known.len();
         let passing = self.known.iter().filter(|(name, _)| listing.matches_filter(name));

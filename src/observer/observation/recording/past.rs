@@ -81,8 +81,11 @@ impl Observer {
     /// Adapts an observer from a file: the name and the capabilities of its host no longer apply.
     pub fn adapt_for_replay(&mut self, name: &str, can: HostCapabilities) {
         let setup = Arc::make_mut(&mut self.setup);
-        (setup.name, setup.can, setup.quit_loses) = (name.to_owned(), can, None);
-        (self.notice, self.http_url) = (None, None);
+        setup.name = name.to_owned();
+        setup.can = can;
+        setup.quit_loses = None;
+        self.notice = None;
+        self.http_url = None;
     }
 
     pub fn cluster_info(&self) -> ClusterHostView {
@@ -111,7 +114,8 @@ impl Observer {
     pub(crate) fn timeline(&self, end_ms: u64, request: &ViewRequest) -> Timeline {
         let most = |samples: &[u32]| samples.iter().copied().max().unwrap_or(0);
         let mean = |samples: &[u64]| samples.iter().sum::<u64>() / (samples.len() as u64).max(1);
-        let (window_ms, columns) = (request.window_ms, request.strip_samples);
+        let window_ms = request.window_ms;
+        let columns = request.strip_samples;
         Timeline {
             end_ms,
             stalls: self.stalls.downsample_until(end_ms, window_ms, columns, most),

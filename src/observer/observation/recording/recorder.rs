@@ -90,7 +90,8 @@ impl ClusterStateRecorder {
     pub(crate) fn from_frames(frames: Vec<Arc<Observer>>) -> ClusterStateRecorder {
         let mut recorder = ClusterStateRecorder::default();
         for observer in frames {
-            let (at_ms, last_event_id) = (observer.time().at_ms, observer.events.last_id());
+            let at_ms = observer.time().at_ms;
+            let last_event_id = observer.events.last_id();
             let is_first_after_event = recorder.frames.back().is_none_or(|before| last_event_id > before.last_event_id);
             recorder.frames.push_back(ObserverRecordingFrame {
                 at_ms,
@@ -126,7 +127,8 @@ impl ClusterStateRecorder {
 
     /// Records a state, if one is due. Called after every round of snapshots.
     pub fn record_if_due(&mut self, live: &Observer) {
-        let (at_ms, last_event_id) = (live.time().at_ms, live.events.last_id());
+        let at_ms = live.time().at_ms;
+        let last_event_id = live.events.last_id();
         if let Some(newest) = self.frames.back() {
             let has_new_event = last_event_id > newest.last_event_id;
             // Events can arrive while the cluster is paused.
@@ -232,7 +234,8 @@ impl ClusterStateRecorder {
 
     /// The recorded range around a state, or around the present.
     fn range_around(&self, index: Option<usize>) -> Option<RecordedTimeRange> {
-        let (first, last) = (self.frames.front()?, self.frames.back()?);
+        let first = self.frames.front()?;
+        let last = self.frames.back()?;
         let at = |index: usize| self.frames.get(index).map(|frame| frame.at_ms);
         let position = index.unwrap_or(self.frames.len());
         let before = position.checked_sub(1).and_then(|index| self.frames.get(index));

@@ -124,14 +124,17 @@ fn a_restarted_broker_is_explained_with_its_remaining_lag() {
 
 #[test]
 fn a_past_explanation_ends_where_it_did_then() {
-    let (mut host, mut recorder) = (FakeHost::new(6), ClusterStateRecorder::new(LIMITS));
+    let mut host = FakeHost::new(6);
+    let mut recorder = ClusterStateRecorder::new(LIMITS);
     host.kill_2();
     host.report_snapshots();
     recorder.record_if_due(&host.observer);
-    let (died_ms, then) = (host.now_ms, host.explain(ExplanationSubject::Headline));
+    let died_ms = host.now_ms;
+    let then = host.explain(ExplanationSubject::Headline);
     host.fail_over();
     recorder.record_if_due(&host.observer);
-    let (led_ms, later) = (host.now_ms, host.explain(ExplanationSubject::Headline));
+    let led_ms = host.now_ms;
+    let later = host.explain(ExplanationSubject::Headline);
     host.observer.set_broker_state(broker_id(2), BrokerState::Starting, None);
     host.observer.set_broker_state(broker_id(2), BrokerState::Running, None);
     host.down.clear();

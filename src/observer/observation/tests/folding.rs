@@ -69,7 +69,8 @@ fn topics_keep_their_order_and_the_unhealthy_one_gets_the_rows() {
     host.add_topic("__consumer_offsets", 7, 3);
     host.add_topic("__transaction_state", 8, 3);
     host.report_snapshots();
-    let (sort, selected) = (PartitionRowOrder::Topic, Some(PartitionName::new("payments", 1)));
+    let sort = PartitionRowOrder::Topic;
+    let selected = Some(PartitionName::new("payments", 1));
     let request =
         ViewRequest { sort, selected, opened: Some(BTreeSet::new()), table_rows: 5, ..ViewRequest::default() };
     let shown = |host: &mut FakeHost| {

@@ -242,10 +242,12 @@ impl FakeHost {
                 let isr = [broker_id(1), broker_id(3)];
                 let leader = *isr.iter().max_by_key(|broker| self.end(**broker, id)).expect("two are left");
                 self.change(id, |state| {
-                    (state.leader, state.leader_epoch) = (Some(leader), state.leader_epoch + 1);
+                    state.leader = Some(leader);
+                    state.leader_epoch = state.leader_epoch + 1;
                 });
                 let leader_epoch = self.image.partition(id).expect("it is there").leader_epoch;
-                let (leader, reason) = (Some(leader), PartitionElectionReason::InSync);
+                let leader = Some(leader);
+                let reason = PartitionElectionReason::InSync;
                 let elected = observe::EventKind::LeaderElected { partition: id, leader, leader_epoch, reason };
                 cause = self.event(broker_id(1), Some(cause), elected);
             }
@@ -446,7 +448,9 @@ fn the_last_complete_copy_is_marked_and_waited_for() {
     host.advance(600);
     host.fence(broker_id(2), true);
     host.change(orders(1), |state| {
-        (state.leader, state.isr, state.elr) = (None, Vec::new(), vec![broker_id(2)]);
+        state.leader = None;
+        state.isr = Vec::new();
+        state.elr = vec![broker_id(2)];
         state.leader_epoch += 1;
     });
     let lost = observe::EventKind::LeaderElected {

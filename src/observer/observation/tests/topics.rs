@@ -29,7 +29,8 @@ fn a_topic_adds_up_its_partitions_as_they_change() {
 #[test]
 fn topics_are_listed_by_size_as_they_grow() {
     let mut topics = crate::observation::topics::ObservedTopics::default();
-    let (image, cluster) = (MetadataImage::default(), ClusterConfig::for_timing(Timing::Lab, "a cluster", 3));
+    let image = MetadataImage::default();
+    let cluster = ClusterConfig::for_timing(Timing::Lab, "a cluster", 3);
     let counted = |bytes| PartitionTotalsContribution {
         bytes,
         severity: PartitionSeverity::Healthy,

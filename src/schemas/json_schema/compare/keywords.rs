@@ -112,7 +112,8 @@ impl<'a> JsonCompatChecker<'a> {
                 self.report("CONTAINS_CHANGED", format_args!("{reader} counts other items than {writer}"));
             }
         }
-        let (old_rest, new_rest) = (old.child_or_any(&OTHER_ITEMS), new.child_or_any(&OTHER_ITEMS));
+        let old_rest = old.child_or_any(&OTHER_ITEMS);
+        let new_rest = new.child_or_any(&OTHER_ITEMS);
         let only_old = old.children("prefixItems").skip(new.children("prefixItems").count());
         for (index, _) in new.children("prefixItems").chain(only_old) {
             let before = old.named_child("prefixItems", index).unwrap_or(old_rest);
@@ -147,7 +148,8 @@ impl<'a> JsonCompatChecker<'a> {
                 self.compare_below("propertyNames", before, after);
             }
         }
-        let (before, after) = (old.child_or_any(&OTHER_FIELDS), new.child_or_any(&OTHER_FIELDS));
+        let before = old.child_or_any(&OTHER_FIELDS);
+        let after = new.child_or_any(&OTHER_FIELDS);
         if after.node.is_never && !before.node.is_never {
             let reason = format_args!("{writer} lets in other fields than its own, and {reader} does not");
             self.report("ADDITIONAL_PROPERTIES_REMOVED", reason);
@@ -228,12 +230,14 @@ impl<'a> JsonCompatChecker<'a> {
                 self.below(KEYWORD, Some(source), |checker| checker.compare(before, after));
             }
         }
-        let (removed, added) = (only_in(old, new), only_in(new, old));
+        let removed = only_in(old, new);
+        let added = only_in(new, old);
         // A new pattern can replace an old one. Which names both match is not known, and Confluent accepts the change.
         if !removed.is_empty() && !added.is_empty() && !self.mode.is_exact {
             return;
         }
-        let (old_rest, new_rest) = (old.child_or_any(&OTHER_FIELDS), new.child_or_any(&OTHER_FIELDS));
+        let old_rest = old.child_or_any(&OTHER_FIELDS);
+        let new_rest = new.child_or_any(&OTHER_FIELDS);
         for (source, after) in added {
             self.below(KEYWORD, Some(source), |checker| checker.compare_added(old_rest, after, source));
         }

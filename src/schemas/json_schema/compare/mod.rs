@@ -80,7 +80,8 @@ impl JsonSchema {
         context: SchemaCompatibilityOptions<'_>,
     ) -> Vec<SchemaIncompatibility> {
         let compare = || {
-            let (old, new) = (writer.graph.clone()?, self.graph.clone()?);
+            let old = writer.graph.clone()?;
+            let new = self.graph.clone()?;
             let mut checker = JsonCompatChecker {
                 context,
                 mode: Mode::default(),
@@ -173,7 +174,8 @@ impl<'a> JsonCompatChecker<'a> {
             _ => {}
         }
         self.verdicts.insert(key, Verdict::Pending { is_assumed: false });
-        let (had_failed, known) = (std::mem::take(&mut self.has_failed), self.compatible.len());
+        let had_failed = std::mem::take(&mut self.has_failed);
+        let known = self.compatible.len();
         self.depth += 1;
         self.compare_shapes(old, new);
         self.depth -= 1;
@@ -291,7 +293,8 @@ impl<'a> Matching<'a, '_> {
                 break;
             }
             if self.holders[other].is_none() && (self.fits)(checker, self.few[one], self.many[other]) {
-                (self.holders[other], self.next) = (Some(one), other + 1);
+                self.holders[other] = Some(one);
+                self.next = other + 1;
                 return true;
             }
         }

@@ -47,7 +47,8 @@ fn a_schema_beyond_a_limit_parses_but_cannot_be_registered() {
 #[ignore = "slow"]
 fn a_long_chain_of_types_is_validated_and_compared() {
     let list = |last: &str| schema(&chain(3_000, r#"{"items":NEXT}"#, last));
-    let (integers, numbers) = (list(r#"{"type":"integer"}"#), list(r#"{"type":"number"}"#));
+    let integers = list(r#"{"type":"integer"}"#);
+    let numbers = list(r#"{"type":"number"}"#);
     assert_eq!(error_of(&integers, "[[[]]]"), "");
     assert_eq!(
         (first_incompatibility(&integers, &numbers), first_incompatibility(&numbers, &integers)),

@@ -134,14 +134,12 @@ fn embedded_schemas_are_found_by_id() {
 /// Extensions of Kafka Connect and of users describe the schema, not its values.
 #[test]
 fn annotation_keywords_do_not_affect_compatibility() {
-    let (old, new) = (
-        schema(
-            r#"{"type":"object","additionalProperties":false,"properties":{"a":{"type":"string","connect.index":0}}}"#,
-        ),
-        schema(
-            r#"{"type":"object","additionalProperties":false,"properties":
+    let old = schema(
+        r#"{"type":"object","additionalProperties":false,"properties":{"a":{"type":"string","connect.index":0}}}"#,
+    );
+    let new = schema(
+        r#"{"type":"object","additionalProperties":false,"properties":
                 {"a":{"x-owner":{"b":1},"oneOf":[{"type":"null","title":"none"},{"type":"string"}]}}}"#,
-        ),
     );
     assert_eq!(
         new.incompatibilities(&old, SchemaCompatibilityOptions { reader: "new", writer: "old", is_lenient: false }),

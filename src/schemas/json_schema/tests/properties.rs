@@ -66,7 +66,8 @@ proptest! {
     #[test]
     #[ignore = "slow"]
     fn the_validator_agrees_with_the_crate(source in schemas(), values in vec(values(), 10)) {
-        let (ours, theirs) = (schema(&source.to_string()), jsonschema::validator_for(&source).expect("a schema"));
+        let ours = schema(&source.to_string());
+        let theirs = jsonschema::validator_for(&source).expect("a schema");
         prop_assert_eq!(ours.registration_error(), None);
         for value in values {
             let error = error_of(&ours, &value.to_string());

@@ -79,7 +79,8 @@ pub(super) fn remembered(id: NodeId, value: &Json, is_valid: impl FnOnce() -> bo
     if !matches!(value, Json::List(_) | Json::Object(_)) {
         return is_valid();
     }
-    let (key, steps_before) = ((id, std::ptr::from_ref(value)), STEPS_LEFT.get());
+    let key = (id, std::ptr::from_ref(value));
+    let steps_before = STEPS_LEFT.get();
     RESULTS.with_borrow(|results| results.get(&key).copied()).unwrap_or_else(|| {
         let result = is_valid();
         RESULTS.with_borrow_mut(|results| {

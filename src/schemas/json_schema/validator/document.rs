@@ -71,7 +71,8 @@ impl DocumentWriter<'_> {
     fn write(&mut self, id: NodeId, mut position: Position) -> Value {
         let node = &self.graph.nodes[id];
         position.is_observed |= node.has_unevaluated_keyword();
-        let (mut schema, mut all) = (write_assertions(node, id), Vec::new());
+        let mut schema = write_assertions(node, id);
+        let mut all = Vec::new();
         for (keyword, children) in &node.children {
             let mut written =
                 children.iter().map(|(name, child)| (name, self.write_child(keyword, name, *child, position)));

@@ -126,7 +126,8 @@ pub(super) fn unchecked_error(reason: &str) -> SchemaMismatchError {
 fn describe(kind: &ValidationErrorKind, value: &Json) -> String {
     use ValidationErrorKind as Kind;
     let characters = value.as_str().map_or(0, |text| text.chars().count());
-    let (items, fields) = (value.items().len(), value.fields().len());
+    let items = value.items().len();
+    let fields = value.fields().len();
     match kind {
         Kind::Custom { message, .. } => message.clone(),
         Kind::Type { kind } => {

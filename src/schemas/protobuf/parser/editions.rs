@@ -281,7 +281,8 @@ impl ProtoEditionConverter {
         let kind = field.r#type.map(|_| field.r#type());
         let is_map = kind == Some(Type::Message) && self.map_entries.contains(short);
         let is_message = kind.map_or_else(|| !self.enums.contains(short), |kind| kind == Type::Message && !is_map);
-        let (name, is_repeated) = (field.name().to_owned(), field.label() == Label::Repeated);
+        let name = field.name().to_owned();
+        let is_repeated = field.label() == Label::Repeated;
         let is_plain = field.oneof_index.is_none() && field.extendee.is_none();
         let allowed = [
             ("field_presence", is_plain && !is_repeated),

@@ -78,7 +78,8 @@ pub(super) struct ParsedProtoFile {
 /// # Errors
 /// What is wrong, with line and column.
 pub(super) fn parse(name: &str, source: &str) -> Result<ParsedProtoFile, String> {
-    let ((tokens, violation), syntax) = (tokenize(source)?, ProtoSyntax::Proto2);
+    let (tokens, violation) = tokenize(source)?;
+    let syntax = ProtoSyntax::Proto2;
     let mut parser =
         ProtoParser { source, tokens, next: 0, syntax, is_2024: false, depth: 0, copied_bytes: 0, violation };
     let proto = FileDescriptorProto { name: Some(name.to_owned()), ..parser.parse_file()? };

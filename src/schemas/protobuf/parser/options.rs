@@ -29,7 +29,8 @@ impl ProtoParser<'_> {
                 break;
             }
         }
-        let (first, is_edition) = (&name[0], self.syntax == ProtoSyntax::Edition);
+        let first = &name[0];
+        let is_edition = self.syntax == ProtoSyntax::Edition;
         let is_named = |option: &str| !first.is_extension && first.name_part == option;
         self.note_violation(is_named("features") && !is_edition, "only editions have features");
         self.note_violation(
@@ -120,7 +121,9 @@ impl ProtoParser<'_> {
         &mut self,
         kind: Option<Type>,
     ) -> ParseResult<(Vec<UninterpretedOption>, [Option<String>; 2])> {
-        let (mut options, mut default, mut json_name) = (Vec::new(), None, None);
+        let mut options = Vec::new();
+        let mut default = None;
+        let mut json_name = None;
         if !self.consume_symbol('[') {
             return Ok((options, [None, None]));
         }
@@ -179,7 +182,8 @@ impl ProtoParser<'_> {
         kind: Option<Type>,
     ) -> ParseResult<()> {
         let (options, [default, json_name]) = self.parse_bracket_options(kind.or(Some(Type::Enum)))?;
-        (field.default_value, field.json_name) = (default, json_name);
+        field.default_value = default;
+        field.json_name = json_name;
         if !options.is_empty() {
             field.options.get_or_insert_default().uninterpreted_option = options;
         }

@@ -172,8 +172,8 @@ fn a_syntax_error_has_line_and_column() {
 
 #[test]
 fn comments_and_whitespace_are_ignored() {
-    let (long, short) =
-        ("// Hi.\nmessage A { /* all */\n  optional int32 a = 1; // one\n}\n", "message A{optional int32 a=1;}");
+    let long = "// Hi.\nmessage A { /* all */\n  optional int32 a = 1; // one\n}\n";
+    let short = "message A{optional int32 a=1;}";
     assert_eq!(normalize_source(long), normalize_source(short));
     assert_ne!(normalize_source(long), normalize_source("message A{optional int32 a=2;}"));
     assert!(normalize_source("\"").is_err());

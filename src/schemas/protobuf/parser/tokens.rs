@@ -50,7 +50,9 @@ pub(in super::super) type ProtoTokens<'a> = Vec<(ProtoToken<'a>, usize)>;
 /// # Errors
 /// The first invalid token, with its position.
 pub(in super::super) fn tokenize(source: &str) -> Result<(ProtoTokens<'_>, Option<String>), String> {
-    let (mut found, mut at, mut violation) = (Vec::new(), 0, None);
+    let mut found = Vec::new();
+    let mut at = 0;
+    let mut violation = None;
     loop {
         at = skip_trivia(source, at, &mut violation)?;
         let rest = &source[at..];
@@ -126,7 +128,8 @@ fn lex_number(rest: &str) -> Option<(ProtoToken<'static>, usize)> {
 /// The value of a string, and its length with quotes; or an error and its position.
 fn lex_string(rest: &str, quote: char) -> Result<(Vec<u8>, usize), (usize, &'static str)> {
     const NO_END: &str = "this string has no end in its line";
-    let (mut text, mut at) = (Vec::new(), 1);
+    let mut text = Vec::new();
+    let mut at = 1;
     loop {
         let ch = rest[at..].chars().next().filter(|ch| *ch != '\n').ok_or((0, NO_END))?;
         let begin = at;

@@ -63,7 +63,8 @@ pub(super) fn check_file(file: &FileDescriptorProto, is_proto2: bool, builder: &
 
 impl DeclarationValidator<'_> {
     fn check_message(&mut self, scope: &str, message: &DescriptorProto, features: InheritedFeatures) -> CheckResult {
-        let (name, features) = (qualified_name(scope, message.name()), features.with(options!(message)));
+        let name = qualified_name(scope, message.name());
+        let features = features.with(options!(message));
         let resolved = self.pool.get_message_by_name(&name).ok_or_else(|| format!("{name} is not resolved"))?;
         self.options.check(&name, OptionTarget::Message, options!(message))?;
         if !is_set(&resolved.options(), LEGACY_JSON_OPTION) {
@@ -130,7 +131,8 @@ impl DeclarationValidator<'_> {
 /// Checks the names of a message's fields in JSON (`DescriptorBuilder::CheckFieldJsonNameUniqueness`). With `is_legacy`, only two equal
 /// `json_name` options are an error.
 fn check_json_names(message: &str, fields: &[FieldDescriptorProto], is_legacy: bool) -> CheckResult {
-    let (mut defaults, mut is_custom_by_name) = (HashSet::new(), HashMap::new());
+    let mut defaults = HashSet::new();
+    let mut is_custom_by_name = HashMap::new();
     for field in fields {
         let default = default_json_name(field.name());
         let custom = field.json_name.clone().filter(|name| *name != default);

@@ -100,7 +100,8 @@ impl ProtoValidator<'_> {
 
     fn check_message(&mut self, message: &MessageDescriptor) -> CheckResult {
         self.count_type()?;
-        let (proto, name) = (message.descriptor_proto(), message.full_name());
+        let proto = message.descriptor_proto();
+        let name = message.full_name();
         let reserved = proto.reserved_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
         let extensions = proto.extension_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
         let is_message_set = is_message_set(message);
@@ -166,7 +167,8 @@ impl ProtoValidator<'_> {
     }
 
     fn check_extension(&mut self, extension: &ExtensionDescriptor) -> CheckResult {
-        let (field, extended) = (extension.field_descriptor_proto(), extension.containing_message());
+        let field = extension.field_descriptor_proto();
+        let extended = extension.containing_message();
         self.check_field(extension.full_name(), field, &extension.kind())?;
         let is_option = extended.package_name() == "google.protobuf" && extended.name().ends_with("Options");
         let is_taken = !self.extensions.insert((extended.full_name().to_owned(), extension.number()));
@@ -187,7 +189,8 @@ impl ProtoValidator<'_> {
 
     fn check_enum(&mut self, declared: &EnumDescriptor) -> CheckResult {
         self.count_type()?;
-        let (proto, name) = (declared.enum_descriptor_proto(), declared.full_name());
+        let proto = declared.enum_descriptor_proto();
+        let name = declared.full_name();
         let has_aliases = proto.value.iter().map(|it| it.number()).collect::<HashSet<_>>().len() < proto.value.len();
         let allows_alias = proto.options.as_ref().and_then(|options| options.allow_alias);
         let mut numbers = HashMap::new();

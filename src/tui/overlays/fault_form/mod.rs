@@ -303,9 +303,10 @@ impl CommandForm {
         let time = |label| parse_duration(self.trimmed_value(label)).unwrap_or_default();
         let rate = self.trimmed_value("rate").parse::<ByteRate>().ok().map(|rate| rate.0.0);
         let mut after = self.before;
-        (after.is_cut, after.is_held) =
-            (self.trimmed_value("traffic") == "cut", self.trimmed_value("traffic") == "hold");
-        (after.delay, after.jitter) = (time("delay"), time("jitter"));
+        after.is_cut = self.trimmed_value("traffic") == "cut";
+        after.is_held = self.trimmed_value("traffic") == "hold";
+        after.delay = time("delay");
+        after.jitter = time("jitter");
         after.loss_per_million = parse_percentage(self.trimmed_value("loss")).map_or(0, |share| share.per_million);
         after.reordered_per_million =
             parse_percentage(self.trimmed_value("reorder")).map_or(0, |share| share.per_million);
@@ -321,7 +322,8 @@ impl CommandForm {
         }
         // For both directions: the other one may have other faults.
         let is_new = |changed: bool, set: bool| changed || (both && set);
-        let (delay, jitter) = (format_duration_arg(after.delay), format_duration_arg(after.jitter));
+        let delay = format_duration_arg(after.delay);
+        let jitter = format_duration_arg(after.jitter);
         let late = !after.delay.is_zero() || !after.jitter.is_zero();
         if is_new((before.delay, before.jitter) != (after.delay, after.jitter), late) {
             let more = if after.jitter.is_zero() { String::new() } else { format!(" --jitter {jitter}") };

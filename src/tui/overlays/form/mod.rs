@@ -457,8 +457,9 @@ impl TopicActionForm {
     fn command_lines(&self) -> Vec<String> {
         let mut line = match &self.current {
             None => {
-                let (name, partitions, replicas) =
-                    (self.field_value("name"), self.field_value("partitions"), self.field_value("replicas"));
+                let name = self.field_value("name");
+                let partitions = self.field_value("partitions");
+                let replicas = self.field_value("replicas");
                 format!("topic create {} --partitions {partitions} --replicas {replicas}", quote_word(name))
             }
             Some(current) => format!("topic alter {}", current.name),

@@ -73,7 +73,8 @@ impl ResendFormRecord {
         if typed == self.headers_text().trim() {
             return Ok(unused.into_iter().map(|(_, header)| header).collect());
         }
-        let (mut rest, mut headers) = (typed, Vec::new());
+        let mut rest = typed;
+        let mut headers = Vec::new();
         while let Some(word) = rest.split_whitespace().next() {
             let is_next =
                 |text: &str| rest.strip_prefix(text).is_some_and(|after| after.is_empty() || after.starts_with(' '));

@@ -97,7 +97,8 @@ impl TopicActionForm {
 
     /// Whether the host encodes this text of the field `key` or `value`.
     pub(super) fn is_encoded_by_schema_file(&self, label: &str, typed: &str) -> bool {
-        let (topic, is_key) = (self.field_value("topic"), label == "key");
+        let topic = self.field_value("topic");
+        let is_key = label == "key";
         let patterns = if is_key { &self.schema_file_topics.keys } else { &self.schema_file_topics.values };
         let matches = |pattern: &String| pattern.strip_suffix('*').map_or(pattern == topic, |it| topic.starts_with(it));
         let before = self.resend.as_ref().map(|resend| if is_key { &resend.key } else { &resend.value });

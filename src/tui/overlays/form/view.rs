@@ -129,7 +129,8 @@ impl TopicActionForm {
         }
         let available = area.width.saturating_sub(LABEL_CELLS);
         let step = (available / (view.brokers.len().max(1) as u16)).clamp(4, 10);
-        let (at, shown) = (area.x + LABEL_CELLS, usize::from(available / step));
+        let at = area.x + LABEL_CELLS;
+        let shown = usize::from(available / step);
         for (x, card) in (0u16..).map(|index| at + index * step).zip(view.brokers.iter().take(shown)) {
             let role = if card.state.is_responsive() { ColorRole::Dim } else { ColorRole::Dead };
             let name = if step >= 10 { format!("broker {}", card.id) } else { card.id.to_string() };

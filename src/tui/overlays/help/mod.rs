@@ -81,7 +81,8 @@ impl HelpDialog {
         }
         match key.code {
             KeyCode::Esc if !self.search.value().is_empty() => {
-                (self.search, self.scroll) = (Input::default(), 0);
+                self.search = Input::default();
+                self.scroll = 0;
                 DialogResponse::stay_open()
             }
             KeyCode::Esc | KeyCode::Enter | KeyCode::F(1) => DialogResponse::close(),

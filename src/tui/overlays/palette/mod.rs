@@ -144,7 +144,8 @@ impl CommandPalette {
         self.forecast = None;
         self.completion = commands::complete_arguments(self.line().trim_start()).unwrap_or_default();
         self.parse_error = find_syntax_error(self.line());
-        (self.list.index, self.is_chosen) = (0, false);
+        self.list.index = 0;
+        self.is_chosen = false;
         self.update_matches();
         DialogResponse { close: false, cmds: self.request_completion_and_preview() }
     }
@@ -270,7 +271,8 @@ impl CommandPalette {
     pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
         let enter = if self.parse_error.is_none() && !self.is_chosen { "run" } else { "complete" };
         let keys = [("↵", enter), ("Tab", "complete"), ("↑ ↓", "choose"), ("Esc", "close")];
-        let (width, height) = (115.min(area.width.saturating_sub(2)), 26.min(area.height.saturating_sub(1)));
+        let width = 115.min(area.width.saturating_sub(2));
+        let height = 26.min(area.height.saturating_sub(1));
         let inside = draw_dialog_frame(pen, area, width, height, ColorRole::Focus, "Command", &keys);
         if inside.height < 3 {
             return;

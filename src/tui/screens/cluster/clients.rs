@@ -83,11 +83,16 @@ impl<'p, 'b> RowWriter<'p, 'b> {
 }
 
 fn draw_groups(pen: &mut Pen<'_>, view: &ClusterView, layout: &ClusterLayout) {
-    let (theme, area) = (pen.theme, layout.groups);
-    let (faint, dim) = (theme.fg(ColorRole::Faint), theme.fg(ColorRole::Dim));
+    let theme = pen.theme;
+    let area = layout.groups;
+    let faint = theme.fg(ColorRole::Faint);
+    let dim = theme.fg(ColorRole::Dim);
     let from_width = |least: u16, cells: u16| if area.width >= least { cells } else { 0 };
-    let (name, state, topics) = ((area.width / 5).min(40), from_width(90, 9), from_width(112, area.width / 8));
-    let (history, age) = (6 + from_width(126, 6), from_width(80, 8));
+    let name = (area.width / 5).min(40);
+    let state = from_width(90, 9);
+    let topics = from_width(112, area.width / 8);
+    let history = 6 + from_width(126, 6);
+    let age = from_width(80, 8);
     let mut row = RowWriter::new(pen, area, area.y);
     let total = view.group_summaries.as_ref().map_or(0, |groups| groups.total);
     if total == 0 {
@@ -168,11 +173,13 @@ fn describe_trend(group: &GroupSummary) -> (&'static str, ColorRole) {
 }
 
 fn draw_errors(pen: &mut Pen<'_>, view: &ClusterView, layout: &ClusterLayout) {
-    let (theme, area) = (pen.theme, layout.errors);
+    let theme = pen.theme;
+    let area = layout.errors;
     let widest =
         |cells: fn(&ClientError) -> u16| visible_errors(layout, view).map(|(_, error)| cells(error)).max().unwrap_or(0);
     let client = widest(|error| width(short_client_id(&error.key.client))).min(area.width / 5).max(6);
-    let (name, location) = (widest(|error| width(error.key.kind.name())), widest(|error| width(&error.location())));
+    let name = widest(|error| width(error.key.kind.name()));
+    let location = widest(|error| width(&error.location()));
     let location = location.min(area.width / 4);
     let hidden = view.health.client_errors.len() - visible_errors(layout, view).count();
     let more = if hidden > 0 { format!("  {hidden} more") } else { String::new() };

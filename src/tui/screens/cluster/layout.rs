@@ -107,7 +107,8 @@ fn reserved_group_rows(frame: ScreenLayout) -> u16 {
 
 impl ClusterLayout {
     pub(super) fn new(model: &Model, view: &ClusterView, frame: ScreenLayout) -> ClusterLayout {
-        let (body, is_dense) = (frame.body, model.cluster.dense);
+        let body = frame.body;
+        let is_dense = model.cluster.dense;
         let rows = |count: usize| u16::try_from(count).unwrap_or(u16::MAX - 1);
         let has_cards = body.height >= CARDS_FROM_ROWS && !is_dense;
         let gap = u16::from(body.height >= SPACIOUS_FROM_ROWS && !is_dense);
@@ -207,7 +208,8 @@ mod tests {
         let parts = |it: ColumnWidths| [it.name, it.rate, it.broker, it.offsets, it.broker_count];
         for brokers in 1..12 {
             for cells in 60..300 {
-                let (narrow, wide) = (ColumnWidths::new(cells, brokers), ColumnWidths::new(cells + 1, brokers));
+                let narrow = ColumnWidths::new(cells, brokers);
+                let wide = ColumnWidths::new(cells + 1, brokers);
                 assert!(parts(narrow).iter().zip(parts(wide)).all(|(less, more)| *less <= more), "{narrow:?} {wide:?}");
                 assert!(
                     narrow.before_brokers() + narrow.broker * narrow.broker_count + narrow.offsets < cells,

@@ -71,7 +71,9 @@ impl<'a> PartitionTable<'a> {
     }
 
     pub(super) fn draw(&self, pen: &mut Pen<'_>) {
-        let (theme, area, list) = (pen.theme, self.layout.table, &self.model.cluster.list);
+        let theme = pen.theme;
+        let area = self.layout.table;
+        let list = &self.model.cluster.list;
         self.draw_headings(pen);
         if self.view.rows.total == 0 {
             let text = match (list.active_filter(), self.view.brokers.iter().any(|card| card.state.is_responsive())) {
@@ -106,8 +108,11 @@ impl<'a> PartitionTable<'a> {
     }
 
     fn draw_headings(&self, pen: &mut Pen<'_>) {
-        let (layout, style) = (self.layout, pen.theme.fg(ColorRole::Faint));
-        let (x, y, (in_sync_end, rate_end)) = (layout.table.x + 1, layout.headings, self.number_ends());
+        let layout = self.layout;
+        let style = pen.theme.fg(ColorRole::Faint);
+        let x = layout.table.x + 1;
+        let y = layout.headings;
+        let (in_sync_end, rate_end) = self.number_ends();
         let title = match self.model.cluster.sort {
             PartitionRowOrder::Topic => "TOPIC",
             PartitionRowOrder::WorstFirst => "WORST ↓",
@@ -129,7 +134,9 @@ impl<'a> PartitionTable<'a> {
     }
 
     fn draw_row(&self, pen: &mut Pen<'_>, row: &PartitionRow, is_selected: bool, y: u16) {
-        let (theme, layout, area) = (pen.theme, self.layout, self.layout.table);
+        let theme = pen.theme;
+        let layout = self.layout;
+        let area = self.layout.table;
         if is_selected && !matches!(self.model.cluster.pane, ClusterPane::Clients) {
             pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Selection);
         }
@@ -152,7 +159,9 @@ impl<'a> PartitionTable<'a> {
     }
 
     fn draw_name(&self, pen: &mut Pen<'_>, row: &PartitionRow, is_selected: bool, y: u16) {
-        let (theme, x, cells) = (pen.theme, self.layout.table.x, self.layout.widths.name);
+        let theme = pen.theme;
+        let x = self.layout.table.x;
+        let cells = self.layout.widths.name;
         let state = mark::partition_health_indicator(row.severity);
         let is_blocked = row.severity < PartitionSeverity::MissingCopy;
         let style = match &row.summary {
@@ -174,7 +183,8 @@ impl<'a> PartitionTable<'a> {
     }
 
     fn draw_numbers(&self, pen: &mut Pen<'_>, row: &PartitionRow, y: u16) {
-        let (dim, (in_sync_end, rate_end)) = (pen.theme.fg(ColorRole::Dim), self.number_ends());
+        let dim = pen.theme.fg(ColorRole::Dim);
+        let (in_sync_end, rate_end) = self.number_ends();
         let (in_sync, replicas) =
             row.summary.as_ref().map_or((row.isr.len(), row.replicas.len()), |summary| summary.in_sync);
         let style = if row.is_under_replicated { pen.theme.bold(ColorRole::Lag) } else { dim };
@@ -244,7 +254,8 @@ impl<'a> PartitionTable<'a> {
 
     /// `✕ ▆▆▆   38`. With `is_maximum`, the lag is the largest of several replicas.
     fn draw_lag(&self, pen: &mut Pen<'_>, cell: Rect, state: StatusIndicator, lag: u64, is_maximum: bool) {
-        let (theme, is_wide) = (pen.theme, cell.width >= 24);
+        let theme = pen.theme;
+        let is_wide = cell.width >= 24;
         let full = cell.width.saturating_sub(if is_wide { 14 } else { 8 }).max(2);
         let cells = (u128::from(lag) * u128::from(full)).div_ceil(self.scale.into()) as u16;
         let x = pen.draw_text(cell.x, cell.y, 1, state.glyph, theme.fg(state.role)) + 1;
@@ -259,7 +270,8 @@ impl<'a> PartitionTable<'a> {
 
 /// A glyph, and the first label that fits.
 fn draw_state(pen: &mut Pen<'_>, cell: Rect, glyph: &str, role: ColorRole, labels: &[&str]) {
-    let (theme, cells) = (pen.theme, cell.width - 2);
+    let theme = pen.theme;
+    let cells = cell.width - 2;
     pen.draw_text(cell.x, cell.y, 1, glyph, theme.fg(role));
     // The dimmed colours are too faint for text.
     let text_role = match role {

@@ -90,6 +90,7 @@ impl ClusterScreen {
 
     /// Gives the keys back to the partitions. Until then `w` explains the selected event.
     pub(crate) fn focus_partitions(&mut self) {
-        (self.pane, self.event) = (ClusterPane::Matrix, None);
+        self.pane = ClusterPane::Matrix;
+        self.event = None;
     }
 }

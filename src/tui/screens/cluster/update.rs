@@ -70,7 +70,9 @@ pub(crate) fn table_capacity(model: &Model) -> usize {
 impl Model {
     /// Moves the window of partitions so that the selection is visible.
     pub(crate) fn keep_selection_in_view(&mut self) {
-        let (rows, total, list) = (table_capacity(self), self.view.rows.total, &mut self.cluster.list);
+        let rows = table_capacity(self);
+        let total = self.view.rows.total;
+        let list = &mut self.cluster.list;
         list.first = visible_range(list.first, list.index.min(total.saturating_sub(1)), rows.max(1), total).first;
     }
 }
@@ -98,7 +100,8 @@ fn client_rows(model: &Model) -> Vec<ClientRow> {
 fn select_client_row(model: &mut Model, row: Option<ClientRow>) {
     model.cluster.focus_partitions();
     if row.is_some() {
-        (model.cluster.pane, model.cluster.client_row) = (ClusterPane::Clients, row);
+        model.cluster.pane = ClusterPane::Clients;
+        model.cluster.client_row = row;
     }
 }
 
@@ -156,7 +159,8 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
         Some(ClientRow::Group(name)) => {
             model.groups.list.filter.clear();
             model.groups.list.select_item(name);
-            (model.screen, model.groups.pane) = (Screen::Groups, groups::GroupsPane::List);
+            model.screen = Screen::Groups;
+            model.groups.pane = groups::GroupsPane::List;
             return Vec::new();
         }
         Some(ClientRow::Error(_)) => return press_key(model, "w"),
@@ -239,7 +243,8 @@ pub(super) fn start_demo_workload(model: &mut Model) -> Vec<Cmd> {
 
 /// A click on a broker, a row, or the line that counts the other rows.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
-    let (view, (x, y)) = (Arc::clone(&model.view), click.at);
+    let view = Arc::clone(&model.view);
+    let (x, y) = click.at;
     let layout = ClusterLayout::new(model, &view, frame);
     let scene = model.scene(&view, frame);
     if scene.is_some() || layout.brokers.union(layout.controllers).contains(click.at.into()) {
@@ -253,8 +258,8 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
         return Some(if click.is_double { press_key(model, "x") } else { changes::request_broker_forecast(model) });
     }
     if layout.table.contains(click.at.into()) {
-        let (range, position) =
-            (layout.visible_rows(model.cluster.list.first, view.rows.total), usize::from(y - layout.table.y));
+        let range = layout.visible_rows(model.cluster.list.first, view.rows.total);
+        let position = usize::from(y - layout.table.y);
         if position >= range.count {
             return (range.below > 0).then(|| toggle_dense_layout(model));
         }

@@ -45,8 +45,11 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 
 /// The area at the left of the brokers: the totals, and the keys of the rows or the brokers without a column.
 fn draw_corner(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &ClusterView, frame: ScreenLayout) {
-    let (theme, totals) = (pen.theme, view.user_totals());
-    let (x, cells, dim) = (frame.body.x + 1, layout.widths.before_brokers() - 1, theme.fg(ColorRole::Dim));
+    let theme = pen.theme;
+    let totals = view.user_totals();
+    let x = frame.body.x + 1;
+    let cells = layout.widths.before_brokers() - 1;
+    let dim = theme.fg(ColorRole::Dim);
     let mut lines = vec![(pluralize(totals.partitions.into(), "partition"), dim)];
     for (severity, count) in [
         (PartitionSeverity::NoLeader, totals.no_leader),
@@ -135,7 +138,9 @@ pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
 /// The hint row. On a narrow terminal the effect of a key takes all of it.
 pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
-    let (x, y, end) = (frame.area.x + 1, frame.hints, frame.area.right().saturating_sub(1));
+    let x = frame.area.x + 1;
+    let y = frame.hints;
+    let end = frame.area.right().saturating_sub(1);
     if let Some(pending) = model.pending_confirm.as_ref().filter(|_| frame.width == WidthBreakpoint::Narrow) {
         return draw_confirm_hint(pen, pending, x, end, y);
     }

@@ -206,7 +206,8 @@ fn draw_traffic_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &Network
         () => "nothing yet",
     };
     let is_dead = |end: BrokerId| is_down(view, end);
-    let (name, other) = (endpoint_name(from, false), endpoint_name(to, false));
+    let name = endpoint_name(from, false);
+    let other = endpoint_name(to, false);
     let cells = width(&name).max(width(&other)) + 2;
     for (end, text, x) in [(from, &name, area.x), (to, &other, area.right().saturating_sub(cells))] {
         let (glyph, role) =

@@ -224,7 +224,8 @@ pub(super) fn selected_fault<'a>(model: &Model, view: &'a ClusterView) -> Option
 
 /// The first visible fault, and the number of visible ones: the selected one is among them.
 pub(super) fn visible_fault_range(model: &Model, view: &ClusterView, rows: u16) -> (usize, usize) {
-    let (all, rows) = (view.faults.len(), usize::from(rows));
+    let all = view.faults.len();
+    let rows = usize::from(rows);
     if all <= rows {
         return (0, all);
     }

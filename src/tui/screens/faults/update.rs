@@ -145,8 +145,10 @@ pub(super) fn toggle_disk_full(model: &mut Model) -> Vec<Cmd> {
 /// All actions on the selected link.
 fn open_link_menu(model: &mut Model) -> Vec<Cmd> {
     let Some((from, to)) = selected_link(model) else { return Vec::new() };
-    let (from, to) = (format_link_end(from), format_link_end(to));
-    let (way, both) = (format!("{from} to {to}"), format!("{from} {to}"));
+    let from = format_link_end(from);
+    let to = format_link_end(to);
+    let way = format!("{from} to {to}");
+    let both = format!("{from} {to}");
     let items = vec![
         changes::new_menu_item('c', "cut one way", "the way back works", format!("link cut {way}")),
         changes::new_menu_item('X', "cut both ways", "silence until healed", format!("link cut {both}")),
@@ -235,7 +237,8 @@ fn move_link_selection(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         SelectionMove::Left | SelectionMove::Right => (from, beside(receiver)),
         _ => (beside(from), receiver),
     };
-    (model.faults.from, model.faults.to) = (Some(from), Some(receiver));
+    model.faults.from = Some(from);
+    model.faults.to = Some(receiver);
     select_link_broker(model)
 }
 
@@ -247,7 +250,8 @@ pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
     {
         let other =
             if to == broker { link_endpoints(&model.view).into_iter().find(|end| *end != broker) } else { Some(to) };
-        (model.faults.from, model.faults.to) = (Some(broker), other);
+        model.faults.from = Some(broker);
+        model.faults.to = other;
     }
     select_link_broker(model)
 }
@@ -267,7 +271,8 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
         FaultsClickTarget::Nothing => return None,
         FaultsClickTarget::Link(from, to) => {
             let is_other = selected_endpoints(model) != Some((from, to));
-            (model.faults.from, model.faults.to) = (Some(from), Some(to));
+            model.faults.from = Some(from);
+            model.faults.to = Some(to);
             (FaultsPane::Links, if is_other { select_link_broker(model) } else { Vec::new() })
         }
         FaultsClickTarget::Fault(fault) => {

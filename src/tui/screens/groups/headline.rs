@@ -57,7 +57,8 @@ pub(crate) fn selected_group_headline(view: &ClusterView) -> Option<StatusHeadli
 /// Members with heartbeats may still read nothing: a fetch from a leader that is cut off returns no record and no error.
 pub(crate) fn stuck_group_headline(stuck: &StuckGroup) -> StatusHeadline {
     let StuckGroup { name, partition, partitions, .. } = stuck;
-    let (ago, behind) = (format_duration(stuck.stalled_ms), pluralize(stuck.behind, "record"));
+    let ago = format_duration(stuck.stalled_ms);
+    let behind = pluralize(stuck.behind, "record");
     let more = if *partitions > 1 { format!(" and {} more", partitions - 1) } else { String::new() };
     new_headline(
         "COMMITS NOTHING",
@@ -77,7 +78,8 @@ pub(crate) fn stuck_group_headline(stuck: &StuckGroup) -> StatusHeadline {
 }
 
 fn no_coordinator_headline(group: &GroupDetail) -> StatusHeadline {
-    let (name, broker) = (&group.name, group.coordinator);
+    let name = &group.name;
+    let broker = group.coordinator;
     let lost = format!("{name} lost its coordinator with broker {broker}.");
     new_headline(
         "NO COORDINATOR",
@@ -109,7 +111,8 @@ fn rebalance_pause_text(group: &GroupDetail) -> &'static str {
 }
 
 fn preparing_rebalance_headline(view: &ClusterView, group: &GroupDetail) -> StatusHeadline {
-    let (name, all) = (&group.name, group.members.len());
+    let name = &group.name;
+    let all = group.members.len();
     let joined = group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
     let have = if joined == 1 { "has" } else { "have" };
     let left = group.state_ends_ms.map(|ends| format_duration(ends.saturating_sub(view.at_ms)));

@@ -133,7 +133,8 @@ impl GroupsLayout {
         if !has_side_list(frame) || area.height < 2 {
             return area;
         }
-        let (x, y) = (area.x + 2, area.y + 1);
+        let x = area.x + 2;
+        let y = area.y + 1;
         Rect { x, y, width: area.width.saturating_sub(4), height: area.height - 2 }
     }
 }

@@ -30,7 +30,8 @@ pub(super) fn draw_member_details(
     let rows = u16::try_from(fields.len()).unwrap_or(u16::MAX).div_ceil(columns);
     let cells = area.width / columns;
     for (at, (word, text, role)) in (0..).zip(&fields) {
-        let (x, y) = (area.x + at / rows * cells, area.y + at % rows);
+        let x = area.x + at / rows * cells;
+        let y = area.y + at % rows;
         if y >= area.bottom() {
             continue;
         }
@@ -173,7 +174,8 @@ pub(super) fn draw_member_rows(
     area: Rect,
     draw_marks: impl Fn(&mut Pen<'_>, &GroupMember, u16),
 ) {
-    let (theme, rows) = (pen.theme, usize::from(area.height));
+    let theme = pen.theme;
+    let rows = usize::from(area.height);
     let selected = model.groups.selected_member_index(group);
     let count = model.groups.member_rows(group).count();
     let first = AssignmentGridLayout::first_visible_member(rows, selected, count);

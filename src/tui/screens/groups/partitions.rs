@@ -70,7 +70,8 @@ impl<'a> GroupPartitionTable<'a> {
         rest: impl Fn(u64) -> String,
         mut row: impl FnMut(&mut Pen<'_>, &GroupPartitionView, u16),
     ) {
-        let (theme, area) = (pen.theme, self.area);
+        let theme = pen.theme;
+        let area = self.area;
         let rows = layout::partitions_by_lag(self.group);
         let available = usize::from(area.height - 1);
         let selected = layout::selected_partition_index(&model.groups, &rows);

@@ -213,7 +213,8 @@ fn state_strip_cells(share: &SharePartitionView, width: u16) -> Vec<(ShareRecord
         share.start + i64::try_from(u128::from(cell) * u128::from(length) / u128::from(cells.max(1))).unwrap_or(0)
     };
     let most = |cell: u64| {
-        let (from, to) = (bound(cell), bound(cell + 1));
+        let from = bound(cell);
+        let to = bound(cell + 1);
         let overlap = |range: &ShareRecordRange| (to.min(range.last + 1) - from.max(range.first)).max(0);
         let of_state = |state| share.ranges.iter().filter(move |range| range.state == state && overlap(range) > 0);
         let within = |state: ShareRecordState| of_state(state).map(overlap).sum::<i64>();
@@ -232,7 +233,8 @@ mod tests {
     #[test]
     fn a_cell_shows_the_most_common_state_of_its_records() {
         let range = |first, last, state, deliveries| {
-            let (member, until) = (None, None);
+            let member = None;
+            let until = None;
             ShareRecordRange { first, last, state, deliveries, member, until }
         };
         use ShareRecordState::{Acknowledged, Acquired, Archived, Available};

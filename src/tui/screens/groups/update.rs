@@ -57,7 +57,8 @@ fn visible_group_count(model: &Model) -> usize {
 }
 
 fn select_group(model: &mut Model, groups: &GroupsScreenData, index: usize) {
-    let (capacity, name) = (visible_group_count(model), group_name_at(groups, index));
+    let capacity = visible_group_count(model);
+    let name = group_name_at(groups, index);
     let GroupsScreen { list, is_member_open, .. } = &mut model.groups;
     list.select_index(index, name);
     list.scroll_to_selection(groups.total, capacity, |_| true);
@@ -94,7 +95,8 @@ fn topics_by_lag(screen: &GroupsScreen, group: &GroupDetail) -> Vec<Arc<str>> {
 /// Opens the Topics screen on the group's first topic, and names its others.
 pub(super) fn open_group_topics(model: &mut Model) -> Vec<Cmd> {
     let Some(group) = selected_group_detail(model) else { return Vec::new() };
-    let (name, topics) = (Arc::clone(&group.name), topics_by_lag(&model.groups, group));
+    let name = Arc::clone(&group.name);
+    let topics = topics_by_lag(&model.groups, group);
     let Some(first) = topics.first() else { return show_refusal(model, &format!("{name} has read no topic yet.")) };
     model.topics.list.filter.clear();
     model.topics.list.select_item(Arc::clone(first));

@@ -240,7 +240,8 @@ fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rec
 /// The detail with borders: state, members, lag, rebalances, or the selected member.
 fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: GroupsLayout) {
     let theme = pen.theme;
-    let (on_members, on_lags) = (model.groups.pane == GroupsPane::Members, model.groups.pane == GroupsPane::Partitions);
+    let on_members = model.groups.pane == GroupsPane::Members;
+    let on_lags = model.groups.pane == GroupsPane::Partitions;
     let details = group_summary(pen, group, areas.state.width >= 90);
     let inside = pen.draw_pane_border(areas.state, &group.name, &details, false);
     draw_state_machine(pen, view, group, inside);

@@ -33,7 +33,8 @@ pub(super) fn draw_client_activity(pen: &mut Pen<'_>, view: &ClusterView, area: 
     let end = area.right().saturating_sub(1);
     pen.draw_titled_rule(area.x, end, area.y, &[styled("Meanwhile", theme.bold(ColorRole::Text))], &[]);
     let mut y = area.y + 1;
-    let (available, names) = (area.width.saturating_sub(1), name_width(area));
+    let available = area.width.saturating_sub(1);
+    let names = name_width(area);
     for card in view.brokers.iter().filter(|card| fence_deadline_ms(view, card).is_some()) {
         if y + 1 >= area.bottom() {
             return;

@@ -63,7 +63,8 @@ impl LearnScreen {
         let index = lessons_and_incidents().position(|lesson| lesson.name == name);
         if let Some(index) = index {
             self.list.filter.clear();
-            (self.list.filter_input, self.list.index) = (None, index);
+            self.list.filter_input = None;
+            self.list.index = index;
         }
     }
 
@@ -77,7 +78,11 @@ impl LearnScreen {
 
     /// Another lesson starts, or this one again: its text is new.
     pub(crate) fn reset_lesson_state(&mut self) {
-        (self.focus, self.incident, self.votes) = (None, None, QuizVotes::default());
-        (self.scroll, self.last_text_state, self.first_unread_page) = (0, (0, 0, false), 0);
+        self.focus = None;
+        self.incident = None;
+        self.votes = QuizVotes::default();
+        self.scroll = 0;
+        self.last_text_state = (0, 0, false);
+        self.first_unread_page = 0;
     }
 }

@@ -124,7 +124,8 @@ impl RenderedLesson {
         let excess = usize::from(width(&rest).saturating_sub(cells / 2));
         let [first, rest] = [first, rest].map(|margin| margin.chars().skip(excess).collect::<String>());
         let table_cells = if cells == UNWRAPPED_WIDTH { UNWRAPPED_TABLE_WIDTH } else { cells };
-        let (cells, table_cells) = (cells - width(&rest), table_cells.saturating_sub(width(&rest)));
+        let cells = cells - width(&rest);
+        let table_cells = table_cells.saturating_sub(width(&rest));
         let rule = ("─", theme.fg(ColorRole::Line));
         let rows = match &paragraph.kind {
             ParagraphKind::Prose => styled_text::wrap_lines(&styled_spans(&paragraph.spans, theme), cells),

@@ -69,8 +69,8 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         SelectionMove::Left => return vec![Cmd::Lesson(LessonReaderAction::Back)],
         SelectionMove::First => return vec![Cmd::Lesson(LessonReaderAction::Restart)],
         SelectionMove::Up | SelectionMove::Down if awaits_answer(lesson) => {
-            let (choices, last) =
-                (model.learn.choice_count(lesson), model.learn.choice_count(lesson).saturating_sub(1));
+            let choices = model.learn.choice_count(lesson);
+            let last = model.learn.choice_count(lesson).saturating_sub(1);
             let choice = match chosen_answer(lesson) {
                 Some(now) => to.target_index(now, choices, 1),
                 None if to == SelectionMove::Up => last,
@@ -194,7 +194,8 @@ fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
     if !lesson.conceals_cause() && (lesson.state == LessonState::Finished || !lesson.can_go_back) {
         return vec![cmd];
     }
-    let (step, steps) = (lesson.scene + 1, lesson.lesson.scenes.len());
+    let step = lesson.scene + 1;
+    let steps = lesson.lesson.scenes.len();
     let (title, position) = match lesson.incident {
         Some(_) => ("Leave the incident?", "It is not solved yet".to_owned()),
         None => ("Leave the lesson?", format!("You are at step {step} of {steps}")),

@@ -95,7 +95,8 @@ fn activity_rows(frame: ScreenLayout) -> u16 {
 /// The areas of an open lesson. An incident has no steps, and on a narrow terminal its text needs all rows until the replay.
 pub(crate) fn layout_for_lesson(model: &Model, frame: ScreenLayout, lesson: &LessonView) -> LessonLayout {
     if model.is_in_page {
-        let (body, none) = (frame.body, Rect { height: 0, ..frame.body });
+        let body = frame.body;
+        let none = Rect { height: 0, ..frame.body };
         let is_scene = matches!(lesson.focus, LessonFocus::Scene(..));
         let below = if is_scene { 0 } else { activity_rows(frame) };
         let cluster_pane = Rect { x: body.x + 1, y: body.y, width: body.width - 1, height: body.height - below };
@@ -115,8 +116,8 @@ pub(crate) fn layout_for_lesson(model: &Model, frame: ScreenLayout, lesson: &Les
     if frame.width > WidthBreakpoint::Narrow || lesson.is_in_replay() {
         return areas;
     }
-    let (text, cluster_pane) =
-        (Rect { height: frame.body.height, ..areas.text }, Rect { height: 0, ..areas.cluster_pane });
+    let text = Rect { height: frame.body.height, ..areas.text };
+    let cluster_pane = Rect { height: 0, ..areas.cluster_pane };
     LessonLayout { panel: frame.body, text, cluster_pane, ..areas }
 }
 
@@ -252,7 +253,8 @@ fn draw_cluster_pane(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesso
         (Some(at_ms), true) if !lesson.is_away => format!("paused at {}", format_cluster_time(view, at_ms, 3)),
         _ => "time runs".to_owned(),
     };
-    let (title, time) = ([styled(name, theme.bold(ColorRole::Text))], [styled(time, theme.fg(ColorRole::Dim))]);
+    let title = [styled(name, theme.bold(ColorRole::Text))];
+    let time = [styled(time, theme.fg(ColorRole::Dim))];
     pen.draw_titled_rule(area.x, area.right().saturating_sub(1), area.y, &title, &time);
     draw_embedded_screen(pen, model, view, lesson, layout_below_title(area));
 }
@@ -320,8 +322,9 @@ pub fn lesson_picture_svg(model: &Model) -> String {
 /// `2 / 5  The leader dies   Who leads now? ━━━━━━───`, in the row of the headline.
 pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: ScreenLayout) {
     let theme = pen.theme;
-    let (x, y, end) =
-        (frame.area.x + u16::from(frame.width != WidthBreakpoint::Narrow), frame.headline, frame.area.right() - 1);
+    let x = frame.area.x + u16::from(frame.width != WidthBreakpoint::Narrow);
+    let y = frame.headline;
+    let end = frame.area.right() - 1;
     if let Some(phase) = lesson.incident {
         let (chip, role) =
             if phase.conceals_cause() { (" INCIDENT ", ColorRole::Dead) } else { (" SOLVED ", ColorRole::Sync) };
@@ -333,7 +336,8 @@ pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: Scree
         pen.draw_styled(x, y, end.saturating_sub(x), &pieces);
         return;
     }
-    let (step, steps) = (lesson.scene + 1, lesson.lesson.scenes.len());
+    let step = lesson.scene + 1;
+    let steps = lesson.lesson.scenes.len();
     let title = lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
     let mut pieces: Vec<StyledText<'_>> =
         vec![styled(format!(" {step} / {steps} "), theme.badge_style(ColorRole::Focus))];

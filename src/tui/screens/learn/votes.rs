@@ -113,7 +113,8 @@ impl QuizVotes {
     /// A row with the hands for a choice: a bar as long as its share of the class, and the number.
     pub(crate) fn draw_bar(&self, pen: &mut Pen<'_>, lesson: &LessonView, choice: usize, row: Rect, role: ColorRole) {
         let Some(votes) = self.counts(lesson) else { return };
-        let (count, all) = (votes[choice], votes.iter().sum::<u32>());
+        let count = votes[choice];
+        let all = votes.iter().sum::<u32>();
         let is_counted = self.choice_being_counted(lesson) == Some(choice);
         let theme = pen.theme;
         let number = match (is_counted, count) {

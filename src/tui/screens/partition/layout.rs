@@ -185,7 +185,9 @@ mod tests {
         let layout = |rows, has_truncation| {
             super::layout(ScreenLayout::for_lesson_pane(Rect::new(65, 6, 95, rows)), 3, 0, has_truncation)
         };
-        let (large, small, with_strip) = (layout(21, false), layout(16, false), layout(21, true));
+        let large = layout(21, false);
+        let small = layout(16, false);
+        let with_strip = layout(21, true);
         assert_eq!((large.tracks[0].height, large.tables.height), (5, 0));
         assert_eq!((small.tracks[0].height, small.tables.height), (3, 0));
         assert_eq!((with_strip.tracks[0].height, with_strip.truncation.height), (3, 6));

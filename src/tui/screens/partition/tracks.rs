@@ -174,7 +174,8 @@ fn draw_replica_name(
         _ if is_cutting => "truncating",
         _ => mark.label,
     };
-    let (x, cells) = (frame.body.x, name_width(frame) - 4);
+    let x = frame.body.x;
+    let cells = name_width(frame) - 4;
     // `eligible leader` becomes `eligible` if there is no room.
     let fitted = |cells: u16| if width(word) <= cells { word } else { word.split(' ').next().unwrap_or(word) };
     if is_selected {
@@ -460,7 +461,8 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
     });
     let owner = owner.map_or(String::new(), |owner| format!(": transaction {owner} is open"));
     let label = format!("LSO {} ", format_offset(stable));
-    let (dim, line) = (theme.fg(ColorRole::Dim), theme.fg(ColorRole::Line));
+    let dim = theme.fg(ColorRole::Dim);
+    let line = theme.fg(ColorRole::Line);
     for before in
         [format!("readers with read_committed stop at the LSO{owner} "), "open transaction ".to_owned(), String::new()]
     {

@@ -64,7 +64,8 @@ fn step_text(step: u8, truncation: &TruncationView) -> String {
             pluralize(truncation.record_count(), "record")
         ),
         2 => {
-            let (at, to) = (format_offset(truncation.from), format_offset(truncation.to));
+            let at = format_offset(truncation.from);
+            let to = format_offset(truncation.to);
             format!("Fetch at {at}, last {old}. Answer of {leader}: that ends at {to}.")
         }
         3 => format!("Truncates to {}. Now its log is a prefix of the leader’s.", format_offset(truncation.to)),
@@ -92,7 +93,8 @@ fn draw_step(
     let is_spacious = inside.height >= 6;
     let y = inside.y + u16::from(is_spacious);
     let bar = Rect { x: inside.x + 4, y, width: inside.width.saturating_sub(4), height: 1 };
-    let (shared, extra) = (bar.width * 5 / 9, bar.width * 2 / 7);
+    let shared = bar.width * 5 / 9;
+    let extra = bar.width * 2 / 7;
     let old = theme.epoch_style(truncation.epoch.unwrap_or(truncation.leader_epoch - 1));
     let new = theme.epoch_style(truncation.leader_epoch);
     let leader = truncation.leader.or(detail.leader).map_or("–".to_owned(), |leader| leader.to_string());

@@ -122,7 +122,8 @@ fn draw_summary(
     is_unknown: bool,
 ) {
     let theme = pen.theme;
-    let (dim, strong) = (theme.fg(ColorRole::Dim), theme.bold(ColorRole::Text));
+    let dim = theme.fg(ColorRole::Dim);
+    let strong = theme.bold(ColorRole::Text);
     let is_narrow = frame.width == WidthBreakpoint::Narrow;
     let gap = if is_narrow { "  " } else { "   " };
     let arrow = |there: bool| theme.bold(if there { ColorRole::Focus } else { ColorRole::Line });

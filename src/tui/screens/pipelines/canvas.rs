@@ -77,8 +77,10 @@ impl PipelineNodeGrid {
     pub(super) fn box_area(&self, slot: &PipelineGraphPosition) -> Option<Rect> {
         let column = slot.column.checked_sub(self.first_column).filter(|column| *column < self.columns)?;
         let row = slot.row.checked_sub(self.first_row).filter(|row| *row < self.rows)?;
-        let (column, row) = (u16::try_from(column).ok()?, u16::try_from(row).ok()?);
-        let (x, y) = (self.area.x + column * (self.box_width + self.gap), self.area.y + row * self.step);
+        let column = u16::try_from(column).ok()?;
+        let row = u16::try_from(row).ok()?;
+        let x = self.area.x + column * (self.box_width + self.gap);
+        let y = self.area.y + row * self.step;
         Some(Rect { x, y, width: self.box_width, height: self.box_height })
     }
 
@@ -216,9 +218,11 @@ fn visible_segments<'a>(plan: &'a PipelineGraphLayout, grid: &PipelineNodeGrid) 
         }
     }
     for segment in &plan.segments {
-        let (from, to) = (&plan.slots[segment.from], &plan.slots[segment.to]);
+        let from = &plan.slots[segment.from];
+        let to = &plan.slots[segment.to];
         let (Some(left), Some(right)) = (grid.box_area(from), grid.box_area(to)) else { continue };
-        let (x1, x2) = (left.right(), right.x.saturating_sub(1));
+        let x1 = left.right();
+        let x2 = right.x.saturating_sub(1);
         let turning = turns.get(&from.column);
         let at = turning.and_then(|all| all.iter().position(|slot| *slot == segment.from)).unwrap_or(0);
         let room = usize::from(x2.saturating_sub(x1 + 3)).max(1);
@@ -253,7 +257,8 @@ fn draw_traffic_labels(
             _ => continue,
         };
         let cells = width(&text);
-        let (near, far) = (one.to.0.saturating_sub(cells), one.from.0 + 1);
+        let near = one.to.0.saturating_sub(cells);
+        let far = one.from.0 + 1;
         let room = one.to.0.saturating_sub(one.from.0);
         if cells > room {
             continue;

@@ -111,12 +111,14 @@ type NodeDetailLines = Vec<(&'static str, String, ColorRole)>;
 fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> NodeDetailLines {
     let mut lines = Vec::new();
     if let Some(bottleneck) = pipelines.bottleneck.as_ref().filter(|bottleneck| bottleneck.application == one.name) {
-        let (records, age) = (format_count(bottleneck.waits), format_duration(bottleneck.behind_ms));
+        let records = format_count(bottleneck.waits);
+        let age = format_duration(bottleneck.behind_ms);
         let text = format!("{records} records in {}, the oldest for {age}", bottleneck.topic);
         lines.push(("waiting", text, ColorRole::Lag));
     }
     for (edge, stale) in one.reads.iter().filter_map(|edge| Some((edge, edge.stale_lag?))) {
-        let (records, age) = (format_count(stale.records), format_duration(stale.age_ms));
+        let records = format_count(stale.records);
+        let age = format_duration(stale.age_ms);
         lines.push(("last lag", format!("{records} records in {}, {age} ago", edge.topic), ColorRole::Dim));
     }
     if one.throttle_ms > 0 {

@@ -24,7 +24,9 @@ pub(super) fn pipelines_headline(view: &ClusterView) -> Option<StatusHeadline> {
 
 fn bottleneck_headline(bottleneck: &PipelineBottleneck) -> StatusHeadline {
     let PipelineBottleneck { application, topic, waits: behind, behind_ms, takes_per_s, offered_per_s } = bottleneck;
-    let (takes, offered, behind) = (format_count(*takes_per_s), format_count(*offered_per_s), format_count(*behind));
+    let takes = format_count(*takes_per_s);
+    let offered = format_count(*offered_per_s);
+    let behind = format_count(*behind);
     new_headline(
         "SLOW",
         HeadlineSeverity::Notice,
@@ -51,7 +53,8 @@ fn throttled_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
     let slowed = pipelines.applications.iter().filter(|one| one.throttle_ms > 0);
     let others = slowed.clone().count().saturating_sub(1);
     let worst = slowed.max_by_key(|one| one.throttle_ms)?;
-    let (name, wait) = (&worst.name, format_duration(worst.throttle_ms));
+    let name = &worst.name;
+    let wait = format_duration(worst.throttle_ms);
     let others = if others > 0 { format!(" {} more.", format_count(others as u64)) } else { String::new() };
     let text = new_headline(
         "QUOTA",

@@ -100,7 +100,8 @@ fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
     for application in applications {
         let one = &pipelines.applications[application];
         let own = number_of(SelectablePipelineNode::Application(one.name.clone()), &mut graph.nodes);
-        let (reads, writes) = (one.reads.iter().enumerate(), one.writes.iter().enumerate());
+        let reads = one.reads.iter().enumerate();
+        let writes = one.writes.iter().enumerate();
         let edges = reads.map(|(edge, of)| (true, edge, of)).chain(writes.map(|(edge, of)| (false, edge, of)));
         for (reads, edge, of) in edges.filter(|(_, _, of)| !of.own) {
             let topic = number_of(SelectablePipelineNode::Topic(of.topic.clone()), &mut graph.nodes);

@@ -79,7 +79,8 @@ fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &PipelineRecordSample,
     };
     let rows: Vec<(String, String)> = tap.passages.iter().take(area.height.into()).map(time_and_key).collect();
     let widest = |cells: fn(&(String, String)) -> &String| rows.iter().map(|row| width(cells(row))).max().unwrap_or(0);
-    let (time_cells, key_cells) = (widest(|row| &row.0).max(4), widest(|row| &row.1).clamp(3, KEY_CELLS));
+    let time_cells = widest(|row| &row.0).max(4);
+    let key_cells = widest(|row| &row.1).clamp(3, KEY_CELLS);
     let key_at = area.x + time_cells + 2;
     let before_at = key_at + key_cells + 2;
     let is_split = !tap.reads.is_empty() && !tap.writes.is_empty();

@@ -169,7 +169,8 @@ pub(crate) fn request_sample(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     let Some(SelectablePipelineNode::Application(name)) = selected_node(model) else { return Vec::new() };
-    let (now_ms, cluster_ms) = (model.now_ms, model.view.at_ms);
+    let now_ms = model.now_ms;
+    let cluster_ms = model.view.at_ms;
     let interval_ms = if model.view.host.world.is_some() { SIM_POLL_INTERVAL_MS } else { POLL_INTERVAL_MS };
     let Some(sampling) = &mut model.pipelines.sampling else { return Vec::new() };
     let is_due = sampling.request.as_ref().is_none_or(|request| {

@@ -72,8 +72,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let inside = pen.draw_pane_border(left, selected.name(), &details, false);
     details::draw_node_details(pen, view, pipelines, &selected, inside);
     if let Some((sampling, name)) = sampled_application(model, &selected) {
-        let (topics, available) =
-            (records::format_topics(sampling, name), right.width.saturating_sub(width(name) + 24));
+        let topics = records::format_topics(sampling, name);
+        let available = right.width.saturating_sub(width(name) + 24);
         let details = [styled(truncate_middle(&topics, available), theme.fg(ColorRole::Dim))];
         let inside = pen.draw_pane_border(right, &format!("Records passing {name}"), &details, false);
         return records::draw_sampled_records(pen, view, sampling, name, inside);

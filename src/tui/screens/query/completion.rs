@@ -124,7 +124,8 @@ pub(crate) fn suggest(before: &str, topics: &[Arc<str>], fields: &JsonFieldCompl
     };
     if let Some(quote) = find_unclosed_quote(before) {
         // Inside a string: a field, or a time span.
-        let (head, typed) = (before[..quote].trim_end(), &before[quote + 1..]);
+        let head = before[..quote].trim_end();
+        let typed = &before[quote + 1..];
         let items = if head.ends_with("ago(") {
             matching(typed, &mut AGO_SPANS.iter().map(|ago| format!("{ago}')")))
         } else {

@@ -54,7 +54,8 @@ impl SqlScreen {
     }
 
     pub(crate) fn text_before_cursor(&self) -> &str {
-        let (text, cursor) = (self.input.value(), self.input.cursor());
+        let text = self.input.value();
+        let cursor = self.input.cursor();
         text.char_indices().nth(cursor).map_or(text, |(at, _)| &text[..at])
     }
 

@@ -207,7 +207,8 @@ fn request_topic_suggestions(query: &SqlScreen) -> Vec<Cmd> {
 fn accept_suggestion(query: &mut SqlScreen) {
     let SqlSuggestions { from, items } = query.suggestions();
     let Some(word) = items.first() else { return };
-    let (text, cursor) = (query.input.value(), query.input.cursor());
+    let text = query.input.value();
+    let cursor = query.input.cursor();
     let head: String = text.chars().take(from).collect();
     let tail: String = text.chars().skip(cursor).collect();
     // A function needs its argument next.
@@ -219,7 +220,8 @@ fn accept_suggestion(query: &mut SqlScreen) {
 /// Moves the cursor to the same place of the line above or below.
 fn move_cursor_vertically(query: &mut SqlScreen, down: bool) {
     let lines: Vec<usize> = query.input.value().split('\n').map(|line| line.chars().count()).collect();
-    let (mut line, mut column) = (0, query.input.cursor());
+    let mut line = 0;
+    let mut column = query.input.cursor();
     while column > lines[line] {
         column -= lines[line] + 1;
         line += 1;
@@ -247,7 +249,8 @@ pub(crate) fn open_saved_queries_menu(model: &mut Model, names: &[String]) -> Ve
     // Only nine have a digit. The arrow keys select the others.
     let keys = ('1'..='9').chain(std::iter::repeat(' '));
     let item = |(key, name): (char, &String)| {
-        let (text, cmd) = (name.clone(), Cmd::OpenQuery(name.clone()));
+        let text = name.clone();
+        let cmd = Cmd::OpenQuery(name.clone());
         MenuItem { key, text, note: String::new(), cmd }
     };
     changes::open_menu(model, "Saved queries".to_owned(), keys.zip(names).map(item).collect())

@@ -40,7 +40,9 @@ struct WrappedEditorText {
 }
 
 fn wrap_input(query: &SqlScreen, cells: u16) -> WrappedEditorText {
-    let (mut rows, mut at, mut cursor) = (vec![String::new()], 0, (0, 0));
+    let mut rows = vec![String::new()];
+    let mut at = 0;
+    let mut cursor = (0, 0);
     for (index, character) in query.input.value().chars().enumerate() {
         let wide = character.width().unwrap_or(0) as u16;
         if character != '\n' && at + wide > cells {

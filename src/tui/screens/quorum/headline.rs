@@ -211,7 +211,9 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
     if term.until_ms.is_some() || ago_ms >= RECENT_ELECTION_MS {
         return None;
     }
-    let (leader, epoch, ago) = (term.leader, term.epoch, format_duration(ago_ms));
+    let leader = term.leader;
+    let epoch = term.epoch;
+    let ago = format_duration(ago_ms);
     let gap_ms = term.from_ms.saturating_sub(before.until_ms.unwrap_or(term.from_ms));
     let gap = format_duration(gap_ms);
     // A leader that is cut off keeps its epoch until another one is elected.
@@ -248,8 +250,8 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
 pub(crate) fn no_spare_voter_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let quorum = view.quorum.as_ref()?;
     let voters = || quorum.replicas.iter().filter(|replica| replica.is_voter);
-    let (all, up) =
-        (voters().count(), voters().filter(|replica| replica.reach == QuorumReachability::Majority).count());
+    let all = voters().count();
+    let up = voters().filter(|replica| replica.reach == QuorumReachability::Majority).count();
     if all < 3 || up != quorum.needed {
         return None;
     }
@@ -281,7 +283,8 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
     let since = format_duration(view.at_ms.saturating_sub(term.from_ms));
     // When its epoch began is unknown from outside.
     let since = if view.host.attached.is_some() { format!("at least {since}") } else { since };
-    let (leader, epoch) = (term.leader, term.epoch);
+    let leader = term.leader;
+    let epoch = term.epoch;
     let voters = quorum.replicas.iter().filter(|replica| replica.is_voter).count();
     let spare = voters.saturating_sub(quorum.needed);
     let may = if spare == 1 { "1 may fail".to_owned() } else { format!("{spare} may fail") };

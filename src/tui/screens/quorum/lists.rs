@@ -88,8 +88,10 @@ fn controller_impact_texts(view: &ClusterView, quorum: &QuorumView) -> [String; 
 
 /// Partitions have no leader, and without a controller they do not get one.
 fn leaderless_partition_texts(view: &ClusterView) -> [String; 3] {
-    let (gone, all) = (view.totals.no_leader, view.totals.partitions);
-    let (partitions, have) = (pluralize(u64::from(gone), "partition"), if gone == 1 { "has" } else { "have" });
+    let gone = view.totals.no_leader;
+    let all = view.totals.partitions;
+    let partitions = pluralize(u64::from(gone), "partition");
+    let have = if gone == 1 { "has" } else { "have" };
     let others =
         if gone < all { " The others are read; writes continue where every in-sync replica is up." } else { "" };
     [

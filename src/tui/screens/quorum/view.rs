@@ -86,7 +86,9 @@ fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
         y = part.bottom();
         part
     };
-    let (cards, votes, log) = (take(card_rows), take(votes), take(log_rows));
+    let cards = take(card_rows);
+    let votes = take(votes);
+    let log = take(log_rows);
     let bottom = take(u16::MAX);
     QuorumScreenLayout { cards, votes, ballot_rows, log, lanes, lane_rows, lane_gap, bottom }
 }
@@ -286,7 +288,8 @@ fn draw_big_card(
         }
         y += 1;
     };
-    let (value, number) = (theme.fg(ColorRole::Text), theme.bold(ColorRole::Text));
+    let value = theme.fg(ColorRole::Text);
+    let number = theme.bold(ColorRole::Text);
     let open = replica.uncommitted_record_count(quorum.committed);
     let beyond =
         if open > 0 && inside.width >= 34 && !is_tall { format!("  {open} not committed") } else { String::new() };
@@ -332,7 +335,8 @@ fn draw_vote_badge(pen: &mut Pen<'_>, quorum: &QuorumView, voter: BrokerId, insi
 }
 
 fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout: &QuorumScreenLayout, bordered: bool) {
-    let (area, theme) = (layout.votes, pen.theme);
+    let area = layout.votes;
+    let theme = pen.theme;
     let count = voters(quorum).count();
     let title = match quorum.ballots.first() {
         Some(ballot) if ballot.is_pre_vote => format!("Pre-votes for epoch {}", ballot.epoch),

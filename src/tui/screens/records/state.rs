@@ -164,9 +164,15 @@ impl RecordsScreen {
     pub(crate) fn clear_records(&mut self) {
         self.records.clear();
         self.formatted = ValueLinesCache::default();
-        (self.list.selected, self.detail_line) = (None, 0);
-        (self.read, self.matched, self.skipped, self.remaining) = (0, 0, 0, 0);
-        (self.is_stopped, self.request.is_paging, self.paged_from) = (false, false, None);
+        self.list.selected = None;
+        self.detail_line = 0;
+        self.read = 0;
+        self.matched = 0;
+        self.skipped = 0;
+        self.remaining = 0;
+        self.is_stopped = false;
+        self.request.is_paging = false;
+        self.paged_from = None;
         self.newest_offsets.clear();
         self.error.clear();
     }
@@ -318,8 +324,11 @@ impl RecordsScreen {
         let distances = self.records.keys().map(|(_, partition, offset)| self.newest_offsets[partition] - offset + 1);
         let shown = u32::try_from(distances.max().unwrap_or(0)).unwrap_or(u32::MAX);
         let count = shown.saturating_add(PAGE_RECORDS);
-        (self.request.from, self.request.is_paging, self.paged_from) = (TailStart::Last(count), true, oldest);
-        (self.start_label, self.read) = (format!("last {} of each", format_count(count.into())), 0);
+        self.request.from = TailStart::Last(count);
+        self.request.is_paging = true;
+        self.paged_from = oldest;
+        self.start_label = format!("last {} of each", format_count(count.into()));
+        self.read = 0;
         true
     }
 
@@ -350,7 +359,8 @@ fn apply_offset_input(text: &str, request: &mut TopicTailRequest) -> Result<Stri
             (TailStart::Offset(number), format!("offset {}", format_offset(number)))
         }
     };
-    (request.from, request.partitions) = (from, partitions);
+    request.from = from;
+    request.partitions = partitions;
     Ok(label)
 }
 

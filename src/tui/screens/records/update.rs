@@ -33,7 +33,8 @@ pub(crate) fn open_topic_records(model: &mut Model, topic: &str) -> Vec<Cmd> {
 
 /// A key of movement: along the records, or the lines of one.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    let (view, frame) = (Arc::clone(&model.view), model.layout());
+    let view = Arc::clone(&model.view);
+    let frame = model.layout();
     let Some(screen) = model.records.as_mut().filter(|_| !matches!(to, SelectionMove::Left | SelectionMove::Right))
     else {
         return Vec::new();
@@ -166,7 +167,8 @@ pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
     };
     let headers = record.headers.iter().filter(|(name, _)| !is_error_header(name)).cloned().collect();
     bytes.headers.retain(|(name, _)| !is_error_header(name));
-    let (partition, original) = (origin.partition.unwrap_or(-1), Some(Box::new(bytes)));
+    let partition = origin.partition.unwrap_or(-1);
+    let original = Some(Box::new(bytes));
     let record = DisplayRecord { partition, headers, original, ..record.clone() };
     open_prefilled_produce_form(model, &origin.topic, &record)
 }
@@ -201,7 +203,9 @@ fn on_prompt_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
             if prompt.field == RecordsQueryBarField::Where {
                 screen.condition = prompt.input.value().trim().to_owned();
             }
-            (screen.request, screen.start_label, screen.prompt) = (request, from, None);
+            screen.request = request;
+            screen.start_label = from;
+            screen.prompt = None;
             screen.clear_records();
             return vec![Cmd::Read(screen.request.clone())];
         }

@@ -53,7 +53,8 @@ pub(super) fn visible_row_count(frame: ScreenLayout) -> usize {
 
 /// The index of the record in a row of the terminal; `None` outside the list.
 pub(super) fn record_index_at(screen: &RecordsScreen, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<usize> {
-    let (list, capacity) = (list_and_record_areas(frame).0, visible_row_count(frame));
+    let list = list_and_record_areas(frame).0;
+    let capacity = visible_row_count(frame);
     let row = usize::from(y.checked_sub(list.y + 2).filter(|_| x < list.right())?);
     index_at_row(row, first_visible_row(screen, capacity), capacity, screen.records.len())
 }
@@ -116,7 +117,8 @@ fn draw_record_panel(
 ) {
     let theme = pen.theme;
     let title = format!("{}-{} @ {}", screen.topic, record.partition, format_offset(record.offset));
-    let (now, other) = (format!("{}   ", screen.format.name()), format!(" {}", screen.format.next().name()));
+    let now = format!("{}   ", screen.format.name());
+    let other = format!(" {}", screen.format.next().name());
     let details = [
         styled(now, theme.fg(ColorRole::Dim)),
         styled("v", theme.bold(ColorRole::Focus)),
@@ -135,7 +137,9 @@ fn draw_query_bar(
 ) -> Option<(String, ColorRole)> {
     let theme = pen.theme;
     pen.set_background(area, ThemeBackgroundRole::Raised);
-    let (mut x, y, end) = (area.x + 1, area.y, area.right().saturating_sub(1));
+    let mut x = area.x + 1;
+    let y = area.y;
+    let end = area.right().saturating_sub(1);
     if let Some(prompt) = &screen.prompt {
         let (label, help) = match prompt.field {
             RecordsQueryBarField::Where => (
@@ -219,7 +223,8 @@ fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area
     for (at, cells, head) in heads {
         pen.draw_text_right(area.x + at, area.x + at + cells, area.y, head, theme.fg(ColorRole::Faint));
     }
-    let (time_at, key_at) = (area.x + 20, area.x + 34);
+    let time_at = area.x + 20;
+    let key_at = area.x + 34;
     let value_at = key_at + key_cells + 2;
     for (x, head) in [(time_at, "TIME"), (key_at, "KEY"), (value_at, "VALUE")] {
         pen.draw_text(x, area.y, area.right().saturating_sub(x), head, theme.fg(ColorRole::Faint));
@@ -328,7 +333,8 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
     let gap = usize::from(area.height) >= GAP_ROWS;
     lines.extend(gap.then(Vec::new));
     // Only the visible lines of the value are converted: it may have thousands.
-    let (before, value) = (lines.len(), &screen.formatted.lines);
+    let before = lines.len();
+    let value = &screen.formatted.lines;
     if let Some(partition) = selected_partition_view(screen, view) {
         lines.extend(gap.then(Vec::new));
         lines.push(replicas_text(pen, partition, record.offset));

@@ -128,7 +128,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 /// `7 topics, 24 partitions, 10.5 GB   i shows 2 internal`
 fn summary_text(pen: &Pen<'_>, model: &Model, topics: &TopicListView, is_long: bool) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
-    let (own, internal) = (topics.own, topics.internal);
+    let own = topics.own;
+    let internal = topics.internal;
     let is_shown = model.topics.internal;
     let of = |number: fn(&kafkarium_view::AllTopicsTotals) -> u64| {
         number(&own) + if is_shown { number(&internal) } else { 0 }
@@ -187,7 +188,8 @@ fn draw_list(pen: &mut Pen<'_>, model: &Model, topics: &TopicListView, area: Rec
     let theme = pen.theme;
     let (columns, name_cells) = fitting_columns(area.width);
     let mut at = area.x + name_cells;
-    let (by_name, by_size) = (model.topics.sort == TopicSort::Name, model.topics.sort == TopicSort::Size);
+    let by_name = model.topics.sort == TopicSort::Name;
+    let by_size = model.topics.sort == TopicSort::Size;
     pen.draw_text(
         area.x + 2,
         area.y,

@@ -73,7 +73,8 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
 /// Time runs, and nothing is wrong.
 pub(crate) fn healthy_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let wire = view.wire.as_ref()?;
-    let (first, last) = (wire.messages.first()?, wire.messages.last()?);
+    let first = wire.messages.first()?;
+    let last = wire.messages.last()?;
     let many = pluralize(wire.messages.len() as u64, "message");
     let span = format_duration(last.sent_us.saturating_sub(first.sent_us) / 1_000);
     let losses = format_dropped_count(wire);

@@ -195,7 +195,8 @@ fn build_rows<'a>(
     let of_brokers = |event: &&TimelineEvent| event.at_ms >= from_ms && event.broker.is_some();
     let mut events = view.timeline.events.iter().filter(of_brokers).peekable();
     let mut rows = Vec::new();
-    let (mut before_us, mut hidden) = (first.sent_us, 0);
+    let mut before_us = first.sent_us;
+    let mut hidden = 0;
     for message in &wire.messages {
         while let Some(event) = events.next_if(|event| event.at_ms * 1_000 <= message.sent_us) {
             rows.push(SequenceDiagramRow::Event(event));
@@ -280,7 +281,8 @@ fn draw_arrow(
     let role = if faint.is_some() { ColorRole::Faint } else { message_color(message) };
     let when = faint.map_or_else(|| lifelines.format_time(message.sent_us), str::to_owned);
     pen.draw_text(row.x, row.y, TIME_CELLS - 1, &when, theme.fg(ColorRole::Faint));
-    let (left, right) = (from.min(to) + 1, from.max(to));
+    let left = from.min(to) + 1;
+    let right = from.max(to);
     let cells = right.saturating_sub(left);
     if cells < 4 {
         return;

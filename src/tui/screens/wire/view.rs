@@ -117,7 +117,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     };
     let panes = WireScreenLayout::new(model, view, wire, frame);
     let theme = pen.theme;
-    let (on_detail, dim) = (model.wire.is_detail_focused, theme.fg(ColorRole::Dim));
+    let on_detail = model.wire.is_detail_focused;
+    let dim = theme.fg(ColorRole::Dim);
     if let Some((outside, inside)) = panes.diagram {
         if outside != inside && outside.height > inside.height {
             let details = [styled(format_filter_status(model, wire), dim)];

@@ -8,7 +8,9 @@ use kafkarium_view::{
 /// The same picture without data that clients cannot get.
 pub(crate) fn as_attached(mut view: ClusterView, attached: &AttachedClusterStatus) -> ClusterView {
     for card in &mut view.brokers {
-        (card.bytes_in_per_s, card.bytes_out_per_s, card.next_wake) = (None, None, None);
+        card.bytes_in_per_s = None;
+        card.bytes_out_per_s = None;
+        card.next_wake = None;
         card.faults.clear();
         card.out_history.clear();
         card.rack = Some(["eu-1a", "eu-1b", "eu-1c"][card.id.0 as usize % 3].to_owned());
@@ -17,8 +19,10 @@ pub(crate) fn as_attached(mut view: ClusterView, attached: &AttachedClusterStatu
             card.cause = "connection refused".to_owned();
         }
     }
-    (view.totals.bytes_in_per_s, view.totals.bytes_out_per_s) = (None, None);
-    (view.ledger, view.faults) = (None, Vec::new());
+    view.totals.bytes_in_per_s = None;
+    view.totals.bytes_out_per_s = None;
+    view.ledger = None;
+    view.faults = Vec::new();
     for event in &mut view.timeline.events {
         event.text = event.text.replace("kill −9 broker 2", "broker 2 does not answer: connection refused");
         event.since_ms = Some(event.at_ms.saturating_sub(1_000));

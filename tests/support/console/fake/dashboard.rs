@@ -61,7 +61,8 @@ pub(crate) fn group_summaries(groups: GroupsScreenData) -> GroupSummaries {
 pub(crate) fn client_errors(scenario: Scenario) -> Vec<ClientError> {
     let kind = ClientErrorKind::Response(ErrorCode::NotLeaderOrFollower.code());
     let key = ClientErrorKey { client: "shop".into(), kind, resource: ClientErrorResource::Topic("orders".into()) };
-    let (first_ms, last_ms) = (NOW_MS - 2_200, NOW_MS - 2_000);
+    let first_ms = NOW_MS - 2_200;
+    let last_ms = NOW_MS - 2_000;
     let error = ClientError { key, partition: Some(0), count: 3, first_ms, last_ms, has_recovered: true };
     if scenario == Scenario::Failover { vec![error] } else { Vec::new() }
 }

@@ -135,7 +135,8 @@ fn share_group(now_ms: u64) -> GroupDetail {
             ranges,
         }
     };
-    let (cleo, dan) = (member(1, &[0, 1], &[], Some(now_ms - 900)), member(2, &[0, 1], &[], Some(now_ms - 2_100)));
+    let cleo = member(1, &[0, 1], &[], Some(now_ms - 900));
+    let dan = member(2, &[0, 1], &[], Some(now_ms - 2_100));
     let own = |one: GroupMember, name: &str| GroupMember {
         id: Arc::from(format!("{name}-id")),
         client: Arc::from(name),
@@ -277,6 +278,7 @@ pub(crate) fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario)
             transaction("import", BrokerId(5), None),
         ],
     };
-    let (first_row, transactional_ids) = (request.first_row, transactions.len());
+    let first_row = request.first_row;
+    let transactional_ids = transactions.len();
     GroupsScreenData { rows, first_row, total, known, selected_index, detail, transactions, transactional_ids }
 }

@@ -60,7 +60,8 @@ impl SimTimeline {
     /// Returns to a savepoint of this branch, and discards what came after it.
     pub fn roll_back_to(&mut self, savepoint: SimSavepoint) {
         let later = std::mem::replace(self, savepoint.0);
-        (self.checkpoints, self.commands) = (later.checkpoints, later.commands);
+        self.checkpoints = later.checkpoints;
+        self.commands = later.commands;
         self.commands.truncate(self.next_command);
         self.discard_later_checkpoints();
         if self.checkpoints.is_empty() {
@@ -71,7 +72,9 @@ impl SimTimeline {
     /// Discards the checkpoints after the present.
     pub(super) fn discard_later_checkpoints(&mut self) {
         // Time also passes between two steps, and commands are given there.
-        let (steps, next_command, now) = (self.steps, self.next_command, self.now());
+        let steps = self.steps;
+        let next_command = self.next_command;
+        let now = self.now();
         self.checkpoints.retain(|checkpoint| {
             checkpoint.steps <= steps && checkpoint.next_command <= next_command && checkpoint.now() <= now
         });
@@ -82,8 +85,11 @@ impl SimTimeline {
         let reached = self.checkpoints.partition_point(|checkpoint| is_early_enough(checkpoint));
         let Some(checkpoint) = self.checkpoints.get(reached.saturating_sub(1)) else { return false };
         let SimCheckpoint { steps, next_command, run, observer, undo } = &**checkpoint;
-        (self.steps, self.next_command) = (*steps, *next_command);
-        (self.run, self.observer, self.undo) = (run.clone(), observer.clone(), undo.clone());
+        self.steps = *steps;
+        self.next_command = *next_command;
+        self.run = run.clone();
+        self.observer = observer.clone();
+        self.undo = undo.clone();
         true
     }
 
@@ -180,7 +186,8 @@ mod tests {
         timeline.run_to_time(Instant::from_millis(2_000));
         execute_line(&mut timeline, "kill 3");
         timeline.run_to_time(Instant::from_millis(4_500));
-        let (savepoint, saved) = (timeline.savepoint(), state(&timeline));
+        let savepoint = timeline.savepoint();
+        let saved = state(&timeline);
         assert!(timeline.checkpoints.iter().all(|checkpoint| Arc::strong_count(checkpoint) == 1));
         assert!(savepoint.0.checkpoints.is_empty() && savepoint.0.commands.is_empty());
         execute_line(&mut timeline, "start 3");

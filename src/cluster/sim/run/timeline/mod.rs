@@ -246,7 +246,8 @@ impl SimTimeline {
 
     /// Returns to the latest moment: repeats the steps up to then, and no others of the same moment.
     pub(crate) fn go_to_latest(&mut self) {
-        let (end, step) = (self.latest_time, self.latest_step);
+        let end = self.latest_time;
+        let step = self.latest_step;
         self.advance_to_step(step);
         while self.replay_commands(Some(end)).is_some() {}
         if self.phase() == SimPhase::Interactive {
@@ -458,10 +459,12 @@ impl SimTimeline {
         let discards = self.is_in_the_past() || self.next_command < self.commands.len() || has_failed_assertion;
         self.commands.truncate(self.next_command);
         self.discard_later_checkpoints();
-        let (steps, now) = (self.steps, self.now());
+        let steps = self.steps;
+        let now = self.now();
         if discards {
             self.branch += 1;
-            (self.latest_time, self.latest_step) = (now, steps);
+            self.latest_time = now;
+            self.latest_step = steps;
             self.violation.take_if(|broken| broken.step > steps);
         }
         discards
@@ -532,7 +535,8 @@ impl SimTimeline {
             self.next_command += 1;
             // Time had passed between the last step and the command.
             self.run.world.advance_to(at.max(self.now()));
-            let (now, line) = (self.now(), command.to_string());
+            let now = self.now();
+            let line = command.to_string();
             self.run.world.trace.add_line(now, format_args!("command {line}"));
             self.is_in_command = true;
             self.run.checkers.is_interactive = true;
@@ -547,7 +551,9 @@ impl SimTimeline {
             };
             let outcome = Some((self.now(), done.is_success()));
             if let Some(entry) = self.commands.get_mut(entry) {
-                (entry.outcome, entry.command, entry.end_step) = (outcome, command, self.steps);
+                entry.outcome = outcome;
+                entry.command = command;
+                entry.end_step = self.steps;
                 entry.opposite = opposite;
             }
             reply = Some(done);
@@ -585,7 +591,8 @@ mod tests {
     fn a_rewound_run_comes_to_the_same_state_again() {
         let mut timeline = SimTimeline::new(SimRun::new(SimOptions::for_seed(5), None));
         timeline.go_to_time(at(4_000));
-        let (steps, hash) = (timeline.step_count(), timeline.world().trace.hash());
+        let steps = timeline.step_count();
+        let hash = timeline.world().trace.hash();
         timeline.go_to_time(at(9_000));
         timeline.go_to_time(at(4_000));
         assert_eq!((timeline.step_count(), timeline.world().trace.hash()), (steps, hash));
@@ -606,7 +613,8 @@ mod tests {
         timeline.run_to_time(at(2_700));
         let before = (timeline.step_count(), timeline.now(), timeline.world().trace.hash());
         let command = parse_line("start 3").expect("a command");
-        let (step, at) = (timeline.steps, timeline.now());
+        let step = timeline.steps;
+        let at = timeline.now();
         timeline.commands.push(ExecutedSimCommand { step, at, command, outcome: None, end_step: step, opposite: None });
         timeline.next_command += 1;
         // What a panic may leave behind.

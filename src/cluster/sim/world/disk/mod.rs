@@ -101,7 +101,8 @@ impl SimDiskImage {
     fn apply(&mut self, op: &StorageOp) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
-                let (partition, topic) = (*partition, topic.clone());
+                let partition = *partition;
+                let topic = topic.clone();
                 let empty = SimDiskPartitionLog {
                     partition,
                     topic,
@@ -381,7 +382,9 @@ impl SimDisk {
         for (step, _) in &mut self.unsynced {
             *step = 0;
         }
-        (self.current_step, self.persisted, self.was_clean) = (1, 0, false);
+        self.current_step = 1;
+        self.persisted = 0;
+        self.was_clean = false;
         DiskCrashOutcome { lost }
     }
 
@@ -491,7 +494,9 @@ impl SimDisk {
     /// A clean stop: everything is synced, and the disk is marked as clean.
     pub fn close(&mut self) {
         self.sync_up_to(u64::MAX);
-        (self.current_step, self.persisted, self.was_clean) = (1, 0, true);
+        self.current_step = 1;
+        self.persisted = 0;
+        self.was_clean = true;
     }
 
     /// Replaces the disk with an empty one.

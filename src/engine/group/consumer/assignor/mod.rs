@@ -99,7 +99,8 @@ fn assign_uniform_homogeneous(
     let Some(first) = members.first() else { return BTreeMap::new() };
     let mut free: BTreeSet<TopicIdPartition> =
         all_partitions(counts).filter(|(topic, _)| first.topics.contains(topic)).collect();
-    let (min_quota, extra) = (free.len() / members.len(), free.len() % members.len());
+    let min_quota = free.len() / members.len();
+    let extra = free.len() % members.len();
     let mut holdings: Vec<(&ConsumerGroupAssignorMember, Vec<TopicIdPartition>)> = Vec::new();
     for candidate in members {
         let has = retained_partitions(candidate, counts, &free);

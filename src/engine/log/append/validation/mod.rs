@@ -96,7 +96,9 @@ struct ValidatedBatchInfo {
 
 fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Result<ValidatedBatchInfo, AppendError> {
     let mut summary = ValidatedBatchInfo { max_timestamp: -1, has_sequential_offsets: true };
-    let (mut index, mut errors, mut code) = (0, Vec::new(), ErrorCode::InvalidRecord);
+    let mut index = 0;
+    let mut errors = Vec::new();
+    let mut code = ErrorCode::InvalidRecord;
     records::scan_records(batch, |record| {
         summary.has_sequential_offsets &= record.offset_delta == index;
         summary.max_timestamp = summary.max_timestamp.max(record.timestamp);

@@ -70,7 +70,8 @@ fn is_growing(history: &[u64]) -> bool {
     let Some(start) = history.len().checked_sub(2 * TREND_SAMPLES) else { return false };
     let lowest = |samples: &[u64]| samples.iter().copied().min().unwrap_or(0);
     let (before, recent) = history[start..].split_at(TREND_SAMPLES);
-    let (before, now) = (lowest(before), lowest(recent));
+    let before = lowest(before);
+    let now = lowest(recent);
     let is_usual = history.windows(2).any(|pair| pair[0] * 3 >= now * 2 && pair[1] * 4 <= pair[0]);
     now >= GROWING_LAG_MIN && now > before + (before / 50).min(GROWING_LAG_MIN) && !is_usual
 }
@@ -317,8 +318,8 @@ impl ObservedGroup {
         let of_interval =
             rare_interval_ms.map(|ms| history.newest_samples(ms.div_ceil(PARTITION_SAMPLE_MS) as usize + 1));
         let last @ (lag, end) = *recent.last()?;
-        let (name, position) =
-            (PartitionName { topic: Arc::clone(&key.0), partition: key.1 }, sample_committed_offset(&last));
+        let name = PartitionName { topic: Arc::clone(&key.0), partition: key.1 };
+        let position = sample_committed_offset(&last);
         let mut lately = recent.iter().rev().take(usize::try_from(STUCK_AFTER_MS / PARTITION_SAMPLE_MS).ok()? + 1);
         Some(PartitionLagTrend {
             behind_ms: self.time_lag_ms(&name, position, end),

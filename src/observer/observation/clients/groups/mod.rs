@@ -193,15 +193,16 @@ pub fn group_predicate_stats(
     // The sum is only known if the lag of every partition is.
     let lag = behind.sum::<Option<u64>>().filter(|_| !committed.is_empty()).and_then(|lag| i64::try_from(lag).ok());
     let generation = (snapshot.generation >= 0).then_some(snapshot.generation);
-    let (members, is_share_group) =
-        (snapshot.members.len(), snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE));
+    let members = snapshot.members.len();
+    let is_share_group = snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
     Some(GroupPredicateValues { phase, members, generation, lag, committed, is_share_group, share_stats: None })
 }
 
 impl ObservedGroups {
     /// A copy without the data that only the next report needs.
     pub(crate) fn clone_for_recording(&self) -> ObservedGroups {
-        let (known, rebalancing) = (self.known.clone(), self.rebalancing.clone());
+        let known = self.known.clone();
+        let rebalancing = self.rebalancing.clone();
         ObservedGroups { known, rebalancing, reported_at: BTreeMap::new() }
     }
 
@@ -502,8 +503,8 @@ impl ObservedGroup {
         let entries =
             self.histories.len().next_multiple_of(11) * size_of::<(TopicAndPartition, TimeSeriesRing<(u64, i64)>)>();
         let histories = entries + self.histories.values().map(TimeSeriesRing::memory_bytes).sum::<usize>();
-        let (members, offsets) =
-            (self.snapshot.members.len(), self.snapshot.offsets.values().map(BTreeMap::len).sum::<usize>());
+        let members = self.snapshot.members.len();
+        let offsets = self.snapshot.offsets.values().map(BTreeMap::len).sum::<usize>();
         let rebalances = self.rebalances.capacity() * size_of::<GroupRebalance>();
         size_of::<ObservedGroup>()
             + histories
@@ -544,11 +545,13 @@ impl ObservedGroup {
                 (GroupState::Stable, _) => Some(at_ms),
                 _ => self.stable_until_ms,
             };
-            (self.state, self.since_ms) = (state, at_ms);
+            self.state = state;
+            self.since_ms = at_ms;
         }
         for rebalance in &snapshot.rebalances {
             let at_ms = rebalance.at.as_millis();
-            let (generation, cause) = (Some(rebalance.generation), rebalance.cause.clone());
+            let generation = Some(rebalance.generation);
+            let cause = rebalance.cause.clone();
             self.record_rebalance(GroupRebalance { at_ms, generation, cause, effect: None });
         }
         if *self.snapshot != *snapshot {
@@ -561,7 +564,8 @@ impl ObservedGroup {
             // Against a newer high watermark, an old committed offset would look like a lack of progress.
             Some(reported_ms) if self.measured_ms == Some(reported_ms) && self.lag.is_some() => {
                 if self.has_stale_offsets(at_ms) {
-                    (self.is_stuck, self.is_lag_growing) = (false, false);
+                    self.is_stuck = false;
+                    self.is_lag_growing = false;
                 }
             }
             reported_ms => {
@@ -579,7 +583,8 @@ impl ObservedGroup {
     /// The group is stable or empty: sets the effect of its last rebalance.
     fn finish_rebalance(&mut self) {
         let owners = partition_owners(&self.snapshot);
-        let (since_ms, members) = (self.since_ms, self.snapshot.members.len());
+        let since_ms = self.since_ms;
+        let members = self.snapshot.members.len();
         let moved = owners.iter().filter(|(name, owner)| self.owners.get(*name) != Some(*owner)).count();
         let left = self.owners.keys().filter(|name| !owners.contains_key(*name)).count();
         if self.rebalances.last().is_some_and(|last| last.effect.is_none())

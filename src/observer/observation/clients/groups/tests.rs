@@ -75,7 +75,8 @@ fn request() -> GroupsViewParameters {
 
 #[test]
 fn lag_owners_and_states_are_put_together() {
-    let (mut groups, context) = (ObservedGroups::default(), FixedOffsetSource(Cell::new(Some(1))));
+    let mut groups = ObservedGroups::default();
+    let context = FixedOffsetSource(Cell::new(Some(1)));
     groups.apply_snapshots(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m2", 1)])], None, &context);
     groups.apply_snapshots(
         BrokerId(1),
@@ -95,7 +96,8 @@ fn lag_owners_and_states_are_put_together() {
 
 #[test]
 fn a_snapshot_of_one_group_leaves_the_others_unchanged() {
-    let (mut groups, context) = (ObservedGroups::default(), GrowingOffsetSource(90));
+    let mut groups = ObservedGroups::default();
+    let context = GrowingOffsetSource(90);
     let snapshot = ["a", "b", "c"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
     groups.apply_snapshots(BrokerId(1), 1_000, &snapshot, None, &context);
     let names = |groups: &ObservedGroups| groups.names(9).join(" ");
@@ -116,7 +118,8 @@ fn a_group_without_a_coordinator_is_not_known() {
 
 #[test]
 fn a_filter_and_an_order_decide_the_window() {
-    let (mut groups, context) = (ObservedGroups::default(), GrowingOffsetSource(90));
+    let mut groups = ObservedGroups::default();
+    let context = GrowingOffsetSource(90);
     let snapshot = ["app-a", "app-b", "other"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
     groups.apply_snapshots(BrokerId(1), 1_000, &snapshot[..1], None, &context);
     groups.apply_snapshots(BrokerId(1), 2_000, &snapshot, None, &GrowingOffsetSource(190));
@@ -133,7 +136,8 @@ fn a_filter_and_an_order_decide_the_window() {
 
 #[test]
 fn the_effect_of_a_rebalance_is_reported_when_the_group_is_stable() {
-    let (mut groups, context) = (ObservedGroups::default(), FixedOffsetSource(Cell::new(Some(1))));
+    let mut groups = ObservedGroups::default();
+    let context = FixedOffsetSource(Cell::new(Some(1)));
     groups.apply_snapshots(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m1", 1)])], None, &context);
     let started = RebalanceStart { at: Instant::from_millis(2_000), generation: 3, cause: "m2 joined".to_owned() };
     let mut snapshot = group("a", Classic::PreparingRebalance, &[("m1", 0), ("m1", 1)]);
@@ -151,7 +155,8 @@ fn the_effect_of_a_rebalance_is_reported_when_the_group_is_stable() {
 
 #[test]
 fn the_time_lag_counts_from_when_the_offset_was_the_end() {
-    let (mut groups, mut context) = (ObservedGroups::default(), GrowingOffsetSource(90));
+    let mut groups = ObservedGroups::default();
+    let mut context = GrowingOffsetSource(90);
     for second in 0..10 {
         groups.apply_snapshots(
             BrokerId(1),
@@ -247,8 +252,9 @@ impl ObservedGroupLookups for PolledOffsetSource {
 fn a_group_that_is_not_polled_is_not_reported_as_stuck() {
     // Its partition grows by ten records a second. Returns the seconds in which it is reported as stuck.
     let stuck_seconds = |commits: bool, is_polled: fn(u64) -> bool| {
-        let (mut groups, mut context, mut committed) =
-            (ObservedGroups::default(), PolledOffsetSource { end: 90, reported_ms: 0 }, 90);
+        let mut groups = ObservedGroups::default();
+        let mut context = PolledOffsetSource { end: 90, reported_ms: 0 };
+        let mut committed = 90;
         let mut stuck_seconds = Vec::new();
         for second in 0..60 {
             if is_polled(second) {
@@ -274,7 +280,8 @@ fn a_group_that_is_not_polled_is_not_reported_as_stuck() {
 
 #[test]
 fn a_gap_in_polling_does_not_count_as_a_stall() {
-    let (mut groups, mut context) = (ObservedGroups::default(), PolledOffsetSource { end: 90, reported_ms: 0 });
+    let mut groups = ObservedGroups::default();
+    let mut context = PolledOffsetSource { end: 90, reported_ms: 0 };
     for second in 0..60 {
         // It commits every five seconds, as most groups do.
         let reported_s = if (10..46).contains(&second) { 9 } else { second };
@@ -292,7 +299,8 @@ fn a_gap_in_polling_does_not_count_as_a_stall() {
 
 #[test]
 fn a_group_outlives_its_coordinator_until_another_reports_it() {
-    let (mut groups, context) = (ObservedGroups::default(), FixedOffsetSource(Cell::new(Some(1))));
+    let mut groups = ObservedGroups::default();
+    let context = FixedOffsetSource(Cell::new(Some(1)));
     let snapshot = [group("a", Classic::Stable, &[("m1", 0)])];
     groups.apply_snapshots(BrokerId(1), 1_000, &snapshot, None, &context);
     context.0.set(None);
@@ -314,7 +322,8 @@ fn a_group_without_members_is_idle_after_ten_minutes() {
     let trend_after = |seconds: i64, first_end: i64| {
         let mut groups = ObservedGroups::default();
         for second in 0..=seconds {
-            let (at_ms, context) = (second.unsigned_abs() * 1_000, GrowingOffsetSource(first_end + second * 50));
+            let at_ms = second.unsigned_abs() * 1_000;
+            let context = GrowingOffsetSource(first_end + second * 50);
             groups.apply_snapshots(BrokerId(1), at_ms, &[group("a", Classic::Empty, &[])], None, &context);
         }
         groups.summaries(1, seconds.unsigned_abs() * 1_000, &GrowingOffsetSource(0)).rows[0].trend
@@ -327,7 +336,8 @@ fn a_group_without_members_is_idle_after_ten_minutes() {
 fn a_rate_below_one_record_a_second_is_not_zero() {
     let mut groups = ObservedGroups::default();
     for sample in 0..20_i64 {
-        let (at_ms, context) = (sample.unsigned_abs() * PARTITION_SAMPLE_MS, GrowingOffsetSource(100 + sample));
+        let at_ms = sample.unsigned_abs() * PARTITION_SAMPLE_MS;
+        let context = GrowingOffsetSource(100 + sample);
         groups.apply_snapshots(BrokerId(1), at_ms, &[group("a", Classic::Empty, &[])], None, &context);
     }
     let trend = &groups.lag_trends("a")[0];

@@ -264,7 +264,8 @@ fn workload_clients(world: &World) -> impl Iterator<Item = (SimClientId, &SimWor
 /// Starts a load and its reader.
 fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRecordSource) {
     let now = timeline.now();
-    let (topics, partitions) = (source.topics(), source.target_partitions());
+    let topics = source.topics();
+    let partitions = source.target_partitions();
     let count = count_partitions_to_read(timeline.world(), &topics, partitions.len());
     // Skips older records of existing topics, but reads new topics from their first record.
     let start = if count > 0 { StartOffset::Latest } else { StartOffset::Earliest };

@@ -117,7 +117,8 @@ impl SimDisk {
     /// Truncates a log before a batch.
     fn truncate_log(&mut self, id: LogId, position: usize, losses: &mut StoreDataLoss) {
         let log = self.log(id).expect("a log that exists");
-        let (partition, end) = (log.partition, log.end_offset);
+        let partition = log.partition;
+        let end = log.end_offset;
         let from = log.batches[position % log.batches.len()].header.base_offset.max(log.start_offset);
         self.apply_to_both_images(&StorageOp::Truncate { log: id, end_offset: from });
         let loss =
