@@ -4,11 +4,11 @@
 //! `cargo bench --bench compaction [-- MEGABYTES]`; set `TMPDIR` to the disk that is to be measured.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-use kafkarium_engine::config::TopicConfig;
+use kafkarium_base::config::TopicConfig;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::{self, WallTime};
 use kafkarium_engine::io::{Ctx, LogReader, WriteAndEventSequences};
 use kafkarium_engine::log::{CleaningStepResult, PartitionLog};
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::{self, WallTime};
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
 use kafkarium_protocol::records::{BatchBuilder, Compression};
 use kafkarium_storage::{BrokerStore, StoreOptions, noop_listener};

@@ -11,11 +11,11 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_engine::config::TopicConfig;
+use kafkarium_base::config::TopicConfig;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_engine::io::{Ctx, LogReader, WriteAndEventSequences};
 use kafkarium_engine::log::PartitionLog;
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::{Instant, WallTime};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};

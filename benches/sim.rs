@@ -2,8 +2,8 @@
 //! with 3 brokers and 100 records a second. `cargo bench --bench sim`.
 
 use divan::Bencher;
+use kafkarium_base::time::Instant;
 use kafkarium_command::parse_line;
-use kafkarium_engine::time::Instant;
 use kafkarium_sim::run::SimRun;
 use kafkarium_sim::run::timeline::SimTimeline;
 

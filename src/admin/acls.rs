@@ -7,7 +7,7 @@
 //!
 //! Not here: the rules of access.
 
-use super::{AdminError, Transport, format_table, send_request, str_bytes, with_retries};
+use super::{AdminError, Transport, send_request, str_bytes, with_retries};
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -15,17 +15,17 @@ use kafka_protocol::messages::{
     CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest, DescribeAclsResponse, DescribeConfigsRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::acl::{
+    Acl, AclDecision, AclIndex, AclPrincipalAndHost, BrokerAuthConfig, Operation, PatternType, Permission,
+    ResourceType, WILDCARD,
+};
+use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_command::access::{
     AclChangeArgs, AclJson, AclOperations, AclResource, AclResourceFilter, resource_type_name,
 };
-use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{AclCommand, Reply};
-use kafkarium_engine::access::acl::{
-    Acl, AclDecision, AclIndex, AclPrincipalAndHost, BrokerAuthConfig, Operation, PatternType, Permission,
-    ResourceType, WILDCARD,
-};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;

@@ -26,9 +26,9 @@ mod transactions;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::MetadataResponse;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, DestinationBroker};
-use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{
     Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, ScramUserCommand, TopicCommand,
     UserLoginFaultCommand,
@@ -292,19 +292,4 @@ fn format_broker_ids(brokers: &[m::BrokerId]) -> String {
         return "none".to_owned();
     }
     brokers.iter().map(|id| id.0.to_string()).collect::<Vec<_>>().join(",")
-}
-
-/// Rows under a heading, in columns.
-pub fn format_table(heading: &[&str], rows: &[Vec<String>]) -> String {
-    let width = |column: usize| {
-        rows.iter().map(|row| row[column].chars().count()).chain([heading[column].len()]).max().unwrap_or(0)
-    };
-    let widths: Vec<usize> = (0..heading.len()).map(width).collect();
-    let line = |cells: Vec<&str>| {
-        let cells: Vec<String> = cells.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-        cells.join("  ").trim_end().to_owned()
-    };
-    let heading = line(heading.to_vec());
-    let rows = rows.iter().map(|row| line(row.iter().map(String::as_str).collect()));
-    std::iter::once(heading).chain(rows).collect::<Vec<_>>().join("\n")
 }

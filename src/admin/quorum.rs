@@ -2,10 +2,11 @@
 //!
 //! Not here: changes of the voters (`broker add`, `broker remove`, `wipe`).
 
-use super::{AdminError, Transport, check_error, format_table, send_request};
+use super::{AdminError, Transport, check_error, send_request};
 use kafka_protocol::messages::DescribeQuorumRequest;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::describe_quorum_response::ReplicaState;
+use kafkarium_base::format::format_table;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::Reply;

@@ -2,10 +2,11 @@
 //!
 //! Not here: how brokers apply them (`engine/quota`).
 
-use super::{AdminError, Transport, check_error, format_table, send_request, str_bytes, with_retries};
+use super::{AdminError, Transport, check_error, send_request, str_bytes, with_retries};
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::format::format_table;
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::access::{QuotaJson, QuotaTarget};
 use kafkarium_command::values::KeyValueArg;

@@ -7,7 +7,7 @@
 
 use super::{
     AdminError, RETRY_BACKOFF, TIMEOUT_MS, Transport, check_error, fetch_metadata, format_broker_ids,
-    format_counted_noun, format_table, send_request, str_bytes, to_wire_broker_id,
+    format_counted_noun, send_request, str_bytes, to_wire_broker_id,
 };
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{
@@ -21,6 +21,7 @@ use kafka_protocol::messages::{
     BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, CreateTopicsResponse, DeleteTopicsRequest,
     DescribeTopicPartitionsRequest, ListOffsetsRequest,
 };
+use kafkarium_base::format::format_table;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg};

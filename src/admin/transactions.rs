@@ -7,8 +7,8 @@
 //! Not here: transactional producers.
 
 use super::{
-    AdminError, RETRY_BACKOFF, Transport, check_error, fetch_metadata, format_table, from_wire_broker_id, send_request,
-    str_bytes, with_retries,
+    AdminError, RETRY_BACKOFF, Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, str_bytes,
+    with_retries,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
@@ -18,10 +18,10 @@ use kafka_protocol::messages::{
     DescribeProducersRequest, DescribeTransactionsRequest, FindCoordinatorRequest, InitProducerIdRequest,
     ListTransactionsRequest, ProducerId, TransactionalId, WriteTxnMarkersRequest,
 };
+use kafkarium_base::format::{format_duration, format_table};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{PartitionArg, Reply, TransactionCommand};
-use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 //! Invariant: it expects only what all records with the same value have in common. So times and ids do not count.
 
 use crate::ledger::{InputRecord, NO_TOPIC, Output};
-use kafkarium_command::values::format_counted_noun;
+use kafkarium_base::format::format_counted_noun;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 

@@ -1,7 +1,7 @@
 //! Puts `'` before CSV cells that a spreadsheet would run as formulas, and reports how many there are.
 
 use super::output;
-use kafkarium_command::values::format_counted_noun;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_text::escape::is_csv_formula;
 use std::borrow::Cow;
 

@@ -10,6 +10,7 @@ use super::http::{HttpArgs, RegistryServerArgs};
 use super::input;
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
+use kafkarium_base::config::{DEDICATED_CONTROLLERS_MAX, Timing};
 use kafkarium_command::racks::Racks;
 use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
 use kafkarium_compose::{ComposeCluster, ComposeError, ComposeRequest};
@@ -18,7 +19,6 @@ use kafkarium_config::options::{
 };
 use kafkarium_config::project_folder::ProjectFolder;
 use kafkarium_config::server_config::{self, BrokerSettings, ContainerFiles};
-use kafkarium_engine::config::{DEDICATED_CONTROLLERS_MAX, Timing};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;

@@ -8,8 +8,8 @@
 use super::exit::{CliError, ExitStatus};
 use super::{output, ports};
 use clap::Args;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::secret::Secret;
-use kafkarium_command::values::format_counted_noun;
 use kafkarium_http::HttpServer;
 use kafkarium_live::{HttpsConfig, LiveCluster};
 use kafkarium_net::config::SchemaRegistryClientConfig;

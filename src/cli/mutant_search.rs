@@ -3,7 +3,7 @@
 
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::output;
-use kafkarium_engine::mutant::{MUTANTS, Mutant};
+use kafkarium_base::mutant::{MUTANTS, Mutant};
 use kafkarium_sim::run::SimOptions;
 use kafkarium_sim::run::mutants::{self, MutantSearchResult};
 use std::fmt::Write as _;

@@ -3,9 +3,10 @@
 //! Invariant: the exit code and the start of the message stay.
 
 use super::exit::{CliError, ExitStatus};
+use kafkarium_base::spelling::nearest_name;
 use kafkarium_command::{
     Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ElectCommand, GroupCommand, GroupProtocolArg,
-    ReassignCommand, TopicCommand, nearest_name, quote_word,
+    ReassignCommand, TopicCommand, quote_word,
 };
 use serde_json::Value;
 

@@ -15,7 +15,7 @@ use super::open::OpenTarget;
 use super::play_recorder::{self, LessonRecorder};
 use super::{attach, incident, output};
 use clap::Args;
-use kafkarium_command::values::format_counted_noun;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
 use kafkarium_lessons::course::{COURSES, Course};
@@ -266,7 +266,7 @@ impl PlayLessonArgs {
                 }
             }
         }
-        let seeds = format_counted_noun(self.seeds.into(), "seed");
+        let seeds = format_counted_noun(self.seeds, "seed");
         let took = started_at.elapsed().as_secs_f64();
         let refused = if shortcuts > 0 { format!(", {shortcuts} shortcuts refused") } else { String::new() };
         output::print_text(&format!("ok  {:<28} an incident, {seeds} in {took:.2} s{refused}", incident.name))

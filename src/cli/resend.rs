@@ -226,7 +226,7 @@ impl DeadLetterResendArgs {
             let rows: Vec<Vec<String>> =
                 by_topic.iter().map(|(topic, count)| vec![topic.clone(), count.to_string()]).collect();
             if !rows.is_empty() {
-                output::print_text(&kafkarium_admin::format_table(&["TOPIC", "RECORDS"], &rows))?;
+                output::print_text(&kafkarium_base::format::format_table(&["TOPIC", "RECORDS"], &rows))?;
             }
         }
         let done = if self.dry_run { "would be sent; without --dry-run they are" } else { "sent" };

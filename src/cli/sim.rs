@@ -6,7 +6,7 @@ use crate::cli::progress::CliProgressPrinter;
 use crate::cli::world::{SimWorldArgs, read_fault_plan};
 use crate::cli::{mutant_search, output};
 use clap::Args;
-use kafkarium_engine::mutant::Mutant;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_sim::run::mutants::SEEDS_MAX;
 use kafkarium_sim::run::plan_file::FaultPlanFile;
 use kafkarium_sim::run::{self, SimOptions, SimRunReport, shrink};

@@ -8,7 +8,7 @@ use crate::display::CommandLine;
 use crate::documentation::{ExtendedCommandHelp, define_help};
 use crate::values::{Percentage, format_duration_arg, parse_duration};
 use clap::{Args, Subcommand};
-use kafkarium_engine::injection::{TOPIC_APIS, injectable_apis};
+use kafkarium_base::injectable::{TOPIC_APIS, injectable_apis};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::error::ErrorCode;

@@ -10,8 +10,8 @@ use super::help::COMMAND_TREE;
 use super::predicate::{GroupMetric, SUBJECTS};
 use super::values::{CLIENTS_KEYWORD, MutantArg};
 use kafka_protocol::messages::ApiKey;
-use kafkarium_engine::access::acl::{Operation, ResourceType};
-use kafkarium_engine::injection::injectable_apis;
+use kafkarium_base::acl::{Operation, ResourceType};
+use kafkarium_base::injectable::injectable_apis;
 use kafkarium_protocol::error::ErrorCode;
 
 /// The candidates that complete the last word of an unfinished line.

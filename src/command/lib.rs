@@ -52,7 +52,7 @@ pub use display::quote_word;
 pub use documentation::{ArgumentDoc, CommandDoc};
 pub use help::{add_help_texts, build_grammar, command_docs};
 pub use json_reply::{CommandReplyJson, execute_line};
-pub use parser::{CommandParseError, nearest_name, parse_line, parse_words, redact_line, split_words};
+pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
 pub use pipeline_records::ShowPipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
 pub use records::{Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, decode_byte_escapes};
@@ -69,7 +69,7 @@ pub use values::PartitionArg;
 
 use clap::Subcommand;
 use client_faults::ClientFaultCommand;
-use kafkarium_engine::controller::secrets;
+use kafkarium_base::secrets;
 use std::time::Duration;
 use values::{ApiNameArg, MutantArg, SpeedFactor};
 

@@ -9,7 +9,8 @@ use super::Command;
 use super::help::{COMMAND_TREE, build_grammar, command_names};
 use clap::FromArgMatches;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use kafkarium_engine::controller::secrets;
+use kafkarium_base::secrets;
+use kafkarium_base::spelling::typo_count;
 use std::str::FromStr;
 use std::sync::{LazyLock, Mutex, PoisonError};
 
@@ -141,22 +142,6 @@ fn unknown_command_hint(verb: &str, nearest: &str) -> String {
     let Some(found) = COMMAND_TREE.find_subcommand(noun) else { return "`help` lists them".to_owned() };
     let verbs = found.get_subcommands().map(clap::Command::get_name).filter(|verb| *verb != "help");
     format!("`{noun}` has {}", verbs.collect::<Vec<_>>().join(", "))
-}
-
-/// The number of wrong letters, if `typed` can be a misspelling of `name`.
-fn typo_count(typed: &str, name: &str) -> Option<usize> {
-    // Of a short word no more than one letter may be wrong: `set` is no `step`.
-    let allowed = 1 + typed.len() / 5;
-    // The lengths rule out most names, and every name for a long pasted text.
-    let may_be_near = typed.chars().count().abs_diff(name.chars().count()) <= allowed;
-    may_be_near.then(|| strsim::osa_distance(typed, name)).filter(|wrong| *wrong <= allowed)
-}
-
-/// The name of which `typed` is most likely a misspelling, in upper or lower case.
-pub fn nearest_name<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let typed = typed.to_lowercase();
-    let near = names.into_iter().filter_map(|name| Some((typo_count(&typed, &name.to_lowercase())?, name)));
-    near.min().map(|(_, name)| name)
 }
 
 /// The command that is probably meant: a synonym, or the one with the most similar spelling. The last word alone

@@ -12,7 +12,7 @@ use super::values::{
 use super::*;
 use crate::Acks;
 use kafka_protocol::messages::ApiKey;
-use kafkarium_engine::access::acl::{Operation, ResourceType};
+use kafkarium_base::acl::{Operation, ResourceType};
 use kafkarium_protocol::ids::BrokerId;
 use proptest::prelude::*;
 

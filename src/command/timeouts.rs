@@ -2,7 +2,7 @@
 //!
 //! Not here: the timeouts (`engine::config`).
 
-use kafkarium_engine::config::{ClusterConfig, Timing};
+use kafkarium_base::config::{ClusterConfig, Timing};
 
 /// Kafka's defaults.
 pub fn kafka_default_config() -> ClusterConfig {

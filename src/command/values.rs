@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
 use kafka_protocol::messages::ApiKey;
-use kafkarium_engine::mutant::Mutant;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::ids::BrokerId;
 use std::fmt;
 use std::str::FromStr;
@@ -64,17 +64,6 @@ pub(crate) fn parse_broker_ids(text: &str) -> Result<Vec<BrokerId>, String> {
 /// Writes `1,2,3`.
 pub fn join_ids(ids: &[BrokerId]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
-}
-
-/// `1 partition`, `3 partitions`.
-pub fn format_counted_noun(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
-}
-
-/// A text with its first letter in upper case.
-pub fn capitalize(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
 /// Reads a duration as people write it: `500ms`, `2s`, `1m30s`.

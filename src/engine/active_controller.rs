@@ -3,7 +3,7 @@
 //! When it stops leading, every waiting response becomes NOT_CONTROLLER, and the sender asks the next controller.
 
 use crate::api::ControllerAdminRequestHandler;
-use crate::config::{BrokerConfig, ClusterConfig};
+use crate::config::BrokerConfig;
 use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::MetadataImage;
@@ -11,10 +11,11 @@ use crate::controller::record::MetadataRecord;
 use crate::controller::{
     BrokerToControllerRequest, Controller, ControllerDecision, ControllerDecisionContext, ControllerDecisionResponse,
 };
-use crate::io::{Ctx, RequestToken, Wake};
-use crate::mutant::Mutant;
+use crate::io::{Ctx, RequestToken};
 use crate::quorum::Quorum;
-use crate::time::Instant;
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;

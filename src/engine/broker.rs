@@ -6,7 +6,6 @@
 //! response depends on a write that is not safe yet. There are no sockets, threads or files here.
 
 use crate::access::BrokerAccessControl;
-use crate::access::acl::BrokerAuthConfig;
 use crate::access::login::ANONYMOUS;
 use crate::active_controller::{ActiveControllerDriver, ControllerRequestOrigin};
 use crate::api::auto_create::AutoTopicCreation;
@@ -19,10 +18,9 @@ use crate::group::snapshot::GroupSnapshot;
 use crate::group::{GroupCoordinators, OFFSETS_TOPIC};
 use crate::injection::PendingTopicErrors;
 use crate::injection::fencing::PendingFences;
-use crate::io::{Ctx, Effect, Input, LogReadError, LogReader, Wake};
+use crate::io::{Ctx, Effect, Input, LogReadError, LogReader};
 use crate::io_metrics::BrokerIoMeter;
 use crate::lifecycle::BrokerLifecycle;
-use crate::mutant::Mutant;
 use crate::observe::{BrokerSnapshot, BrokerSnapshotScope, EventKind, LeaderLogCleanupProgress};
 use crate::producer_ids::ProducerIdManager;
 use crate::quorum::{CommittedMetadata, Quorum, QuorumRequest};
@@ -35,10 +33,12 @@ use crate::share::shard::ShareStateRequestOrigin;
 use crate::share::snapshot::SharePartitionSnapshot;
 use crate::share::state_client::ShareStateClient;
 use crate::telemetry::ClientMetricsManager;
-use crate::time::Instant;
 use crate::txn::markers::{PendingMarkerWrites, TxnMarkerRequester};
 use crate::txn::verification::PendingTxnVerifications;
 use crate::txn::{AddPartitionsRequestOrigin, TransactionCoordinators};
+use kafkarium_base::acl::BrokerAuthConfig;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId};
@@ -103,7 +103,7 @@ impl Broker {
     /// # Errors
     /// If the store cannot be read.
     pub fn recover_from_store(config: BrokerConfig, mut cx: Ctx) -> Result<Broker, LogReadError> {
-        cx.mutant = config.cluster.mutant;
+        cx.mutant = config.cluster.mutant();
         cx.emit(EventKind::Started { was_clean: cx.log_reader().was_closed_cleanly() });
         let losses = StoreDataLoss::read(cx.log_reader());
         losses.emit_events(&mut cx);
@@ -151,7 +151,7 @@ impl Broker {
 
     /// Handles one input. Its effects are pushed to the context.
     pub fn step(&mut self, mut cx: Ctx, input: Input) {
-        cx.mutant = self.config.cluster.mutant;
+        cx.mutant = self.config.cluster.mutant();
         self.groups.shared.detect_broker_pause(cx.now, &self.config.cluster);
         self.io_meter.on_input(cx.now.as_millis(), &input);
         match input {
@@ -171,7 +171,7 @@ impl Broker {
                 self.access.get_or_insert_default().on_connection_opened(connection, info, &self.config.cluster);
             }
             Input::ConnectionClosed(connection) => self.on_connection_closed(&mut cx, connection),
-            Input::ProviderKeys(keys) => self.config.cluster.clients.jwt_validator = Some(keys),
+            Input::ProviderKeys(keys) => self.config.jwt_validator = Some(keys),
             Input::Peer { from, message } => self.on_peer_message(&mut cx, from, message),
             Input::LinkDown { peer } => {
                 for result in self.rpc.fail_requests_to(peer) {
@@ -242,7 +242,14 @@ impl Broker {
         }
         let admitted = match &mut self.access {
             None => Some((caller, request)),
-            Some(access) => access.authorize_request(cx, &self.image, &self.config.cluster, caller, request),
+            Some(access) => access.authorize_request(
+                cx,
+                &self.image,
+                &self.config.cluster,
+                self.config.jwt_validator.as_deref(),
+                caller,
+                request,
+            ),
         };
         if let Some((caller, mut request)) = admitted {
             if let Some(quotas) = &mut self.quotas {
@@ -281,7 +288,7 @@ impl Broker {
 
     /// Writes what the next start needs, before the host closes the store cleanly.
     pub fn prepare_clean_shutdown(&mut self, mut cx: Ctx) {
-        cx.mutant = self.config.cluster.mutant;
+        cx.mutant = self.config.cluster.mutant();
         self.replicas.on_shutdown(&mut cx);
         cx.finish_step();
     }

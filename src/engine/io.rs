@@ -16,13 +16,12 @@
 
 use crate::access::jwt::JwtValidator;
 use crate::injection::InjectedError;
-use crate::mutant::Mutant;
 use crate::observe::{BrokerEvent, CausalEventId, EventKind};
-use crate::prng::Prng;
-use crate::time::{Instant, WallTime};
-pub use crate::time::{StaticStr, Wake, deserialize_static_str};
 use bytes::Bytes;
 use core::net::IpAddr;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};

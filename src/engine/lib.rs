@@ -24,11 +24,7 @@ pub mod io;
 pub mod io_metrics;
 mod lifecycle;
 pub mod log;
-pub mod mutant;
 pub mod observe;
-pub mod panics;
-mod pattern;
-pub mod prng;
 mod producer_ids;
 pub mod quorum;
 pub mod quota;
@@ -38,5 +34,4 @@ pub mod share;
 pub mod telemetry;
 #[cfg(test)]
 mod testing;
-pub mod time;
 pub mod txn;

@@ -7,11 +7,11 @@
 use crate::config::BrokerConfig;
 use crate::controller::BrokerToControllerRequest;
 use crate::data_loss::StoreDataLoss;
-use crate::io::{Ctx, StorageOp, Wake};
+use crate::io::{Ctx, StorageOp};
 use crate::observe::EventKind;
 use crate::replica::damaged::DamagedReplicaTracker;
-use crate::time::Instant;
 use bytes::Bytes;
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, PeerResponse, RegisterBrokerRequest, RegisterBrokerResponse,

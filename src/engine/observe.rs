@@ -1,18 +1,18 @@
 //! The reports of a broker: events as they happen, and snapshots on request. Events show changes; snapshots are the
 //! exact state.
 
-use crate::access::acl::{Operation, ResourceType};
 use crate::access::failure::LoginError;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
 use crate::group::snapshot::GroupSnapshot;
 use crate::io_metrics::BrokerIoMetrics;
-use crate::log::{CleanerStats, DescribedProducerState};
+use crate::log::CleanerStats;
 use crate::quota::limit::{QuotaLimit, QuotaType};
 use crate::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
-use crate::time::{Instant, Wake};
 use crate::txn::snapshot::TransactionalIdSnapshot;
-use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_base::acl::{Operation, ResourceType};
+use kafkarium_base::log_summary::{BatchSummary, ProducerStateDetail};
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
 use kafkarium_protocol::sasl::SaslMechanism;
 use serde::{Deserialize, Serialize};
@@ -432,52 +432,6 @@ pub struct LeaderLogCleanupProgress {
     /// Retention or compaction may have removed records below this offset. A follower can fetch a log that its leader has compacted, so
     /// in a compacted topic this is the log end offset.
     pub clean_end: i64,
-}
-
-/// The header fields of a batch.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BatchSummary {
-    /// The first offset.
-    pub base_offset: i64,
-    pub last_offset: i64,
-    /// The epoch of the leader that appended it.
-    pub leader_epoch: i32,
-    pub records: i32,
-    pub size_bytes: u64,
-    /// The idempotent producer, or −1.
-    pub producer_id: i64,
-    /// Its first sequence number, or −1.
-    pub base_sequence: i32,
-    /// Whether it is part of a transaction.
-    pub is_transactional: bool,
-    /// Whether it is a control batch, such as a transaction marker.
-    pub is_control: bool,
-}
-
-impl BatchSummary {
-    /// The fields of a batch's header.
-    pub fn from_header(header: &BatchHeader) -> BatchSummary {
-        BatchSummary {
-            base_offset: header.base_offset,
-            last_offset: header.last_offset(),
-            leader_epoch: header.leader_epoch,
-            records: header.record_count,
-            size_bytes: header.batch_size() as u64,
-            producer_id: header.producer_id,
-            base_sequence: header.base_sequence,
-            is_transactional: header.is_transactional(),
-            is_control: header.is_control(),
-        }
-    }
-}
-
-/// A producer in the state of a log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProducerStateDetail {
-    /// Its state.
-    pub summary: DescribedProducerState,
-    /// The offset of its last record.
-    pub last_offset: Option<i64>,
 }
 
 /// Why a vote is refused.

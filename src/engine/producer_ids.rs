@@ -2,8 +2,8 @@
 //! when it is used up (Kafka's `RPCProducerIdManager`). Meanwhile requests wait, unless no controller answers.
 
 use crate::io::{Ctx, RequestToken};
-use crate::time::Instant;
 use kafka_protocol::messages::InitProducerIdResponse;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::AllocateProducerIdsResponse;
 use std::collections::VecDeque;

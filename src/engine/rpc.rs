@@ -1,8 +1,8 @@
 //! Requests in flight to other brokers, with their receivers and timeouts. A response that is late, repeated or from
 //! another broker is dropped. There are no retries here: the sender decides what follows an error.
 
-use crate::io::{Ctx, RequestToken, Wake};
-use crate::time::Instant;
+use crate::io::{Ctx, RequestToken};
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use std::collections::{BTreeMap, BTreeSet};

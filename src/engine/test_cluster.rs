@@ -6,16 +6,17 @@
 //! Not here: the requests and checks of an area, which its tests add in an `impl` of their own.
 
 use crate::broker::Broker;
-use crate::config::{BrokerConfig, ClusterConfig, Timing};
+use crate::config::BrokerConfig;
 use crate::injection::InjectedError;
-use crate::io::{Effect, Input, LogReader, RequestToken, Wake};
+use crate::io::{Effect, Input, LogReader, RequestToken};
 use crate::observe::{BrokerEvent, EventKind};
-use crate::prng::Prng;
 use crate::quorum::VoterSet;
 use crate::rpc::{PeerRequestResult, RpcTracker};
 use crate::testing::{MemoryStore, START_WALL_MS, StepHarness};
-use crate::time::{Instant, WallTime};
 use kafka_protocol::messages as m;
+use kafkarium_base::config::{ClusterConfig, Timing};
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::{Instant, Wake, WallTime};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
 use kafkarium_protocol::error::ErrorCode;
@@ -302,6 +303,7 @@ impl<F: Fixture> TestCluster<F> {
             port: 9_091 + u16::try_from(id.0).expect("an id"),
             rack: None,
             initial_voters: self.initial_voters.clone(),
+            jwt_validator: None,
             cluster: self.config.clone(),
         }
     }

@@ -7,9 +7,9 @@
 //! Not here: files, faults and memory limits, which the hosts' stores have.
 
 use crate::io::{Ctx, Effect, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary, WriteAndEventSequences};
-use crate::prng::Prng;
-use crate::time::{Instant, WallTime};
 use bytes::Bytes;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{BrokerId, LogId};
 use proptest::test_runner::Config as ProptestConfig;

@@ -13,8 +13,8 @@
 //!
 //! Not here: threads, clocks, and the reaction of the receiver.
 
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{PeerConnection, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use serde::{Deserialize, Serialize};

@@ -4,10 +4,11 @@ use crate::{
     BrokerExit, CLIENTS, ConsumerFault, DiskFault, Fault, FaultEntry, FaultId, FaultKind, FaultSet, FaultTarget, Link,
     LinkFault, LinkFaultTable, LoginFault,
 };
+use kafkarium_base::format::format_signed_duration;
+use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::FailRequestsArgs;
 use kafkarium_command::values::{LinkSelector, Percentage, format_duration_arg, format_link_end};
 use kafkarium_command::{Command, DroppedMessageDirection, LinkFaultCommand};
-use kafkarium_engine::time::{Instant, format_signed_duration};
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;

@@ -4,11 +4,11 @@
 //! Not here: the state that an error leaves (`engine/injection`).
 
 use crate::{Fault, FaultSet};
+use kafkarium_base::injectable::ChosenError;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_command::DroppedMessageDirection;
 use kafkarium_command::client_faults::matches_id;
-use kafkarium_engine::injection::InjectedError;
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::ids::BrokerId;
@@ -47,13 +47,13 @@ impl FaultSet {
     }
 
     /// The errors that a broker has to know at once, because fetches may already wait there.
-    pub fn errors_for_waiting_fetches(&self, broker: BrokerId, api: ApiKey, now: Instant) -> Vec<InjectedError> {
+    pub fn errors_for_waiting_fetches(&self, broker: BrokerId, api: ApiKey, now: Instant) -> Vec<ChosenError> {
         if !matches!(api, ApiKey::Fetch | ApiKey::ShareFetch) {
             return Vec::new();
         }
         let errors = self.active(now).filter_map(|entry| match &entry.fault {
             Fault::FailRequests(args) if args.api == api && args.broker_id().is_none_or(|id| id == broker) => {
-                Some(InjectedError { error: args.error, topic: args.topic.clone() })
+                Some(ChosenError { error: args.error, topic: args.topic.clone() })
             }
             _ => None,
         });
@@ -65,16 +65,16 @@ impl FaultSet {
     pub fn take_error(
         &mut self,
         (broker, header): (BrokerId, &RequestHeader),
-        applies: impl Fn(&InjectedError) -> bool,
+        applies: impl Fn(&ChosenError) -> bool,
         now: Instant,
         rng: &mut Prng,
-    ) -> Option<InjectedError> {
+    ) -> Option<ChosenError> {
         self.entries.iter_mut().find_map(|entry| {
             let Fault::FailRequests(args) = &entry.fault else { return None };
             if args.api != header.api || !entry.is_active(now) {
                 return None;
             }
-            let injected = InjectedError { error: args.error, topic: args.topic.clone() };
+            let injected = ChosenError { error: args.error, topic: args.topic.clone() };
             let client_id = header.client_id.as_deref().unwrap_or("");
             let fails = args.broker_id().is_none_or(|id| id == broker)
                 && args.client.as_ref().is_none_or(|pattern| matches_id(pattern, client_id))

@@ -3,8 +3,8 @@
 //! Invariant: a fault keeps its id until it ends, and has the same id after an `undo` has restored it.
 
 use crate::{ConsumerFault, DiskFault, Fault, FaultTarget, Link, LinkFault, LinkFaults, LoginFault};
+use kafkarium_base::time::Instant;
 use kafkarium_command::values::RecordRate;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

@@ -1,9 +1,9 @@
 //! Tests of the rules for requests. `tests/slow/faults` runs every fault on both hosts.
 
 use crate::{FaultSet, fault_edits};
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_command::parse_line;
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::ids::BrokerId;

@@ -3,8 +3,8 @@
 //! Invariant: `undo` restores the faults from before the last command, except those that a later command has healed.
 
 use crate::{FaultChange, FaultEdit, FaultSet, fault_edits};
+use kafkarium_base::time::Instant;
 use kafkarium_command::Command;
-use kafkarium_engine::time::Instant;
 
 /// How many commands `undo` can revert.
 const DEPTH_MAX: usize = 1_000;

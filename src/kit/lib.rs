@@ -53,9 +53,9 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 #[doc(inline)]
-pub use kafkarium_config::options::Durability;
+pub use kafkarium_base::config::Timing;
 #[doc(inline)]
-pub use kafkarium_engine::config::Timing;
+pub use kafkarium_config::options::Durability;
 #[doc(inline)]
 pub use kafkarium_view::cluster_api::LostOffsetRange;
 #[doc(inline)]

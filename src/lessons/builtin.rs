@@ -2,6 +2,7 @@
 //!
 //! Not here: a user's own lessons, which are files.
 
+use kafkarium_base::spelling::nearest_name;
 use kafkarium_view::lesson_model::Lesson;
 use std::sync::{Arc, LazyLock};
 
@@ -126,9 +127,7 @@ pub fn nearest_lesson_name(typed: &str) -> Option<&'static str> {
             .map(|(name, _)| *name)
             .filter(|_| (3..100).contains(&typed.len()))
     };
-    let nearest = names().map(|name| (strsim::osa_distance(typed, name), name)).min();
-    let nearest = nearest.filter(|(distance, _)| *distance <= 1 + typed.len() / 5).map(|(_, name)| name);
-    nearest.or_else(|| names().find(|name| name.contains(typed)))
+    nearest_name(typed, names()).or_else(|| names().find(|name| name.contains(typed)))
 }
 
 /// The lesson or incident after a shipped one; `None` after the last one, and after a user's own lesson.

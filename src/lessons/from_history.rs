@@ -8,7 +8,8 @@
 //!
 //! Not here: the file (the console writes it), and explanations, which the user adds.
 
-use kafkarium_command::values::{capitalize, format_counted_noun, format_duration_arg};
+use kafkarium_base::format::{capitalize, format_counted_noun};
+use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClockSkewCommand, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand,
     DEMO_TOPICS, DiskFaultCommand, PartitionArg, ProduceOrStopCommand, TopicCommand, UserLoginFaultCommand,
@@ -227,7 +228,7 @@ pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
 fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str) -> String {
     let title = capitalize(&name.replace(['-', '_'], " "));
     let seed = history.seed.unwrap_or(1);
-    let brokers = format_counted_noun(history.brokers.into(), "broker");
+    let brokers = format_counted_noun(history.brokers, "broker");
     let live = if history.seed.is_none() { "live: true\n" } else { "" };
     let controllers = match history.dedicated_controllers {
         0 => String::new(),

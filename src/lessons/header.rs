@@ -1,9 +1,9 @@
 //! Parses the header of a lesson.
 
 use crate::incident_parts::parse_standard_checks;
+use kafkarium_base::config::{ClusterConfig, DEDICATED_CONTROLLERS_MAX, Timing};
+use kafkarium_base::static_config::set_static_config;
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_engine::config::{ClusterConfig, DEDICATED_CONTROLLERS_MAX, Timing};
-use kafkarium_engine::controller::static_config::set_static_config;
 use kafkarium_view::lesson_model::Lesson;
 use std::str::FromStr;
 

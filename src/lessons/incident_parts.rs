@@ -2,8 +2,8 @@
 //!
 //! Not here: Markdown (`parse`).
 
+use kafkarium_base::config::dedicated_controller_ids;
 use kafkarium_command::{Command, ConsumeCommand, ProduceOrStopCommand, TopicCommand};
-use kafkarium_engine::config::dedicated_controller_ids;
 use kafkarium_view::incident_model::{EvidenceKind, EvidenceSubject, StandardCheck};
 use kafkarium_view::lesson_model::{
     Incident, IncidentRepairRequirement, Lesson, LessonCommandBlock, LessonSceneElement, LessonScriptAction,

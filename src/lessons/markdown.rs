@@ -5,6 +5,7 @@
 //!
 //! Not here: commands (`parse`), and the meaning of a quote with a marker (`quotes`).
 
+use kafkarium_base::spelling::edits_within;
 use kafkarium_command::ClusterPredicate;
 use kafkarium_view::lesson_model::{ColumnAlignment, LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind};
 use pulldown_cmark::{Alignment, CodeBlockKind, Event, LinkType, Tag, TagEnd};
@@ -397,7 +398,7 @@ impl MarkdownReader {
 fn is_near(word: &str, name: &str) -> bool {
     let word = word.to_lowercase();
     let name = name.to_lowercase();
-    word.starts_with(&name) || strsim::osa_distance(&word, &name) <= (name.len() / 3).min(2)
+    word.starts_with(&name) || edits_within(&word, &name, (name.len() / 3).min(2)).is_some()
 }
 
 /// The first word of a text, if it is or resembles `kafkarium`.

@@ -18,10 +18,10 @@ use crate::incident_parts::{add_incident_block, incident_problem, list_evidence_
 use crate::markdown::{COMMAND_BLOCK_TAG, ErrorAtLine, MarkdownBlock, MarkdownReader};
 use crate::quotes::{join_paragraphs, parse_question};
 use crate::variables::{draw_variables, replace_variables};
+use kafkarium_base::config::Timing;
+use kafkarium_base::prng::Prng;
 use kafkarium_command::values::{SpeedFactor, parse_duration};
 use kafkarium_command::{Command, CommandParseError, parse_line};
-use kafkarium_engine::config::Timing;
-use kafkarium_engine::prng::Prng;
 use kafkarium_view::incident_model::IncidentEvidence;
 use kafkarium_view::lesson_model::{
     ExpectedLessonOutput, Lesson, LessonCommandBlock, LessonFocus, LessonScene, LessonSceneElement, LessonScriptAction,

@@ -1,10 +1,10 @@
 //! Tests for the style of lessons: short sentences, correct times, existing titles.
 
 use super::{lessons, lessons_and_incidents};
+use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_client::member::GroupMemberClientOptions;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_command::{Command, ConsumeCommand};
-use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_view::lesson_model::{Lesson, LessonSceneElement, LessonScriptAction};
 
 /// The longest sentence.

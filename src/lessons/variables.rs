@@ -2,7 +2,7 @@
 //!
 //! Invariants: the values depend only on the seed. Replacing them keeps the number of every line.
 
-use kafkarium_engine::prng::Prng;
+use kafkarium_base::prng::Prng;
 
 /// The longest value, in bytes: each placeholder grows by as much.
 const VALUE_BYTES_MAX: usize = 64;

@@ -14,14 +14,15 @@ use kafka_protocol::messages::alter_user_scram_credentials_request::{
 use kafka_protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
-use kafkarium_admin::{format_table, str_bytes};
+use kafkarium_admin::str_bytes;
+use kafkarium_base::format::format_table;
 use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::ScramCredentialJson;
 use kafkarium_command::{Reply, ScramUserCommand};
-use kafkarium_engine::access::scram::{mechanism_code, mechanism_from_code};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::sasl::{mechanism_code, mechanism_from_code};
 use serde_json::json;
 use std::num::NonZeroU32;
 

@@ -8,10 +8,10 @@
 
 use crate::client_errors::{ResponseError, response_errors};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, ShareFetchResponse};
+use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::telemetry::client_software;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::compression::Compression;

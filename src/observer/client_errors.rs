@@ -5,8 +5,8 @@
 //! Not here: which errors are a problem (`observation/diagnosis`).
 
 use crate::client_counters::ConnectionIdentity;
+use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::time::Instant;
 use kafkarium_faults::{CLIENTS, Link};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;

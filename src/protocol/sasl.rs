@@ -27,6 +27,19 @@ pub enum SaslMechanism {
     OauthBearer,
 }
 
+/// Kafka's codes for the mechanisms with stored credentials (`ScramMechanism`).
+const CODES: [(i8, SaslMechanism); 2] = [(1, SaslMechanism::ScramSha256), (2, SaslMechanism::ScramSha512)];
+
+/// The mechanism with a code.
+pub fn mechanism_from_code(code: i8) -> Option<SaslMechanism> {
+    CODES.iter().find(|(known, _)| *known == code).map(|(_, mechanism)| *mechanism)
+}
+
+/// The code of a mechanism; `None` if it has no stored credentials.
+pub fn mechanism_code(mechanism: SaslMechanism) -> Option<i8> {
+    CODES.iter().find(|(_, known)| *known == mechanism).map(|(code, _)| *code)
+}
+
 impl SaslMechanism {
     /// All supported mechanisms.
     pub const ALL: [SaslMechanism; 4] =

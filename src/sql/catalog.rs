@@ -7,14 +7,12 @@
 use super::statement::{quote_identifier, sqlite_error_message};
 use super::{QueryError, SqlContext, csv_table, hints, system_tables, system_vtab};
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
+use kafkarium_base::spelling::most_similar_name;
 use kafkarium_net::tcp_transport::TcpTransport;
 use rusqlite::{Connection, Error};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
-
-/// How similar two names are at least if one is taken for a typo of the other.
-const TYPO_SIMILARITY_MIN: f64 = 0.75;
 
 /// The prefix of SQLite's error message for an unknown table.
 const NO_SUCH_TABLE: &str = "no such table: ";
@@ -79,10 +77,9 @@ impl TableCatalog {
             return csv_table::load_csv(db, name, Path::new(name)).map_err(|reason| format!("{name}: {reason}").into());
         }
         let known = self.get_or_fetch_topics()?.keys().cloned().chain(system_tables::table_names().map(str::to_owned));
-        let nearest =
-            known.map(|known| (strsim::jaro_winkler(name, &known), known)).max_by(|(a, _), (b, _)| a.total_cmp(b));
-        let nearest = nearest.filter(|(similarity, _)| *similarity > TYPO_SIMILARITY_MIN);
-        let hint = nearest.map(|(_, nearest)| format!(": did you mean {nearest}?")).unwrap_or_default();
+        let known: Vec<String> = known.collect();
+        let nearest = most_similar_name(name, known.iter().map(String::as_str));
+        let hint = nearest.map(|nearest| format!(": did you mean {nearest}?")).unwrap_or_default();
         let kind = if name.ends_with(".csv") || name.ends_with(".tsv") { "file" } else { "topic" };
         Err(format!("there is no {kind} {name}{hint}").into())
     }

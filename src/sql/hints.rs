@@ -1,6 +1,7 @@
 //! Adds a correction to SQLite's message about a statement that it cannot prepare.
 
 use super::statement::{quote_identifier, tokenize, unquote};
+use kafkarium_base::spelling::nearest_within;
 use rusqlite::Connection;
 use std::borrow::Cow;
 
@@ -81,10 +82,9 @@ fn table_columns(db: &Connection, tokens: &[&str]) -> rusqlite::Result<Vec<Strin
     Ok(columns)
 }
 
-fn nearest_name<'a>(typo: &str, names: &'a [String]) -> Option<&'a String> {
-    let distances = names.iter().map(|name| (strsim::osa_distance(&typo.to_lowercase(), &name.to_lowercase()), name));
-    let distance_max = typo.chars().count().div_ceil(CHARS_PER_TYPO).min(2);
-    distances.min().filter(|(distance, _)| *distance <= distance_max).map(|(_, name)| name)
+fn nearest_name<'a>(typo: &str, names: &'a [String]) -> Option<&'a str> {
+    let edits_max = typo.chars().count().div_ceil(CHARS_PER_TYPO).min(2);
+    nearest_within(typo, names.iter().map(String::as_str), edits_max)
 }
 
 fn quote_if_needed(name: &str) -> Cow<'_, str> {

@@ -6,9 +6,9 @@
 //! Not here: the processing of records (`consumers`), and the consumers for the ledger (`ledger_consumer`).
 
 use super::{WorkloadShared, lock_ignoring_poison};
+use kafkarium_base::time::Instant;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{AcknowledgeTypeArg, BackgroundConsumerSpec};
-use kafkarium_engine::time::Instant;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_workload::consumers::RateLimitedConsumer;
 use std::sync::Arc;

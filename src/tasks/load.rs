@@ -5,12 +5,12 @@
 use super::consumer::BackgroundConsumerTask;
 use super::ledger_consumer::run_ledger_consumer;
 use super::{WorkloadShared, lock_ignoring_poison};
+use kafkarium_base::time::Instant;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::admin::RetryingAdminRequest;
 use kafkarium_client::consumer::StartOffset;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_command::ProduceRecordsCommandArgs;
-use kafkarium_engine::time::Instant;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;

@@ -1,9 +1,9 @@
 //! Runs a single write or read over TCP.
 
+use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
 use kafkarium_client::producer::{DeliveryError, ProducerRecord};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord};
-use kafkarium_engine::time::Instant;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_schemas::{KeyOrValue, TopicSchemas};

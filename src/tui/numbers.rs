@@ -5,6 +5,10 @@
 //!
 //! Not here: widths and alignment.
 
+pub(crate) use kafkarium_base::format::{
+    format_bytes_compact as format_bytes, format_duration_compact as format_duration, format_thousands as format_offset,
+};
+use kafkarium_base::format::{format_with_scaled_unit, inflect};
 use kafkarium_view::format_time_range;
 use kafkarium_view::{ClusterView, TimelineEvent};
 
@@ -13,22 +17,6 @@ pub(crate) const UNKNOWN: &str = "–";
 
 /// The placeholder for a value that was requested and has not arrived.
 pub(crate) const LOADING: &str = "…";
-
-/// An offset in full: `12,840`.
-pub(crate) fn format_offset(value: i64) -> String {
-    let digits = value.unsigned_abs().to_string();
-    let mut out = String::with_capacity(digits.len() + digits.len() / 3 + 3);
-    if value < 0 {
-        out.push('−');
-    }
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            out.push(',');
-        }
-        out.push(digit);
-    }
-    out
-}
 
 /// A count that is no offset: in full below 10,000, then `31.2k`, `4.1M`.
 pub fn format_count(value: u64) -> String {
@@ -40,11 +28,6 @@ pub(crate) fn format_lag(value: u64) -> String {
     if value < 1_000 { value.to_string() } else { format_with_scaled_unit(value, ["k", "M", "G", "T"]) }
 }
 
-/// Bytes: `610 MB`.
-pub(crate) fn format_bytes(value: u64) -> String {
-    if value < 1_000 { format!("{value} B") } else { format_with_scaled_unit(value, [" kB", " MB", " GB", " TB"]) }
-}
-
 /// Bytes without a word, for narrow places: `0.9M`.
 pub(crate) fn format_bytes_narrow(value: u64) -> String {
     match value {
@@ -52,32 +35,6 @@ pub(crate) fn format_bytes_narrow(value: u64) -> String {
         1..100_000 => format_with_scaled_unit(value.max(100), ["k", "M", "G", "T"]),
         100_000..1_000_000 => format!("0.{}M", value / 100_000),
         _ => format_with_scaled_unit(value, ["k", "M", "G", "T"]),
-    }
-}
-
-/// Two or three digits and a unit; `value` may be below 1000, which is then `0.x` of the first unit.
-fn format_with_scaled_unit(value: u64, units: [&str; 4]) -> String {
-    let mut scale = 1_000;
-    let mut unit = 0;
-    while unit < 3 && value / scale >= 1_000 {
-        scale *= 1_000;
-        unit += 1;
-    }
-    let tenths = value / (scale / 10);
-    if tenths < 1_000 && !(tenths >= 100 && units[0].starts_with(' ')) {
-        format!("{}.{}{}", tenths / 10, tenths % 10, units[unit])
-    } else {
-        format!("{}{}", tenths / 10, units[unit])
-    }
-}
-
-/// A time span: `0 ms`, `312 ms`, `2.1 s`, `4 m 12 s`, `3 h 5 m`.
-pub(crate) fn format_duration(ms: u64) -> String {
-    match ms {
-        0..1_000 => format!("{ms} ms"),
-        1_000..60_000 => format!("{}.{} s", ms / 1_000, ms % 1_000 / 100),
-        60_000..3_600_000 => format!("{} m {} s", ms / 60_000, ms % 60_000 / 1_000),
-        _ => format!("{} h {} m", ms / 3_600_000, ms % 3_600_000 / 60_000),
     }
 }
 
@@ -117,7 +74,7 @@ pub(crate) fn format_time_of_day(wall_ms: i64, utc_offset_s: i32, decimals: usiz
 
 /// `1 partition`, `3 partitions`.
 pub(crate) fn pluralize(count: u64, one: &str) -> String {
-    if count == 1 { format!("1 {one}") } else { format!("{} {one}s", self::format_count(count)) }
+    format!("{} {}", format_count(count), inflect(one, count == 1))
 }
 
 /// A cluster time for the user: a time of day, or in a simulated cluster the time since its start.

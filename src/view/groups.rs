@@ -6,9 +6,7 @@
 //! Not here: the display.
 
 use super::{BrokerId, DiagnosisCause, PartitionName};
-use kafkarium_engine::group::offsets::lag;
-use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
-use kafkarium_engine::share::snapshot::ShareRecordRange;
+use kafkarium_base::groups::{SHARE_GROUP_TYPE, ShareRecordRange, lag};
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;

@@ -4,10 +4,10 @@
 
 use crate::FaultId;
 use crate::ledger::RecordAudit;
+use kafkarium_base::config::TopicConfig;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource, PartitionMetric, ReplicaListKind};
 use kafkarium_command::{BackgroundConsumerSpec, PartitionArg, ProduceRecordsCommandArgs};
-use kafkarium_engine::config::TopicConfig;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The background clients that commands have started and that run, and the records of all of them so far.

@@ -8,9 +8,9 @@
 use crate::incident_model::{IncidentEvidence, StandardCheck};
 use crate::partition_name::PartitionName;
 use crate::scene::SceneLayer;
+use kafkarium_base::config::Timing;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{ClusterPredicate, Command};
-use kafkarium_engine::config::Timing;
 use std::ops::Range;
 use std::str::FromStr;
 use std::sync::Arc;

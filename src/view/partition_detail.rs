@@ -6,7 +6,7 @@
 //! Not here: the display, and records.
 
 use super::{BrokerId, PartitionName, ReplicaSyncStatus};
-use kafkarium_engine::observe::{BatchSummary, ProducerStateDetail};
+use kafkarium_base::log_summary::{BatchSummary, ProducerStateDetail};
 use std::sync::Arc;
 
 /// The part of a partition's logs that the console requests.

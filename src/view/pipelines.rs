@@ -7,8 +7,8 @@
 
 use super::PartitionSeverity;
 use super::groups::StaleLag;
+use kafkarium_base::format::format_duration;
 use kafkarium_command::predicate::PipelinePredicateDirection;
-use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -1,6 +1,6 @@
 //! The result of the rules that the observer checks.
 
-use kafkarium_engine::io::{StaticStr, deserialize_static_str};
+use kafkarium_base::time::{StaticStr, deserialize_static_str};
 use serde::{Deserialize, Serialize};
 
 /// The rules that are checked on every cluster.

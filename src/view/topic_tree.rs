@@ -1,7 +1,7 @@
 //! Partitions grouped under their topics: the row of a topic, and which topics list their partitions.
 
 use super::{BrokerId, ClusterView, PartitionHealthCounts, PartitionSeverity};
-use kafkarium_command::values::format_counted_noun;
+use kafkarium_base::format::format_counted_noun;
 use std::collections::BTreeMap;
 use std::fmt;
 

@@ -1,7 +1,7 @@
 //! The link that repeats a panic. In WebAssembly a panic aborts while the session is borrowed, so the link is kept outside it.
 
+use kafkarium_base::time::Instant;
 use kafkarium_command::Command;
-use kafkarium_engine::time::Instant;
 use kafkarium_sim::interactive::{InteractiveSim, RunLink, SimOrigin};
 use kafkarium_sim::run::timeline::SimMoment;
 use std::cell::RefCell;

@@ -7,12 +7,12 @@
 
 use crate::any_consumer::AnyConsumer;
 use crate::{ClockSpeed, RecordPacer};
+use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerErrorKind};
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{AcknowledgeTypeArg, BackgroundConsumerSpec};
-use kafkarium_engine::time::Instant;
 use kafkarium_view::ledger::Ledger;
 use kafkarium_view::ledger::position_tracker::LedgerConsumerPositionTracker;
 use std::fmt::Arguments;

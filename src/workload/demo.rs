@@ -12,6 +12,7 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{CreateTopicsRequest, DescribeConfigsRequest};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::prng::Prng;
 use kafkarium_client::consumer::{ConsumerOptions, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::GroupMemberClientOptions;
@@ -19,7 +20,6 @@ use kafkarium_client::member::assignor::ClientSideAssignor;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::{DEMO_TOPICS as TOPICS, DisplayRecord};
-use kafkarium_engine::prng::Prng;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_view::ledger::TAG_HEADER;
 use std::time::Duration;

@@ -8,11 +8,11 @@
 
 use crate::{ClockSpeed, LoadRecordSource, RecordPacer, acks_number};
 use bytes::Bytes;
+use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::producer::{Producer, ProducerOptions};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::ProduceRecordsCommandArgs;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;

@@ -4,9 +4,9 @@ use crate::crash_points::{is_exhaustive, record_crash_points, sample_crash_point
 use crate::support::contents::{ClusterContents, client_config, read_contents};
 use crate::support::{ServerProcess, TIMEOUT, env_number, on_all_cores, sweep_size};
 use bytes::Bytes;
+use kafkarium_base::prng::Prng;
 use kafkarium_engine::data_loss::{LostLogRange, StoreDataLoss};
 use kafkarium_engine::io::{LogReader, LogStore, StorageOp};
-use kafkarium_engine::prng::Prng;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium_protocol::records::BatchBuilder;

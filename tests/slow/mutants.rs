@@ -5,7 +5,7 @@
 //! A run ends at the first rule that breaks, and a hunt with the first run that shows its mutant.
 
 use crate::support::on_all_cores;
-use kafkarium_engine::mutant::Mutant;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_sim::run::SimOptions;
 use kafkarium_sim::run::mutants::{MutantTableRow, find_detecting_seed, parse_table};
 use std::collections::BTreeMap;

@@ -1,9 +1,9 @@
 //! The simulator: a seed repeats its run to the byte, and the rules hold under faults that really happened.
 
 use crate::support::{has_full_sweeps, sample};
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::Instant;
 use kafkarium_command::parse_line;
-use kafkarium_engine::mutant::Mutant;
-use kafkarium_engine::time::Instant;
 use kafkarium_player::{LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_sim::faults::SimFault;

@@ -88,7 +88,9 @@ fn modules_of_the_simulator_import_only_earlier_ones() {
 #[test]
 fn the_core_is_pure() {
     let mut found = Vec::new();
-    for (path, text) in ["src/protocol", "src/engine", "src/client", "src/faults"].into_iter().flat_map(rust_files) {
+    for (path, text) in
+        ["src/protocol", "src/base", "src/engine", "src/client", "src/faults"].into_iter().flat_map(rust_files)
+    {
         for (number, line) in text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//")) {
             for impure in IMPURE {
                 if line.contains(&format!("{impure}::")) || line.contains(&format!("use {impure};")) {
@@ -190,6 +192,8 @@ fn only_the_harness_names_the_program() {
 fn only_a_simulated_world_plants_bugs() {
     // The command language has their names; live hosts refuse the verb.
     let may = [
+        "src/base/config.rs",
+        "src/base/mutant.rs",
         "src/engine",
         "src/cluster/sim",
         "src/command/values.rs",

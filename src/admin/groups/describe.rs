@@ -4,7 +4,7 @@
 //!
 //! Not here: the assignments of groups that are no consumer groups.
 
-use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
+use super::super::{AdminError, Transport, check_error, send_request, topics};
 use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_display_names};
 use super::{
     OffsetsByPartition, PLACEHOLDER, fetch_committed, fetch_topic_metadata, find_coordinator, share_groups, to_group_id,
@@ -14,11 +14,10 @@ use kafka_protocol::messages::{
     describe_groups_response as classic,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::format::format_table;
+use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, lag};
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::Reply;
-use kafkarium_engine::group::offsets::lag;
-use kafkarium_engine::group::snapshot::NON_CONSUMER_GROUP_TYPES;
-use kafkarium_engine::group::snapshot::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
 use kafkarium_protocol::consumer_protocol::decode_assignment;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;

@@ -1,7 +1,7 @@
 //! A group and its members as `group describe` shows them, for every kind of group.
 
 use super::super::format_counted_noun;
-use kafkarium_engine::group::snapshot::STREAMS_GROUP_TYPE;
+use kafkarium_base::groups::STREAMS_GROUP_TYPE;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

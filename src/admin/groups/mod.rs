@@ -12,8 +12,8 @@ mod share_groups;
 pub mod topic_lock;
 
 use super::{
-    AdminError, Transport, check_error, fetch_metadata, format_table, from_wire_broker_id, send_request, str_bytes,
-    topics, with_retries,
+    AdminError, Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, str_bytes, topics,
+    with_retries,
 };
 use crate::last_records;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
@@ -22,12 +22,13 @@ use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
     DeleteGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
+use kafkarium_base::format::{format_counted_noun, format_table};
+use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_command::values::{ConsumeStartPosition, format_counted_noun};
+use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{GroupCommand, Reply};
-use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};

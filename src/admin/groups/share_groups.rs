@@ -3,7 +3,7 @@
 //!
 //! Invariant: the start offset changes only while the group has no members, as the cluster requires.
 
-use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
+use super::super::{AdminError, Transport, check_error, send_request, topics};
 use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_display_names};
 use super::{OffsetsByPartition, PLACEHOLDER, fetch_topic_metadata, to_group_id};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
@@ -11,10 +11,11 @@ use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
     alter_share_group_offsets_request as alter, share_group_describe_response,
 };
+use kafkarium_base::format::format_table;
+use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::Reply;
-use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::newer_versions::LAG;
 use serde_json::{Value, json};

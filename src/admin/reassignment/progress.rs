@@ -9,11 +9,10 @@ use super::super::{AdminError, Transport, format_broker_ids, format_counted_noun
 use super::throttle;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
+use kafkarium_base::format::{format_bytes, format_duration};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_command::placement::format_bytes;
 use kafkarium_command::{PartitionArg, Reply};
-use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};

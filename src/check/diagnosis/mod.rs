@@ -18,7 +18,7 @@ use crate::remedy::remedy;
 use crate::report::{Cause, CheckReport, Finding, ScenarioResult, Verdict};
 use crate::run::{CheckRun, Interruption};
 use crate::traffic::{Traffic, WriteAttempt, WriteOutcome};
-use kafkarium_command::values::format_counted_noun;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 

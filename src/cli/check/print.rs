@@ -1,9 +1,9 @@
 //! The report of `check` as text, JSON and JUnit XML.
 
 use crate::cli::grouped_help::wrapping_options;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_check::{CheckReport, Finding, Guarantee, ScenarioResult, Verdict};
 use kafkarium_command::quote_word;
-use kafkarium_command::values::format_counted_noun;
 use kafkarium_text::escape::escape_controls;
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};

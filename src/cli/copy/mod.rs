@@ -207,7 +207,7 @@ impl CopyArgs {
             return rows.iter().try_for_each(|(_, data)| output::print_json(data));
         }
         let rows: Vec<Vec<String>> = rows.into_iter().map(|(row, _)| row.to_vec()).collect();
-        output::print_text(&kafkarium_admin::format_table(&heading, &rows))
+        output::print_text(&kafkarium_base::format::format_table(&heading, &rows))
     }
 
     /// The range to copy of each partition, as far as it is known.

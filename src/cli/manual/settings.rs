@@ -4,12 +4,11 @@
 
 use super::reference::escape_cell;
 use crate::cli::grouped_help::wrapping_options;
-use kafkarium_engine::config::{ClusterConfig, Timing};
-use kafkarium_engine::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
-use kafkarium_engine::controller::config_ignored::IGNORED_CONFIGS;
-use kafkarium_engine::controller::config_table::{BROKER_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS, find_config_def};
-use kafkarium_engine::controller::static_config::has_no_effect;
-use kafkarium_engine::controller::static_config::{self, StaticConfigError};
+use kafkarium_base::config::{ClusterConfig, Timing};
+use kafkarium_base::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
+use kafkarium_base::config_ignored::IGNORED_CONFIGS;
+use kafkarium_base::config_table::{BROKER_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS, find_config_def};
+use kafkarium_base::static_config::{self, StaticConfigError, has_no_effect};
 use kafkarium_protocol::api::ApiKey;
 use std::fmt::Write as _;
 

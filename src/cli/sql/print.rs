@@ -6,7 +6,7 @@
 use super::progress::QueryProgressPrinter;
 use crate::cli::formulas::CsvFormulaEscaper;
 use crate::cli::output;
-use kafkarium_command::values::format_counted_noun;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_sql::cell::format_cell;
 use kafkarium_sql::{RowSink, ValueRef};
 use kafkarium_text::escape::{self, TerminalSanitizingWriter};

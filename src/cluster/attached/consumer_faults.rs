@@ -1,8 +1,8 @@
 //! Pauses and slows the program's own background consumers: the only faults on an attached cluster.
 
 use super::handle::AttachedCluster;
+use kafkarium_base::time::Instant;
 use kafkarium_command::{Command, ConsumeCommand, Reply};
-use kafkarium_engine::time::Instant;
 use kafkarium_faults::{FaultEdit, FaultTarget, LinkFaultTable, fault_edits};
 use kafkarium_workload::commands::{WorkloadLauncher, execute_consume};
 

@@ -9,6 +9,7 @@
 use super::poller::{ClusterPoller, INITIAL_POLL_BROKERS_MAX};
 use super::remote_state::{BROKER_EPOCH, PolledClusterState};
 use crate::remote_state::PolledQuorum;
+use kafkarium_base::time::Instant;
 use kafkarium_client::ClientRequestErrorKind;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
@@ -18,7 +19,6 @@ use kafkarium_engine::observe::{
     BrokerEvent, BrokerSnapshot, CausalEventId, EventKind, GroupCoordinatorEvent, PartitionElectionReason, QuorumRole,
     ReplicaLogOutline,
 };
-use kafkarium_engine::time::Instant;
 use kafkarium_net::address::format_host_port;
 use kafkarium_observer::observation::{ClusterTime, HostEventDescription, Observer};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};

@@ -1,11 +1,10 @@
 //! `kafkarium status`: the health of a cluster in a few lines, and as one word for scripts.
 
 use super::handle::AttachedCluster;
+use kafkarium_base::format::{format_bytes, format_counted_noun};
 use kafkarium_cluster::execute::{ClusterStatus, LAG_TREND, STALL_TREND_MS, StatusPartitionCounts, with_http_url};
 use kafkarium_command::Reply;
-use kafkarium_command::placement::format_bytes;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
-use kafkarium_command::values::format_counted_noun;
 use kafkarium_view::assessment::{Finding, Problem, assess};
 use kafkarium_view::{AttachedClusterStatus, BrokerState, PartitionHealthCounts, UnavailableClusterData, ViewRequest};
 use serde_json::{Value, json};

@@ -4,8 +4,8 @@
 
 use crate::images::Node;
 use crate::service::Service;
+use kafkarium_base::config::{DEDICATED_CONTROLLERS_MAX, dedicated_controller_ids};
 use kafkarium_config::server_config::{BrokerSettings, ClusterNodes, DeclaredListener, PublishedListener};
-use kafkarium_engine::config::{DEDICATED_CONTROLLERS_MAX, dedicated_controller_ids};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 use std::net::IpAddr;

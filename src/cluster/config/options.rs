@@ -5,11 +5,11 @@
 //! Not here: the console's options, and the syntax of options (`cli`).
 
 use crate::security::cert_resolver::{ListenerStores, SslClientAuth};
+use kafkarium_base::config::{DEDICATED_CONTROLLERS_MAX, Timing, dedicated_controller_ids};
 use kafkarium_client::secret::Secret;
 use kafkarium_command::racks::Racks;
 use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
 use kafkarium_engine::access::SaslMechanism;
-use kafkarium_engine::config::{DEDICATED_CONTROLLERS_MAX, Timing, dedicated_controller_ids};
 use kafkarium_net::address::format_host_port;
 use kafkarium_net::client_config::SecurityProtocol;
 use kafkarium_protocol::ids::{BrokerId, LogDirNumber};

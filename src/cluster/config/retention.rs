@@ -5,9 +5,9 @@
 //! Not here: dynamic settings and those of topics, which are in the metadata log.
 
 use crate::options::ClusterOptions;
+use kafkarium_base::config_def::ConfigScope;
+use kafkarium_base::config_table::{find_config_def, split_list};
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_engine::controller::config_def::ConfigScope;
-use kafkarium_engine::controller::config_table::{find_config_def, split_list};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -11,7 +11,7 @@
 
 use crate::flow_control::SocketReadPause;
 use crate::host::LiveHostState;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_faults::{CLIENTS, Link, LinkFaults};
 use kafkarium_protocol::ids::BrokerId;
 use std::sync::Arc;

@@ -6,7 +6,7 @@
 //!
 //! Not here: the ticks (the supervisor), and timers (the brokers' threads use [`LiveClock::real_deadline`]).
 
-use kafkarium_engine::time::{Instant, WallTime};
+use kafkarium_base::time::{Instant, WallTime};
 use std::sync::{PoisonError, RwLock};
 use std::time::{Duration, Instant as RealInstant};
 

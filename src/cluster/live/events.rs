@@ -11,10 +11,10 @@
 
 use crate::history::EVENTS_MAX;
 use crate::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveCluster};
+use kafkarium_base::format::format_bytes;
+use kafkarium_base::time::Instant;
 use kafkarium_cluster::event_json::name_and_fields;
-use kafkarium_command::placement::format_bytes;
 use kafkarium_engine::observe::EventKind;
-use kafkarium_engine::time::Instant;
 use kafkarium_faults::FaultCategory;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
 use kafkarium_protocol::peer::CausalEventId;

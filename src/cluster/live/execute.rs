@@ -68,7 +68,7 @@ impl LiveCluster {
             return reply;
         }
         if !command.is_query() {
-            let so_far = |moment: kafkarium_engine::time::Instant| Duration::from_millis(moment.as_millis());
+            let so_far = |moment: kafkarium_base::time::Instant| Duration::from_millis(moment.as_millis());
             let ended_at = so_far(supervisor.host.clock.now());
             supervisor.lock_commands().record_command(CommandHistoryEntry {
                 started_at: so_far(started_at),
@@ -396,7 +396,7 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.lock_commands().heal_count
     }
 
-    fn cluster_time(&self) -> kafkarium_engine::time::Instant {
+    fn cluster_time(&self) -> kafkarium_base::time::Instant {
         self.inner.host.clock.now()
     }
 

@@ -41,7 +41,7 @@ impl Supervisor {
                 let now = self.host.clock.now();
                 for (id, slot) in self.lock_brokers().iter() {
                     for error in self.host.with_faults(|faults| faults.errors_for_waiting_fetches(*id, *api, now)) {
-                        slot.mailbox.push(BrokerMailboxItem::InjectionStarted { api: *api, error });
+                        slot.mailbox.push(BrokerMailboxItem::InjectionStarted { api: *api, error: (&error).into() });
                     }
                 }
             }

@@ -10,9 +10,10 @@ use crate::jwks;
 use crate::start_error::ClusterStartError;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::Supervisor;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_cluster::execute::start_demo;
 use kafkarium_command::Command;
-use kafkarium_command::values::{format_counted_noun, join_ids};
+use kafkarium_command::values::join_ids;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
@@ -74,7 +75,9 @@ impl LiveCluster {
     /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
     pub fn start(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, ClusterStartError> {
         let inner = Supervisor::start(options, data)?;
-        jwks::start_refresh(&inner.host.jwks, &inner.config, inner.host.warning_sink())?;
+        if inner.jwt_validator.is_some() {
+            jwks::start_refresh(&inner.host.jwks, &inner.config, inner.host.warning_sink())?;
+        }
         let cluster = LiveCluster { inner };
         for text in cluster.start_warnings() {
             cluster.inner.host.emit(HostHistoryEvent::Warning { text });

@@ -5,8 +5,8 @@
 //!
 //! Not here: the format of events.
 
+use kafkarium_base::time::Instant;
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
-use kafkarium_engine::time::Instant;
 use kafkarium_faults::{BrokerExit, FaultCategory, FaultId};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;

@@ -15,12 +15,13 @@ use crate::mailbox::{BrokerMailbox, BrokerMailboxItem};
 use crate::observer_feed::LiveObserver;
 use crate::startup_gate::StartupGate;
 use crate::wire_capture::{WireRecorder, peer_message_key};
+use kafkarium_base::injectable::ChosenError;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::RequestToken;
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
 use kafkarium_faults::{ActiveFault, FaultSet, Link, LinkDeliveryDecision, LinkFaultTable};
 use kafkarium_observer::client_errors::ClientErrorLog;
 use kafkarium_observer::messages::InFlightMessageKey;
@@ -288,8 +289,11 @@ impl LiveHostState {
             return None;
         }
         let LiveFaults { faults, rng, .. } = &mut *self.lock_faults();
-        let applies = |error: &InjectedError| error.applies_to(broker, header.version, request);
-        faults.take_error((broker.config().broker, header), applies, self.clock.now(), rng)
+        let applies = |chosen: &ChosenError| InjectedError::from(chosen).applies_to(broker, header.version, request);
+        faults
+            .take_error((broker.config().broker, header), applies, self.clock.now(), rng)
+            .as_ref()
+            .map(InjectedError::from)
     }
 
     pub(crate) fn lock_request_counts(&self) -> MutexGuard<'_, ClientRequestCounts> {
@@ -345,7 +349,7 @@ impl LiveHostState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_engine::config::{ClusterConfig, Timing};
+    use kafkarium_base::config::{ClusterConfig, Timing};
     use kafkarium_faults::{Fault, FaultEdit, LinkFault};
     use kafkarium_observer::observation::ObservedClusterInfo;
     use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerMessageBody, PeerRequest};

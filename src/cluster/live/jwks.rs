@@ -7,10 +7,10 @@
 //! Not here: the request (`security/jwks.rs`), and the checks of a token (`engine/access/jwt.rs`).
 
 use crate::start_error::ClusterStartError;
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_config::security::jwks;
 use kafkarium_engine::access::failure::LoginError;
 use kafkarium_engine::access::jwt::JwtValidator;
-use kafkarium_engine::config::ClusterConfig;
 use std::io;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -58,7 +58,7 @@ pub(crate) fn load_initial_keys(config: &ClusterConfig) -> Result<Option<Arc<Jwt
     Ok(keys.map(Arc::new))
 }
 
-/// Starts the thread that refreshes the keys, if the cluster has any. It passes failures to `warn`.
+/// Starts the thread that refreshes the keys. It passes failures to `warn`.
 ///
 /// # Errors
 /// If the operating system gives no thread.
@@ -67,9 +67,6 @@ pub(crate) fn start_refresh(
     config: &ClusterConfig,
     warn: impl Fn(String) + Send + 'static,
 ) -> io::Result<()> {
-    if config.clients.jwt_validator.is_none() {
-        return Ok(());
-    }
     let refresh_ms = config.properties.get("sasl.oauthbearer.jwks.endpoint.refresh.ms").and_then(|ms| ms.parse().ok());
     let interval = Duration::from_millis(refresh_ms.unwrap_or(REFRESH_MS));
     let backoff = MIN_INTERVAL.min(interval);

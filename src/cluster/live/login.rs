@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use kafka_protocol::messages::SaslAuthenticateRequest;
-use kafkarium_engine::access::random::SecureRandomKey;
+use kafkarium_base::secret_keys::SecureRandomKey;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{
     EncodedKafkaFrame, Request, RequestDecodeError, RequestHeader, Response, decode_request,

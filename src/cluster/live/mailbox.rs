@@ -9,12 +9,12 @@
 
 use crate::clock::LiveClock;
 use crate::connection::ClientConnection;
+use kafkarium_base::time::Instant;
 use kafkarium_engine::access::SecuredConnectionInfo;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
-use kafkarium_engine::time::Instant;
 use kafkarium_faults::estimated_size;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, RequestHeader};

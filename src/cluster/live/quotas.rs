@@ -6,11 +6,11 @@
 //! Not here: which client has to wait, and for how long (`engine/quota`).
 
 use crate::client_link::BrokerClientNetworkLink;
+use kafkarium_base::config::QuotaWindows;
+use kafkarium_base::time::Instant;
 use kafkarium_engine::quota::connections::ConnectionQuotas;
 use kafkarium_engine::quota::image::QuotaImage;
 use kafkarium_engine::quota::limit::QuotaType;
-use kafkarium_engine::quota::rate::QuotaWindows;
-use kafkarium_engine::time::Instant;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -6,10 +6,10 @@
 //!
 //! Not here: the brokers' data.
 
+use kafkarium_base::prng::Prng;
 use kafkarium_command::racks::Racks;
 use kafkarium_config::options::{ClusterOptions, port_at};
 use kafkarium_config::retention::StoredRetention;
-use kafkarium_engine::prng::Prng;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_storage::durable_file;
 use kafkarium_storage::files::{self, DataFile};

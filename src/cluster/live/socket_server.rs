@@ -9,7 +9,7 @@ use crate::host::LiveHostState;
 use crate::mailbox::BrokerMailbox;
 use crate::quotas::ConnectionRateLimiter;
 use crate::request_metrics::RequestMetrics;
-use kafkarium_engine::config::ClusterConfig;
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_protocol::frame::FrameSplitter;
 use kafkarium_protocol::ids::ConnectionId;

@@ -23,18 +23,20 @@ use crate::socket_server::{SocketServer, login_frame_splitter};
 use crate::start_error::ClusterStartError;
 use crate::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
 use crate::{jwks, login, ports};
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::static_config::set_static_config;
+use kafkarium_base::time::Instant;
 use kafkarium_command::racks::Racks;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_config::security::state::{ClusterSecrets, SECURE_DEFAULTS, add_anonymous_super_user};
-use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
-use kafkarium_engine::controller::static_config::set_static_config;
+use kafkarium_engine::access::jwt::JwtValidator;
+use kafkarium_engine::config::BrokerConfig;
 use kafkarium_engine::controller::timeouts::align_timeouts;
 use kafkarium_engine::io::{StoreLogSummary, WriteAndEventSequences};
 use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
 use kafkarium_net::address::format_host_port;
 use kafkarium_observer::observation::{ObservedClusterInfo, Observer};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
@@ -92,6 +94,8 @@ pub struct Supervisor {
     /// The CA, and the users that may log in; `None`: nothing of the cluster is secured.
     pub(super) security: Option<ClusterSecrets>,
     pub(super) config: ClusterConfig,
+    /// The identity provider's keys at the start; `None`: OAUTHBEARER tokens are unsigned.
+    pub(super) jwt_validator: Option<Arc<JwtValidator>>,
     pub(super) commands: Mutex<LiveCommandState>,
     pub(super) slots: Mutex<BTreeMap<BrokerId, BrokerHandle>>,
     /// The processes of clients. Locked while all brokers are asked for snapshots.
@@ -136,7 +140,7 @@ impl Supervisor {
         let security = ClusterSecrets::open(data.folder(), &options).map_err(ClusterStartError::Security)?;
         let token_key = security.as_ref().and_then(ClusterSecrets::token_key);
         config.clients.tokens.key = config.clients.tokens.key.or_else(|| token_key.cloned());
-        config.clients.jwt_validator = jwks::load_initial_keys(&config)?;
+        let jwt_validator = jwks::load_initial_keys(&config)?;
         config.clients.random_key = login::random_key();
         let authority = security.as_ref().map(ClusterSecrets::authority);
         let extra_listeners = ExtraListener::from_options(&options, &manifest.port_order(), authority);
@@ -158,6 +162,7 @@ impl Supervisor {
         let supervisor = Arc::new(Supervisor {
             host,
             config,
+            jwt_validator,
             commands: Mutex::default(),
             slots: Mutex::default(),
             client_processes: Mutex::default(),
@@ -375,6 +380,7 @@ impl Supervisor {
             is_dedicated_controller: manifest.controllers().iter().any(|controller| controller.id == member.id),
             rack: member.rack.clone(),
             initial_voters: manifest.initial_voters().clone(),
+            jwt_validator: self.jwt_validator.clone(),
             cluster: self.config.clone(),
         }
     }

@@ -9,7 +9,7 @@
 //! Not here: the display of messages (`observer::messages`), and the time when a client sent a request, which is
 //! unknown.
 
-use kafkarium_engine::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_faults::estimated_size;
 use kafkarium_observer::messages::{
     CapturedMessageBody, CapturedMessageHeader, InFlightMessageKey, MessageCaptureRing, RpcDirection,

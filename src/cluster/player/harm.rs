@@ -5,9 +5,9 @@
 //! Not here: the checks in an incident's file, and the order of all checks (`incident`).
 
 use super::host::LessonHost;
-use kafkarium_command::values::format_counted_noun;
+use kafkarium_base::config::TopicConfig;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::{BackgroundConsumerSpec, ProduceRecordsCommandArgs};
-use kafkarium_engine::config::TopicConfig;
 use kafkarium_view::incident_model::StandardCheck;
 use kafkarium_view::inventory::ClusterInventory;
 use kafkarium_view::lesson_model::{Incident, LessonScriptAction};

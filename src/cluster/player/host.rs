@@ -3,10 +3,10 @@
 //!
 //! Not here: the sequence of a lesson (`play`).
 
+use kafkarium_base::static_config::set_static_config;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PredicateResult};
 use kafkarium_command::racks::Racks;
 use kafkarium_command::{BrokerCommand, ClusterPredicate, Command, Reply};
-use kafkarium_engine::controller::static_config::set_static_config;
 use kafkarium_engine::controller::timeouts::align_timeouts;
 use kafkarium_sim::run::SimRun;
 use kafkarium_sim::run::plan_file::FaultPlanFile;

@@ -7,7 +7,7 @@
 
 use super::harm::RecordHarm;
 use super::incident::{IncidentPlayer, UnmetRepairRequirement};
-use kafkarium_command::values::format_counted_noun;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_view::incident_model::{EvidenceKind, EvidenceSubject};
 use kafkarium_view::lesson_model::{
     LessonFocus, LessonScriptAction, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion, ShownLessonPart,

@@ -112,8 +112,8 @@ impl RunLinkReplay {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kafkarium_base::time::Instant;
     use kafkarium_command::{Reply, parse_line};
-    use kafkarium_engine::time::Instant;
     use std::time::Duration;
 
     fn open(text: &str) -> InteractiveSim {

@@ -7,8 +7,8 @@
 
 use super::incident::{IncidentBaseline, IncidentPlayer, refusal_in_incident};
 use super::incident_progress::{IncidentProgress, IncidentRole};
+use kafkarium_base::time::Instant;
 use kafkarium_command::Command;
-use kafkarium_engine::time::Instant;
 use kafkarium_sim::interactive::SimLessonDriver;
 use kafkarium_sim::run::timeline::SimTimeline;
 use kafkarium_view::{IncidentPhase, LessonReaderAction, LessonState, LessonView};

@@ -6,8 +6,8 @@
 //! Not here: how much virtual time passes, and the view (`interactive`).
 
 use crate::interactive::InteractiveSim;
+use kafkarium_base::panics::catch_expected;
 use kafkarium_command::{Command, CommandDoc, LineCompletion, ProduceFormInput, Reply, command_docs};
-use kafkarium_engine::panics::catch_expected;
 use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{

@@ -4,7 +4,7 @@ use super::{AclOperations, AclResource, AclResourceFilter, parse_principal, reso
 use crate::display::{CommandLine, quote_word};
 use crate::values::KeyValueArg;
 use clap::{Args, Subcommand};
-use kafkarium_engine::access::acl::{Operation, ResourceType, WILDCARD};
+use kafkarium_base::acl::{Operation, ResourceType, WILDCARD};
 use std::fmt;
 
 /// Verbs about ACLs.

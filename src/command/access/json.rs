@@ -1,6 +1,6 @@
 //! ACLs, SCRAM users and quotas as JSON, one object for each.
 
-use kafkarium_engine::access::acl::Acl;
+use kafkarium_base::acl::Acl;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

@@ -11,7 +11,7 @@ pub(super) use help::COMMAND_HELP;
 pub use json::{AclJson, QuotaJson, ScramCredentialJson};
 
 use super::display::quote_word as quoted;
-use kafkarium_engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use kafkarium_base::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use std::fmt;
 use std::str::FromStr;
 

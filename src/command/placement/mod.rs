@@ -10,11 +10,11 @@ mod plan;
 #[cfg(test)]
 mod tests;
 
-pub use plan::{PartitionMove, ReassignmentPlan, format_bytes, format_kafka_reassign_flags};
+pub use plan::{PartitionMove, ReassignmentPlan, format_kafka_reassign_flags};
 
-use crate::values::format_counted_noun;
 use crate::{BrokerSelector, Command, PartitionArg, ReassignCommand, ReassignOptions, TopicCommand};
 use balance::ReplicaBalancer;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,9 +4,10 @@
 //! Not here: the plan itself (`placement`), and its execution (`admin::reassignment`).
 
 use super::{ClusterReplicaPlacement, CurrentPartitionPlacement};
-use crate::values::{format_counted_noun, join_ids};
+use crate::values::join_ids;
 use crate::{PartitionArg, ReassignOptions};
-use kafkarium_engine::time::format_duration;
+use kafkarium_base::format::format_bytes;
+use kafkarium_base::format::{format_counted_noun, format_duration};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -48,11 +49,6 @@ pub struct ReassignmentPlan {
     pub batch_size: usize,
     /// What prevents copying, a sentence each.
     pub obstacles: Vec<String>,
-}
-
-/// `1.2 GB`.
-pub fn format_bytes(bytes: u64) -> String {
-    bytesize::ByteSize::b(bytes).display().si().to_string()
 }
 
 /// `orders-0, orders-1`, `orders-0, orders-1, orders-2 and 4 more`.

@@ -9,7 +9,7 @@ mod syntax;
 
 use super::values::{PartitionArg, join_ids};
 use crate::{Acks, BrokerSelector};
-use kafkarium_engine::config::TopicConfig;
+use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::BrokerId;
 use std::fmt;

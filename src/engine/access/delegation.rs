@@ -9,12 +9,11 @@
 use crate::access::scram::{ScramCredential, constant_time_eq};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use kafkarium_base::secret_keys::DelegationSecretKey;
 use kafkarium_protocol::sasl::{ITERATIONS_MIN, ScramHash};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt;
 use std::num::NonZeroU32;
-use std::sync::Arc;
 
 /// The only type of principals that own and renew tokens (`KafkaPrincipal.USER_TYPE`).
 pub(crate) const USER_TYPE: &str = "User";
@@ -66,70 +65,22 @@ pub(crate) fn split_principal(principal: &str) -> (&str, &str) {
 /// All tokens, by id.
 pub type DelegationTokens = BTreeMap<String, DelegationToken>;
 
-/// `delegation.token.*`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct DelegationTokenConfig {
-    /// `delegation.token.secret.key`; `None`: delegation tokens are disabled. Not in recordings.
-    #[serde(skip)]
-    pub key: Option<DelegationSecretKey>,
-    /// `delegation.token.max.lifetime.ms`.
-    pub max_lifetime_ms: u64,
-    /// `delegation.token.expiry.time.ms`.
-    pub expiry_time_ms: u64,
-    /// `delegation.token.expiry.check.interval.ms`.
-    pub expiry_check_interval_ms: u64,
+/// The credential for a login with a token: the password is the HMAC in base 64.
+pub(crate) fn token_credential(key: &DelegationSecretKey, id: &str, hash: ScramHash) -> ScramCredential {
+    let rounds = NonZeroU32::new(ITERATIONS_MIN).expect("more than none");
+    let salt = key.token_salt(id);
+    let salt = &salt.as_ref()[..SALT_BYTES];
+    let salted = hash.salted_password(&BASE64_STANDARD.encode(key.token_hmac(id)), salt, rounds);
+    ScramCredential::from_salted_password(hash, &salted, salt, ITERATIONS_MIN)
 }
 
-impl Default for DelegationTokenConfig {
-    fn default() -> DelegationTokenConfig {
-        DelegationTokenConfig {
-            key: None,
-            max_lifetime_ms: 604_800_000,
-            expiry_time_ms: 86_400_000,
-            expiry_check_interval_ms: 3_600_000,
-        }
-    }
-}
-
-/// `delegation.token.secret.key`.
-#[derive(Clone, PartialEq, Eq)]
-pub struct DelegationSecretKey(Arc<[u8]>);
-
-impl fmt::Debug for DelegationSecretKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("TokenKey(..)")
-    }
-}
-
-impl DelegationSecretKey {
-    /// The key from a setting; `None` if it is empty, which disables tokens.
-    pub fn new(text: &str) -> Option<DelegationSecretKey> {
-        (!text.is_empty()).then(|| DelegationSecretKey(text.as_bytes().into()))
-    }
-
-    /// A token's HMAC, which its bearer has to know (`DelegationTokenManager.createHmac`).
-    pub(crate) fn token_hmac(&self, id: &str) -> Vec<u8> {
-        ScramHash::Sha512.hmac(&self.0, id.as_bytes()).as_ref().to_vec()
-    }
-
-    /// The credential for a login with a token: the password is the HMAC in base 64.
-    pub(crate) fn scram_credential(&self, id: &str, hash: ScramHash) -> ScramCredential {
-        let rounds = NonZeroU32::new(ITERATIONS_MIN).expect("more than none");
-        let salt = ScramHash::Sha256.hmac(&self.0, format!("salt of {id}").as_bytes());
-        let salt = &salt.as_ref()[..SALT_BYTES];
-        let salted = hash.salted_password(&BASE64_STANDARD.encode(self.token_hmac(id)), salt, rounds);
-        ScramCredential::from_salted_password(hash, &salted, salt, ITERATIONS_MIN)
-    }
-
-    /// The token with an HMAC.
-    pub(crate) fn find_token_by_hmac<'a>(
-        &self,
-        tokens: &'a DelegationTokens,
-        hmac: &[u8],
-    ) -> Option<&'a DelegationToken> {
-        tokens.values().find(|token| constant_time_eq(&self.token_hmac(&token.id), hmac))
-    }
+/// The token with an HMAC.
+pub(crate) fn find_token_by_hmac<'a>(
+    key: &DelegationSecretKey,
+    tokens: &'a DelegationTokens,
+    hmac: &[u8],
+) -> Option<&'a DelegationToken> {
+    tokens.values().find(|token| constant_time_eq(&key.token_hmac(&token.id), hmac))
 }
 
 #[cfg(test)]
@@ -143,11 +94,11 @@ mod tests {
         let hmac = key.token_hmac("id");
         assert_eq!((hmac.len(), format!("{key:?}").contains("secret")), (64, false));
         for hash in [ScramHash::Sha256, ScramHash::Sha512] {
-            let credential = key.scram_credential("id", hash);
+            let credential = token_credential(&key, "id", hash);
             assert!(
                 credential.matches_password(hash, &BASE64_STANDARD.encode(&hmac)) && credential.has_min_iterations()
             );
-            assert!(!key.scram_credential("other", hash).matches_password(hash, &BASE64_STANDARD.encode(&hmac)));
+            assert!(!token_credential(&key, "other", hash).matches_password(hash, &BASE64_STANDARD.encode(&hmac)));
         }
         assert_eq!(DelegationSecretKey::new(""), None);
     }

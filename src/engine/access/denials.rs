@@ -1,10 +1,10 @@
 //! Reports refused clients with the principal and the missing right. A client that repeats its request is reported once
 //! in a while.
 
-use crate::access::acl::{Operation, ResourceType};
 use crate::access::login::ClientPrincipalAndHost;
 use crate::observe::EventKind;
-use crate::time::Instant;
+use kafkarium_base::acl::{Operation, ResourceType};
+use kafkarium_base::time::Instant;
 use std::collections::BTreeMap;
 
 /// The minimum time between two reports of the same denial, in milliseconds.

@@ -1,8 +1,8 @@
 //! Matches ACLs with the filter of a request (`AclBindingFilter`).
 
-use crate::access::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use kafka_protocol::messages::DescribeAclsRequest;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
+use kafkarium_base::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 
 /// The code for "any" in a filter.
 const ANY: i8 = 1;

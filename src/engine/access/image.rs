@@ -1,10 +1,10 @@
 //! The metadata about access: ACLs, credentials of users, and delegation tokens. In a cluster without access control it
 //! is empty, and not part of snapshots.
 
-use crate::access::acl::AclIndex;
 use crate::access::delegation::DelegationTokens;
 use crate::access::scram::ScramUsers;
 use crate::controller::record::MetadataRecord;
+use kafkarium_base::acl::AclIndex;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 

@@ -13,16 +13,17 @@
 //!
 //! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them as SaslAuthenticate.
 
-use crate::access::acl::AclPrincipalAndHost;
 use crate::access::failure::{LoginError, RejectedClientLogin};
 use crate::access::sasl_exchange::{self, SaslServerState, SaslStepResult, SaslVerificationSources};
-use crate::access::{ListenerAuth, LoginCredentialKind, SecuredConnectionInfo, oauthbearer, principal_mapping};
+use crate::access::{ListenerAuth, LoginCredentialKind, SecuredConnectionInfo, oauthbearer};
 use crate::observe::EventKind;
-use crate::time::Instant;
 use bytes::Bytes;
 use core::net::IpAddr;
 use kafka_protocol::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::acl::AclPrincipalAndHost;
+use kafkarium_base::principal_mapping;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::sasl::SaslMechanism;

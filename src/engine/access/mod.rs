@@ -19,7 +19,6 @@
 //!
 //! Not here: TLS, sockets and files. The host ends TLS and reads the certificate's name.
 
-pub mod acl;
 pub mod delegation;
 pub(crate) mod denials;
 pub mod failure;
@@ -28,22 +27,20 @@ pub(crate) mod image;
 pub mod jwt;
 pub(crate) mod login;
 mod oauthbearer;
-pub(crate) mod principal_mapping;
-pub mod random;
 pub(crate) mod rules;
 mod sasl_exchange;
 pub mod scram;
 
-use crate::access::acl::{Operation, ResourceType};
 use crate::access::denials::{AclDenial, DenialEventLimiter};
 use crate::access::login::{AuthContext, AuthSession, ClientPrincipalAndHost, SaslRequestDecision};
 use crate::access::rules::{Authorizer, AuthzResult};
 use crate::access::sasl_exchange::SaslVerificationSources;
 use crate::api::RequestContext;
-use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
 use crate::io::{Ctx, Effect, RequestToken};
 pub use crate::io::{ListenerAuth, SecuredConnectionInfo};
+use kafkarium_base::acl::{Operation, ResourceType};
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::ConnectionId;
@@ -118,6 +115,7 @@ impl BrokerAccessControl {
         cx: &mut Ctx,
         image: &MetadataImage,
         config: &ClusterConfig,
+        jwt_validator: Option<&jwt::JwtValidator>,
         mut caller: RequestContext,
         mut request: Request,
     ) -> Option<(RequestContext, Request)> {
@@ -134,7 +132,6 @@ impl BrokerAccessControl {
                 let now = cx.now;
                 let wall_ms = cx.wall.0;
                 let tokens = config.clients.tokens.key.as_ref().map(|key| (&image.access.tokens, key));
-                let jwt_validator = config.clients.jwt_validator.as_deref();
                 let credentials = SaslVerificationSources { users: &image.access.users, tokens, jwt_validator };
                 let max_reauth_ms = config.access.connections_max_reauth_ms;
                 let random_nonce = &mut || config.clients.random_key.generate_nonce(cx.rng);

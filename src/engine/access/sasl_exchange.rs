@@ -9,13 +9,14 @@
 //!
 //! Invariant: the message for a refused client does not reveal whether the user exists.
 
-use crate::access::delegation::{DelegationSecretKey, DelegationTokens};
+use crate::access::delegation::{DelegationTokens, token_credential};
 use crate::access::failure::{LoginError, RejectedClientLogin};
 use crate::access::jwt::{JwtValidator, OauthIdentity};
 use crate::access::scram::{ScramCredential, ScramUsers};
 use crate::access::{LoginCredentialKind, oauthbearer};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use kafkarium_base::secret_keys::DelegationSecretKey;
 use kafkarium_protocol::sasl::{SaslMechanism, ScramHash, scram_field};
 
 /// The credentials that a login is checked with.
@@ -161,7 +162,7 @@ impl SaslVerificationSources<'_> {
     ) -> Option<(String, ScramCredential, Option<i64>)> {
         let (tokens, key) = self.tokens?;
         let token = tokens.get(id).filter(|token| !token.is_expired(now_ms))?;
-        Some((token.owner_name().to_owned(), key.scram_credential(id, hash), Some(token.expires_ms)))
+        Some((token.owner_name().to_owned(), token_credential(key, id, hash), Some(token.expires_ms)))
     }
 }
 

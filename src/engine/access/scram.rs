@@ -15,19 +15,6 @@ use std::num::NonZeroU32;
 /// The maximum number of iterations of a credential (`ScramControlManager.MAX_ITERATIONS`).
 pub const ITERATIONS_MAX: u32 = 16_384;
 
-/// Kafka's codes for the mechanisms with stored credentials (`ScramMechanism`).
-const CODES: [(i8, SaslMechanism); 2] = [(1, SaslMechanism::ScramSha256), (2, SaslMechanism::ScramSha512)];
-
-/// The mechanism with a code.
-pub fn mechanism_from_code(code: i8) -> Option<SaslMechanism> {
-    CODES.iter().find(|(known, _)| *known == code).map(|(_, mechanism)| *mechanism)
-}
-
-/// The code of a mechanism; `None` if it has no stored credentials.
-pub fn mechanism_code(mechanism: SaslMechanism) -> Option<i8> {
-    CODES.iter().find(|(_, known)| *known == mechanism).map(|(code, _)| *code)
-}
-
 /// Users that can log in, each with its credentials.
 pub type ScramUsers = BTreeMap<String, BTreeMap<SaslMechanism, ScramCredential>>;
 

@@ -7,7 +7,6 @@ use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
-use crate::mutant::Mutant;
 use crate::txn::metadata::{EPOCH_BUMP_VERSION, TopicPartition};
 use crate::txn::responses::txn_error_for_version;
 use crate::txn::{AddPartitionsRequestOrigin, AddPartitionsResult, TransactionCoordinators, TxnWriteFollowUp};
@@ -18,6 +17,7 @@ use kafka_protocol::messages::{
     add_partitions_to_txn_response as wire,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;

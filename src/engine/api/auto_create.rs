@@ -5,16 +5,16 @@
 
 use crate::active_controller::ControllerRequestOrigin;
 use crate::broker::Broker;
-use crate::config::ClusterConfig;
 use crate::group::OFFSETS_TOPIC;
 use crate::io::Ctx;
 use crate::rpc::RpcPurpose;
 use crate::share::SHARE_TOPIC;
-use crate::time::Instant;
 use crate::txn::TRANSACTIONS_TOPIC;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{AdminRequest, RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;

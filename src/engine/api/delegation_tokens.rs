@@ -9,8 +9,7 @@
 //! Kafka returns that the request is not allowed there.
 
 use crate::access::LoginCredentialKind;
-use crate::access::acl::{Operation, ResourceType};
-use crate::access::delegation::{DelegationSecretKey, DelegationToken, split_principal};
+use crate::access::delegation::{DelegationToken, split_principal};
 use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
 use crate::api::{BrokerMetadataContext, BrokerWideRequestHandler, RequestContext};
@@ -22,6 +21,8 @@ use kafka_protocol::messages::describe_delegation_token_response::{
 };
 use kafka_protocol::messages::{DescribeDelegationTokenRequest, DescribeDelegationTokenResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::acl::{Operation, ResourceType};
+use kafkarium_base::secret_keys::DelegationSecretKey;
 use kafkarium_protocol::error::ErrorCode;
 
 /// The first version whose response has a token's requester.

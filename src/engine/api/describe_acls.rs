@@ -1,11 +1,11 @@
 //! DescribeAcls (key 29, versions 1 to 3).
 
-use crate::access::acl::Acl;
 use crate::access::filter::AclBindingFilter;
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use kafka_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::acl::Acl;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 

@@ -5,7 +5,6 @@
 //! their list is empty.
 
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
-use crate::config::ClusterConfig;
 use crate::controller::config_entries::{self, ConfigEntry};
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
@@ -15,6 +14,7 @@ use kafka_protocol::messages::describe_configs_response::{
 };
 use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;

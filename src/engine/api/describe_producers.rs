@@ -60,7 +60,7 @@ fn active_producers(
     id: PartitionId,
 ) -> Result<Vec<ProducerState>, ErrorCode> {
     let replica = replicas.find_serving_replica(env, id, -1, RequiredReplicaRole::AnyReplica)?;
-    let describe = |producer: crate::log::DescribedProducerState| {
+    let describe = |producer: kafkarium_base::log_summary::DescribedProducerState| {
         ProducerState::default()
             .with_producer_id(ProducerId(producer.producer_id))
             .with_producer_epoch(i32::from(producer.producer_epoch))

@@ -1,7 +1,7 @@
 //! DescribeUserScramCredentials (key 50, version 0, KIP-554): the users with a SCRAM password, and the number of
 //! iterations.
 
-use crate::access::scram::{ScramCredential, mechanism_code};
+use crate::access::scram::ScramCredential;
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use kafka_protocol::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResult,
@@ -11,6 +11,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::sasl::SaslMechanism;
+use kafkarium_protocol::sasl::mechanism_code;
 use std::collections::BTreeMap;
 
 const DUPLICATE_USER_MESSAGE: &str = "Cannot describe SCRAM credentials for the same user twice in a single request";

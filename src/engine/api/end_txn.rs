@@ -4,11 +4,11 @@
 use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
-use crate::mutant::Mutant;
 use crate::txn::metadata::{EPOCH_BUMP_VERSION, EndTxnOutcome, EndTxnParams};
 use crate::txn::responses::end_txn_response;
 use crate::txn::{TransactionCoordinators, TxnWriteFollowUp};
 use kafka_protocol::messages::EndTxnRequest;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
 
 /// The first version whose clients use transaction version 2.

@@ -12,13 +12,13 @@ use crate::api::list_offsets::is_valid_isolation_level;
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
-use crate::mutant::Mutant;
 use crate::replica::partition::Replica;
 use crate::replica::session::{
     CachedFetchPartition, FetchContext, FetchParams, FetchPartitionSet, ParkedClientFetch, PartitionChangeSubscriber,
 };
 use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint, resolve_topic_id};
 use kafka_protocol::messages::FetchRequest;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::{

@@ -1,7 +1,7 @@
 //! The admin requests that wait for the active controller, with their retries and timeouts. `forward.rs` sends them.
 
-use crate::io::{RequestToken, Wake};
-use crate::time::Instant;
+use crate::io::RequestToken;
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::peer::ForwardRequest;
 use std::collections::{BTreeMap, BTreeSet};
 

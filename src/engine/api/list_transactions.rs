@@ -4,13 +4,13 @@
 use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
-use crate::pattern;
 use crate::txn::TransactionCoordinators;
 use crate::txn::metadata::{TransactionMetadata, TransactionStatus};
 use crate::txn::shard::TxnCoordinatorShard;
 use kafka_protocol::messages::list_transactions_response::TransactionState;
 use kafka_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse, ProducerId, TransactionalId};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::pattern;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 

@@ -13,7 +13,6 @@ use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::{Ctx, Effect};
 use crate::log::InvalidRecordError;
-use crate::mutant::Mutant;
 use crate::replica::append::{ProduceAppendError, ProduceAppendResult, ProduceRequestFields};
 use crate::replica::purgatory::{
     DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, set_partition_error,
@@ -26,6 +25,7 @@ use kafka_protocol::messages::produce_response::{
 };
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 

@@ -2,8 +2,8 @@
 
 use crate::controller::brokers::BrokerHeartbeatSessions;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
-use crate::prng::Prng;
 use crate::quota::mutations::PartitionMutationBudget;
+use kafkarium_base::prng::Prng;
 
 /// What the controller uses to decide a client's request.
 pub(crate) struct ControllerAdminDecisionContext<'a, 'i> {

@@ -4,15 +4,15 @@
 //! Invariant: a secret has no value in any response (`ConfigHelper.createBrokerConfigEntry`).
 
 use crate::api::describe_log_dirs::log_dir_path;
-use crate::config::ClusterConfig;
-use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode};
-use crate::controller::config_ignored::IGNORED_CONFIGS;
-use crate::controller::config_table::{self, BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS};
 use crate::controller::configs::{ConfigLayerValue, ConfigSource, resolve_layers};
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
-use crate::controller::secrets;
 use crate::telemetry::subscriptions;
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode};
+use kafkarium_base::config_ignored::IGNORED_CONFIGS;
+use kafkarium_base::config_table::{self, BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS};
+use kafkarium_base::secrets;
 use kafkarium_protocol::ids::{BrokerId, LogDirNumber};
 use std::collections::BTreeMap;
 

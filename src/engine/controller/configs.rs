@@ -6,12 +6,12 @@
 //!
 //! Not here: which changes are allowed (`alter_configs`), and responses (`config_entries`).
 
-use crate::config::{ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig};
-use crate::controller::config_def::{BrokerConfigFallback, ConfigDef, ConfigScope};
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
 use crate::controller::timeouts::{KAFKA_GROUP_SESSION_MS, timeout_for_interval};
-use crate::controller::{config_table, static_config};
+use kafkarium_base::config::{ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig};
+use kafkarium_base::config_def::{BrokerConfigFallback, ConfigDef, ConfigScope};
+use kafkarium_base::{config_table, static_config};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
@@ -429,7 +429,7 @@ pub(super) fn is_true(value: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Timing;
+    use kafkarium_base::config::Timing;
 
     fn set(image: &mut MetadataImage, resource: ConfigResource, name: &str, value: &str) {
         image.configs.entry(resource).or_default().insert(name.to_owned(), value.to_owned());

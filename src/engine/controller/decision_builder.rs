@@ -4,12 +4,12 @@
 //!
 //! It does not copy the whole image, because a copy of 10,000 partitions for each heartbeat would be too slow.
 
-use crate::config::ClusterConfig;
 use crate::controller::image::{ELIGIBLE_LEADER_REPLICAS, MetadataImage};
 use crate::controller::partition_change::{PartitionChangeBuilder, PartitionChangeResult, PartitionElectionRules};
 use crate::controller::record::{MetadataRecord, PartitionState};
 use crate::controller::{ControllerDecision, ControllerDecisionResponse, configs};
 use crate::observe::{EventKind, PartitionElectionReason};
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -148,7 +148,7 @@ impl<'a> ControllerDecisionBuilder<'a> {
             min_insync_replicas: configs::min_insync_replicas(self.image, self.config, topic),
             unclean_election: configs::allows_unclean_election(self.image, self.config, topic),
             has_elr: self.image.feature_level(ELIGIBLE_LEADER_REPLICAS) >= 1,
-            mutant: self.config.mutant,
+            mutant: self.config.mutant(),
         }
     }
 

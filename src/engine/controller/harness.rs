@@ -1,7 +1,6 @@
 //! A controller for tests: its records are applied at once, as if a quorum of one broker had committed them.
 
 use crate::api::ControllerAdminRequestHandler;
-use crate::config::{ClusterConfig, Timing};
 use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
@@ -9,11 +8,12 @@ use crate::controller::record::{MetadataRecord, PartitionState, decode, encode};
 use crate::controller::{
     BrokerToControllerRequest, Controller, ControllerDecision, ControllerDecisionContext, ControllerDecisionResponse,
 };
-use crate::prng::Prng;
-use crate::time::Instant;
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::config::{ClusterConfig, Timing};
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;

@@ -14,8 +14,8 @@
 use crate::controller::decision_builder::{BulkPartitionChangeCause, ControllerDecisionBuilder, LeaderAndIsrSweep};
 use crate::controller::partition_change::{LeaderElectionType, PartitionElectionRules};
 use crate::controller::record::{MetadataRecord, PartitionState};
-use crate::mutant::Mutant;
 use crate::observe::{EventKind, FailoverDifference};
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 impl LeaderAndIsrSweep {

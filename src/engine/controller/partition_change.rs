@@ -10,8 +10,8 @@
 
 use crate::controller::damaged::{leader_after_total_loss, leader_of_last_resort};
 use crate::controller::record::{DamagedReplica, PartitionState};
-use crate::mutant::Mutant;
 use crate::observe::PartitionElectionReason;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::ids::BrokerId;
 
 /// How a leader may be chosen.

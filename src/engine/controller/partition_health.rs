@@ -4,7 +4,7 @@
 //! Invariant: the condition depends only on the controller's decision and on which brokers answer.
 //!
 //! Not here: which brokers answer (the observer knows), the lag of groups
-//! ([`lag`](crate::group::offsets::lag)), and applications (`observer/pipelines`).
+//! ([`lag`](kafkarium_base::groups::lag)), and applications (`observer/pipelines`).
 
 use crate::controller::record::PartitionState;
 use kafkarium_protocol::ids::BrokerId;

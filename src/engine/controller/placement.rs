@@ -9,7 +9,7 @@
 //! (`BrokerHeartbeatManager.touch`). Load and disk usage are not considered, as in Kafka.
 
 use crate::controller::image::{BrokerImage, MetadataImage};
-use crate::prng::Prng;
+use kafkarium_base::prng::Prng;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 

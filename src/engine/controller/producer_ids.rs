@@ -3,7 +3,7 @@
 use crate::controller::brokers::check_broker_epoch;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
-use crate::mutant::Mutant;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
 

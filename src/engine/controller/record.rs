@@ -2,11 +2,11 @@
 //! applies them (Kafka's `metadata/src/main/resources/common/metadata`). They are JSON values in ordinary record
 //! batches, so that people can read the log. A new field needs a default.
 
-use crate::access::acl::Acl;
 use crate::access::delegation::DelegationToken;
 use crate::access::scram::ScramCredential;
 use crate::quota::limit::{QuotaEntity, QuotaLimit, QuotaType};
 use bytes::Bytes;
+use kafkarium_base::acl::Acl;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, TopicId};
 use kafkarium_protocol::sasl::SaslMechanism;
 use serde::{Deserialize, Serialize};
@@ -248,7 +248,7 @@ impl PartitionState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::access::acl::{Operation, PatternType, Permission, ResourceType};
+    use kafkarium_base::acl::{Operation, PatternType, Permission, ResourceType};
     use kafkarium_protocol::sasl::ScramHash;
     use uuid::Uuid;
 

@@ -3,8 +3,8 @@
 //!
 //! Invariant: a value that the user has set never changes.
 
-use crate::config::{ClusterConfig, Timing};
-use crate::controller::static_config::{StaticConfigError, get_number, set_number};
+use kafkarium_base::config::{ClusterConfig, Timing};
+use kafkarium_base::static_config::{StaticConfigError, get_number, set_number};
 
 /// A timeout follows an interval that fits into it less often than this.
 const INTERVALS_MIN: u64 = 3;
@@ -80,7 +80,7 @@ pub fn align_timeouts(config: &mut ClusterConfig, is_set: impl Fn(&str) -> bool)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::static_config::set_static_config;
+    use kafkarium_base::static_config::set_static_config;
 
     fn aligned(timing: Timing, settings: &[(&str, u64)]) -> Result<ClusterConfig, StaticConfigError> {
         let mut config = ClusterConfig::for_timing(timing, "", 3);

@@ -2,10 +2,11 @@
 
 use crate::broker::Broker;
 use crate::group::GroupCoordinators;
-use crate::io::{Ctx, Wake};
+use crate::io::Ctx;
 use crate::producer_ids::ProducerIdManager;
 use crate::replica::{ReplicaManager, ReplicaManagerContext};
 use crate::txn::TransactionCoordinators;
+use kafkarium_base::time::Wake;
 
 /// What a coordinator can use in one step.
 pub struct CoordinatorContext<'a> {

@@ -4,7 +4,8 @@ use crate::controller::image::MetadataImage;
 use crate::coordinator::{
     CoordinatorContext, CoordinatorPartition, CoordinatorShard, TimerQueue, coordinator_of, partition, partition_of,
 };
-use crate::io::{Ctx, Wake};
+use crate::io::Ctx;
+use kafkarium_base::time::Wake;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};

@@ -20,7 +20,7 @@ pub(crate) use timers::TimerQueue;
 
 use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
-use crate::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};

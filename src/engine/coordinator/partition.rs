@@ -6,8 +6,8 @@
 
 use crate::coordinator::{CoordinatorContext, CoordinatorShard};
 use crate::io::Ctx;
-use crate::mutant::Mutant;
-use crate::time::Instant;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;

@@ -1,6 +1,6 @@
 //! A set of timers with fast access to the next one.
 
-use crate::time::Instant;
+use kafkarium_base::time::Instant;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// At most one timer for each key, ordered by deadline.

@@ -12,9 +12,9 @@
 use crate::group::member::{ClassicGroupMember, JoinGroupParams};
 use crate::group::outcome::ClassicGroupEnv;
 use crate::group::record::{ClassicGroupMemberRecord, ClassicGroupMetadata, GroupRecord};
-use crate::time::Instant;
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
 use serde::{Deserialize, Serialize};

@@ -7,7 +7,7 @@ use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::record::{ClassicGroupMetadata, CommittedOffset, GroupRecord};
 use crate::group::share::image::ShareGroupImage;
 use crate::group::streams::image::StreamsGroupImage;
-use crate::prng::fnv_1a;
+use kafkarium_base::prng::fnv_1a;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

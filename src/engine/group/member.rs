@@ -1,8 +1,8 @@
 //! A member of a classic group, and the request with which it joins.
 
 use crate::io::RequestToken;
-use crate::time::Instant;
 use bytes::Bytes;
+use kafkarium_base::time::Instant;
 use std::sync::Arc;
 
 /// A request that waits for its group, with its version.

@@ -30,12 +30,6 @@ pub struct CommittingMember {
     pub version: i16,
 }
 
-/// A group's lag in a partition, in records: from its committed offset to the high watermark. 0 if the log was
-/// truncated below the committed offset.
-pub fn lag(committed: i64, high_watermark: i64) -> u64 {
-    u64::try_from(high_watermark.saturating_sub(committed)).unwrap_or(0)
-}
-
 /// The rules of a classic group. If the group does not exist, only clients without a generation may commit:
 /// administrators, and consumers that assign themselves partitions.
 ///

@@ -1,15 +1,15 @@
 //! The result of a decision: immediate responses, records to append, and the responses that follow when the records are
 //! committed, or fail.
 
-use crate::config::ClusterConfig;
 use crate::coordinator::DeferredResponse;
 use crate::group::record::GroupRecord;
 use crate::io::RequestToken;
 use crate::observe::GroupCoordinatorEvent;
 use crate::share::state_client::ShareStateRequestBatch;
-use crate::time::Instant;
 use crate::txn::markers::TxnMarkerId;
 use bytes::Bytes;
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::codec::Response;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,12 +1,12 @@
 //! The shared state of a broker's group coordinators: DeleteGroups requests for several of them, transaction markers
 //! with their results, and whether the broker was paused.
 
-use crate::config::ClusterConfig;
 use crate::io::{Ctx, RequestToken};
 use crate::share::state_client::ShareStateRequestBatch;
-use crate::time::Instant;
 use crate::txn::markers::TxnMarkerId;
 use kafka_protocol::messages::DeleteGroupsResponse;
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
 

@@ -1,7 +1,6 @@
 //! The state of groups for people: state, members and their partitions, committed offsets, and the latest rebalances
 //! with their causes. The lag is not here, because the partition leaders have the log end offsets.
 
-use crate::config::ClusterConfig;
 use crate::controller::configs::{consumer_group_timeouts, streams_group_settings};
 use crate::controller::image::MetadataImage;
 use crate::group::GroupCoordinators;
@@ -21,18 +20,13 @@ use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
 use crate::group::streams::reconcile::iter_tasks;
 use crate::group::streams::record::{StreamsMember, TasksByRole};
 use crate::share::settings::share_group_config;
-use crate::time::Instant;
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::groups::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// The group type of share groups.
-pub const SHARE_GROUP_TYPE: &str = "share";
-/// The group type of Streams groups.
-pub const STREAMS_GROUP_TYPE: &str = "streams";
-/// The types of groups, as in ListGroups, that are not consumer groups.
-pub const NON_CONSUMER_GROUP_TYPES: [&str; 2] = [SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE];
 
 /// One member of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

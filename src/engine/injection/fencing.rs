@@ -6,10 +6,10 @@
 
 use crate::api::RequestContext;
 use crate::broker::Broker;
-use crate::io::{Ctx, RequestToken, Wake};
+use crate::io::{Ctx, RequestToken};
 use crate::rpc::RpcPurpose;
-use crate::time::Instant;
 use crate::txn::{TRANSACTIONS_TOPIC, coordinator_of};
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;

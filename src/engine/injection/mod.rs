@@ -13,7 +13,6 @@ mod responses;
 #[cfg(test)]
 mod tests;
 
-use crate::access::acl::Operation;
 use crate::access::rules::Authorizer;
 use crate::api::{RequestContext, ToErrorResponse, metadata};
 use crate::broker::Broker;
@@ -22,6 +21,8 @@ use crate::io::Ctx;
 use crate::share::request::InjectedShareErrors;
 use crate::share::session::FINAL_EPOCH;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafkarium_base::acl::Operation;
+use kafkarium_base::injectable::ChosenError;
 use kafkarium_protocol::api::{ApiKey, for_each_admin_api};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -32,42 +33,11 @@ pub(crate) use responses::PendingTopicErrors;
 use std::sync::Arc;
 use uuid::Uuid;
 
-/// The APIs whose errors belong to topics.
-pub const TOPIC_APIS: [ApiKey; 7] = [
-    ApiKey::Produce,
-    ApiKey::Fetch,
-    ApiKey::ListOffsets,
-    ApiKey::Metadata,
-    ApiKey::OffsetCommit,
-    ApiKey::AddPartitionsToTxn,
-    ApiKey::TxnOffsetCommit,
-];
-
-/// The other APIs of producers and consumers that can fail.
-const OTHER_APIS: [ApiKey; 14] = [
-    ApiKey::OffsetFetch,
-    ApiKey::FindCoordinator,
-    ApiKey::JoinGroup,
-    ApiKey::Heartbeat,
-    ApiKey::LeaveGroup,
-    ApiKey::SyncGroup,
-    ApiKey::InitProducerId,
-    ApiKey::AddOffsetsToTxn,
-    ApiKey::EndTxn,
-    ApiKey::ConsumerGroupHeartbeat,
-    ApiKey::ShareGroupHeartbeat,
-    ApiKey::ShareFetch,
-    ApiKey::ShareAcknowledge,
-    ApiKey::StreamsGroupHeartbeat,
-];
-
 /// The first version of Metadata with an error for the request (KIP-1102).
 const METADATA_ERROR_FROM: i16 = 13;
 
 macro_rules! define_admin_errors {
     ($($name:ident, $by:ident, $request:ident;)*) => {
-        const ADMIN_APIS: &[ApiKey] = &[$(ApiKey::$name,)*];
-
         fn admin_error_response(request: &Request, version: i16, error: ErrorCode) -> Option<Response> {
             match request {
                 $(Request::$name(request) => Some(request.error_response(version, error)),)*
@@ -78,17 +48,18 @@ macro_rules! define_admin_errors {
 }
 for_each_admin_api!(define_admin_errors);
 
-/// The APIs that can get an injected error: those of producers and consumers, and those of the controller.
-pub fn injectable_apis() -> impl Iterator<Item = ApiKey> {
-    TOPIC_APIS.into_iter().chain(OTHER_APIS).chain(ADMIN_APIS.iter().copied())
-}
-
 /// An error for one request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InjectedError {
     pub error: ErrorCode,
     /// Only this topic of the request fails; `None`: all.
     pub topic: Option<String>,
+}
+
+impl From<&ChosenError> for InjectedError {
+    fn from(chosen: &ChosenError) -> InjectedError {
+        InjectedError { error: chosen.error, topic: chosen.topic.clone() }
+    }
 }
 
 /// The name of a topic that a request gives by name, by id, or by an id in place of the name.

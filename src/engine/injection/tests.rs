@@ -7,6 +7,7 @@ use crate::group::tests::Cluster;
 use crate::io::Input;
 use crate::test_cluster::TOPIC;
 use kafka_protocol::messages as m;
+use kafkarium_base::injectable::injectable_apis;
 use kafkarium_protocol::fetch::ClientFetchResponse;
 use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::records::BatchBuilder;

@@ -26,6 +26,6 @@ mod testing;
 pub use append::{AppendError, InvalidRecordError, LogAppendInfo};
 pub use cleaner::{CleanerStats, CleaningPass, CleaningPriority, CleaningStepResult};
 pub use partition_log::PartitionLog;
-pub use producer_state::{DescribedProducerState, is_commit_marker};
+pub use producer_state::is_commit_marker;
 pub use read::TimestampAndOffset;
 pub use transactions::AbortedTransaction;

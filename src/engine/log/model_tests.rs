@@ -1,8 +1,8 @@
 //! Compares a log with a model that stores only the batches, and reads all of them for every query.
 
-use crate::config::TopicConfig;
 use crate::log::testing::{TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
 use crate::testing::proptest_config;
+use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::EpochEnd;
 use proptest::prelude::*;

@@ -8,12 +8,11 @@
 //! Not here: whether a producer may write (`txn/`), and the records in batches, except those of markers.
 
 use crate::log::transactions::{AbortedTransaction, TransactionIndex, put_count, read_count};
-use crate::observe::ProducerStateDetail;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafkarium_base::log_summary::{DescribedProducerState, ProducerStateDetail};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The number of remembered batches per producer (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`), which is the maximum in
@@ -79,28 +78,6 @@ impl ProducerStateEntry {
     fn is_next_sequence(&self, sequence: i32) -> bool {
         let last = self.last_sequence();
         i64::from(sequence) == i64::from(last) + 1 || (sequence == 0 && last == i32::MAX)
-    }
-}
-
-/// A producer in the response to DescribeProducers (KIP-664).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DescribedProducerState {
-    pub producer_id: i64,
-    pub producer_epoch: i16,
-    /// The sequence number of its last record, or −1.
-    pub last_sequence: i32,
-    /// The timestamp of its last batch, in milliseconds.
-    pub last_timestamp: i64,
-    /// The epoch of the coordinator that wrote its last marker, or −1.
-    pub coordinator_epoch: i32,
-    /// The first offset of its open transaction, or −1.
-    pub transaction_start_offset: i64,
-}
-
-impl DescribedProducerState {
-    /// The first offset of its open transaction, if it has one.
-    pub fn transaction_start_offset(&self) -> Option<i64> {
-        (self.transaction_start_offset >= 0).then_some(self.transaction_start_offset)
     }
 }
 

@@ -4,9 +4,9 @@
 //! Invariants: there is always at least one segment, and the last one is active. Base offsets rise strictly. The sizes
 //! add up.
 
-use crate::config::TopicConfig;
 use crate::log::transactions::{put_count, read_count};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::batch::BatchHeader;
 use std::collections::BTreeMap;
 

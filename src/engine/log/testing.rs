@@ -1,11 +1,11 @@
 //! A log for the tests of this folder: appends in one line, and restarts after any loss.
 
-use crate::config::TopicConfig;
 use crate::io::{LogReader, StorageOp};
 use crate::log::append::{AppendError, LogAppendInfo};
 use crate::log::partition_log::PartitionLog;
 use crate::observe::TruncationReason;
 use crate::testing::{MemoryStore, StepHarness};
+use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium_protocol::records::BatchBuilder;

@@ -7,13 +7,13 @@
 //! Invariants: a candidate sends requests only when its own vote is synced. A voter votes once in an epoch, for a log
 //! that is not behind its own. Voters that follow an active leader refuse pre-votes.
 
-use crate::io::{Ctx, Wake};
-use crate::mutant::Mutant;
+use crate::io::Ctx;
 use crate::observe::{EventKind, VoteDecision, VoteRejection};
 use crate::quorum::voters::ReplicaKey;
 use crate::quorum::{Quorum, QuorumElectionState, QuorumRoleState, RETRY_BACKOFF_MS, SentQuorumRequest};
 use crate::rpc::RpcTracker;
-use crate::time::Instant;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{PeerRequest, PeerResponse, VoteRequest, VoteResponse};

@@ -7,12 +7,12 @@
 //! After the fetch timeout without a response a voter starts an election, and an observer looks for the leader. The
 //! timeout does not run while the broker waits for its own disk, because a slow disk is no sign of a dead leader.
 
-use crate::io::{Ctx, Wake};
+use crate::io::Ctx;
 use crate::observe::{EventKind, TruncationReason};
 use crate::quorum::{Quorum, QuorumRoleState, RETRY_BACKOFF_MS, SentQuorumRequest, log};
 use crate::rpc::RpcTracker;
-use crate::time::Instant;
 use bytes::BytesMut;
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};

@@ -9,15 +9,15 @@
 //! there are some.
 
 use crate::controller::record::MetadataRecord;
-use crate::io::{Ctx, LogReadError, Wake};
-use crate::mutant::Mutant;
+use crate::io::{Ctx, LogReadError};
 use crate::observe::EventKind;
 use crate::quorum::log::{QuorumFetchOffsetValidation, last_voter_change};
 use crate::quorum::voters::{VoterChangeError, VoterSet, VoterSetHistory};
 use crate::quorum::{Quorum, QuorumConfig, QuorumRoleState, SentQuorumRequest, log};
 use crate::rpc::RpcTracker;
-use crate::time::Instant;
 use bytes::Bytes;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId};
 use kafkarium_protocol::peer::{

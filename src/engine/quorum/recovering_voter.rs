@@ -19,12 +19,12 @@
 
 use crate::data_loss::{self, LostLogRange, StoreDataLoss};
 use crate::io::{Ctx, LogReadError};
-use crate::mutant::Mutant;
 use crate::observe::EventKind;
 use crate::quorum::Quorum;
 use crate::quorum::recovery::UnreadableQuorumData;
 use crate::quorum::request::VoterEpochAndLogEnd;
-use crate::time::Instant;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
 use kafkarium_protocol::peer::VoteRequest;
 use std::collections::BTreeMap;

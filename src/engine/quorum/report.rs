@@ -6,10 +6,10 @@
 //! Not here: the combined view of all reports, and texts for people.
 
 use crate::controller::record::MetadataRecord;
-use crate::io::Wake;
 use crate::observe::{MetadataLogEntry, PendingQuorumRequestKind, QuorumNodeStatus, VoteDecision};
 use crate::quorum::follower::QuorumFetchState;
 use crate::quorum::{Quorum, QuorumRoleState, SentQuorumRequest};
+use kafkarium_base::time::Wake;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -139,7 +139,7 @@ fn summarize_request(sent: SentQuorumRequest) -> PendingQuorumRequestKind {
 mod tests {
     use super::*;
     use crate::observe::VoteRejection;
-    use crate::time::Instant;
+    use kafkarium_base::time::Instant;
 
     fn decision(at_ms: u64, epoch: i32, rejection: Option<VoteRejection>) -> VoteDecision {
         VoteDecision { at: Instant::from_millis(at_ms), epoch, candidate: BrokerId(2), is_pre_vote: true, rejection }

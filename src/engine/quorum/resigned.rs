@@ -4,10 +4,10 @@
 //!
 //! It votes for no other broker in the epoch that it led, because it has voted for itself.
 
-use crate::io::{Ctx, Wake};
+use crate::io::Ctx;
 use crate::quorum::{Quorum, QuorumRoleState, SentQuorumRequest};
 use crate::rpc::RpcTracker;
-use crate::time::Instant;
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{EndQuorumEpochRequest, PeerRequest};
 use std::collections::BTreeSet;

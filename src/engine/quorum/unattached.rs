@@ -3,11 +3,11 @@
 //!
 //! It may have voted in this epoch: the election has that state, not the role.
 
-use crate::io::{Ctx, Wake};
+use crate::io::Ctx;
 use crate::quorum::follower::QuorumFetchState;
 use crate::quorum::{Quorum, QuorumRoleState};
 use crate::rpc::RpcTracker;
-use crate::time::Instant;
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::ids::BrokerId;
 
 /// The state of a broker that knows no leader in its epoch.

@@ -5,9 +5,10 @@
 
 use crate::quota::image::QuotaImage;
 use crate::quota::limit::QuotaLimit;
-use crate::quota::rate::{QuotaWindows, SampledRate};
-use crate::time::Instant;
+use crate::quota::rate::SampledRate;
 use core::net::IpAddr;
+use kafkarium_base::config::QuotaWindows;
+use kafkarium_base::time::Instant;
 use std::collections::BTreeMap;
 
 /// Above this number of addresses, those without recent connections are removed.

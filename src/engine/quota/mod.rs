@@ -28,13 +28,14 @@ pub mod rate;
 use crate::io::{Ctx, Effect, RequestToken};
 use crate::observe::EventKind;
 use crate::quota::limit::{ONE, QuotaLimit, QuotaType};
-use crate::time::Instant;
 use bytes::Bytes;
 use image::{QuotaImage, QuotaSharingKey};
 use kafka_protocol::messages::{FetchRequest, ShareFetchRequest};
+use kafkarium_base::config::QuotaWindows;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::ConnectionId;
-use rate::{QuotaWindows, SampledRate};
+use rate::SampledRate;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -174,7 +175,8 @@ impl QuotaManager {
             | Request::ShareFetch(ShareFetchRequest { max_bytes, .. }) => {
                 // A larger response would always be throttled.
                 if let Some(quota) = &client.fetch {
-                    let allowed = i32::try_from(self.windows.max_unthrottled_usage(quota.limit)).unwrap_or(i32::MAX);
+                    let allowed =
+                        i32::try_from(rate::max_unthrottled_usage(self.windows, quota.limit)).unwrap_or(i32::MAX);
                     *max_bytes = allowed.max(1).min(*max_bytes);
                 }
             }

@@ -5,8 +5,9 @@
 
 use crate::quota::image::{QuotaImage, QuotaSharingKey};
 use crate::quota::limit::{QuotaLimit, QuotaType};
-use crate::quota::rate::{QuotaWindows, TokenBucket};
-use crate::time::Instant;
+use crate::quota::rate::TokenBucket;
+use kafkarium_base::config::QuotaWindows;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
 

@@ -4,40 +4,13 @@
 //! Invariant: the memory depends only on the number of windows.
 
 use crate::quota::limit::{ONE, QuotaLimit};
-use serde::{Deserialize, Serialize};
+use kafkarium_base::config::QuotaWindows;
 use std::collections::VecDeque;
 
-/// The windows in which usage is measured.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct QuotaWindows {
-    /// `quota.window.num`, with the current window.
-    pub count: u64,
-    /// `quota.window.size.seconds`.
-    pub seconds: u64,
-}
-
-impl Default for QuotaWindows {
-    fn default() -> QuotaWindows {
-        QuotaWindows { count: 11, seconds: 1 }
-    }
-}
-
-impl QuotaWindows {
-    /// The length of a window, in milliseconds.
-    pub(crate) fn window_size_ms(self) -> u64 {
-        self.seconds.saturating_mul(1_000)
-    }
-
-    /// The length of all windows, in milliseconds.
-    pub(crate) fn total_span_ms(self) -> u64 {
-        self.window_size_ms().saturating_mul(self.count)
-    }
-
-    /// The maximum usage at once without throttling, as an integer (`getMaxValueInQuotaWindow`).
-    pub(crate) fn max_unthrottled_usage(self, limit: QuotaLimit) -> u64 {
-        let seconds = self.count.saturating_sub(1).max(1).saturating_mul(self.seconds);
-        u64::try_from(limit.billionths().saturating_mul(seconds.into()) / ONE).unwrap_or(u64::MAX)
-    }
+/// The maximum usage at once without throttling, as an integer (`getMaxValueInQuotaWindow`).
+pub(crate) fn max_unthrottled_usage(windows: QuotaWindows, limit: QuotaLimit) -> u64 {
+    let seconds = windows.count.saturating_sub(1).max(1).saturating_mul(windows.seconds);
+    u64::try_from(limit.billionths().saturating_mul(seconds.into()) / ONE).unwrap_or(u64::MAX)
 }
 
 #[derive(Debug, Clone)]
@@ -212,6 +185,6 @@ mod tests {
         rate.per_second(windows, u64::MAX);
         bucket.take(u128::MAX);
         bucket.throttle_time_ms(windows, u64::MAX, limit);
-        windows.max_unthrottled_usage(limit);
+        max_unthrottled_usage(windows, limit);
     }
 }

@@ -8,8 +8,8 @@
 use super::ReplicaManager;
 use super::timers::{ReplicaManagerTimer, ReplicaTimerQueue};
 use crate::io::{Ctx, DIR_META_PREFIX, LogReader, StorageOp, dir_meta_key};
-use crate::time::Instant;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::{LogId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -10,15 +10,15 @@
 
 use super::partition::Replica;
 use super::{ReplicaManager, ReplicaManagerContext};
-use crate::config::TopicConfig;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::PartitionState;
 use crate::data_loss::{self, LostLogRange, StoreDataLoss};
 use crate::io::{Ctx, LogReadError, StoreLogSummary};
 use crate::log::{PartitionLog, damaged};
-use crate::mutant::Mutant;
 use crate::observe::{EventKind, TruncationReason};
+use kafkarium_base::config::TopicConfig;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::peer::DamagedReplicas;
 use std::collections::BTreeMap;

@@ -24,10 +24,10 @@ use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
-use crate::mutant::Mutant;
 use crate::observe::TruncationReason;
 use crate::rpc::{InFlightRpc, PeerRequestResult, RpcFailure, RpcPurpose, RpcTracker};
-use crate::time::Instant;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
 use kafkarium_protocol::peer::{

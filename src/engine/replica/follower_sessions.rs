@@ -9,9 +9,9 @@
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint};
 use crate::io::{Ctx, LogReader};
-use crate::mutant::Mutant;
 use crate::rpc::RpcTracker;
-use crate::time::Instant;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
 use kafkarium_protocol::peer::{

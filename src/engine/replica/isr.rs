@@ -9,8 +9,8 @@ use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
-use crate::mutant::Mutant;
 use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::peer::{

@@ -4,10 +4,10 @@
 //! flight. The high watermark never exceeds what any of them has persisted. It does not advance while the committed ISR
 //! is below `min.insync.replicas` (strict min ISR, KIP-966). Requests are sent by `isr.rs`.
 
-use crate::config::TopicConfig;
 use crate::controller::image::MetadataImage;
-use crate::mutant::Mutant;
-use crate::time::Instant;
+use kafkarium_base::config::TopicConfig;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -8,7 +8,7 @@ use super::timers::ReplicaManagerTimer;
 use super::{PRODUCER_CHECK_INTERVAL_MS, ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
 use crate::log::CleaningPriority;
-use crate::time::{Instant, WallTime};
+use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;

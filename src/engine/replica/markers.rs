@@ -4,11 +4,11 @@
 use super::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition};
 use super::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};
 use crate::io::Ctx;
-use crate::log::DescribedProducerState;
-use crate::mutant::Mutant;
 use crate::rpc::RpcTracker;
 use crate::txn::markers::{TxnMarkerId, marker_batch};
 use crate::txn::metadata::EPOCH_BUMP_VERSION;
+use kafkarium_base::log_summary::DescribedProducerState;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::peer::TxnMarker;

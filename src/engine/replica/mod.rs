@@ -37,16 +37,16 @@ mod watermark;
 #[cfg(test)]
 mod tests;
 
-use crate::config::{ClusterConfig, TopicConfig};
 use crate::controller::image::MetadataImage;
 use crate::data_loss::StoreDataLoss;
-use crate::io::{Ctx, LogReadError, StoreLogSummary, Wake};
+use crate::io::{Ctx, LogReadError, StoreLogSummary};
 use crate::log::PartitionLog;
 use crate::observe::EventKind;
 use crate::rpc::{PeerRequestResult, RpcTracker};
-use crate::time::Instant;
 use crate::txn::markers::TxnMarkerId;
 use kafka_protocol::messages::TopicName;
+use kafkarium_base::config::{ClusterConfig, TopicConfig};
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, CurrentLeaderHint, LogId, PartitionId, TopicId};
 use leader::IsrCheckContext;
@@ -426,7 +426,7 @@ impl ReplicaManager {
             config,
             now,
             lag_time_max_ms: env.config.replica_lag_time_max_ms,
-            mutant: env.config.mutant,
+            mutant: env.config.mutant(),
         }
     }
 }

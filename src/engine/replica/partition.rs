@@ -6,8 +6,8 @@
 
 use super::leader::PartitionLeaderState;
 use super::session::PartitionChangeSubscriber;
-use crate::config::TopicConfig;
 use crate::log::{CleaningPriority, PartitionLog};
+use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_names::is_internal;

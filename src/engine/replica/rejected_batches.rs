@@ -10,7 +10,7 @@
 //! retriable error it simply sends both again, in order. Kafka returns OUT_OF_ORDER_SEQUENCE_NUMBER for the second one,
 //! or, for an unknown producer, accepts it before the first.
 
-use crate::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;

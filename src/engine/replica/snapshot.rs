@@ -4,9 +4,10 @@ use super::ReplicaManager;
 use super::partition::ReplicaRoleState;
 use crate::io::{Ctx, LogReader};
 use crate::observe::{
-    BatchSummary, BrokerSnapshotScope, LeaderLogCleanupProgress, PartitionOffsetRange, ProducerStateDetail,
-    ReplicaLogOutline, ReplicaRole, ReplicaStateReport,
+    BrokerSnapshotScope, LeaderLogCleanupProgress, PartitionOffsetRange, ReplicaLogOutline, ReplicaRole,
+    ReplicaStateReport,
 };
+use kafkarium_base::log_summary::{BatchSummary, ProducerStateDetail};
 use kafkarium_protocol::ids::PartitionId;
 use std::cmp::Reverse;
 use std::ops::ControlFlow;

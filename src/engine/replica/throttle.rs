@@ -8,7 +8,7 @@
 use super::ReplicaManager;
 use super::timers::ReplicaManagerTimer;
 use crate::io::Ctx;
-use crate::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 /// When the broker may send to throttled replicas again.

@@ -7,8 +7,8 @@ use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
-use crate::mutant::Mutant;
 use crate::observe::EventKind;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 

@@ -6,7 +6,6 @@
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::log::AbortedTransaction;
-use crate::mutant::Mutant;
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
 use crate::share::SharePartitionKey;
 use crate::share::in_flight::{AcquiredRecords, AcquisitionLock, ShareAcquireParams, ShareLogBatchOffsets};
@@ -14,8 +13,9 @@ use crate::share::leader::{ShareMemberKey, SharePartitionManager, served_leader_
 use crate::share::partition::SharePartitionPhase;
 use crate::share::request::{ShareFetchLimits, ShareFetchResult};
 use crate::share::settings::{ShareGroupConfig, share_group_config};
-use crate::time::Instant;
 use bytes::{Bytes, BytesMut};
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;

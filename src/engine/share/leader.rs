@@ -7,14 +7,16 @@
 //! something changes that it waits for. The client's right to read a topic is checked each time a partition is used.
 
 use crate::coordinator::{CoordinatorContext, TimerQueue};
-use crate::io::{Ctx, Wake};
+use crate::io::Ctx;
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
 use crate::share::in_flight::{AcknowledgementBatch, ShareGroupDeliveryConfig, ShareInFlightRecords, parse_acks};
 use crate::share::partition::{ShareAckOrigin, SharePartition, SharePartitionPhase, to_client_error};
 use crate::share::request::{PendingShareRequest, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
-use crate::share::settings::{ShareGroupConfig, ShareOffsetReset, share_group_config};
+use crate::share::settings::{ShareGroupConfig, share_group_config};
 use crate::share::{SharePartitionKey, is_retriable};
+use kafkarium_base::share_offset_reset::ShareOffsetReset;
+use kafkarium_base::time::Wake;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{ConnectionId, PartitionId};
 use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateRequest, ShareStateResponse};

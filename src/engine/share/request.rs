@@ -7,13 +7,13 @@ use crate::coordinator::CoordinatorContext;
 use crate::io::{Ctx, RequestToken};
 use crate::replica::leader_hint;
 use crate::share::in_flight::AcquiredRecords;
-use crate::time::Instant;
 use bytes::Bytes;
 use kafka_protocol::messages::{
     BrokerId as WireBroker, ShareAcknowledgeResponse, ShareFetchResponse, share_acknowledge_response as acknowledged,
     share_fetch_response as fetched,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::newer_versions::LOCK_TIMEOUT;

@@ -1,9 +1,10 @@
 //! The settings of a share group: its own, else the brokers' (`GroupConfigManager`, `ShareGroupConfig`).
 
-use crate::config::ClusterConfig;
 use crate::controller::configs::GroupHeartbeatTimeouts;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::share_offset_reset::ShareOffsetReset;
 
 /// The interval between a member's heartbeats, in milliseconds.
 pub(crate) const HEARTBEAT_INTERVAL_CONFIG: &str = "share.heartbeat.interval.ms";
@@ -21,61 +22,6 @@ pub(crate) const OFFSET_RESET_CONFIG: &str = "share.auto.offset.reset";
 pub(crate) const ISOLATION_LEVEL_CONFIG: &str = "share.isolation.level";
 /// Whether members may renew their locks.
 pub(crate) const RENEW_ENABLE_CONFIG: &str = "share.renew.acknowledge.enable";
-
-/// The start position in a partition that the group has never read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ShareOffsetReset {
-    /// With the first record.
-    Earliest,
-    /// After the last record.
-    Latest,
-    /// At the records of the last milliseconds.
-    ByDuration(u64),
-}
-
-impl ShareOffsetReset {
-    /// Reads a value: `earliest`, `latest` or `by_duration:PnDTnHnMn.nS`.
-    pub(crate) fn parse(value: &str) -> Option<ShareOffsetReset> {
-        let value = value.trim();
-        if value.eq_ignore_ascii_case("earliest") {
-            return Some(ShareOffsetReset::Earliest);
-        }
-        if value.eq_ignore_ascii_case("latest") {
-            return Some(ShareOffsetReset::Latest);
-        }
-        parse_iso_duration_ms(value.strip_prefix("by_duration:")?).map(ShareOffsetReset::ByDuration)
-    }
-}
-
-/// A duration of ISO 8601, as Java reads it, in milliseconds.
-fn parse_iso_duration_ms(text: &str) -> Option<u64> {
-    let text = text.to_ascii_uppercase();
-    let (days, times) = text.strip_prefix('P')?.split_once('T').unwrap_or((&text[1..], ""));
-    let mut total = 0_u64;
-    let mut is_any = false;
-    for (mut rest, units) in
-        [(days, &[('D', 86_400_000_u64)][..]), (times, &[('H', 3_600_000), ('M', 60_000), ('S', 1_000)])]
-    {
-        for (unit, unit_ms) in units {
-            let Some((number, after)) = rest.split_once(*unit) else { continue };
-            let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
-            let integer: u64 = integer.parse().ok()?;
-            total = total.checked_add(integer.checked_mul(*unit_ms)?)?;
-            if !fraction.is_empty() {
-                if *unit != 'S' || !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
-                    return None;
-                }
-                total = total.checked_add(format!("{fraction:0<3}")[..3].parse().ok()?)?;
-            }
-            rest = after;
-            is_any = true;
-        }
-        if !rest.is_empty() {
-            return None;
-        }
-    }
-    is_any.then_some(total)
-}
 
 /// The effective configuration of a share group: its own values, else those of the brokers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -117,29 +63,5 @@ pub(crate) fn share_group_config(image: &MetadataImage, cluster: &ClusterConfig,
         reset: text(OFFSET_RESET_CONFIG).and_then(ShareOffsetReset::parse).unwrap_or(ShareOffsetReset::Latest),
         read_committed: text(ISOLATION_LEVEL_CONFIG) == Some("read_committed"),
         allows_renewal: text(RENEW_ENABLE_CONFIG).is_none_or(|value| !value.eq_ignore_ascii_case("false")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_offset_reset_is_a_keyword_or_a_duration() {
-        let day_and_more = 86_400_000 + 2 * 3_600_000 + 3 * 60_000 + 4_500;
-        for (text, reset) in [
-            ("earliest", Some(ShareOffsetReset::Earliest)),
-            (" latest ", Some(ShareOffsetReset::Latest)),
-            ("by_duration:P1DT2H3M4.5S", Some(ShareOffsetReset::ByDuration(day_and_more))),
-            ("by_duration:PT10M", Some(ShareOffsetReset::ByDuration(600_000))),
-            ("by_duration:P2D", Some(ShareOffsetReset::ByDuration(172_800_000))),
-            ("by_duration:P", None),
-            ("by_duration:-PT1S", None),
-            ("by_duration:PT1", None),
-            ("by_duration:PT1.5H", None),
-            ("none", None),
-        ] {
-            assert_eq!(ShareOffsetReset::parse(text), reset, "{text}");
-        }
     }
 }

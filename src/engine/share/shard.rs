@@ -8,11 +8,11 @@
 use crate::coordinator::deferred_response::map_write_error;
 use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard};
 use crate::io::Ctx;
-use crate::mutant::Mutant;
 use crate::share::record::{ShareStateRecord, StoredShareState, merge_state_batches};
 use crate::share::snapshot::SharePartitionProgressSnapshot;
 use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
-use crate::time::Instant;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};

@@ -1,47 +1,18 @@
 //! The state of the records that share groups read, for people.
 
-use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
 use crate::share::in_flight::InFlightState;
 use crate::share::leader::SharePartitionManager;
 use crate::share::partition::SharePartitionPhase;
 use crate::share::settings::share_group_config;
-use crate::time::Instant;
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::groups::{ShareRecordRange, ShareRecordState};
 use kafkarium_protocol::ids::PartitionId;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// The maximum number of ranges that are shown for a share partition.
 const RANGES_MAX: usize = 200;
-
-/// The state of a record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum ShareRecordState {
-    /// It can be delivered to a member.
-    Available,
-    /// A member has acquired it.
-    Acquired,
-    /// A member has accepted it.
-    Acknowledged,
-    /// It was rejected, or delivered too often.
-    Archived,
-}
-
-/// Adjacent records with the same state.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ShareRecordRange {
-    /// The first offset.
-    pub first: i64,
-    pub last: i64,
-    /// Their state.
-    pub state: ShareRecordState,
-    /// How often they were delivered.
-    pub deliveries: i16,
-    /// The member that has acquired them.
-    pub member: Option<Arc<str>>,
-    /// When its lock expires.
-    pub until: Option<Instant>,
-}
 
 /// A partition with its state in a share group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

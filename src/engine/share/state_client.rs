@@ -1,10 +1,10 @@
 //! The pending requests from a broker to the coordinators of share partitions, and the operations that wait for several
 //! of them. `state_operations.rs` sends the requests.
 
-use crate::io::{RequestToken, Wake};
-use crate::time::Instant;
+use crate::io::RequestToken;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsResponse};
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;

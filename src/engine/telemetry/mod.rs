@@ -12,13 +12,13 @@ pub(crate) mod subscriptions;
 use crate::api::RequestContext;
 use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
-use crate::time::Instant;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::{
     ApiVersionsRequest, GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse, PushTelemetryRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::compression::Compression;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::ConnectionId;

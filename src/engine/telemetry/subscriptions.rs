@@ -4,11 +4,11 @@
 //! The subscription [`BUILT_IN_SUBSCRIPTION`] always exists, and requests the metrics that the console shows. Its settings can be changed
 //! like any others; with an empty list of `metrics` it requests nothing.
 
-use crate::controller::config_def::ConfigScope;
-use crate::controller::config_table::{self, split_list};
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
-use crate::pattern;
+use kafkarium_base::config_def::ConfigScope;
+use kafkarium_base::config_table::{self, split_list};
+use kafkarium_base::pattern;
 use kafkarium_protocol::telemetry;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -10,13 +10,13 @@
 use crate::coordinator::deferred_response::map_write_error;
 use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard};
 use crate::io::Ctx;
-use crate::mutant::Mutant;
 use crate::observe::{EventKind, TransactionEvent};
-use crate::time::Instant;
 use crate::txn::metadata::{TopicPartition, TransactionMetadata, TransactionStatus};
 use crate::txn::record::TransactionLogRecord;
 use crate::txn::requests::{CompletedAddPartitions, CrossShardTxnState};
 use crate::txn::{TRANSACTIONS_TOPIC, TxnWriteFollowUp};
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};

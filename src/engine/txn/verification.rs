@@ -7,10 +7,9 @@
 //! between is noticed. The requests of a connection are executed in their order.
 
 use crate::api::RequestContext;
-use crate::io::Wake;
 use crate::replica::verification::TxnVerificationRequest;
-use crate::time::Instant;
 use kafka_protocol::messages::{ProduceRequest, TxnOffsetCommitRequest};
+use kafkarium_base::time::{Instant, Wake};
 use kafkarium_protocol::ids::ConnectionId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -12,7 +12,7 @@ use super::encryption::{KeyStoreDecryptionError, KeyStorePassword, check_iterati
 use hmac::digest::block_api::BlockSizeUser;
 use hmac::digest::{Digest, FixedOutputReset};
 use hmac::{KeyInit, Mac, SimpleHmac};
-use kafkarium_engine::panics;
+use kafkarium_base::panics;
 use p12_keystore::{Pkcs12Archive, PrivateKeyBag};
 use pkcs8::ObjectIdentifier;
 use pkcs8::der::asn1::OctetString;

@@ -7,7 +7,7 @@
 
 use super::{CapturedMessageBody, summary};
 use bytes::Bytes;
-use kafkarium_engine::controller::secrets;
+use kafkarium_base::secrets;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::error::ErrorCode;

@@ -10,7 +10,7 @@ mod fields;
 mod record_traffic;
 mod summary;
 
-use kafkarium_engine::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_faults::{CLIENTS, Link};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};

@@ -6,7 +6,7 @@
 //! Not here: the fields of the selected message (`fields`).
 
 use super::{CapturedMessageBody, CapturedMessageHeader, record_traffic};
-use kafkarium_engine::controller::secrets;
+use kafkarium_base::secrets;
 use kafkarium_faults::estimated_size;
 use kafkarium_protocol::codec;
 use kafkarium_protocol::error::ErrorCode;

@@ -8,6 +8,8 @@
 use super::Observer;
 use super::attached::AttachedGroupLag;
 use super::partition::ObservedPartition;
+use kafkarium_base::config::TopicConfig;
+use kafkarium_base::config_table;
 use kafkarium_command::predicate::{
     ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric, PipelinePredicateDirection,
     ReplicaListKind,
@@ -17,8 +19,6 @@ use kafkarium_command::{
     BrokerSelector, CommandCompletionSource, CompletionCandidate, CoordinatorLookup, PartitionArg, TopicCommand,
     choose_coordinator,
 };
-use kafkarium_engine::config::TopicConfig;
-use kafkarium_engine::controller::config_table;
 use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_engine::group::partition_of;

@@ -212,7 +212,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_engine::prng::Prng;
+    use kafkarium_base::prng::Prng;
     use std::collections::BTreeMap;
 
     #[test]

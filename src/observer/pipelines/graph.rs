@@ -14,8 +14,8 @@ use super::client_traffic::{
 };
 use super::names::{self, DetectedApplication};
 use crate::client_counters::TopicTrafficDirection;
+use kafkarium_base::groups::lag;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::GroupSnapshot;
 use kafkarium_protocol::ids::TopicId;

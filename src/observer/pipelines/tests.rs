@@ -5,9 +5,9 @@ use super::{GroupTopicLag, PipelineConsumerGroup, PipelineGraphInput, build_pipe
 use crate::client_counters::{
     ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
 };
+use kafkarium_base::time::Instant;
 use kafkarium_command::predicate::PipelinePredicateDirection;
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{ConnectionId, TopicId};
 use kafkarium_view::{ApplicationFramework, ClusterTime, PipelineApplication, PipelineEdge, PipelineGraph};
 use std::collections::{BTreeMap, BTreeSet};

@@ -14,7 +14,7 @@ pub mod valid_isr_and_elr;
 
 use election_safety::ElectionSafetyChecker;
 use high_watermark_monotonic::HighWatermarkChecker;
-use kafkarium_engine::config::ClusterConfig;
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage};
 use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshot};
 use kafkarium_protocol::ids::PartitionId;

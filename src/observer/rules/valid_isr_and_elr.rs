@@ -2,7 +2,7 @@
 //! fenced broker is in an ISR (`ValidControllerIsrAndElr` and `ValidControllerState` of the KIP-966 model, KIP-841).
 
 use super::InvariantViolation;
-use kafkarium_engine::config::ClusterConfig;
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_engine::controller::configs::min_insync_replicas;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;

@@ -10,7 +10,7 @@ use super::super::json::write_quoted;
 use super::super::limits::{self, SchemaLimit};
 use super::logical_type::{AvroLogicalType, format_decimal};
 use super::{AvroNamedKind, AvroSchema, AvroType};
-use kafkarium_command::values::format_counted_noun;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_protocol::varint::{self, VarintError};
 use std::fmt::Write;
 

@@ -4,8 +4,8 @@
 //! command language defines which arguments are secret.
 
 use crate::glyphs::MASKED;
+use kafkarium_base::secrets::{HIDDEN_VALUE, is_secret};
 use kafkarium_command::redact_line;
-use kafkarium_engine::controller::secrets::{HIDDEN_VALUE, is_secret};
 
 /// The line with a dot for each character of a secret.
 pub(super) fn mask_secrets(line: &str) -> String {

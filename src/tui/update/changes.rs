@@ -5,13 +5,13 @@ use crate::model::{Model, PendingKeyConfirm};
 use crate::msg::{Cmd, CommandEffectPreview};
 use crate::overlays::fault_form::CommandForm;
 use crate::overlays::{Dialog, confirm, menu};
+use kafkarium_base::config_def::ConfigScope;
+use kafkarium_base::config_table;
 use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{
     Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ReassignCommand, TopicCommand, parse_line,
 };
-use kafkarium_engine::controller::config_def::ConfigScope;
-use kafkarium_engine::controller::config_table;
 use kafkarium_view::{BrokerCard, BrokerState, CommandEffectSeverity, TailStart};
 
 /// How long the hint row shows an effect.

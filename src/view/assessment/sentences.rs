@@ -7,8 +7,8 @@ use crate::{
     AttachedClusterDataKind, BrokerId, BrokerState, NodeName, QuorumOutage, StaleLeader, UncleanElection,
     UnhealthyPartition,
 };
-use kafkarium_command::values::{format_counted_noun, join_ids};
-use kafkarium_engine::time::format_duration;
+use kafkarium_base::format::{format_counted_noun, format_duration};
+use kafkarium_command::values::join_ids;
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
 fn format_records(count: u64, noun: &str) -> String {

@@ -60,7 +60,7 @@ impl RangeSet {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_engine::prng::Prng;
+    use kafkarium_base::prng::Prng;
     use std::collections::BTreeSet;
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::client::{AdminClient, ElectionType};
 use crate::clusters::{BROKERS, CONTROLLER, FailoverCluster};
-use kafkarium_engine::prng::Prng;
+use kafkarium_base::prng::Prng;
 
 const RANDOM_STEPS: usize = 9;
 /// The replicas of each topic's partitions. Their orders differ, so that each has another failover.

@@ -11,9 +11,9 @@ use crate::support::{
     ServerProcess, SimulatedDisk, TIMEOUT, env_number, eventually, free_ports, kafkarium_command, open_data_dir,
     start_live_cluster, sweep_size, tolerant_flags,
 };
+use kafkarium_base::prng::Prng;
 use kafkarium_command::{DEMO_TOPICS, parse_line};
 use kafkarium_config::options::ClusterOptions;
-use kafkarium_engine::prng::Prng;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::{Offset, TopicPartitionList};

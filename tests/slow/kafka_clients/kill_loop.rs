@@ -7,7 +7,7 @@ use super::load::{Load, PARTITIONS};
 use super::replicas;
 use crate::support::kafka_clients::{client_config, create_topic};
 use crate::support::{ServerProcess, env_number, eventually};
-use kafkarium_engine::prng::Prng;
+use kafkarium_base::prng::Prng;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use std::time::{Duration, Instant};
 

@@ -1,11 +1,11 @@
 //! A cluster that writes to all its partitions, as its host reports it to an observer: fake snapshots, at any speed.
 
-use kafkarium_engine::config::{ClusterConfig, Timing};
+use kafkarium_base::config::{ClusterConfig, Timing};
+use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
 use kafkarium_engine::observe::{BrokerSnapshot, QuorumNodeStatus, QuorumRole, ReplicaRole, ReplicaStateReport};
-use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::{ClusterTime, ObservedClusterInfo, Observer};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
 use kafkarium_view::{BrokerState, HostCapabilities, ViewTimeMode};

@@ -10,15 +10,15 @@ use kafka_protocol::messages::{
     consumer_group_describe_response as newer, describe_groups_response as classic,
 };
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
+use kafkarium_base::groups::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use kafkarium_base::time::Instant;
 use kafkarium_engine::group::classic::{ClassicGroupState, RebalanceStart};
 use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::consumer::record::MemberReconciliationState;
 use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::{
-    ConsumerGroupSnapshot, GroupMemberSnapshot, GroupSnapshot, MemberReconciliation, SHARE_GROUP_TYPE,
-    STREAMS_GROUP_TYPE,
+    ConsumerGroupSnapshot, GroupMemberSnapshot, GroupSnapshot, MemberReconciliation,
 };
-use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::coordinator_pseudo_partition;
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;

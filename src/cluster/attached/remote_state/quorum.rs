@@ -3,8 +3,8 @@
 use super::{PolledClusterState, cluster_describe_acl, to_broker_id};
 use kafka_protocol::messages::DescribeQuorumResponse;
 use kafka_protocol::messages::describe_quorum_response::ReplicaState;
+use kafkarium_base::time::Instant;
 use kafkarium_engine::observe::{QuorumNodeStatus, QuorumRole};
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::AttachedClusterDataKind;

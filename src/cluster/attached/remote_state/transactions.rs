@@ -3,8 +3,7 @@
 use super::PolledClusterState;
 use kafka_protocol::messages::describe_producers_response::ProducerState;
 use kafka_protocol::messages::{DescribeTransactionsResponse, ListTransactionsResponse};
-use kafkarium_engine::log::DescribedProducerState;
-use kafkarium_engine::observe::ProducerStateDetail;
+use kafkarium_base::log_summary::{DescribedProducerState, ProducerStateDetail};
 use kafkarium_engine::txn::metadata::{TransactionMetadata, TransactionStatus};
 use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
 use kafkarium_protocol::ids::BrokerId;

@@ -10,10 +10,10 @@
 
 use super::undo::undo_fault;
 use super::{ClusterCommandHost, CommandError, CommandResult, execute};
+use kafkarium_base::prng::Prng;
 use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{Command, Reply, parse_line};
-use kafkarium_engine::prng::Prng;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::ClusterReportScope;
 use serde_json::json;

@@ -1,9 +1,8 @@
 //! Commands that are aimed at clients: `disconnect`, `rebalance`, `evict` and `requests`.
 
 use super::{ClusterCommandHost, CommandError, CommandResult, check_brokers_exist};
-use kafkarium_admin::format_table;
+use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_command::client_faults::matches_id;
-use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{BrokerSelector, Reply};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::json;

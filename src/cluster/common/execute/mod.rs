@@ -27,15 +27,15 @@ pub use status::{ClusterStatus, StatusPartitionCounts, with_http_url};
 pub use undo::{ExecutedCommand, execute_undoable};
 
 use kafkarium_admin::Transport;
+use kafkarium_base::format::capitalize;
+use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::{ClientFaultCommand, ClientRequestCounts};
 use kafkarium_command::predicate::{ClusterPredicateValueSource, GroupMetric, PredicateResult};
-use kafkarium_command::values::capitalize;
 use kafkarium_command::{
     BrokerSelector, CertCommand, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand, DiskFaultCommand,
     DisplayRecord, GroupProtocolArg, PartitionArg, ProduceOrStopCommand, Reply, TopicCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::time::Instant;
 use kafkarium_faults::{CLIENTS, FaultSet, FaultTarget, UndoStack, fault_edits};
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};

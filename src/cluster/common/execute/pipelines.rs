@@ -1,10 +1,8 @@
 //! `pipelines`: a table of the applications that write and read topics, or the details of one.
 
 use super::{CommandError, CommandResult, record_sample};
-use kafkarium_admin::format_table;
-use kafkarium_command::values::format_counted_noun;
+use kafkarium_base::format::{format_counted_noun, format_duration, format_table};
 use kafkarium_command::{Reply, ShowPipelineRecordsArgs};
-use kafkarium_engine::time::format_duration;
 use kafkarium_view::{PipelineApplication, PipelineEdge, PipelineGraph, labeled_client_metrics};
 use serde_json::{Value, json};
 

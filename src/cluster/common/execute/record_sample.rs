@@ -9,7 +9,7 @@
 //! Not here: how records are paired (`view/record_pairs.rs`).
 
 use super::{CommandError, CommandResult};
-use kafkarium_admin::format_table;
+use kafkarium_base::format::format_table;
 use kafkarium_command::predicate::PipelinePredicateDirection;
 use kafkarium_command::{DisplayRecord, Reply, ShowPipelineRecordsArgs};
 use kafkarium_view::record_pairs::{

@@ -5,8 +5,9 @@ use super::{
     BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError, CommandResult, brokers_json,
     format_nodes_are,
 };
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::Reply;
-use kafkarium_command::values::{format_counted_noun, format_duration_arg};
+use kafkarium_command::values::format_duration_arg;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};

@@ -1,10 +1,10 @@
 //! `status`: the health of the cluster in a few lines.
 
 use super::{ClusterCommandHost, CommandError, CommandResult};
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::Reply;
 use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::racks;
-use kafkarium_command::values::format_counted_noun;
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::BrokerState;

@@ -1,10 +1,10 @@
 //! `xray` outside a console: the leader epochs and batches of a partition's replicas, as text and as JSON.
 
 use super::{ClusterCommandHost, CommandError, CommandResult};
-use kafkarium_admin::format_table;
+use kafkarium_base::format::format_table;
+use kafkarium_base::log_summary::BatchSummary;
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{PartitionArg, Reply};
-use kafkarium_engine::observe::BatchSummary;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{PartitionDetailRequest, PartitionDetailView, PartitionName, ReplicaLogView, ReplicaSyncStatus};
 use serde_json::{Value, json};

@@ -3,8 +3,8 @@
 //!
 //! Not here: checking a token (`engine/access/jwt.rs`).
 
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_engine::access::jwt::{ExpectedJwtClaims, JwtValidator};
-use kafkarium_engine::config::ClusterConfig;
 use kafkarium_net::http;
 use kafkarium_text::{FileSizeLimit, read_utf8_file};
 use std::path::Path;

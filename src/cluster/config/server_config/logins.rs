@@ -5,8 +5,8 @@
 use super::settings::{BrokerSetting, BrokerSettings};
 use crate::options::ClusterOptions;
 use crate::security::state::add_anonymous_super_user;
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_client::secret::Secret;
-use kafkarium_engine::config::ClusterConfig;
 use kafkarium_net::client_config::jaas::{self, JaasConfig};
 use kafkarium_net::client_config::read_text_file;
 use std::path::Path;

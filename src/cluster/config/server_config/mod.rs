@@ -21,11 +21,11 @@ pub use settings::{BrokerSettings, SettingsError};
 pub use variables::{ContainerFiles, unused_variables_warning};
 
 use crate::options::{ClusterOptions, InitialTopic};
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::config_def::ConfigScope;
+use kafkarium_base::config_table::{AUTHORIZER, find_config_def, split_list};
+use kafkarium_base::static_config::{StaticConfigError, has_no_effect, set_static_config};
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_engine::config::ClusterConfig;
-use kafkarium_engine::controller::config_def::ConfigScope;
-use kafkarium_engine::controller::config_table::{AUTHORIZER, find_config_def, split_list};
-use kafkarium_engine::controller::static_config::{StaticConfigError, has_no_effect, set_static_config};
 use settings::BrokerSetting;
 
 /// Settings that name a Java class which decides something, with the classes whose behaviour the brokers have.

@@ -4,7 +4,7 @@
 
 use super::listeners::{ADVERTISED, CONTROLLER_NAMES, LISTENERS, PROTOCOLS, listener_protocol};
 use super::settings::{BrokerSetting, BrokerSettings};
-use kafkarium_engine::controller::config_table::split_list;
+use kafkarium_base::config_table::split_list;
 use kafkarium_net::client_config::SecurityProtocol;
 use kafkarium_protocol::ids::BrokerId;
 

@@ -5,8 +5,8 @@
 
 use super::logins;
 use super::settings::{BrokerSetting, BrokerSettings, SettingOrigin};
-use kafkarium_engine::controller::config_def::ConfigScope;
-use kafkarium_engine::controller::config_table::{find_config_def, split_list};
+use kafkarium_base::config_def::ConfigScope;
+use kafkarium_base::config_table::{find_config_def, split_list};
 use kafkarium_net::client_config::{read_text_file, unescape_property_value};
 use std::collections::BTreeMap;
 use std::io;

@@ -3,8 +3,8 @@
 
 use crate::check::InvariantViolation;
 use crate::world::{SimProcessState, SimStepOutcome, World};
+use kafkarium_base::time::Instant;
 use kafkarium_engine::observe::{EventKind, QuorumRole};
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 

@@ -4,11 +4,12 @@
 
 use crate::check::InvariantViolation;
 use crate::world::{SimBroker, SimStepOutcome, World};
-use kafkarium_engine::config::TopicConfig;
+use kafkarium_base::config::TopicConfig;
+use kafkarium_base::log_summary::DescribedProducerState;
 use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage};
 use kafkarium_engine::controller::record;
 use kafkarium_engine::io::LogReader;
-use kafkarium_engine::log::{DescribedProducerState, PartitionLog};
+use kafkarium_engine::log::PartitionLog;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
 use kafkarium_protocol::records;

@@ -6,9 +6,9 @@
 //!
 //! Not here: the network (`world/clients`), and the requests (`clients`).
 
+use kafkarium_base::time::Instant;
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::{DestinationBroker, OutgoingClientRequest, max_request_version};
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};

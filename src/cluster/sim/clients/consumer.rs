@@ -3,8 +3,8 @@
 //! When the producers have ended, it reads until the ledger has seen every acknowledged record.
 
 use super::{BankTransferLeg, ClientContext, SimProcessedRecordId};
+use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
-use kafkarium_engine::time::Instant;
 use kafkarium_view::ledger::position_tracker::LedgerConsumerPositionTracker;
 
 /// The longest wait of a fetch, in milliseconds.

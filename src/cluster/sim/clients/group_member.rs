@@ -8,6 +8,8 @@
 
 use super::processor::SimTransactionalProcessor;
 use super::{ClientContext, SimClientId};
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::assignor::ClientSideAssignor;
@@ -15,8 +17,6 @@ use kafkarium_client::member::{GroupMemberClientEvent, GroupMemberClientOptions,
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::TxnProducerOptions;
 use kafkarium_client::{Client, ConsumerErrorKind};
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -33,8 +33,8 @@ pub(crate) use topic_creator::{NewTopic, SimTopicCreator};
 pub(crate) use transfer_producer::{BankTransferConfig, BankTransferLeg, BankTransferProducer};
 
 use crate::clients::connections::SimConnectionPool;
+use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_client::{Client, ClientRequestResult};
-use kafkarium_engine::time::{Instant, WallTime};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::ledger::Ledger;
 use std::time::Duration;

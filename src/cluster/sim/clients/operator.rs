@@ -8,13 +8,13 @@
 //! Not here: the producers of its topics (`run/clients`).
 
 use kafkarium_admin::runner::NonBlockingAdminClient;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::values::{KeyValueArg, PartitionArg};
 use kafkarium_command::{
     Command, ConfigCommand, ConfigResourceArg, ElectCommand, ReassignCommand, ReassignOptions, Reply, TopicCommand,
 };
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

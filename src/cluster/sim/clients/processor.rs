@@ -7,6 +7,7 @@
 
 use crate::clients::pair::merge_outputs;
 use bytes::Bytes;
+use kafkarium_base::time::WallTime;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::{GroupMemberClientEvent, OffsetAndEpoch};
@@ -16,7 +17,6 @@ use kafkarium_client::transaction::{
     TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions,
 };
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
-use kafkarium_engine::time::WallTime;
 use std::collections::BTreeMap;
 
 /// The most records that one transaction processes.

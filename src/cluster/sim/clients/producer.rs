@@ -2,11 +2,11 @@
 
 use super::SimClientId;
 use bytes::Bytes;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_command::Acks;
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::{Instant, WallTime};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;

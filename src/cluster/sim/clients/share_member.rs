@@ -7,12 +7,12 @@
 //! Not here: the guarantees of share groups (`check/share_groups`).
 
 use super::{ClientContext, SimClientId};
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_client::Client;
 use kafkarium_client::share::{
     AcknowledgeType, AcquiredOffsetRange, CompletedShareAck, ShareAckOutcome, ShareConsumer, ShareConsumerOptions,
 };
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
 
 /// The longest wait of a fetch, in milliseconds.
 const FETCH_MAX_WAIT_MS: u32 = 300;

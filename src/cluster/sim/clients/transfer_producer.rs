@@ -3,13 +3,13 @@
 
 use super::SimClientId;
 use bytes::Bytes;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{
     TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer, TxnProducerOptions,
 };
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::{Instant, WallTime};
 
 /// A client repeats an unanswered request after this time, in milliseconds.
 const REQUEST_TIMEOUT_MS: u64 = 1_500;

@@ -11,8 +11,8 @@
 use crate::faults::{FaultPlan, SimDiskFault, SimFault, can_elect_without, is_healthy_except, links};
 use crate::world::disk::DiskDamageKind;
 use crate::world::{SimBroker, SimProcessState, World};
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 
 /// Time between two, in milliseconds.

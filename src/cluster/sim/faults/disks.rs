@@ -10,8 +10,8 @@ use crate::faults::{
     FaultPlan, SimDiskFault, SimFault, corruption, has_complete_replica_without, is_healthy_except, links,
 };
 use crate::world::{SimProcessState, World};
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 
 /// Time between two disk faults, in milliseconds.
@@ -121,7 +121,7 @@ pub(crate) fn summary_label(fault: SimDiskFault) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_engine::config::Timing;
+    use kafkarium_base::config::Timing;
 
     const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 

@@ -2,9 +2,9 @@
 
 use crate::faults::{FaultPlan, SimFault};
 use crate::world::{ScheduledSimEvent, World};
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
 

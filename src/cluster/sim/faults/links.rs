@@ -13,8 +13,8 @@
 use crate::faults::{FaultPlan, SimFault, has_complete_replica_without};
 use crate::world::World;
 use kafka_protocol::messages::ApiKey;
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_faults::{CLIENTS, Fault, FaultEdit, FaultTarget, Link};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;

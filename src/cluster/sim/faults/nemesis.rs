@@ -12,10 +12,10 @@ use crate::faults::scenarios::FaultScenario;
 use crate::faults::{FaultPlan, SimDiskFault, SimFault};
 use crate::world::disk::DiskDamageKind;
 use crate::world::{SimProcessState, SimStepOutcome, World};
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
 
 /// Which kinds of triggered faults a seed has.

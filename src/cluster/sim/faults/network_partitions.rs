@@ -8,8 +8,8 @@
 
 use crate::faults::{FaultPlan, SimFault};
 use crate::world::World;
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 
@@ -91,7 +91,7 @@ pub(crate) fn topology_label(world: &World) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_engine::config::Timing;
+    use kafkarium_base::config::Timing;
 
     #[test]
     fn each_shape_is_drawn_and_known_by_its_cuts() {

@@ -8,8 +8,8 @@
 
 use crate::faults::links::SimLinkFault;
 use crate::faults::{FaultPlan, SimFault};
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_faults::{CLIENTS, Link};
 use kafkarium_protocol::ids::BrokerId;
 

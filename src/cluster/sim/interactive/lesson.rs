@@ -8,9 +8,9 @@
 use super::{IncidentInput, InteractiveSim, NORMAL_SPEED, SimOrigin};
 use crate::run::SimRun;
 use crate::run::timeline::SimTimeline;
+use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::without_fault_count;
 use kafkarium_command::{Command, Reply, RunCommandDuration};
-use kafkarium_engine::time::Instant;
 use kafkarium_view::{LessonReaderAction, LessonView};
 use std::time::Duration;
 

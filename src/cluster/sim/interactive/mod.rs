@@ -24,6 +24,7 @@ use crate::run::timeline::execute::tail::SimTailReader;
 use crate::run::timeline::{SimMoment, SimTimeline};
 use crate::run::{SimPhase, SimRun};
 use crate::world::World;
+use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::with_http_url;
 use kafkarium_command::values::ApiNameArg;
 use kafkarium_command::{
@@ -31,7 +32,6 @@ use kafkarium_command::{
     ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply, RunCommandDuration, command_docs, parse_line,
     resolve_selector,
 };
-use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
 use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};

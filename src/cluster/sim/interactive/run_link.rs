@@ -14,10 +14,10 @@
 
 use super::IncidentInput;
 use crate::run::timeline::{SimMoment, SimTimeline};
+use kafkarium_base::config::DEDICATED_CONTROLLERS_MAX;
+use kafkarium_base::time::Instant;
 use kafkarium_command::racks::Racks;
 use kafkarium_command::{Command, ProduceOrStopCommand, parse_line, redact_line};
-use kafkarium_engine::config::DEDICATED_CONTROLLERS_MAX;
-use kafkarium_engine::time::Instant;
 use kafkarium_view::lesson_model::LessonScriptAction;
 use std::fmt;
 use std::ops::RangeInclusive;

@@ -10,11 +10,11 @@ use crate::clients::{
     SimTopicCreator,
 };
 use crate::world::{ScheduledSimEvent, World};
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::StartOffset;
 use kafkarium_command::Acks;
 use kafkarium_engine::group::OFFSETS_TOPIC;
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
 use kafkarium_engine::txn::TRANSACTIONS_TOPIC;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;

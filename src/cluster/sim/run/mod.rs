@@ -21,11 +21,11 @@ use crate::faults::{FaultPlan, Swarm, corruption, disks, links, network_partitio
 use crate::run::log_dir_moves::LogDirMovePlanner;
 use crate::run::probe::ReadConsistencyProbe;
 use crate::world::{NodeCounts, SimStepOutcome, World};
+use kafkarium_base::config::{ClusterConfig, Timing};
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_command::racks::Racks;
-use kafkarium_engine::config::{ClusterConfig, Timing};
-use kafkarium_engine::mutant::Mutant;
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::ledger;
 use std::any::Any;

@@ -5,7 +5,7 @@
 //! engine are counted separately.
 
 use crate::run::{self, SimOptions};
-use kafkarium_engine::mutant::{MUTANTS, Mutant};
+use kafkarium_base::mutant::{MUTANTS, Mutant};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 

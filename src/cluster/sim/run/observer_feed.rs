@@ -8,9 +8,9 @@
 
 use crate::check::InvariantViolation;
 use crate::world::{SimBroker, SimProcessState, World, wall_time};
+use kafkarium_base::time::Instant;
 use kafkarium_engine::observe::{self, BrokerEvent};
 use kafkarium_engine::replica::moves::current_logs;
-use kafkarium_engine::time::Instant;
 use kafkarium_faults::{BrokerExit, FaultCategory};
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::active_faults;

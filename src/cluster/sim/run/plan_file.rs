@@ -10,14 +10,14 @@ use crate::faults::links::SimLinkFault;
 use crate::faults::{FaultPlan, SimDiskFault, SimFault, corruption};
 use crate::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions, SimRun, SimRunReport};
 use crate::world::NodeCounts;
+use kafkarium_base::config::DEDICATED_CONTROLLERS_MAX;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::Instant;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
     BrokerSelector, ClockSkewCommand, Command, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection,
     LinkFaultCommand, parse_line,
 };
-use kafkarium_engine::config::DEDICATED_CONTROLLERS_MAX;
-use kafkarium_engine::mutant::Mutant;
-use kafkarium_engine::time::Instant;
 use kafkarium_faults::CLIENTS;
 use kafkarium_protocol::ids::BrokerId;
 use std::fmt::Write;

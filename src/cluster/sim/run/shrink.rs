@@ -39,7 +39,7 @@ pub fn shrink(plan: &FaultPlan, tries_max: usize, mut fails: impl FnMut(&FaultPl
 mod tests {
     use super::*;
     use crate::faults::SimFault;
-    use kafkarium_engine::time::Instant;
+    use kafkarium_base::time::Instant;
     use kafkarium_protocol::ids::BrokerId;
 
     #[test]

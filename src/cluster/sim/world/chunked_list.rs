@@ -177,7 +177,7 @@ impl<T: fmt::Debug> fmt::Debug for ChunkedList<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_engine::prng::Prng;
+    use kafkarium_base::prng::Prng;
 
     fn assert_same(chunks: &ChunkedList<u64>, plain: &[u64]) {
         assert_eq!(chunks.iter().copied().collect::<Vec<_>>(), plain);

@@ -9,12 +9,13 @@ use super::{ScheduledSimEvent, SimProcessState, SimStepOutcome, SimUnansweredReq
 use crate::clients::connections::{API_VERSIONS_CALL_ID, SimConnection, SimConnectionKey};
 use crate::clients::{ClientContext, SimClient, SimClientId};
 use kafka_protocol::messages::ApiVersionsRequest;
+use kafkarium_base::injectable::ChosenError;
+use kafkarium_base::time::Instant;
 use kafkarium_client::{ClientRequestError, ClientRequestResult, OutgoingClientRequest, max_request_version};
 use kafkarium_command::Acks;
 use kafkarium_command::client_faults::matches_id;
 use kafkarium_engine::injection::InjectedError;
 use kafkarium_engine::io::{Input, RequestToken};
-use kafkarium_engine::time::Instant;
 use kafkarium_faults::{CLIENTS, Link};
 use kafkarium_observer::client_errors::CERTIFICATE_EXPIRED;
 use kafkarium_observer::messages::{InFlightMessageKey, RpcDirection};
@@ -210,8 +211,11 @@ impl World {
         self.pending_requests
             .insert(token, SimUnansweredRequest { client, connection, attempt, broker, header: header.clone(), acks });
         let error = self.nodes[&broker].broker.as_ref().and_then(|running| {
-            let applies = |error: &InjectedError| error.applies_to(running, version, &request);
-            self.faults.take_error((broker, &header), applies, self.now, &mut self.rng)
+            let applies = |chosen: &ChosenError| InjectedError::from(chosen).applies_to(running, version, &request);
+            self.faults
+                .take_error((broker, &header), applies, self.now, &mut self.rng)
+                .as_ref()
+                .map(InjectedError::from)
         });
         let input = Input::from_request((token, connection), header, request, error);
         let outcome = self.step_broker(broker, incarnation, input, label);

@@ -4,8 +4,8 @@
 //! Invariants: without drift both are the same. A timer never expires early.
 
 use super::World;
+use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_engine::observe::BrokerSnapshot;
-use kafkarium_engine::time::{Instant, WallTime};
 use kafkarium_protocol::ids::BrokerId;
 
 /// Wall time at the start of every simulation, in milliseconds: some day in 2026.

@@ -6,7 +6,7 @@
 //! Not here: when this happens (`run`), and messages on a held link between brokers (`faults/links.rs`).
 
 use super::{ScheduledSimEvent, World};
-use kafkarium_engine::time::Instant;
+use kafkarium_base::time::Instant;
 
 /// How long a message waits at most, in milliseconds: far longer than its sender waits for a response.
 const WAIT_MAX_MS: u64 = 120_000;

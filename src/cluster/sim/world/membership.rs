@@ -2,9 +2,10 @@
 
 use super::World;
 use super::node::{SimBroker, build_broker_config};
+use kafkarium_base::config::{ClusterConfig, Timing, dedicated_controller_ids};
+use kafkarium_base::prng::Prng;
 use kafkarium_command::racks::Racks;
-use kafkarium_engine::config::{BrokerConfig, ClusterConfig, Timing, dedicated_controller_ids};
-use kafkarium_engine::prng::Prng;
+use kafkarium_engine::config::BrokerConfig;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use std::collections::BTreeMap;
 

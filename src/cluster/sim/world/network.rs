@@ -1,8 +1,8 @@
 //! The simulated links between brokers. Each direction has its own delay and faults, and keeps its order like a TCP
 //! connection.
 
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 

@@ -5,12 +5,13 @@
 use super::{ScheduledSimEvent, wall_time};
 use crate::world::clock::DriftingClock;
 use crate::world::disk::SimDisk;
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_engine::broker::Broker;
-use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
+use kafkarium_engine::config::BrokerConfig;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::{Ctx, Effect, Input, RequestToken, WriteAndEventSequences};
-use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::{Instant, WallTime};
 use kafkarium_faults::BrokerExit;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
@@ -88,6 +89,7 @@ pub(super) fn build_broker_config(
         is_dedicated_controller: false,
         rack: None,
         initial_voters,
+        jwt_validator: None,
         cluster,
     }
 }

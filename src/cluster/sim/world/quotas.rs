@@ -5,10 +5,10 @@
 
 use super::clients::ADMIN_CONNECTION;
 use super::{ScheduledSimEvent, SimStepOutcome, World};
+use kafkarium_base::time::Instant;
 use kafkarium_engine::io::Input;
 use kafkarium_engine::quota::SIMULATED_REQUEST_NS;
 use kafkarium_engine::quota::connections::ConnectionQuotas;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;

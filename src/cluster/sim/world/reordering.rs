@@ -3,7 +3,7 @@
 //! Invariant: it uses no random numbers and plans nothing. Not here: which messages are reordered (`faults/links.rs`).
 
 use super::World;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_faults::Link;
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 

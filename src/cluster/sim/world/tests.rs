@@ -1,9 +1,9 @@
 //! Tests the durations in a simulated cluster.
 
 use crate::world::World;
+use kafkarium_base::config::Timing;
+use kafkarium_base::time::Instant;
 use kafkarium_engine::broker::Broker;
-use kafkarium_engine::config::Timing;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 
 /// Steps until every broker is registered and unfenced. Returns the time.

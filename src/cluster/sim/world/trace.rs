@@ -2,9 +2,9 @@
 //!
 //! Invariant: no line has the debug output of one of our types, so a rename does not change a hash.
 
+use kafkarium_base::time::Instant;
 use kafkarium_cluster::event_json;
 use kafkarium_engine::observe::EventKind;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_text::escape;
 use std::collections::VecDeque;

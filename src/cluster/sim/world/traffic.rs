@@ -5,9 +5,9 @@
 //! Not here: applications (`observer/pipelines`).
 
 use super::{World, wall_time};
+use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::ClientRequestCounts;
 use kafkarium_engine::io::RequestToken;
-use kafkarium_engine::time::Instant;
 use kafkarium_observer::client_counters::ClientTrafficCounters;
 use kafkarium_observer::client_errors::ClientErrorLog;
 use kafkarium_observer::observation::ClusterTime;

@@ -9,8 +9,8 @@
 use super::clients::{InFlightSimRequest, to_correlation_id};
 use super::{ScheduledSimEvent, World};
 use crate::clients::SimClientId;
+use kafkarium_base::time::Instant;
 use kafkarium_command::{InFlightMessageCommand, values};
-use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::{CapturedMessageBody, InFlightMessageKey, MessageCaptureRing, RpcDirection};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};

@@ -1,13 +1,13 @@
 //! Rules of requests that change or describe topics and configurations.
 
 use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
-use crate::access::acl::Operation::{self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::{alter_configs_response, describe_configs_response, incremental_alter_configs_response};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::acl::Operation::{self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs};
 use kafkarium_protocol::error::ErrorCode;
 
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;

@@ -2,12 +2,12 @@
 
 use super::topics::filter_cluster_operations;
 use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
-use crate::access::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
 use crate::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use crate::api::{ToErrorResponse, alter_replica_log_dirs, describe_acls};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
 use kafkarium_protocol::error::ErrorCode;
 
 const CLUSTER_AUTH_FAILED: i16 = ErrorCode::ClusterAuthorizationFailed as i16;

@@ -1,8 +1,6 @@
 //! Rules of requests about groups and their offsets.
 
 use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
-use crate::access::acl::Operation::{Delete, Describe, Read};
-use crate::access::acl::ResourceType;
 use crate::api::visible::{GROUP_OPERATIONS, OPERATIONS_OMITTED};
 use crate::group::streams::handlers::heartbeat_error_response as streams_error_response;
 use crate::group::streams::topics::{check_topic_names, topic_names};
@@ -25,6 +23,8 @@ use kafka_protocol::messages::{
     SyncGroupRequest, SyncGroupResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::acl::Operation::{Delete, Describe, Read};
+use kafkarium_base::acl::ResourceType;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::DescribedGroup as DescribedStreamsGroup;
 use kafkarium_protocol::messages::{

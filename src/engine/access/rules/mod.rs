@@ -46,11 +46,11 @@ mod shares;
 mod topics;
 mod transactions;
 
-use crate::access::acl::{AclDecision, CLUSTER_NAME, Operation, ResourceType, WILDCARD};
 use crate::access::denials::AclDenial;
 use crate::access::login::ClientPrincipalAndHost;
-use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
+use kafkarium_base::acl::{AclDecision, CLUSTER_NAME, Operation, ResourceType, WILDCARD};
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_protocol::api::for_each_api;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::TopicId;

@@ -1,13 +1,13 @@
 //! Rules of requests about share groups and their records (KIP-932).
 
 use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
-use crate::access::acl::Operation::{ClusterAction, Delete, Describe, Read};
-use crate::access::acl::ResourceType;
 use crate::api::share_group_state::{ShareStateApiRequest, error_response};
 use crate::api::visible::{GROUP_OPERATIONS, OPERATIONS_OMITTED};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{GroupId, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::acl::Operation::{ClusterAction, Delete, Describe, Read};
+use kafkarium_base::acl::ResourceType;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::share_state::NO_START_OFFSET;
 

@@ -1,8 +1,6 @@
 //! Rules of requests about topics and their records.
 
 use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
-use crate::access::acl::Operation::{ClusterAction, Create, Delete, Describe, Read, Write};
-use crate::access::acl::{CLUSTER_NAME, ResourceType};
 use crate::api::visible::{CLUSTER_OPERATIONS, OPERATIONS_OMITTED, TOPIC_OPERATIONS};
 use bytes::Bytes;
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
@@ -22,6 +20,8 @@ use kafka_protocol::messages::{
     ProduceRequest, ProduceResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::acl::Operation::{ClusterAction, Create, Delete, Describe, Read, Write};
+use kafkarium_base::acl::{CLUSTER_NAME, ResourceType};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::ClientFetchResponse;

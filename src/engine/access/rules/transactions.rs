@@ -1,7 +1,6 @@
 //! Rules of requests about producers and transactions.
 
 use super::{AuthorizableRequest, Authorizer, AuthzResult, take_denied_items};
-use crate::access::acl::Operation::{Alter, ClusterAction, Describe, IdempotentWrite, Read, Write};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
@@ -21,6 +20,7 @@ use kafka_protocol::messages::{
     InitProducerIdResponse, ListTransactionsRequest, ListTransactionsResponse, TransactionalId, TxnOffsetCommitRequest,
     TxnOffsetCommitResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
+use kafkarium_base::acl::Operation::{Alter, ClusterAction, Describe, IdempotentWrite, Read, Write};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::topic_names::is_internal;
 

@@ -3,10 +3,10 @@
 
 use super::requests::{self, EXISTING_IDS, group};
 use super::{produce, secured_cluster};
-use crate::access::acl::{CLUSTER_NAME, Operation, ResourceType, WILDCARD};
 use crate::api::find_coordinator::TRANSACTION_KEY;
 use crate::group::tests::Cluster;
 use kafka_protocol::messages as m;
+use kafkarium_base::acl::{CLUSTER_NAME, Operation, ResourceType, WILDCARD};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;

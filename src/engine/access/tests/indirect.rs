@@ -3,13 +3,13 @@
 
 use super::requests::{self, share_fetch, streams_join};
 use super::{fetch, produce, secured_cluster};
-use crate::access::acl::Operation::{Create, Describe, Read};
-use crate::access::acl::ResourceType::{Group, Topic};
-use crate::access::acl::WILDCARD;
 use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::{self, Authorizer, AuthzResult};
 use crate::group::tests::Cluster;
 use kafka_protocol::messages as m;
+use kafkarium_base::acl::Operation::{Create, Describe, Read};
+use kafkarium_base::acl::ResourceType::{Group, Topic};
+use kafkarium_base::acl::WILDCARD;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::ClientFetchResponse;

@@ -15,14 +15,14 @@ mod indirect;
 pub(crate) mod requests;
 mod tokens;
 
-use crate::access::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use crate::access::{ListenerAuth, SaslMechanism, SecuredConnectionInfo};
-use crate::config::ClusterConfig;
 use crate::group::tests::Cluster;
 use crate::io::Input;
 use bytes::Bytes;
 use core::net::{IpAddr, Ipv4Addr};
 use kafka_protocol::messages as m;
+use kafkarium_base::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::ClientFetchResponse;

@@ -1,9 +1,9 @@
 //! Requests of every API for the tests of rights, and the rights that each needs. They name the topic `orders`, the
 //! transactional id `tx`, and the group `billing` or one of [`EXISTING_IDS`].
 
-use crate::access::acl::{Operation, ResourceType};
 use crate::api::find_coordinator::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use kafka_protocol::messages as m;
+use kafkarium_base::acl::{Operation, ResourceType};
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::messages::streams::{Endpoint, Subtopology, TopicInfo, Topology};
 use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, to_str_bytes};

@@ -2,10 +2,7 @@
 //! refused logins.
 
 use super::{allow, connection_info, secured_cluster};
-use crate::access::acl::{Operation, ResourceType};
-use crate::access::delegation::DelegationSecretKey;
 use crate::access::failure::LoginError;
-use crate::access::random::SecureRandomKey;
 use crate::access::sasl_exchange::tests::client_final_message;
 use crate::access::{ListenerAuth, SaslMechanism, oauthbearer};
 use crate::group::tests::Cluster;
@@ -15,6 +12,8 @@ use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_delegation_token_request::CreatableRenewers;
+use kafkarium_base::acl::{Operation, ResourceType};
+use kafkarium_base::secret_keys::{DelegationSecretKey, SecureRandomKey};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::ConnectionId;
@@ -114,7 +113,7 @@ fn a_user_creates_tokens_that_it_and_the_renewers_see_and_renew() {
     assert_eq!(cluster.token_owners(), Ok(Vec::new()));
     assert_eq!(cluster.renew_token(&created.hmac).0, ErrorCode::DelegationTokenOwnerMismatch);
     assert_eq!(cluster.expire_token(&Bytes::from_static(b"x")), ErrorCode::DelegationTokenNotFound);
-    cluster.grant(&crate::access::acl::Acl {
+    cluster.grant(&kafkarium_base::acl::Acl {
         principal: "User:other".to_owned(),
         ..allow(Operation::DescribeTokens, ResourceType::User, "User:app")
     });

@@ -1,7 +1,6 @@
 //! Responses from the image: Metadata and its relatives, in every version that is served.
 
 use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler, metadata, visible};
-use crate::config::{ClusterConfig, Timing};
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
 use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
 use bytes::BytesMut;
@@ -14,6 +13,7 @@ use kafka_protocol::messages::{
     ListConfigResourcesRequest, MetadataRequest, MetadataResponse, TopicName,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
+use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;

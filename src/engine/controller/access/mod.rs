@@ -1,9 +1,8 @@
 //! Access control in the controller: ACLs (CreateAcls, key 30, and DeleteAcls, key 31, versions 1 to 3; `AclControlManager`), passwords
 //! (AlterUserScramCredentials, key 51, version 0, KIP-554; `ScramControlManager`) and delegation tokens (`tokens.rs`).
 
-use crate::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
 use crate::access::filter::AclBindingFilter;
-use crate::access::scram::{ITERATIONS_MAX, ScramCredential, mechanism_from_code};
+use crate::access::scram::{ITERATIONS_MAX, ScramCredential};
 use crate::api::{ControllerAdminRequestHandler, ToErrorResponse};
 use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
@@ -18,8 +17,10 @@ use kafka_protocol::messages::{
     DeleteAclsRequest, DeleteAclsResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::sasl::mechanism_from_code;
 use kafkarium_protocol::sasl::{ITERATIONS_MIN, SaslMechanism};
 use std::collections::{BTreeMap, BTreeSet};
 

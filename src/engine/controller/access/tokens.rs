@@ -2,8 +2,7 @@
 //! and 2) in the controller (KIP-48, `DelegationTokenControlManager`). The broker that received the request has already
 //! refused it if tokens are off or the client has not logged in (`api/delegation_tokens.rs`).
 
-use crate::access::acl::{Operation, ResourceType};
-use crate::access::delegation::{DelegationToken, USER_TYPE, split_principal};
+use crate::access::delegation::{DelegationToken, USER_TYPE, find_token_by_hmac, split_principal};
 use crate::access::login::ANONYMOUS;
 use crate::access::rules::Authorizer;
 use crate::api::delegation_tokens::{authorizer_for, check_token_requester};
@@ -16,6 +15,7 @@ use kafka_protocol::messages::{
     CreateDelegationTokenRequest, CreateDelegationTokenResponse, ExpireDelegationTokenRequest,
     ExpireDelegationTokenResponse, RenewDelegationTokenRequest, RenewDelegationTokenResponse,
 };
+use kafkarium_base::acl::{Operation, ResourceType};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
@@ -106,7 +106,7 @@ impl ControllerAdminRequestHandler for CreateDelegationTokenRequest {
 fn find_token(context: &ControllerAdminDecisionContext, hmac: &[u8]) -> Result<DelegationToken, ErrorCode> {
     let key = context.draft.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
     let found =
-        key.find_token_by_hmac(&context.draft.image.access.tokens, hmac).ok_or(ErrorCode::DelegationTokenNotFound)?;
+        find_token_by_hmac(key, &context.draft.image.access.tokens, hmac).ok_or(ErrorCode::DelegationTokenNotFound)?;
     Ok(found.clone())
 }
 

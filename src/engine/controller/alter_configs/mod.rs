@@ -8,8 +8,6 @@
 //! Deviation: Kafka also clears the ELR of a partition without ISR, which then cannot have a leader. No record is acknowledged there, so the eligible
 //! replicas stay complete, and they are kept.
 
-use crate::controller::config_def::{ConfigScope, ConfigType, ConfigUpdateMode};
-use crate::controller::config_table;
 use crate::controller::configs::{self, DynamicConfigs};
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::image::ELIGIBLE_LEADER_REPLICAS;
@@ -21,6 +19,8 @@ use kafka_protocol::messages::{
     alter_configs_response, incremental_alter_configs_response,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::config_def::{ConfigScope, ConfigType, ConfigUpdateMode};
+use kafkarium_base::config_table;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::topic_names;

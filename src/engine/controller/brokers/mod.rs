@@ -14,11 +14,11 @@ use crate::controller::decision_builder::{BulkPartitionChangeCause, ControllerDe
 use crate::controller::image::{BrokerImage, MetadataImage};
 use crate::controller::leaders::{self};
 use crate::controller::record::MetadataRecord;
-use crate::mutant::Mutant;
 use crate::observe::{EventKind, FencingReason};
-use crate::time::Instant;
 use kafka_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{

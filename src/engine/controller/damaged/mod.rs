@@ -9,8 +9,8 @@
 
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::{DamagedReplica, MetadataRecord, PartitionState};
-use crate::mutant::Mutant;
 use crate::observe::EventKind;
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_protocol::peer::DamagedReplicas;
 use std::cmp::Reverse;

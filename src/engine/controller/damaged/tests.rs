@@ -2,10 +2,10 @@
 
 use super::*;
 use crate::controller::harness::{ControllerHarness, broker_ids, directory_id};
-use crate::prng::Prng;
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::prng::Prng;
 use kafkarium_protocol::api::ApiKey;
 use std::collections::BTreeMap;
 

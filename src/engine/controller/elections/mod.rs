@@ -4,12 +4,12 @@
 //! As in Kafka's KRaft controller, the balance considers every partition and ignores the percentage (`leader.imbalance.per.broker.percentage` can be
 //! read, but has no effect).
 
-use crate::config::ClusterConfig;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::partition_change::LeaderElectionType;
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 

@@ -13,9 +13,7 @@ use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::image::TopicImage;
 use crate::controller::placement::ReplicaPlacer;
 use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
-use crate::mutant::Mutant;
 use crate::observe::{EventKind, PartitionElectionReason};
-use crate::prng::Prng;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -26,6 +24,8 @@ use kafka_protocol::messages::{
     DeleteTopicsResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::prng::Prng;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_protocol::topic_names::{is_internal, validate_name};

@@ -2,7 +2,6 @@
 //! `classicGroupJoinToConsumerGroup` and similar methods). Their generation is their epoch. They join again whenever a
 //! member with the consumer protocol would get a new assignment.
 
-use crate::config::ClusterConfig;
 use crate::group::classic::CONSUMER_PROTOCOL_TYPE;
 use crate::group::consumer::classic_conversion::to_topic_ids;
 use crate::group::consumer::image::ConsumerGroupImage;
@@ -12,6 +11,7 @@ use crate::group::consumer::record::{
 use crate::group::consumer::update::ConsumerGroupUpdater;
 use crate::group::member::JoinGroupParams;
 use crate::group::session::SyncGroupParams;
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_protocol::consumer_protocol::{ConsumerSubscription, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;

@@ -4,7 +4,6 @@
 //!
 //! Invariant: members keep their partitions. The records of both groups change in one append.
 
-use crate::config::{ClusterConfig, GroupMigrationPolicy};
 use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup};
 use crate::group::consumer::classic_conversion::{read_assignment, to_topic_ids, write_assignment};
 use crate::group::consumer::image::ConsumerGroupImage;
@@ -16,6 +15,7 @@ use crate::group::consumer::update::{ConsumerGroupUpdater, GroupCoordinatorError
 use crate::group::member::ClassicGroupMember;
 use crate::group::record::{ClassicGroupMemberRecord, ClassicGroupMetadata, GroupRecord};
 use bytes::Bytes;
+use kafkarium_base::config::{ClusterConfig, GroupMigrationPolicy};
 use kafkarium_protocol::consumer_protocol::{decode_subscription, has_user_data};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::TopicId;

@@ -3,7 +3,7 @@
 //! Deviation from Kafka: internal topics are subscribed to by name only.
 
 use crate::controller::image::MetadataImage;
-use crate::pattern;
+use kafkarium_base::pattern;
 use kafkarium_protocol::topic_names::is_internal;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 use crate::group::classic::RebalanceStart;
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::record::MemberReconciliationState;
-use crate::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::ids::ConnectionId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

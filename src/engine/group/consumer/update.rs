@@ -4,12 +4,10 @@
 //! The steps are those of Kafka's `GroupMetadataManager`: a change of members, subscriptions or topics raises the group
 //! epoch and computes target assignments, and each member moves to its target with its heartbeats.
 
-use crate::access::acl::Operation;
 use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
-use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
-use crate::group::consumer::assignor::{ConsumerGroupAssignorMember, ServerSideAssignor};
+use crate::group::consumer::assignor::{ConsumerGroupAssignorMember, assign_partitions};
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::reconcile::AssignmentReconciler;
 use crate::group::consumer::record::{
@@ -18,7 +16,9 @@ use crate::group::consumer::record::{
 use crate::group::consumer::regex;
 use crate::group::image::metadata_hash;
 use crate::group::record::GroupRecord;
-use crate::mutant::Mutant;
+use kafkarium_base::acl::Operation;
+use kafkarium_base::config::{ClusterConfig, ServerSideAssignor};
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{ConnectionId, TopicId};
 use std::borrow::Cow;
@@ -261,7 +261,8 @@ impl<'a> ConsumerGroupUpdater<'a> {
             }
         };
         let candidates: Vec<ConsumerGroupAssignorMember> = self.image.members().map(candidate).collect();
-        let targets = select_assignor(&self.image, self.env.config).assign(&candidates, &self.partition_counts());
+        let assignor = select_assignor(&self.image, self.env.config);
+        let targets = assign_partitions(assignor, &candidates, &self.partition_counts());
         let before: BTreeMap<Arc<str>, PartitionSet> =
             self.image.target_assignments().map(|(id, target)| (Arc::clone(id), target.clone())).collect();
         for (id, target) in targets {

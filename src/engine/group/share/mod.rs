@@ -18,7 +18,7 @@ pub(crate) mod update;
 
 use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::share::image::ShareGroupImage;
-use crate::time::Instant;
+use kafkarium_base::time::Instant;
 
 /// The part of a share group's state that is not in its records.
 #[derive(Debug, Clone, Default)]

@@ -26,7 +26,7 @@ use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::StreamsMember;
 use crate::group::streams::topics::ConfiguredTopology;
 use crate::group::streams::update::StreamsHeartbeat;
-use crate::time::Instant;
+use kafkarium_base::time::Instant;
 use std::sync::Arc;
 
 /// The part of a Streams group's state that is not in its records. It is lost with the coordinator.

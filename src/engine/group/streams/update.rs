@@ -2,7 +2,6 @@
 //! members, topology, topics or settings raises the group epoch and computes target assignments, and each member moves
 //! to its target with its heartbeats.
 
-use crate::access::acl::Operation::{Create, Describe};
 use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
 use crate::group::consumer::heartbeat::{check_instance_owner, unknown_instance_error, unreleased_instance_error};
@@ -18,6 +17,7 @@ use crate::group::streams::record::{
     TasksByRole,
 };
 use crate::group::streams::topics::{ConfiguredTopology, resolve_topology, topic_names};
+use kafkarium_base::acl::Operation::{Create, Describe};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::Topology;
 use std::borrow::Cow;

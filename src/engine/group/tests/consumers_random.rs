@@ -4,10 +4,10 @@
 
 use super::consumers::{OwnedPartitions, TestConsumer};
 use super::{Cluster, GROUP, TOPIC, to_str_bytes};
-use crate::config::GroupMigrationPolicy;
 use crate::group::consumer::image::ConsumerGroupImage;
-use crate::prng::Prng;
 use kafka_protocol::messages as m;
+use kafkarium_base::config::GroupMigrationPolicy;
+use kafkarium_base::prng::Prng;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::consumer_protocol::decode_assignment;
 use kafkarium_protocol::error::ErrorCode;

@@ -2,10 +2,10 @@
 
 use super::consumers::{TestConsumer, settle};
 use super::{Cluster, TOPIC, to_str_bytes};
-use crate::config::GroupMigrationPolicy;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
+use kafkarium_base::config::GroupMigrationPolicy;
 use kafkarium_protocol::consumer_protocol::{
     ConsumerSubscription, decode_assignment, encode_assignment, encode_subscription,
 };

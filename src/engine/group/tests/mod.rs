@@ -11,7 +11,6 @@ mod offsets;
 mod streams;
 
 use crate::broker::Broker;
-use crate::config::ClusterConfig;
 use crate::group::OFFSETS_TOPIC;
 use crate::group::shard::GroupShard;
 use crate::test_cluster::{BrokerFixture, TOPIC, TestCluster};
@@ -19,6 +18,7 @@ use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};

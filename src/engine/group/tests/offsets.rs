@@ -1,12 +1,12 @@
 //! Tests committed offsets: checks, responses, deletion, and restarts.
 
 use super::{Cluster, GROUP, TOPIC, group, to_str_bytes};
-use crate::group::offsets::lag;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
+use kafkarium_base::groups::lag;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::TopicId;

@@ -6,12 +6,12 @@
 //!
 //! Deviation from Kafka: batches keep the producer's compression. `docs/compatibility.md` has the other differences.
 
-use crate::config::{TimestampType, TopicConfig};
 use crate::io::{Ctx, StorageOp};
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
 use crate::log::producer_state::{EndTxnMarker, PartlyAppliedTxnMarker, ProducerStateError};
-use crate::mutant::Mutant;
 use crate::observe::EventKind;
+use kafkarium_base::config::{TimestampType, TopicConfig};
+use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;

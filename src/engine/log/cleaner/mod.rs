@@ -11,15 +11,15 @@
 //!
 //! Not here: which log is compacted next (`replica/cleaner.rs`), and the bytes of a batch (`protocol/records/filter.rs`).
 
-use crate::config::TopicConfig;
 use crate::io::{Ctx, LogReadError, StorageOp};
 use crate::log::partition_log::PartitionLog;
 use crate::log::producer_state::EndTxnMarker;
 use crate::log::transactions::AbortedTransaction;
-use crate::mutant::Mutant;
 use crate::observe::EventKind;
-use crate::time::WallTime;
 use bytes::{Buf, Bytes};
+use kafkarium_base::config::TopicConfig;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::WallTime;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
 use kafkarium_protocol::records::{self, BatchAfterFiltering};

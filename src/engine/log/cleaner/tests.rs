@@ -2,8 +2,8 @@
 //! consumer finds the last record of each key.
 
 use super::*;
-use crate::log::DescribedProducerState;
 use crate::log::testing::{LOG, NOW_MS, TestLog, marker};
+use kafkarium_base::log_summary::DescribedProducerState;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::{BatchBuilder, Compression, Record};
 use proptest::prelude::*;

@@ -1,9 +1,9 @@
 //! Tests the removal of a damaged range from a log.
 
 use super::*;
-use crate::config::TopicConfig;
 use crate::io::LogReader;
 use crate::testing::StepHarness;
+use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::ids::PartitionId;
 
 fn create_log(harness: &mut StepHarness, batches: usize) -> PartitionLog {

@@ -7,16 +7,17 @@
 //! Not here: appending (`append/mod.rs`), reading (`read/mod.rs`), compaction (`cleaner.rs`), recovery and checkpoints (`recovery.rs`), retention
 //! (`retention/mod.rs`).
 
-use crate::config::TopicConfig;
 use crate::io::{Ctx, LogReadError, StorageOp};
 use crate::log::epochs::LeaderEpochCache;
-use crate::log::producer_state::{DescribedProducerState, ProducerStateManager};
+use crate::log::producer_state::ProducerStateManager;
 use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
 use crate::log::transactions::AbortedTransaction;
-use crate::mutant::Mutant;
-use crate::observe::{EventKind, ProducerStateDetail, TruncationReason};
-use crate::time::WallTime;
+use crate::observe::{EventKind, TruncationReason};
+use kafkarium_base::config::TopicConfig;
+use kafkarium_base::log_summary::{DescribedProducerState, ProducerStateDetail};
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::time::WallTime;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::{EpochEnd, LogId, PartitionId};
 use std::collections::VecDeque;

@@ -1,7 +1,7 @@
 //! Tests reads: complete batches within limits, and records by timestamp.
 
-use crate::config::TopicConfig;
 use crate::log::testing::{NOW_MS, TestLog, batch_at_times};
+use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::records::{BatchBuilder, Compression};
 
 fn base_offsets(fixture: &TestLog, from: i64, max_bytes: usize, limit: i64) -> Vec<i64> {

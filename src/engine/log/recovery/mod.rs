@@ -6,7 +6,6 @@
 //!
 //! Not here: how a store finds its own end after a crash.
 
-use crate::config::TopicConfig;
 use crate::io::{Ctx, LogReadError, LogReader, StorageOp, StoreLogSummary};
 use crate::log::epochs::LeaderEpochCache;
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
@@ -14,6 +13,7 @@ use crate::log::producer_state::{EndTxnMarker, PartlyAppliedTxnMarker, ProducerS
 use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::batch::BatchHeader;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;

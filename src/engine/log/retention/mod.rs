@@ -3,10 +3,10 @@
 //!
 //! Invariants: retention never exceeds the high watermark. The start offset never decreases.
 
-use crate::config::TopicConfig;
 use crate::io::{Ctx, StorageOp};
 use crate::log::partition_log::PartitionLog;
 use crate::observe::EventKind;
+use kafkarium_base::config::TopicConfig;
 
 impl PartitionLog {
     /// Raises the log start offset (DeleteRecords, or the leader's log start offset), at most to the log end offset.

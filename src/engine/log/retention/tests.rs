@@ -1,9 +1,9 @@
 //! Tests how retention and DeleteRecords raise the log start offset.
 
 use super::*;
-use crate::config::TopicConfig;
 use crate::io::Effect;
 use crate::log::testing::{NOW_MS, TestLog, batch_at_times, idempotent_batch, plain_batch, transactional_batch};
+use kafkarium_base::config::TopicConfig;
 
 /// A log with a segment for each batch of one record, a second apart.
 fn one_batch_per_segment(config: TopicConfig, batches: i64) -> TestLog {

@@ -2,7 +2,7 @@
 //! without faults, for liveness.
 
 use super::world::{QuorumProcess, World};
-use crate::prng::Prng;
+use kafkarium_base::prng::Prng;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 
 /// Each seed omits some classes of faults, so that rare combinations occur.

@@ -5,16 +5,17 @@
 //! only rises and is within the log, and that a majority has synced what a leader commits; from time to time also
 //! LogMatching.
 
-use crate::config::{ClusterConfig, Timing};
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::record::{ConfigResource, MetadataRecord};
 use crate::data_loss::StoreDataLoss;
-use crate::io::{Ctx, Effect, Input, LogReader, Wake};
+use crate::io::{Ctx, Effect, Input, LogReader};
 use crate::observe::QuorumRole;
-use crate::prng::Prng;
 use crate::quorum::{CommittedMetadata, Quorum, QuorumRequest};
 use crate::rpc::RpcTracker;
 use crate::test_cluster::{BrokerNode, Fixture, Latency, TestCluster, rpc_results};
+use kafkarium_base::config::{ClusterConfig, Timing};
+use kafkarium_base::prng::Prng;
+use kafkarium_base::time::Wake;
 use kafkarium_protocol::ids::{BrokerId, LogId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest};
 use std::collections::BTreeMap;

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::io::{LogReader, StorageOp};
-use crate::prng::Prng;
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+use kafkarium_base::prng::Prng;
 use kafkarium_protocol::ids::LogDirNumber;
 
 /// A cluster whose brokers have several directories.

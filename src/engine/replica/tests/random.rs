@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::io::LogReader;
-use crate::prng::Prng;
+use kafkarium_base::prng::Prng;
 use kafkarium_protocol::records;
 use std::collections::{BTreeMap, BTreeSet};
 

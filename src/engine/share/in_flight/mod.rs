@@ -12,7 +12,7 @@ mod tests;
 
 pub(crate) use acquire::{AcquiredRecords, ShareAcquireParams};
 
-use crate::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::share_state::{DeliveryState, ShareStateBatch};
 use std::collections::BTreeMap;

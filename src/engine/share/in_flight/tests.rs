@@ -1,7 +1,7 @@
 //! Tests the states of records: acquisition, acknowledgement, expiry, and the stored form.
 
 use super::*;
-use crate::prng::Prng;
+use kafkarium_base::prng::Prng;
 use std::collections::BTreeSet;
 
 const PARAMS: ShareGroupDeliveryConfig =

@@ -3,7 +3,7 @@
 //! end no transaction is open (ReadCommitted, NoHangingTransaction).
 
 use super::*;
-use crate::prng::Prng;
+use kafkarium_base::prng::Prng;
 use std::collections::BTreeSet;
 
 /// The outcome of a transfer, according to its producer.

@@ -1,9 +1,9 @@
 //! Simulated brokers for these tests: messages arrive at once, disks respond at once unless a test delays them, and
 //! time jumps from one timer to the next. Requests are those of clients, and every response is encoded in its version.
 
-use crate::config::ClusterConfig;
 use crate::io::Input;
 use crate::test_cluster::{BrokerFixture, Envelope, TestCluster};
+use kafkarium_base::config::ClusterConfig;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId};
 use kafkarium_protocol::peer::{PeerMessageBody, PeerRequest};

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::super::numbers::format_thousands;
+use kafkarium_base::format::format_thousands;
 
 /// How many metadata records are kept as text.
 const RECORDS_MAX: usize = 64;

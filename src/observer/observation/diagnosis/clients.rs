@@ -6,8 +6,8 @@ use super::super::Observer;
 use super::super::partition::ObservedPartition;
 use super::certain_diagnosis;
 use crate::client_errors::{ClientErrorLog, SERIES_GAP_MS};
-use kafkarium_command::values::{format_counted_noun, join_ids};
-use kafkarium_engine::time::format_duration;
+use kafkarium_base::format::{format_counted_noun, format_duration};
+use kafkarium_command::values::join_ids;
 use kafkarium_view::{
     ClientError, ClientErrorKind, ClientErrorResource, ClientErrorSeverity, ClusterProblemDiagnosis, DiagnosisCause,
     FaultSuspect, PartitionWriteState, ViewTimeMode,

@@ -6,9 +6,8 @@
 use super::super::Observer;
 use super::super::coordinators::format_member_count;
 use super::super::groups::{COMMIT_DELAY_MS, MARKERS_MAX, PartitionLagTrend, REBALANCES_MIN, REBALANCES_WINDOW_MS};
-use super::super::numbers::format_thousands;
 use super::certain_diagnosis;
-use kafkarium_engine::time::format_duration;
+use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupLagTrend, GroupState,

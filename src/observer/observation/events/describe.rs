@@ -5,11 +5,11 @@
 //!
 //! Not here: the ring buffer (`event_ring`).
 
-use super::super::numbers::format_thousands;
 use super::super::partition::{BrokerAvailability, EventIdAndTime, liveness_of};
 use super::super::partitions::failover_counts::{count_election, count_isr_change};
 use super::super::{LedgerReport, Observer};
 use super::event_ring::NewClusterEvent;
+use kafkarium_base::format::{format_counted_noun, format_thousands};
 use kafkarium_command::access::AclResource;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::log::CleanerStats;
@@ -39,10 +39,6 @@ pub(crate) fn describe_process_state(node: NodeName, state: &BrokerState) -> Opt
 /// A list of brokers: `2,5`, or `none`.
 fn format_broker_ids(brokers: &[BrokerId]) -> String {
     if brokers.is_empty() { "none".to_owned() } else { join_ids(brokers) }
-}
-
-fn format_count(count: i64, what: &str) -> String {
-    format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }
 
 /// A range of offsets, as far as its end is known.
@@ -254,7 +250,7 @@ impl Observer {
                 )
             }
             GroupCoordinatorEvent::Stable { group, generation, members } => {
-                let members = format_count(i64::try_from(*members).unwrap_or(i64::MAX), "member");
+                let members = format_counted_noun(i64::try_from(*members).unwrap_or(i64::MAX), "member");
                 EventDescription::new(
                     TimelineKind::GroupStable,
                     format!("{group} is stable, generation {generation}, {members}"),
@@ -305,7 +301,8 @@ impl Observer {
                 )
             }
             EventKind::TopicCreated { topic, partitions, .. } => {
-                let text = format!("topic {topic} created, {}", format_count(i64::from(*partitions), "partition"));
+                let text =
+                    format!("topic {topic} created, {}", format_counted_noun(i64::from(*partitions), "partition"));
                 EventDescription::new(TimelineKind::TopicChanged, text)
             }
             EventKind::TopicDeleted { topic } => {
@@ -443,8 +440,10 @@ impl Observer {
         if let Some(broker) = self.brokers.get_mut(&broker) {
             broker.truncated_records += u64::try_from(records).unwrap_or(0);
         }
-        let text =
-            format!("{name} on {broker} truncated {} that no other replica had", format_count(records, "record"));
+        let text = format!(
+            "{name} on {broker} truncated {} that no other replica had",
+            format_counted_noun(records, "record")
+        );
         Some(EventDescription {
             partition: Some((id, name)),
             ..EventDescription::new(TimelineKind::Truncated, text).with_broker(broker)
@@ -460,7 +459,7 @@ impl Observer {
         let count = i64::try_from(loss.count).unwrap_or(i64::MAX);
         let text = format!(
             "{} lost in {}, offsets {} to {}",
-            format_count(count, "acknowledged record"),
+            format_counted_noun(count, "acknowledged record"),
             loss.partition,
             loss.first_offset,
             loss.last_offset

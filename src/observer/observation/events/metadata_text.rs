@@ -4,11 +4,11 @@
 //!
 //! Not here: colours and widths.
 
-use super::super::numbers::format_thousands;
+use kafkarium_base::format::format_thousands;
+use kafkarium_base::secrets;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::{ConfigResource, MetadataRecord, PartitionState};
-use kafkarium_engine::controller::secrets;
 use kafkarium_engine::quorum::MetadataLogEntry;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
 

@@ -3,9 +3,8 @@
 //! Invariants: as in `explain`. Why the code of a consumer is slow is unknown; the known facts about it are shown instead.
 
 use super::super::Observer;
-use super::super::numbers::format_thousands;
 use super::pipelines::PAUSE_MS;
-use kafkarium_engine::time::format_duration;
+use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, GroupDetail, GroupMember, GroupState,
     StuckGroup, TimelineEventKind,

@@ -4,8 +4,7 @@
 //! else explains the lag.
 
 use super::super::Observer;
-use super::super::numbers::format_thousands;
-use kafkarium_engine::time::format_duration;
+use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, GroupState, PipelineApplication, PipelineBottleneck, TimelineEventKind,
 };

@@ -11,14 +11,13 @@ mod retention;
 use super::Observer;
 use super::coordinators::format_member_count;
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
-use kafkarium_command::placement::format_bytes;
+use kafkarium_base::format::{format_bytes, format_duration};
 use kafkarium_command::resolve_selector;
 use kafkarium_command::values::{LinkSelector, format_duration_arg, join_ids};
 use kafkarium_command::{
     AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, DiskFaultCommand, ElectCommand, GroupCommand,
     LinkFaultCommand, ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserLoginFaultCommand,
 };
-use kafkarium_engine::time::format_duration;
 use kafkarium_faults::CLIENTS;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{BrokerState, CommandEffectSeverity, FaultGlyphKind, PredictedCommandEffect};

@@ -9,8 +9,9 @@
 
 use super::super::Observer;
 use super::partition::{BrokerAvailability, ObservedPartition, ObservedReplica, liveness_of};
+use kafkarium_base::log_summary::BatchSummary;
 use kafkarium_engine::io::{LogReader, StoreLogSummary};
-use kafkarium_engine::observe::{BatchSummary, BrokerSnapshot, PartitionOffsetRange, ReplicaLogOutline, ReplicaRole};
+use kafkarium_engine::observe::{BrokerSnapshot, PartitionOffsetRange, ReplicaLogOutline, ReplicaRole};
 use kafkarium_engine::replica::moves::current_logs;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{

@@ -123,7 +123,7 @@ impl<K: Ord + Clone> RankedSet<K> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_engine::prng::Prng;
+    use kafkarium_base::prng::Prng;
     use std::collections::BTreeSet;
 
     #[test]

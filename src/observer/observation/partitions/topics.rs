@@ -9,13 +9,13 @@ use super::super::shared_map::CowMap;
 use super::partition::PartitionTotalsContribution;
 use super::ranked_set::RankedSet;
 use crate::meter::TimeSeriesRing;
-use kafkarium_engine::config::ClusterConfig;
+use kafkarium_base::config::ClusterConfig;
+use kafkarium_base::prng::Prng;
 use kafkarium_engine::controller::config_entries;
 use kafkarium_engine::controller::configs::{self, ConfigSource};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::placement::ReplicaPlacer;
 use kafkarium_engine::controller::record::ConfigResource;
-use kafkarium_engine::prng::Prng;
 use kafkarium_view::is_internal;
 use kafkarium_view::{
     AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,

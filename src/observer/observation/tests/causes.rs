@@ -187,7 +187,7 @@ fn a_stalled_high_watermark_names_the_slow_replica_until_it_moves() {
 }
 
 fn active_faults(lines: &[&str], at_ms: u64) -> Vec<ActiveFault> {
-    let now = kafkarium_engine::time::Instant::from_millis(at_ms);
+    let now = kafkarium_base::time::Instant::from_millis(at_ms);
     let mut faults = FaultSet::default();
     for line in lines {
         faults.apply(&fault_edits(&line.parse().expect("a command")).expect("a fault"), now);

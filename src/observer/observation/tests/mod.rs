@@ -2,10 +2,11 @@
 
 use super::*;
 use crate::observation::partition::PartitionTotalsContribution;
+use kafkarium_base::config::Timing;
+use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource as _, PartitionMetric, ReplicaListKind};
 use kafkarium_command::{Acks, BrokerSelector, CommandCompletionSource as _, PartitionArg, complete, parse_line};
-use kafkarium_engine::config::Timing;
 use kafkarium_engine::controller::image::{BrokerImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group::classic::ClassicGroupState;
@@ -17,7 +18,6 @@ use kafkarium_engine::observe::{
     self, BrokerEvent, BrokerSnapshot, PartitionElectionReason, QuorumNodeStatus, QuorumRole as Role, ReplicaRole,
     ReplicaStateReport, TruncationReason,
 };
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{DirectoryId, LogId, TopicId};
 use kafkarium_view::ledger::AckedRecordLoss;
 use kafkarium_view::{

@@ -7,6 +7,7 @@
 use super::{CommandForm, CommandFormKind};
 use crate::numbers::format_bytes;
 use crate::overlays::fields::{FormField, FormFieldValidation};
+use kafkarium_base::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
@@ -15,7 +16,6 @@ use kafkarium_command::access::{
 };
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{AclCommand, Command, QuotaCommand};
-use kafkarium_engine::access::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 
 const KINDS: &[&str] = &["topic", "group", "cluster", "transactional-id", "delegation-token", "user"];
 const PATTERNS: &[&str] = &["exactly this name", "every name that begins so"];

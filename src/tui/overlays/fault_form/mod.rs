@@ -23,11 +23,11 @@ use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::pen::{Pen, wrap};
 use crate::text_input::{apply_key, insert_text};
 use crate::theme::ColorRole;
+use kafkarium_base::acl::Acl;
 use kafkarium_command::values::{
     ByteRate, Percentage, SkewMillis, format_duration_arg, format_link_end, parse_duration,
 };
 use kafkarium_command::{AclCommand, Command, parse_line};
-use kafkarium_engine::access::acl::Acl;
 use kafkarium_faults::LinkFaults;
 use kafkarium_view::{BrokerId, ClusterView};
 use ratatui::layout::Rect;

@@ -10,10 +10,10 @@ use super::{FOREVER, MIN_ISR, RETENTION, TopicActionForm, TopicFormKind};
 use crate::msg::TOPICS_MAX;
 use crate::numbers::format_duration_with_days;
 use crate::overlays::fields::FormFieldValidation;
+use kafkarium_base::config_def::ConfigScope;
+use kafkarium_base::config_table;
 use kafkarium_client::metadata::partition_for_key;
 use kafkarium_command::values::{KeyValueArg, parse_duration};
-use kafkarium_engine::controller::config_def::ConfigScope;
-use kafkarium_engine::controller::config_table;
 
 /// The most partitions that a form accepts.
 pub(super) const PARTITIONS_MAX: u32 = 10_000;

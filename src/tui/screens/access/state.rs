@@ -3,11 +3,11 @@
 use crate::list::ListState;
 use crate::numbers::{format_bytes, format_count};
 use crate::search::matches_search;
+use kafkarium_base::acl::ResourceType;
 use kafkarium_command::access::{
     AclChangeArgs, AclJson, QuotaJson, QuotaTarget, ScramCredentialJson, resource_type_name,
 };
 use kafkarium_command::{AclCommand, Command, QuotaCommand, Reply, ScramUserCommand, UserLoginFaultCommand};
-use kafkarium_engine::access::acl::ResourceType;
 use serde::de::DeserializeOwned;
 
 /// The list that gets the keys.

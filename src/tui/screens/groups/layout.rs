@@ -6,7 +6,7 @@ use super::{GroupsPane, GroupsScreen};
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::list::{VisibleListRange, visible_range};
 use crate::pen::width;
-use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
+use kafkarium_base::groups::{ShareRecordRange, ShareRecordState};
 use kafkarium_view::{GroupDetail, GroupPartitionView, GroupsScreenData, PartitionName, SharePartitionView};
 use ratatui::layout::{Position, Rect};
 use std::sync::Arc;

@@ -19,7 +19,7 @@ use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, pluralize};
 use crate::pen::{Pen, StyledText, styled, truncate_middle};
 use crate::theme::ColorRole;
-use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
+use kafkarium_base::groups::{ShareRecordRange, ShareRecordState};
 use kafkarium_view::{ClusterView, GroupDetail, SharePartitionView};
 use ratatui::layout::Rect;
 

@@ -1,7 +1,7 @@
 //! The links of the scripted cluster: one that is cut one way, one that is slow both ways, one that loses messages; and their details.
 
 use super::NOW_MS;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_faults::{BrokerExit, CLIENTS, Fault, FaultId, FaultSet, LinkFaultTable, LinkFaults, fault_edits};
 use kafkarium_view::{
     ActiveFault, BrokerId, CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultsScreenDataRequest,

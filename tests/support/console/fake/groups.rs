@@ -1,8 +1,8 @@
 //! The consumer groups of the scripted cluster.
 
 use super::Scenario;
-use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
-use kafkarium_engine::time::Instant;
+use kafkarium_base::groups::{ShareRecordRange, ShareRecordState};
+use kafkarium_base::time::Instant;
 use kafkarium_view::*;
 use std::sync::Arc;
 

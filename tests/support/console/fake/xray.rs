@@ -1,8 +1,7 @@
 //! Details of the scripted cluster's partitions: the replica on broker 2 has fourteen records that no other has.
 
 use super::Scenario;
-use kafkarium_engine::log::DescribedProducerState;
-use kafkarium_engine::observe::{BatchSummary, ProducerStateDetail};
+use kafkarium_base::log_summary::{BatchSummary, DescribedProducerState, ProducerStateDetail};
 use kafkarium_view::PartitionWriteState;
 use kafkarium_view::*;
 use std::sync::Arc;

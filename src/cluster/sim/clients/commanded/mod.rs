@@ -12,8 +12,8 @@ pub(crate) use once::SimOneShotProducer;
 
 use crate::clients::ClientContext;
 use kafkarium_admin::reassignment::ReassignmentRunner;
+use kafkarium_base::time::Instant;
 use kafkarium_client::Client;
-use kafkarium_engine::time::Instant;
 use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
 use kafkarium_workload::load::LoadProducer;
 use kafkarium_workload::{ClockSpeed, OneShotConsumer};

@@ -3,7 +3,7 @@
 //! Invariant: it ends with a result: all records, or the reason why not.
 
 use crate::clients::ClientContext;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_workload::OneShotProducer;
 
 /// How long the rest of a large batch waits, in milliseconds.

@@ -10,7 +10,7 @@ use super::{SimMoment, SimTimeline};
 use crate::run::SimRun;
 use crate::run::observer_feed::SimObserver;
 use crate::world::World;
-use kafkarium_engine::time::Instant;
+use kafkarium_base::time::Instant;
 use kafkarium_faults::UndoStack;
 use std::sync::Arc;
 

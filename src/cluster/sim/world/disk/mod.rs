@@ -12,9 +12,9 @@ mod deleted_bytes;
 
 use crate::world::chunked_list::ChunkedList;
 use bytes::Bytes;
+use kafkarium_base::mutant::Mutant;
+use kafkarium_base::prng::Prng;
 use kafkarium_engine::io::{DIR_META_PREFIX, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
-use kafkarium_engine::mutant::Mutant;
-use kafkarium_engine::prng::Prng;
 use kafkarium_engine::replica::moves::{current_logs, future_marker_key, parse_future_marker_key};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogDirNumber, LogId, PartitionId};

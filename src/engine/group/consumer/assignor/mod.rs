@@ -7,50 +7,29 @@
 //! They ignore racks.
 
 use crate::group::consumer::record::PartitionSet;
+use kafkarium_base::config::ServerSideAssignor;
 use kafkarium_protocol::ids::TopicId;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum ServerSideAssignor {
-    /// Balanced and sticky.
-    Uniform,
-    /// Adjacent partitions, with the same numbers in all topics.
-    Range,
-}
-
-impl ServerSideAssignor {
-    pub fn from_name(name: &str) -> Option<ServerSideAssignor> {
-        [ServerSideAssignor::Uniform, ServerSideAssignor::Range].into_iter().find(|assignor| assignor.name() == name)
-    }
-
-    pub fn name(self) -> &'static str {
-        match self {
-            ServerSideAssignor::Uniform => "uniform",
-            ServerSideAssignor::Range => "range",
+/// Computes each member's target. `counts` has the number of partitions of every subscribed topic.
+pub(crate) fn assign_partitions(
+    assignor: ServerSideAssignor,
+    members: &[ConsumerGroupAssignorMember],
+    counts: &BTreeMap<TopicId, i32>,
+) -> BTreeMap<Arc<str>, PartitionSet> {
+    match assignor {
+        ServerSideAssignor::Range => assign_range(members, counts),
+        ServerSideAssignor::Uniform if members.windows(2).all(|pair| pair[0].topics == pair[1].topics) => {
+            assign_uniform_homogeneous(members, counts)
         }
-    }
-
-    /// Computes each member's target. `counts` has the number of partitions of every subscribed topic.
-    pub fn assign(
-        self,
-        members: &[ConsumerGroupAssignorMember],
-        counts: &BTreeMap<TopicId, i32>,
-    ) -> BTreeMap<Arc<str>, PartitionSet> {
-        match self {
-            ServerSideAssignor::Range => assign_range(members, counts),
-            ServerSideAssignor::Uniform if members.windows(2).all(|pair| pair[0].topics == pair[1].topics) => {
-                assign_uniform_homogeneous(members, counts)
-            }
-            ServerSideAssignor::Uniform => assign_uniform_heterogeneous(members, counts),
-        }
+        ServerSideAssignor::Uniform => assign_uniform_heterogeneous(members, counts),
     }
 }
 
 /// A member that can get partitions.
 #[derive(Debug, Clone)]
-pub struct ConsumerGroupAssignorMember {
+pub(crate) struct ConsumerGroupAssignorMember {
     pub member: Arc<str>,
     /// Its `group.instance.id`, if it is a static member.
     pub instance: Option<Arc<str>>,

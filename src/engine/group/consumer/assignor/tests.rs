@@ -1,7 +1,7 @@
 //! Tests assignments of small groups by hand, and the invariants on random ones.
 
 use super::*;
-use crate::prng::Prng;
+use kafkarium_base::prng::Prng;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
@@ -29,23 +29,23 @@ fn assigned_numbers(assignment: &BTreeMap<Arc<str>, PartitionSet>, member: &str,
 #[test]
 fn uniform_moves_no_more_than_it_has_to() {
     let members = [candidate("a", &[1], &[(1, &[0, 1, 2])]), candidate("b", &[1], &[(1, &[3, 4, 5])])];
-    let same = ServerSideAssignor::Uniform.assign(&members, &counts(&[(1, 6)]));
+    let same = assign_partitions(ServerSideAssignor::Uniform, &members, &counts(&[(1, 6)]));
     assert_eq!((assigned_numbers(&same, "a", 1), assigned_numbers(&same, "b", 1)), (vec![0, 1, 2], vec![3, 4, 5]));
     let mut more = members.to_vec();
     more.push(candidate("0", &[1], &[]));
-    let three = ServerSideAssignor::Uniform.assign(&more, &counts(&[(1, 6)]));
+    let three = assign_partitions(ServerSideAssignor::Uniform, &more, &counts(&[(1, 6)]));
     assert_eq!((assigned_numbers(&three, "a", 1), assigned_numbers(&three, "b", 1)), (vec![0, 1], vec![3, 4]));
     assert_eq!(assigned_numbers(&three, "0", 1), [2, 5]);
     // The member with one partition more keeps it.
     let uneven = [candidate("a", &[1], &[(1, &[0])]), candidate("b", &[1], &[(1, &[1, 2])])];
-    let retained = ServerSideAssignor::Uniform.assign(&uneven, &counts(&[(1, 3)]));
+    let retained = assign_partitions(ServerSideAssignor::Uniform, &uneven, &counts(&[(1, 3)]));
     assert_eq!((assigned_numbers(&retained, "a", 1), assigned_numbers(&retained, "b", 1)), (vec![0], vec![1, 2]));
 }
 
 #[test]
 fn uniform_drops_topics_and_partitions_that_no_longer_exist() {
     let members = [candidate("a", &[1], &[(1, &[0, 7]), (2, &[0])]), candidate("b", &[1], &[(1, &[0])])];
-    let found = ServerSideAssignor::Uniform.assign(&members, &counts(&[(1, 2)]));
+    let found = assign_partitions(ServerSideAssignor::Uniform, &members, &counts(&[(1, 2)]));
     assert_eq!((assigned_numbers(&found, "a", 1), assigned_numbers(&found, "b", 1)), (vec![0], vec![1]));
     assert!(!found["a"].contains_key(&topic(2)));
 }
@@ -53,21 +53,21 @@ fn uniform_drops_topics_and_partitions_that_no_longer_exist() {
 #[test]
 fn range_assigns_adjacent_partitions_with_the_same_numbers_in_each_topic() {
     let members = [candidate("b", &[1, 2], &[]), candidate("a", &[1, 2], &[]), candidate("c", &[2], &[])];
-    let found = ServerSideAssignor::Range.assign(&members, &counts(&[(1, 3), (2, 3)]));
+    let found = assign_partitions(ServerSideAssignor::Range, &members, &counts(&[(1, 3), (2, 3)]));
     assert_eq!((assigned_numbers(&found, "a", 1), assigned_numbers(&found, "b", 1)), (vec![0, 1], vec![2]));
     assert_eq!((assigned_numbers(&found, "a", 2), assigned_numbers(&found, "b", 2)), (vec![0], vec![1]));
     assert_eq!(assigned_numbers(&found, "c", 2), [2]);
     let mut statics = members.to_vec();
     statics[0].instance = Some(Arc::from("0"));
-    let found = ServerSideAssignor::Range.assign(&statics, &counts(&[(1, 3)]));
+    let found = assign_partitions(ServerSideAssignor::Range, &statics, &counts(&[(1, 3)]));
     assert_eq!((assigned_numbers(&found, "b", 1), assigned_numbers(&found, "a", 1)), (vec![0, 1], vec![2]));
 }
 
 #[test]
 fn no_members_or_no_topics_give_an_empty_assignment() {
     for assignor in [ServerSideAssignor::Uniform, ServerSideAssignor::Range] {
-        assert!(assignor.assign(&[], &counts(&[(1, 3)])).is_empty());
-        let found = assignor.assign(&[candidate("a", &[], &[])], &counts(&[]));
+        assert!(assign_partitions(assignor, &[], &counts(&[(1, 3)])).is_empty());
+        let found = assign_partitions(assignor, &[candidate("a", &[], &[])], &counts(&[]));
         assert!(found["a"].is_empty());
         assert_eq!(ServerSideAssignor::from_name(assignor.name()), Some(assignor));
     }
@@ -116,12 +116,12 @@ fn random_groups_get_complete_balanced_and_stable_assignments() {
             })
             .collect();
         for assignor in [ServerSideAssignor::Uniform, ServerSideAssignor::Range] {
-            let found = assignor.assign(&members, &counts);
+            let found = assign_partitions(assignor, &members, &counts);
             assert_valid(&members, &counts, &found, assignor == ServerSideAssignor::Uniform);
             for candidate in &mut members {
                 candidate.target = found[&candidate.member].clone();
             }
-            assert_eq!(assignor.assign(&members, &counts), found, "nothing has changed, nothing moves");
+            assert_eq!(assign_partitions(assignor, &members, &counts), found, "nothing has changed, nothing moves");
         }
     }
 }

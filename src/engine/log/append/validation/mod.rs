@@ -7,8 +7,8 @@
 //! `docs/compatibility.md` has each check with its error code, and the differences from Kafka.
 
 use super::{AppendError, InvalidRecordError};
-use crate::config::{TimestampType, TopicConfig};
-use crate::time::WallTime;
+use kafkarium_base::config::{TimestampType, TopicConfig};
+use kafkarium_base::time::WallTime;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::{self, Compression, ValidatedRecordSummary};

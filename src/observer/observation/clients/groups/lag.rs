@@ -5,8 +5,7 @@
 use super::commits::{CommitHistory, commit_timeout_ms};
 use super::{OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES, TopicAndPartition};
 use crate::meter::TimeSeriesRing;
-use kafkarium_engine::group::offsets::lag;
-use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
+use kafkarium_base::groups::{SHARE_GROUP_TYPE, lag};
 use kafkarium_view::{BEHIND_MAX_MS, FIRST_COMMIT_TIMEOUT_MS, GroupState, PartitionName, STUCK_AFTER_MS, StaleLag};
 use std::sync::Arc;
 

@@ -15,16 +15,15 @@ pub(crate) use lag::{COMMIT_DELAY_MS, PartitionLagTrend, REBALANCES_MIN, REBALAN
 use super::shares::SharePartitionLag;
 use crate::meter::TimeSeriesRing;
 use crate::pipelines::PipelineConsumerGroup;
+use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE, lag};
+use kafkarium_base::time::Instant;
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{GroupPredicateValues, PredicateGroupState};
 use kafkarium_engine::group::classic::ClassicGroupState as Classic;
 use kafkarium_engine::group::consumer::image::ConsumerGroupState;
-use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::record::CommittedOffset;
-use kafkarium_engine::group::snapshot::NON_CONSUMER_GROUP_TYPES;
-use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
 use kafkarium_engine::observe::CausalEventId;
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::telemetry::ClientMetrics;
 use kafkarium_view::{

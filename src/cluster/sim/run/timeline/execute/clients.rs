@@ -9,11 +9,11 @@ use crate::clients::{SimClient, SimClientId, SimClientRole, SimOneShotProducer, 
 use crate::run::timeline::SimTimeline;
 use crate::world::{World, wall_time};
 use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine};
+use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::{ConsumerOptions, StartOffset};
 use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, ProduceRecordsCommandArgs, Reply,
 };
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::inventory::{ClusterInventory, WorkloadInventory};

@@ -8,6 +8,7 @@ use crate::run::SimPhase;
 use crate::run::timeline::SimTimeline;
 use crate::world::{SimBroker, SimProcessState, World};
 use kafkarium_admin::Transport;
+use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::{
     BrokerListCommandRow, BrokerProcessRunState, BrokerStopMode, ClusterCommandHost, CommandError,
 };
@@ -17,7 +18,6 @@ use kafkarium_command::{BrokerSelector, ClusterPredicate, Command, DisplayRecord
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::io::LogReader;
-use kafkarium_engine::time::Instant;
 use kafkarium_faults::{FaultSet, FaultTarget, UndoStack};
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::api::ApiKey;
@@ -38,7 +38,7 @@ fn node_mut(timeline: &mut SimTimeline, id: BrokerId) -> &mut SimBroker {
 fn fail_waiting_fetches(timeline: &mut SimTimeline, id: BrokerId, api: ApiKey) {
     let run = timeline.run_mut();
     for error in run.world.faults.errors_for_waiting_fetches(id, api, run.world.now) {
-        let outcome = run.world.start_injection(id, api, error);
+        let outcome = run.world.start_injection(id, api, (&error).into());
         run.check_invariants(&outcome);
     }
 }

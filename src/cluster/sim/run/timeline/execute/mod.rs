@@ -23,13 +23,13 @@ use query::{awaits_coordinator, find_coordinator};
 use crate::run::timeline::SimTimeline;
 use crate::world::{SimProcessState, World, wall_time};
 use kafkarium_admin::Transport;
+use kafkarium_base::time::Instant;
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::predicate::ClusterPredicateValueSource;
 use kafkarium_command::{
     BrokerSelector, Command, DiskFaultCommand, ElectCommand, ProduceOrStopCommand, Reply, TopicCommand,
     resolve_selector,
 };
-use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use std::time::Duration;

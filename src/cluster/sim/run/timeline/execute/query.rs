@@ -5,13 +5,13 @@
 //! `observer/pipelines`). The state of records comes from their consumers.
 
 use crate::world::{SimBroker, SimProcessState, World, wall_time};
+use kafkarium_base::config::TopicConfig;
 use kafkarium_command::predicate::{
     ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric, PipelinePredicateDirection,
     ReplicaListKind,
 };
 use kafkarium_command::{BrokerSelector, CoordinatorLookup, PartitionArg, choose_coordinator};
 use kafkarium_engine::broker::Broker;
-use kafkarium_engine::config::TopicConfig;
 use kafkarium_engine::controller::configs::{min_insync_replicas, topic_config};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;

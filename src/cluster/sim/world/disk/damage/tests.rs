@@ -2,8 +2,8 @@
 
 use super::*;
 use bytes::Bytes;
+use kafkarium_base::prng::Prng;
 use kafkarium_engine::io::LogStore;
-use kafkarium_engine::prng::Prng;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::records::BatchBuilder;
 

@@ -24,7 +24,7 @@ enum PrincipalCaseConversion {
 ///
 /// # Errors
 /// The error message.
-pub(crate) fn validate_rules(rules: &str) -> Result<(), String> {
+pub fn validate_rules(rules: &str) -> Result<(), String> {
     for rule in parse_rules(rules)? {
         if let PrincipalMappingRule::Replace { pattern, .. } = rule {
             pattern::compile_full_match(pattern)?;
@@ -34,7 +34,7 @@ pub(crate) fn validate_rules(rules: &str) -> Result<(), String> {
 }
 
 /// The user's name; `None` if no rule matches, and the client is refused.
-pub(crate) fn map_to_user_name(distinguished_name: &str, rules: &str) -> Option<String> {
+pub fn map_to_user_name(distinguished_name: &str, rules: &str) -> Option<String> {
     parse_rules(rules).ok()?.into_iter().find_map(|rule| match rule {
         PrincipalMappingRule::Default => Some(distinguished_name.to_owned()),
         PrincipalMappingRule::Replace { pattern, replacement, case } => {

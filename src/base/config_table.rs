@@ -12,10 +12,8 @@
 //! Deviation: `segment.bytes` can be as small as 14 bytes, as up to Kafka 3.9 (KIP-1030 raised it to 1 MiB), so that
 //! you can watch retention.
 
-use crate::controller::config_def::{
-    BrokerConfigFallback, ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator,
-};
-use crate::controller::config_ignored::IGNORED_CONFIGS;
+use crate::config_def::{BrokerConfigFallback, ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
+use crate::config_ignored::IGNORED_CONFIGS;
 use ConfigType::{Boolean, Double, Int, List, Long, Password, Short};
 use ConfigUpdateMode::{ClusterWide, PerBroker, ReadOnly};
 use ConfigValidator::{Any, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas};
@@ -168,7 +166,7 @@ const ASSIGNORS: &[&str] = &["uniform", "range"];
 /// The authorizer that checks ACLs.
 pub const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /// The class that lets consumers read from the replica in their rack.
-pub(crate) const RACK_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+pub const RACK_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 const MIGRATIONS: &[&str] = &crate::config::GroupMigrationPolicy::NAMES;
 
 /// The configurations of topics, by name.
@@ -629,7 +627,7 @@ pub static GROUP_CONFIGS: &[ConfigDef] = &[
 
 /// Every configuration of a subscription of clients' metrics (KIP-714; `ClientMetricsConfigs`), by name.
 #[rustfmt::skip]
-pub(crate) static CLIENT_METRICS_CONFIGS: &[ConfigDef] = &[
+pub static CLIENT_METRICS_CONFIGS: &[ConfigDef] = &[
     define_client_metrics_config("interval.ms", Int, "300000", Between(100, HOUR_MS),
         "How often clients push their metrics."),
     define_client_metrics_config("match", List, "", Any,

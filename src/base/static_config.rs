@@ -5,14 +5,15 @@
 //!
 //! Not here: values of a single broker (its id, address, rack), which the cluster assigns.
 
-use crate::access::acl::BrokerAuthConfig;
-use crate::access::delegation::DelegationSecretKey;
+use crate::acl::BrokerAuthConfig;
+use crate::config::ServerSideAssignor;
 use crate::config::{ClusterConfig, GroupMigrationPolicy};
-use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType};
-use crate::controller::config_ignored::IGNORED_CONFIGS;
-use crate::controller::config_table::{self, AUTHORIZER, BROKER_CONFIGS, RACK_SELECTOR};
-use crate::controller::secrets::HIDDEN_VALUE;
-use crate::group::consumer::assignor::ServerSideAssignor;
+use crate::config_def::{ConfigDef, ConfigScope, ConfigType};
+use crate::config_ignored::IGNORED_CONFIGS;
+use crate::config_table::{self, AUTHORIZER, BROKER_CONFIGS, RACK_SELECTOR};
+use crate::secret_keys::DelegationSecretKey;
+use crate::secrets::HIDDEN_VALUE;
+use crate::spelling::nearest_within;
 
 /// Why a setting was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -323,19 +324,18 @@ pub fn static_value(config: &ClusterConfig, name: &str) -> Option<String> {
 }
 
 /// The value of a setting that has a numeric field.
-pub(super) fn get_number(config: &ClusterConfig, name: &str) -> u64 {
+pub fn get_number(config: &ClusterConfig, name: &str) -> u64 {
     (find_number_field(name).expect("a numeric setting").get)(config).unsigned_abs()
 }
 
 /// Sets a timeout that has a numeric field.
-pub(super) fn set_number(config: &mut ClusterConfig, name: &str, value: u64) {
+pub fn set_number(config: &mut ClusterConfig, name: &str, value: u64) {
     (find_number_field(name).expect("a numeric setting").set)(config, i64::try_from(value).unwrap_or(i64::MAX));
 }
 
 /// The most similar name in the table, if it is similar enough.
 fn nearest_config_name(name: &str) -> Option<&'static str> {
-    let best = BROKER_CONFIGS.iter().map(|def| (strsim::levenshtein(name, def.name), def.name)).min()?;
-    (best.0 <= name.len() / 3 + 1).then_some(best.1)
+    nearest_within(name, BROKER_CONFIGS.iter().map(|def| def.name), name.len() / 3 + 1)
 }
 
 #[cfg(test)]

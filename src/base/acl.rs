@@ -162,7 +162,7 @@ impl fmt::Display for Acl {
 
 impl Acl {
     /// Whether its pattern matches a resource of its type.
-    pub(crate) fn matches_resource(&self, name: &str) -> bool {
+    pub fn matches_resource(&self, name: &str) -> bool {
         match self.pattern {
             PatternType::Literal => self.name == WILDCARD || self.name == name,
             PatternType::Prefixed => name.starts_with(&self.name),
@@ -352,7 +352,7 @@ impl AclIndex {
 
     /// Whether a client may perform an operation on at least one resource of a type, which need not exist
     /// (`Authorizer.authorizeByResourceType`).
-    pub(crate) fn authorize_by_resource_type(
+    pub fn authorize_by_resource_type(
         &self,
         config: &BrokerAuthConfig,
         subject: AclPrincipalAndHost,

@@ -6,8 +6,8 @@
 //! Invariant: only the broker that received a secret from a client has it. Brokers do not need these values, so they
 //! forward, store and report only that there is one. Passwords of users are no configurations (`access/scram.rs`).
 
-use crate::controller::config_def::{ConfigScope, ConfigType};
-use crate::controller::config_table;
+use crate::config_def::{ConfigScope, ConfigType};
+use crate::config_table;
 use bytes::Bytes;
 use kafka_protocol::messages::AlterUserScramCredentialsRequest;
 use kafka_protocol::protocol::StrBytes;
@@ -29,7 +29,7 @@ pub fn is_secret(name: &str) -> bool {
 }
 
 /// The request without the secrets in it; `None` if there are none.
-pub(crate) fn strip_secrets(request: &Request) -> Option<Request> {
+pub fn strip_secrets(request: &Request) -> Option<Request> {
     let hide = |resource: i8, name: &str, value: &mut Option<StrBytes>| {
         let is_exposed =
             resource == BROKER && value.as_deref().is_some_and(|value| value != HIDDEN_VALUE) && is_secret(name);

@@ -1,14 +1,14 @@
 //! The values that a configuration may have: by type, range and words, as in [`super::config_table`]. Conditions between
-//! configurations are checked in [`super::configs`].
+//! configurations are checked in `engine/controller/configs.rs`.
 
-use crate::access::acl::BrokerAuthConfig;
-use crate::access::principal_mapping;
-use crate::controller::config_def::ConfigValidator::{
+use crate::acl::BrokerAuthConfig;
+use crate::config_def::ConfigValidator::{
     self, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas,
 };
-use crate::controller::config_def::{ConfigDef, ConfigType};
-use crate::controller::config_table::split_list;
-use crate::share::settings::ShareOffsetReset;
+use crate::config_def::{ConfigDef, ConfigType};
+use crate::config_table::split_list;
+use crate::principal_mapping;
+use crate::share_offset_reset::ShareOffsetReset;
 
 /// Longer values cannot be encoded (`ConfigurationControlManager`: `Short.MAX_VALUE`).
 const MAX_VALUE_BYTES: usize = 32_767;
@@ -111,8 +111,8 @@ fn is_throttled_replica_list(value: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::controller::config_def::ConfigScope;
-    use crate::controller::config_table::find_config_def;
+    use crate::config_def::ConfigScope;
+    use crate::config_table::find_config_def;
 
     #[test]
     fn values_are_checked_by_type_and_range() {

@@ -12,7 +12,7 @@ const SIZE_LIMIT: usize = 256 * 1024;
 ///
 /// # Errors
 /// The error message.
-pub(crate) fn compile_full_match(expression: &str) -> Result<Regex, String> {
+pub fn compile_full_match(expression: &str) -> Result<Regex, String> {
     let expression = &escape_literal_sections(expression);
     // Compiled alone first: "a)(b" must not become valid inside the parentheses.
     let build = |text: &str| RegexBuilder::new(text).size_limit(SIZE_LIMIT).build().map_err(|error| error.to_string());

@@ -29,7 +29,7 @@ impl Prng {
     }
 
     /// The next 64 bits.
-    pub(crate) fn next_u64(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         let result = self.state[1].wrapping_mul(5).rotate_left(7).wrapping_mul(9);
         let t = self.state[1] << 17;
         self.state[2] ^= self.state[0];
@@ -88,7 +88,7 @@ impl Prng {
 }
 
 /// The hash FNV-1a.
-pub(crate) fn fnv_1a(bytes: impl IntoIterator<Item = u8>) -> u64 {
+pub fn fnv_1a(bytes: impl IntoIterator<Item = u8>) -> u64 {
     let mix = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01B3);
     bytes.into_iter().fold(0xCBF2_9CE4_8422_2325, mix)
 }

@@ -4,7 +4,7 @@
 //! Invariants: sorted by name, none of them in [`super::config_table::BROKER_CONFIGS`]. A start lists them as settings without effect
 //! (`StaticConfigError::NoEffect`). As in Kafka, those that can change while brokers run are kept and returned.
 
-use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
+use crate::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
 use ConfigType::{Boolean, Class, Double, Int, List, Long, Password, Short, String as Text};
 use ConfigUpdateMode::{ClusterWide, PerBroker, ReadOnly};
 
@@ -228,7 +228,7 @@ pub static IGNORED_CONFIGS: &[ConfigDef] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::config_table::{BROKER_CONFIGS, find_config_def};
+    use crate::config_table::{BROKER_CONFIGS, find_config_def};
 
     #[test]
     fn each_is_sorted_and_in_one_table_only() {

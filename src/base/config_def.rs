@@ -98,7 +98,7 @@ pub struct ConfigDef {
 }
 
 impl ConfigDef {
-    pub(super) const fn without_effect(self) -> ConfigDef {
+    pub const fn without_effect(self) -> ConfigDef {
         ConfigDef { has_effect: false, ..self }
     }
 }

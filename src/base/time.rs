@@ -31,7 +31,7 @@ impl Instant {
     }
 
     /// The earliest time after the current step.
-    pub(crate) fn just_after(self) -> Instant {
+    pub fn just_after(self) -> Instant {
         Instant(self.0 + 1_000)
     }
 
@@ -67,28 +67,6 @@ impl fmt::Display for Instant {
     }
 }
 
-/// A duration for people: `500 ms`, `2.5 s`, `10 s`, `1 m 30 s`, `12 h`. Minutes have no fractions of a second, hours no seconds.
-pub fn format_duration(milliseconds: u64) -> String {
-    let seconds = milliseconds / 1_000;
-    let rest = milliseconds % 1_000;
-    if seconds == 0 {
-        return format!("{rest} ms");
-    }
-    let fraction = if rest == 0 { String::new() } else { format!(".{rest:03}") };
-    let below = |amount: u64, unit: &str| if amount == 0 { String::new() } else { format!(" {amount} {unit}") };
-    match (seconds / 3_600, seconds / 60 % 60, seconds % 60) {
-        (0, 0, seconds) => format!("{seconds}{} s", fraction.trim_end_matches('0')),
-        (0, minutes, seconds) => format!("{minutes} m{}", below(seconds, "s")),
-        (hours, minutes, _) => format!("{hours} h{}", below(minutes, "m")),
-    }
-}
-
-/// A duration with its sign: `+5 s`, `-500 ms`.
-pub fn format_signed_duration(milliseconds: i64) -> String {
-    let sign = if milliseconds < 0 { '-' } else { '+' };
-    format!("{sign}{}", format_duration(milliseconds.unsigned_abs()))
-}
-
 /// Wall time in milliseconds since the Unix epoch, for record timestamps. It may be skewed, and may jump.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -122,17 +100,5 @@ impl Wake {
             (Some(a), Some(b)) => Some(a.min(b)),
             (a, b) => a.or(b),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn durations_are_formatted_for_people() {
-        let formatted = [0, 500, 1_000, 2_500, 10_050, 60_000, 90_500, 3_600_000, 43_320_000].map(format_duration);
-        assert_eq!(formatted, ["0 ms", "500 ms", "1 s", "2.5 s", "10.05 s", "1 m", "1 m 30 s", "1 h", "12 h 2 m"]);
-        assert_eq!([5_000, -500].map(format_signed_duration), ["+5 s", "-500 ms"]);
     }
 }
