@@ -112,7 +112,21 @@ pub enum DiagnosisCause {
 impl DiagnosisCause {
     /// Whether clients get errors or slow responses from brokers that work.
     pub fn is_of_clients(self) -> bool {
-        (DiagnosisCause::SlowClientLink..=DiagnosisCause::RequestsFail).contains(&self)
+        use DiagnosisCause as Cause;
+        matches!(
+            self,
+            Cause::SlowClientLink
+                | Cause::TlsHandshakeFailed
+                | Cause::LoginFailed
+                | Cause::AccessDenied
+                | Cause::RecordTooLarge
+                | Cause::InvalidRecord
+                | Cause::UnknownTopic
+                | Cause::OffsetOutOfRange
+                | Cause::ProducerFenced
+                | Cause::MemberFenced
+                | Cause::RequestsFail
+        )
     }
 
     /// Its name for people.

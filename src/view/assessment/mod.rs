@@ -53,7 +53,7 @@ pub fn assess(view: &ClusterView) -> Vec<Finding> {
     }
     found.extend(unrelated);
     found.extend(brokers_down);
-    found.extend(diagnosed(|cause| (Cause::LinkDown..=Cause::SlowLink).contains(&cause)));
+    found.extend(device_faults(view));
     found.extend(leaderless);
     found.extend(refused_writes);
     found.extend(health.stale_leader.clone().map(|stale| Problem::StaleLeader(stale).into()));
@@ -83,6 +83,28 @@ pub fn assess(view: &ClusterView) -> Vec<Finding> {
     found.extend(diagnosed(|cause| cause == Cause::Paused));
     found.extend(missing_evidence(view).map(|kind| Problem::NotObserved(kind).into()));
     found
+}
+
+/// The place of a faulty disk or link among the others, the worst first; `None` for any other cause.
+///
+/// A link that delivers nothing stops requests, lost messages cost a timeout each, and a slow device only delays them.
+fn device_fault_rank(cause: Cause) -> Option<u8> {
+    match cause {
+        Cause::LinkDown => Some(0),
+        Cause::ClientLinkDown => Some(1),
+        Cause::LinkLosesMessages => Some(2),
+        Cause::SlowDisk => Some(3),
+        Cause::SlowLink => Some(4),
+        _ => None,
+    }
+}
+
+/// The faulty disks and links, the worst first.
+fn device_faults(view: &ClusterView) -> impl Iterator<Item = Finding> {
+    let mut faults: Vec<_> =
+        view.health.diagnoses.iter().filter(|one| device_fault_rank(one.cause).is_some()).collect();
+    faults.sort_by_key(|one| device_fault_rank(one.cause));
+    faults.into_iter().map(|one| Problem::Diagnosed(one.clone()).into())
 }
 
 fn find_diagnosis(
