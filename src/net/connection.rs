@@ -466,18 +466,6 @@ async fn open(
     Ok(NegotiatedBrokerConnection { broker_stream, versions, session })
 }
 
-impl NegotiatedBrokerConnection {
-    /// The versions of an API that the broker knows.
-    pub(super) fn api_version_range(&self, key: i16) -> Option<(i16, i16)> {
-        self.versions.get(&key).copied()
-    }
-
-    /// Sends a frame and returns the response, without its length.
-    pub(super) async fn exchange(&mut self, frame: &[u8]) -> Result<Bytes, ConnectError> {
-        with_step_timeout(ConnectionSetupStep::Requests, self.broker_stream.exchange(frame)).await
-    }
-}
-
 /// Connects to the first of these addresses that accepts us. While one is silent, the next is tried in parallel. If all fail, returns the first error.
 pub(super) async fn open_first_reachable(
     addresses: Vec<BrokerAddress>,

@@ -10,7 +10,6 @@
 
 mod account;
 pub mod address;
-pub mod blocking;
 pub mod client_config;
 pub mod cluster_identity;
 mod compat;

@@ -5,22 +5,21 @@
 //! Not here: the users' rights.
 
 use super::account::random_nonce;
-use super::blocking::BlockingConnection;
-use super::config::ConnectionConfig;
 use bytes::Bytes;
 use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
 use kafka_protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
-use kafkarium_admin::str_bytes;
+use kafkarium_admin::{Transport, str_bytes};
 use kafkarium_base::format::format_table;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::sasl::NewScramCredential;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::ScramCredentialJson;
 use kafkarium_command::{Reply, ScramUserCommand};
+use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::sasl::{mechanism_code, mechanism_from_code};
 use serde_json::json;
@@ -31,36 +30,39 @@ pub const DEFAULT_ITERATIONS: NonZeroU32 = NonZeroU32::new(8_192).expect("more t
 /// The mechanisms whose passwords a cluster keeps.
 pub const MECHANISMS: [SaslMechanism; 2] = [SaslMechanism::ScramSha256, SaslMechanism::ScramSha512];
 
-fn check_error(
-    code: i16,
-    message: Option<&StrBytes>,
-    right: &'static str,
-    connection: &BlockingConnection,
-) -> Result<(), String> {
-    match ErrorCode::from_code(code) {
-        ErrorCode::None => Ok(()),
-        ErrorCode::ClusterAuthorizationFailed => {
-            Err(connection.config().denial_message(&RequiredAcl::new(right, RequiredAclResource::Cluster)))
-        }
-        error => {
-            let message = message.map(|message| format!(": {message}")).unwrap_or_default();
-            Err(format!("{error}{message}"))
-        }
+/// Turns an error code into a message. For a missing right, it names the right and how to get it.
+fn check_error(code: i16, message: Option<&StrBytes>, transport: &dyn Transport) -> Result<(), String> {
+    let error = ErrorCode::from_code(code);
+    if error == ErrorCode::None {
+        return Ok(());
     }
+
+    if error == ErrorCode::ClusterAuthorizationFailed
+        && let Some(denial) = transport.explain_denial(error, "")
+    {
+        return Err(denial);
+    }
+    let message = message.map(|message| format!(": {message}")).unwrap_or_default();
+    Err(format!("{error}{message}"))
 }
 
 /// The users with a password, without passwords.
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn describe_credentials(connection: &mut BlockingConnection) -> Result<Vec<ScramCredentialJson>, String> {
+pub fn describe_credentials(transport: &mut dyn Transport) -> Result<Vec<ScramCredentialJson>, String> {
     // An empty list means all users as well. Without a list, Kafka's brokers do not answer at all where the right is missing.
     let all = Some(Vec::new());
-    let response = connection.send_and_receive(&DescribeUserScramCredentialsRequest::default().with_users(all))?;
-    check_error(response.error_code, response.error_message.as_ref(), "Describe", connection)?;
+    let request = Request::DescribeUserScramCredentials(DescribeUserScramCredentialsRequest::default().with_users(all));
+    let response = transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+    let Response::DescribeUserScramCredentials(response) = response else {
+        return Err("the answer to DescribeUserScramCredentials is of another kind".to_owned());
+    };
+    check_error(response.error_code, response.error_message.as_ref(), transport)?;
+
     let mut found = Vec::new();
     for result in &response.results {
-        check_error(result.error_code, result.error_message.as_ref(), "Describe", connection)?;
+        check_error(result.error_code, result.error_message.as_ref(), transport)?;
         found.extend(result.credential_infos.iter().map(|info| ScramCredentialJson {
             user: result.user.to_string(),
             mechanism: mechanism_name(info.mechanism),
@@ -88,18 +90,19 @@ pub fn set_password(
     mechanism: SaslMechanism,
     iterations: NonZeroU32,
     password: &Secret,
-    connection: &mut BlockingConnection,
+    transport: &mut dyn Transport,
 ) -> Result<(), String> {
     let code = scram_mechanism_code(mechanism)?;
     let salt = random_nonce();
     let salted = mechanism.salted_password(password.reveal(), salt.as_bytes(), iterations).unwrap_or_default();
+
     let credential = ScramCredentialUpsertion::default()
         .with_name(str_bytes(user))
         .with_mechanism(code)
         .with_iterations(i32::try_from(iterations.get()).unwrap_or(i32::MAX))
         .with_salt(Bytes::from(salt.into_bytes()))
         .with_salted_password(Bytes::from(salted));
-    alter_credentials(&AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]), connection)
+    alter_credentials(AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]), transport)
 }
 
 /// Removes passwords. Open connections stay.
@@ -109,48 +112,52 @@ pub fn set_password(
 pub fn delete_credentials(
     user: &str,
     mechanisms: &[SaslMechanism],
-    connection: &mut BlockingConnection,
+    transport: &mut dyn Transport,
 ) -> Result<(), String> {
     mechanisms.iter().try_for_each(|mechanism| {
         // One by one: a controller accepts a user once a request (`ScramControlManager`).
         let deletion = ScramCredentialDeletion::default()
             .with_name(str_bytes(user))
             .with_mechanism(scram_mechanism_code(*mechanism)?);
-        alter_credentials(&AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion]), connection)
+        alter_credentials(AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion]), transport)
     })
 }
 
-fn alter_credentials(
-    request: &AlterUserScramCredentialsRequest,
-    connection: &mut BlockingConnection,
-) -> Result<(), String> {
-    let response = connection.send_and_receive(request)?;
+fn alter_credentials(request: AlterUserScramCredentialsRequest, transport: &mut dyn Transport) -> Result<(), String> {
+    let request = Request::AlterUserScramCredentials(request);
+    let response = transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+    let Response::AlterUserScramCredentials(response) = response else {
+        return Err("the answer to AlterUserScramCredentials is of another kind".to_owned());
+    };
+
     let mut results = response.results.iter();
-    results.try_for_each(|result| check_error(result.error_code, result.error_message.as_ref(), "Alter", connection))
+    results.try_for_each(|result| check_error(result.error_code, result.error_message.as_ref(), transport))
 }
 
 /// Sets a new password, hashed `iterations` times.
-pub(crate) fn run_set_password(new: &NewScramCredential, iterations: NonZeroU32, config: ConnectionConfig) -> Reply {
+pub(crate) fn run_set_password(
+    new: &NewScramCredential,
+    iterations: NonZeroU32,
+    transport: &mut dyn Transport,
+) -> Reply {
     let NewScramCredential { user, mechanism, password } = new;
-    let result = BlockingConnection::open(config)
-        .and_then(|mut connection| set_password(user, *mechanism, iterations, password, &mut connection));
-    match result {
+    match set_password(user, *mechanism, iterations, password, transport) {
         Ok(()) => Reply::success_with_data(format!("{user} can log in by {mechanism}."), json!({ "user": user })),
         Err(reason) => Reply::failed(reason),
     }
 }
 
 /// Runs a command about SCRAM users.
-pub(crate) fn run_credential_command(command: &ScramUserCommand, config: ConnectionConfig) -> Reply {
-    let reply = BlockingConnection::open(config).and_then(|mut connection| match command {
-        ScramUserCommand::List => list_users(&mut connection),
-        ScramUserCommand::Remove { name } => remove_user(name, &mut connection),
-    });
+pub(crate) fn run_credential_command(command: &ScramUserCommand, transport: &mut dyn Transport) -> Reply {
+    let reply = match command {
+        ScramUserCommand::List => list_users(transport),
+        ScramUserCommand::Remove { name } => remove_user(name, transport),
+    };
     reply.unwrap_or_else(Reply::failed)
 }
 
-fn list_users(connection: &mut BlockingConnection) -> Result<Reply, String> {
-    let known = describe_credentials(connection)?;
+fn list_users(transport: &mut dyn Transport) -> Result<Reply, String> {
+    let known = describe_credentials(transport)?;
     let row = |one: &ScramCredentialJson| vec![one.user.clone(), one.mechanism.clone(), one.iterations.to_string()];
     let text = match known.as_slice() {
         [] => "no users".to_owned(),
@@ -159,13 +166,13 @@ fn list_users(connection: &mut BlockingConnection) -> Result<Reply, String> {
     Ok(Reply::success_with_data(text, json!(known)))
 }
 
-fn remove_user(name: &str, connection: &mut BlockingConnection) -> Result<Reply, String> {
-    let known = describe_credentials(connection)?;
+fn remove_user(name: &str, transport: &mut dyn Transport) -> Result<Reply, String> {
+    let known = describe_credentials(transport)?;
     let has = |mechanism: &SaslMechanism| known.iter().any(|one| one.user == name && one.mechanism == mechanism.name());
     let mechanisms: Vec<SaslMechanism> = MECHANISMS.into_iter().filter(has).collect();
     if mechanisms.is_empty() {
         return Err(format!("there is no user {name}"));
     }
-    delete_credentials(name, &mechanisms, connection)?;
+    delete_credentials(name, &mechanisms, transport)?;
     Ok(Reply::success_with_data(format!("{name} is removed."), json!({ "user": name })))
 }

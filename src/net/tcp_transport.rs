@@ -40,6 +40,8 @@ const BEST_EFFORT_TIMEOUT_MS: u64 = 4_000;
 const BEST_EFFORT_RETRY_TIME: Duration = Duration::from_millis(1_000);
 /// The least time for a single request.
 const RETRY_TIME_MIN: Duration = Duration::from_secs(3);
+/// Why a transport without the permission to change the cluster does not change a user.
+const READ_ONLY_SCRAM_ERROR: &str = "read-only: AlterUserScramCredentials is not sent";
 
 /// One request at a time, as a state machine for the driver.
 #[derive(Default)]
@@ -89,7 +91,7 @@ impl Client for SequentialRequestClient {
         match result {
             ClientRequestResult::Response(response) => {
                 let found = ClientMetadataCache::default().update(&response);
-                self.known_brokers.extend(found.iter().map(|(start_fake_broker, ..)| *start_fake_broker));
+                self.known_brokers.extend(found.iter().map(|(broker, ..)| *broker));
                 if let Response::Metadata(metadata) = &*response {
                     self.controller =
                         Some(BrokerId(metadata.controller_id.0)).filter(|id| self.known_brokers.contains(id));
@@ -187,12 +189,11 @@ impl TcpTransport {
     }
 
     /// Sets a user's password, hashed `iterations` times.
-    pub fn set_scram_password(&self, new: &NewScramCredential, iterations: NonZeroU32) -> Reply {
-        scram_users::run_set_password(new, iterations, self.connection_config())
-    }
-
-    fn connection_config(&self) -> ConnectionConfig {
-        ConnectionConfig { is_read_only: !self.may_change, ..self.driver.config().clone() }
+    pub fn set_scram_password(&mut self, new: &NewScramCredential, iterations: NonZeroU32) -> Reply {
+        if !self.may_change {
+            return Reply::failed(READ_ONLY_SCRAM_ERROR);
+        }
+        scram_users::run_set_password(new, iterations, self)
     }
 
     fn request_with_retries(
@@ -240,9 +241,7 @@ impl TcpTransport {
         let known = &self.driver.client.known_brokers;
         let found = match to {
             DestinationBroker::Any => !known.is_empty(),
-            DestinationBroker::Broker(start_fake_broker) | DestinationBroker::Coordinator(start_fake_broker) => {
-                known.contains(&start_fake_broker)
-            }
+            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => known.contains(&broker),
         };
         // The controller may have moved since the last time.
         if !found || changes {
@@ -250,12 +249,10 @@ impl TcpTransport {
         }
         let client = &self.driver.client;
         match to {
-            DestinationBroker::Broker(start_fake_broker) | DestinationBroker::Coordinator(start_fake_broker)
-                if !client.known_brokers.contains(&start_fake_broker) =>
+            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)
+                if !client.known_brokers.contains(&broker) =>
             {
-                Err(ClientRequestError::connection_failed(format!(
-                    "there is no broker {start_fake_broker}, or it is not running"
-                )))
+                Err(ClientRequestError::connection_failed(format!("there is no broker {broker}, or it is not running")))
             }
             // Brokers with KRaft forward changes to the controller, older ones do not.
             DestinationBroker::Any if changes => Ok(client.controller.map_or(to, DestinationBroker::Broker)),
@@ -266,7 +263,10 @@ impl TcpTransport {
 
 impl Transport for TcpTransport {
     fn run_scram_command(&mut self, command: &ScramUserCommand) -> Reply {
-        scram_users::run_credential_command(command, self.connection_config())
+        if !self.may_change && *command != ScramUserCommand::List {
+            return Reply::failed(READ_ONLY_SCRAM_ERROR);
+        }
+        scram_users::run_credential_command(command, self)
     }
 
     fn wall_ms(&self) -> Option<i64> {

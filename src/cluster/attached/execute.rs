@@ -211,7 +211,7 @@ impl AttachedCluster {
     pub(super) fn set_scram_password(&self, new: &NewScramCredential) -> Reply {
         match (self.read_only_reason(), self.open_transport()) {
             (Some(reason), _) => Reply::unavailable(reason),
-            (None, Ok(transport)) => transport.set_scram_password(new, DEFAULT_ITERATIONS),
+            (None, Ok(mut transport)) => transport.set_scram_password(new, DEFAULT_ITERATIONS),
             (None, Err(error)) => Reply::failed(error.to_string()),
         }
     }

@@ -98,7 +98,7 @@ impl LiveCluster {
             return CommandError::Paused.into();
         }
         self.tcp_transport()
-            .map_or_else(Reply::failed, |transport| transport.set_scram_password(new, DEFAULT_ITERATIONS))
+            .map_or_else(Reply::failed, |mut transport| transport.set_scram_password(new, DEFAULT_ITERATIONS))
     }
 
     /// A transport that tries the controller first.

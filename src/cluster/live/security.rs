@@ -12,9 +12,8 @@ use kafkarium_config::security::cert_resolver::{CertExpiryStatus, CertResolver, 
 use kafkarium_config::security::{client_files, users};
 use kafkarium_faults::{FaultCategory, LoginFault};
 use kafkarium_net::address::format_host_port;
-use kafkarium_net::blocking::BlockingConnection;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties, SecurityProtocol};
-use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::ids::BrokerId;
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
@@ -50,8 +49,8 @@ impl Supervisor {
     }
 
     /// A client of the brokers' plain listener.
-    pub(super) fn connect_plaintext(&self) -> Result<BlockingConnection, String> {
-        BlockingConnection::open(ConnectionConfig::plaintext(&self.internal_bootstrap_servers(), "kafkarium")?)
+    pub(super) fn connect_plaintext(&self) -> Result<TcpTransport, String> {
+        TcpTransport::new(&self.internal_bootstrap_servers(), "kafkarium").map_err(|error| error.to_string())
     }
 
     /// Writes the files for clients.
@@ -106,9 +105,9 @@ impl LiveCluster {
         if generated.is_none() && configured.is_empty() {
             return Ok(());
         }
-        let admitted = self.inner.connect_plaintext().and_then(|mut connection| {
-            generated.map_or(Ok(()), |passwords| users::provision_users(passwords, &mut connection))?;
-            configured.iter().try_for_each(|(user, password)| users::set_credentials(user, password, &mut connection))
+        let admitted = self.inner.connect_plaintext().and_then(|mut transport| {
+            generated.map_or(Ok(()), |passwords| users::provision_users(passwords, &mut transport))?;
+            configured.iter().try_for_each(|(user, password)| users::set_credentials(user, password, &mut transport))
         });
         admitted.map_err(|reason| {
             let text = format!("users cannot log in: {reason}");
@@ -151,15 +150,15 @@ impl Supervisor {
         let passwords = passwords.filter(|passwords| !passwords.is_empty()).ok_or(CommandError::NoUsers)?;
         let known = || passwords.keys().cloned().collect::<Vec<_>>().join(", ");
         let own = passwords.get(name).ok_or_else(|| format!("there is no user {name}, but {}", known()))?;
-        let connection = &mut self.connect_plaintext()?;
+        let transport = &mut self.connect_plaintext()?;
         match self.host.with_faults(|faults| faults.login_fault(name)) {
             Some(LoginFault::Locked) => {
                 // Brokers refuse to delete credentials that are missing, as after an earlier lock.
-                users::set_credentials(name, &users::generate_password(), connection)?;
-                users::delete_credentials(name, connection)?;
+                users::set_credentials(name, &users::generate_password(), transport)?;
+                users::delete_credentials(name, transport)?;
             }
-            Some(LoginFault::PasswordChanged) => users::set_credentials(name, &users::generate_password(), connection)?,
-            None => users::set_credentials(name, own, connection)?,
+            Some(LoginFault::PasswordChanged) => users::set_credentials(name, &users::generate_password(), transport)?,
+            None => users::set_credentials(name, own, transport)?,
         }
         Ok(())
     }

@@ -7,13 +7,14 @@ use super::files;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::CreateAclsRequest;
-use kafkarium_admin::acls;
+use kafkarium_admin::{Transport, acls};
 use kafkarium_base::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use kafkarium_base::secret_keys::DelegationSecretKey;
+use kafkarium_client::DestinationBroker;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::AclResourceFilter;
-use kafkarium_net::blocking::BlockingConnection;
 use kafkarium_net::scram_users;
+use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_text::{FileSizeLimit, read_file, read_utf8_file};
 use ring::rand::{SecureRandom, SystemRandom};
@@ -95,9 +96,9 @@ pub(crate) fn load_or_create_token_key(path: &Path) -> io::Result<Option<Delegat
 ///
 /// # Errors
 /// Why the cluster does not.
-pub fn set_credentials(user: &str, password: &Secret, connection: &mut BlockingConnection) -> Result<(), String> {
+pub fn set_credentials(user: &str, password: &Secret, transport: &mut dyn Transport) -> Result<(), String> {
     for mechanism in scram_users::MECHANISMS {
-        scram_users::set_password(user, mechanism, ITERATIONS, password, connection)?;
+        scram_users::set_password(user, mechanism, ITERATIONS, password, transport)?;
     }
     Ok(())
 }
@@ -106,26 +107,29 @@ pub fn set_credentials(user: &str, password: &Secret, connection: &mut BlockingC
 ///
 /// # Errors
 /// Why the cluster does not, or that there is no such user.
-pub fn delete_credentials(user: &str, connection: &mut BlockingConnection) -> Result<(), String> {
-    scram_users::delete_credentials(user, &scram_users::MECHANISMS, connection)
+pub fn delete_credentials(user: &str, transport: &mut dyn Transport) -> Result<(), String> {
+    scram_users::delete_credentials(user, &scram_users::MECHANISMS, transport)
 }
 
 /// Sets the credentials of all users with a password, and creates the ACLs of those that are new to the cluster.
 ///
 /// # Errors
 /// Why the cluster does not.
-pub fn provision_users(
-    passwords: &BTreeMap<String, Secret>,
-    connection: &mut BlockingConnection,
-) -> Result<(), String> {
-    let known = scram_users::describe_credentials(connection)?;
+pub fn provision_users(passwords: &BTreeMap<String, Secret>, transport: &mut dyn Transport) -> Result<(), String> {
+    let known = scram_users::describe_credentials(transport)?;
+
     // A locked user cannot log in, and is known by its rights.
-    let described = connection.send_and_receive(&acls::build_describe_request(&AclResourceFilter::default(), None))?;
+    let request = Request::DescribeAcls(acls::build_describe_request(&AclResourceFilter::default(), None));
+    let response = transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+    let Response::DescribeAcls(described) = response else {
+        return Err("the answer to DescribeAcls is of another kind".to_owned());
+    };
     let acls = || described.resources.iter().flat_map(|resource| &resource.acls);
     let is_new = |user: &str| {
         !known.iter().any(|credential| credential.user == user)
             && !acls().any(|acl| acl.principal.strip_prefix("User:") == Some(user))
     };
+
     let right = |(user, kind, operation): &(&str, ResourceType, Operation)| {
         acls::to_acl_creation(&Acl {
             resource: *kind,
@@ -140,7 +144,11 @@ pub fn provision_users(
     let rights: Vec<_> = DEFAULT_ACLS.iter().filter(|(user, ..)| is_new(user)).map(right).collect();
     if !rights.is_empty() {
         // First: a user that can log in before that would be refused.
-        let response = connection.send_and_receive(&CreateAclsRequest::default().with_creations(rights))?;
+        let request = Request::CreateAcls(CreateAclsRequest::default().with_creations(rights));
+        let response = transport.send(DestinationBroker::Any, request).map_err(|error| error.message)?;
+        let Response::CreateAcls(response) = response else {
+            return Err("the answer to CreateAcls is of another kind".to_owned());
+        };
         for result in response.results {
             match ErrorCode::from_code(result.error_code) {
                 ErrorCode::None => {}
@@ -148,5 +156,6 @@ pub fn provision_users(
             }
         }
     }
-    passwords.iter().try_for_each(|(user, password)| set_credentials(user, password, connection))
+
+    passwords.iter().try_for_each(|(user, password)| set_credentials(user, password, transport))
 }
