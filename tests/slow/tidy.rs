@@ -102,6 +102,22 @@ fn the_core_is_pure() {
     assert_none("impurities in the core", &found);
 }
 
+/// A crate in this list can depend only on others in it, so none of them depends on the engine through another crate either.
+#[test]
+fn the_console_and_the_clients_do_not_depend_on_the_engine() {
+    let crates = [
+        "admin", "base", "client", "command", "faults", "http", "lessons", "net", "protocol", "schemas", "sql",
+        "tasks", "text", "tui", "view", "workload",
+    ];
+    let mut found = Vec::new();
+    for name in crates {
+        let manifest = fs::read_to_string(root().join("src").join(name).join("Cargo.toml")).expect("a manifest");
+        let used = manifest.lines().filter_map(|line| line.strip_prefix("kafkarium-")?.split(['.', ' ']).next());
+        found.extend(used.filter(|used| !crates.contains(used)).map(|used| format!("{name} depends on {used}")));
+    }
+    assert_none("dependencies on the engine or a host", &found);
+}
+
 /// The rest of the console compiles for a browser, where files, threads and clocks fail only when they are used.
 #[test]
 fn only_the_terminal_module_of_the_console_is_impure() {

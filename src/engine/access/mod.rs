@@ -6,10 +6,8 @@
 //! | file | contents |
 //! |---|---|
 //! | `login.rs`, `sasl_exchange.rs`, `oauthbearer.rs`, `jwt.rs` | logins with SASL |
-//! | `failure.rs`, `random.rs` | why a login fails; nonces and ids that no client may predict |
-//! | `principal_mapping.rs` | the principal of a certificate |
+//! | `failure.rs` | why a login fails |
 //! | `denials.rs` | which client lacks which right, as events |
-//! | `acl.rs` | the decision of ACLs, as a pure function that works for any cluster |
 //! | `rules/` | the operations that each request needs |
 //! | `image.rs`, `scram.rs`, `delegation.rs` | ACLs, SCRAM credentials and delegation tokens in the metadata |
 //!
@@ -17,7 +15,8 @@
 //!
 //! Messages between brokers are not checked. The broker that gets a client's request checks it before it forwards it to the controller.
 //!
-//! Not here: TLS, sockets and files. The host ends TLS and reads the certificate's name.
+//! Not here: the decision of ACLs and the principal of a certificate (`base`), and TLS, sockets and files. The host ends TLS and
+//! reads the certificate's name.
 
 pub mod delegation;
 pub(crate) mod denials;
