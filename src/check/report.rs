@@ -57,7 +57,16 @@ pub enum Cause {
 impl Cause {
     /// Whether records are lost.
     pub fn is_loss(self) -> bool {
-        self < Cause::Stuck || self == Cause::UnreadPartition
+        matches!(
+            self,
+            Cause::WeakAcks
+                | Cause::IgnoredError
+                | Cause::CommitBeforeOutput
+                | Cause::ShutdownWithoutFlush
+                | Cause::SkippedInput
+                | Cause::ReusedSequence
+                | Cause::UnreadPartition
+        )
     }
 
     /// Whether the service makes no progress.

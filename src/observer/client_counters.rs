@@ -7,7 +7,9 @@
 //! Not here: the clients and their applications (`observation/clients`, `pipelines`).
 
 use crate::client_errors::{ResponseError, response_errors};
-use kafka_protocol::messages::{ProduceRequest, ProduceResponse, ShareFetchResponse};
+use kafka_protocol::messages::{
+    ApiVersionsRequest, ProduceRequest, ProduceResponse, PushTelemetryRequest, ShareFetchResponse,
+};
 use kafkarium_base::time::Instant;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::RequestToken;
@@ -156,15 +158,22 @@ impl ClientTrafficCounters {
     ) {
         let counters =
             self.connections.entry(connection).or_insert_with(|| ConnectionTrafficCounters::new(header, now));
+
         let has_changed = match request {
             Request::Produce(produce) => counters.on_produce(token, produce, image),
             Request::Fetch(fetch) => {
                 let topics = fetch.topics.iter();
-                counters.on_fetch(topics.filter_map(|of| resolve_topic_id(image, &of.topic, TopicId(of.topic_id))), now)
+                counters.on_fetch(
+                    topics.filter_map(|topic| resolve_topic_id(image, &topic.topic, TopicId(topic.topic_id))),
+                    now,
+                )
             }
-            Request::ShareFetch(fetch) => counters.on_fetch(fetch.topics.iter().map(|of| TopicId(of.topic_id)), now),
+            Request::ShareFetch(fetch) => {
+                counters.on_fetch(fetch.topics.iter().map(|topic| TopicId(topic.topic_id)), now)
+            }
             other => counters.update_identity(other),
         };
+
         counters.forget_deleted_topics(image);
         if has_changed {
             self.mark_changed(connection);
@@ -182,14 +191,15 @@ impl ClientTrafficCounters {
         let Some(counters) = self.connections.get_mut(&connection) else { return };
         let throttle_ms = response.map_or(0, Response::throttled_ms);
         counters.throttle_ms = counters.throttle_ms.max(throttle_ms);
-        let passed = match response {
+
+        let has_transferred = match response {
             None => counters.on_produce_response(token, None, now),
-            Some(Response::Produce(report)) => counters.on_produce_response(token, Some(report), now),
-            Some(Response::Fetch(report)) => counters.on_fetch_response(report, image, now),
-            Some(Response::ShareFetch(report)) => counters.on_share_fetch_response(report, now),
+            Some(Response::Produce(body)) => counters.on_produce_response(token, Some(body), now),
+            Some(Response::Fetch(body)) => counters.on_fetch_response(body, image, now),
+            Some(Response::ShareFetch(body)) => counters.on_share_fetch_response(body, now),
             Some(_) => false,
         };
-        if passed || throttle_ms > 0 {
+        if has_transferred || throttle_ms > 0 {
             self.mark_changed(connection);
         }
     }
@@ -249,16 +259,20 @@ impl ConnectionTrafficCounters {
         }
     }
 
+    /// Reports what has changed, and starts counting from zero. The identity, the topics and the followers stay known.
     fn take_report(&mut self, connection: ConnectionId, now: Instant) -> ConnectionTrafficReport {
         self.is_changed = false;
         self.reported_at = now;
-        let flows = std::mem::take(&mut self.flows);
-        let identity = Arc::clone(&self.identity);
-        let pause_ms = std::mem::take(&mut self.pause_ms);
-        let throttle_ms = std::mem::take(&mut self.throttle_ms);
-        let measured = self.measured.take();
-        let read_replicas = std::mem::take(&mut self.read_replicas);
-        ConnectionTrafficReport { connection, identity, flows, pause_ms, throttle_ms, measured, read_replicas }
+
+        ConnectionTrafficReport {
+            connection,
+            identity: Arc::clone(&self.identity),
+            flows: std::mem::take(&mut self.flows),
+            pause_ms: std::mem::take(&mut self.pause_ms),
+            throttle_ms: std::mem::take(&mut self.throttle_ms),
+            measured: self.measured.take(),
+            read_replicas: std::mem::take(&mut self.read_replicas),
+        }
     }
 
     /// Drops deleted topics, once it has entries for more topics than exist.
@@ -279,6 +293,8 @@ impl ConnectionTrafficCounters {
             let pause = now.duration_since(fetched_at).as_millis();
             self.pause_ms = self.pause_ms.max(u64::try_from(pause).unwrap_or(u64::MAX));
         }
+
+        // A consumer that receives nothing would otherwise expire in the observer.
         let is_due = now >= self.reported_at.plus_millis(IDLE_REPORT_MS);
         let mut is_new = is_due;
         for id in topics {
@@ -294,21 +310,11 @@ impl ConnectionTrafficCounters {
     fn update_identity(&mut self, request: &Request) -> bool {
         let (group, transactional_id) = match request {
             Request::ApiVersions(body) => {
-                let Some((name, version)) = client_software(body) else { return false };
-                let software = format!("{name} {version}");
-                if *self.identity.software != *software {
-                    Arc::make_mut(&mut self.identity).software = Arc::from(software);
-                }
+                // The software alone is no reason for a report: the client has not used a topic or a group yet.
+                self.set_software(body);
                 return false;
             }
-            Request::PushTelemetry(push) => {
-                let codec = Compression::from_number(push.compression_type.into());
-                let is_readable = push.metrics.len() <= METRICS_BYTES_MAX;
-                let read =
-                    codec.filter(|_| is_readable).and_then(|codec| ClientMetrics::decode(codec, &push.metrics).ok());
-                self.measured = read.map(|newest| newest.with_previous_means(self.measured)).or(self.measured);
-                return read.is_some_and(|measured| !measured.is_empty());
-            }
+            Request::PushTelemetry(push) => return self.on_metrics(push),
             Request::JoinGroup(body) => (Some(&body.group_id), None),
             Request::SyncGroup(body) => (Some(&body.group_id), None),
             Request::Heartbeat(body) => (Some(&body.group_id), None),
@@ -320,11 +326,33 @@ impl ConnectionTrafficCounters {
             Request::InitProducerId(body) => (None, body.transactional_id.as_ref()),
             _ => return false,
         };
+
         let new_group = group.filter(|group| ***group != *self.identity.group);
         if let Some(group) = new_group {
             Arc::make_mut(&mut self.identity).group = Arc::from(&***group);
         }
-        new_group.is_some() | transactional_id.is_some_and(|id| self.set_transactional_id(id))
+        let is_new_id = transactional_id.is_some_and(|id| self.set_transactional_id(id));
+        new_group.is_some() || is_new_id
+    }
+
+    fn set_software(&mut self, request: &ApiVersionsRequest) {
+        let Some((name, version)) = client_software(request) else { return };
+        let software = format!("{name} {version}");
+        if *self.identity.software != *software {
+            Arc::make_mut(&mut self.identity).software = Arc::from(software);
+        }
+    }
+
+    /// Stores the metrics that the client has pushed. Returns whether any of them is one that we show.
+    fn on_metrics(&mut self, push: &PushTelemetryRequest) -> bool {
+        if push.metrics.len() > METRICS_BYTES_MAX {
+            return false;
+        }
+        let Some(codec) = Compression::from_number(push.compression_type.into()) else { return false };
+        let Ok(metrics) = ClientMetrics::decode(codec, &push.metrics) else { return false };
+
+        self.measured = Some(metrics.with_previous_means(self.measured));
+        !metrics.is_empty()
     }
 
     /// Stores a transactional id. Returns whether it is new.
@@ -336,6 +364,7 @@ impl ConnectionTrafficCounters {
         is_new
     }
 
+    /// Remembers the batches of a request until its response shows which were written. Returns whether the identity has changed.
     fn on_produce(&mut self, token: RequestToken, produce: &ProduceRequest, image: &MetadataImage) -> bool {
         for topic in &produce.topic_data {
             let id = resolve_topic_id(image, &topic.name, TopicId(topic.topic_id)).unwrap_or(TopicId::NONE);
@@ -351,13 +380,17 @@ impl ConnectionTrafficCounters {
                 }
             }));
         }
+
         produce.transactional_id.as_ref().is_some_and(|id| self.set_transactional_id(id))
     }
 
     /// Counts the batches of a request that were written. Without a response all count.
     fn on_produce_response(&mut self, token: RequestToken, response: Option<&ProduceResponse>, now: Instant) -> bool {
+        // Tokens rise with the requests, so the batches of one request are adjacent.
         let from = self.pending.partition_point(|batch| batch.token < token);
         let to = self.pending.partition_point(|batch| batch.token <= token);
+
+        // A response lists the partitions in the order of its request.
         let response =
             response.into_iter().flat_map(|response| &response.responses).flat_map(|topic| &topic.partition_responses);
         let mut codes = response.map(|partition| partition.error_code);
@@ -372,25 +405,28 @@ impl ConnectionTrafficCounters {
         has_written
     }
 
+    /// Counts the records that a consumer has received. Returns whether there is something to report.
     fn on_fetch_response(&mut self, response: &ClientFetchResponse, image: &MetadataImage, now: Instant) -> bool {
         let mut has_read = false;
-        let mut is_sent = false;
+        let mut has_new_read_replica = false;
         for topic in &response.topics {
-            is_sent |= self.update_read_replicas(topic, image);
+            has_new_read_replica |= self.update_read_replicas(topic, image);
+
             let mut batches = topic.partitions.iter().flat_map(|partition| &partition.records).peekable();
-            let Some(first) = batches.peek().map(|batch| batch.header.base_timestamp) else { continue };
+            let Some(timestamp_ms) = batches.peek().map(|batch| batch.header.base_timestamp) else { continue };
             let Some(id) = resolve_topic_id(image, &topic.name, topic.id) else { continue };
             let flow = self.flows.entry((id, TopicTrafficDirection::Reads)).or_default();
             // Clients do not return transaction markers to the application.
             for batch in batches.filter(|batch| !batch.header.is_control()) {
-                flow.add(batch.header.record_count, Batch::size(batch), now, first);
+                flow.add(batch.header.record_count, Batch::size(batch), now, timestamp_ms);
                 has_read = true;
             }
         }
+
         if has_read {
             self.fetched_at = Some(now);
         }
-        has_read | is_sent
+        has_read || has_new_read_replica
     }
 
     /// Counts the records that a member of a share group has received.
@@ -398,12 +434,14 @@ impl ConnectionTrafficCounters {
         let mut has_read = false;
         for topic in &response.responses {
             for partition in &topic.partitions {
+                // A response has whole batches, of which the member may have acquired only some records.
                 let acquired: i64 = partition
                     .acquired_records
                     .iter()
                     .map(|delivered| delivered.last_offset + 1 - delivered.first_offset)
                     .sum();
                 let Some(records) = partition.records.as_ref().filter(|_| acquired > 0) else { continue };
+
                 let timestamp_ms =
                     records.first_chunk::<HEADER_SIZE>().map_or(0, |head| BatchHeader::parse(head).base_timestamp);
                 let flow = self.flows.entry((TopicId(topic.topic_id), TopicTrafficDirection::Reads)).or_default();
@@ -411,6 +449,7 @@ impl ConnectionTrafficCounters {
                 has_read = true;
             }
         }
+
         if has_read {
             self.fetched_at = Some(now);
         }
@@ -422,15 +461,19 @@ impl ConnectionTrafficCounters {
         let known = self.read_replicas.len();
         for partition in &topic.partitions {
             let follower = partition.preferred_read_replica;
+
+            // Only records from the leader prove that the client has left its follower.
             if follower.is_none() && (self.followers.is_empty() || partition.records.is_empty()) {
                 continue;
             }
+
             let Some(topic) = resolve_topic_id(image, &topic.name, topic.id) else { continue };
             let id = PartitionId::new(topic, partition.partition);
             let before = match follower {
                 Some(follower) => self.followers.insert(id, follower),
                 None => self.followers.remove(&id),
             };
+
             if let Some(state) = image.partition(id).filter(|_| before != follower) {
                 self.read_replicas.push(ReadReplicaChange {
                     partition: id,

@@ -65,6 +65,8 @@ impl ClientErrorLog {
         let series = Arc::make_mut(&mut self.series);
         let now_ms = now.as_millis();
         series.retain(|error| now_ms < error.last_ms + SERIES_GAP_MS);
+
+        // The series are ordered by their last error, so this one moves to the end.
         let known = series.iter().position(|error| error.key == key).map(|index| series.remove(index));
         let (count, first_ms) = known.map_or((1, now_ms), |error| (error.count + 1, error.first_ms.min(now_ms)));
         if series.len() == SERIES_MAX {
@@ -135,6 +137,7 @@ pub(crate) fn response_errors(
         let client = to_name(if client.client_id.is_empty() { "a client" } else { &client.client_id });
         ResponseError { key: ClientErrorKey { client, kind: ClientErrorKind::Response(code), resource }, partition }
     };
+
     let mut errors = Vec::new();
     for_each_failed_topic(response, |name, id, partition, code| {
         if errors.len() < TOPICS_MAX {
@@ -146,6 +149,8 @@ pub(crate) fn response_errors(
             errors.push(error(code, resource, partition));
         }
     });
+
+    // A response names neither the group nor the transaction, so they come from the client's identity.
     let named = |name: &str, resource: fn(Arc<str>) -> ClientErrorResource| match name {
         "" => ClientErrorResource::Broker(broker),
         name => resource(to_name(name)),

@@ -15,9 +15,9 @@ const ANCHOR_MS: u64 = 500;
 /// The rate of a counter.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RateMeter {
-    /// The start of the present mean.
+    /// The reading at the start of the present mean: its time and the counter's value. Recordings store the pair.
     from: Option<(u64, u64)>,
-    /// The start of the next mean.
+    /// The reading at the start of the next mean.
     next: (u64, u64),
     per_second: u64,
 }
@@ -25,10 +25,12 @@ pub(crate) struct RateMeter {
 impl RateMeter {
     /// Takes a reading of the counter.
     pub(crate) fn record(&mut self, at_ms: u64, value: u64) {
+        // A counter or a time that has fallen starts a new measurement.
         let Some((from_ms, from)) = self.from.filter(|(from_ms, from)| *from <= value && *from_ms <= at_ms) else {
             *self = RateMeter { from: Some((at_ms, value)), next: (at_ms, value), per_second: 0 };
             return;
         };
+
         let passed_ms = at_ms - from_ms;
         if passed_ms > 0 {
             let scaled = u128::from(value - from) * 1_000 / u128::from(passed_ms);
@@ -36,6 +38,7 @@ impl RateMeter {
             let has_run = passed_ms >= ANCHOR_MS / 2;
             self.per_second = if has_run { u64::try_from(scaled).unwrap_or(u64::MAX) } else { self.per_second };
         }
+
         if at_ms - self.next.0 >= ANCHOR_MS {
             self.from = Some(self.next);
             self.next = (at_ms, value);
@@ -44,8 +47,10 @@ impl RateMeter {
 
     /// Takes a reading of a counter that is polled every `period_ms`. Until the next poll, the same value is no new reading.
     pub(crate) fn record_polled(&mut self, at_ms: u64, value: u64, period_ms: u64) {
-        let is_between_polls = (self.next.0..self.next.0 + period_ms * 3 / 2).contains(&at_ms);
-        if !(self.from.is_some() && value == self.next.1 && is_between_polls) {
+        let (last_ms, last_value) = self.next;
+        // Half a period more allows for a poll that is late.
+        let is_between_polls = (last_ms..last_ms + period_ms * 3 / 2).contains(&at_ms);
+        if !(self.from.is_some() && value == last_value && is_between_polls) {
             self.record(at_ms, value);
         }
     }
@@ -149,13 +154,17 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
         fold: impl Fn(&[T]) -> T,
     ) -> Vec<T> {
         let slots = window_ms.div_ceil(self.every_ms).max(1);
+
+        // Samples after `at_ms` are left out.
         let later = self.last.map_or(0, |last| last.saturating_sub(at_ms / self.every_ms));
         let have = (self.len() as u64).saturating_sub(later);
+
         let column = |index: u64| {
             // Counted back from the sample of that time, so that the last column ends there.
             let back = |index: u64| slots - slots * index / columns as u64;
             let from = back(index);
             let to = back(index + 1).min(back(index).saturating_sub(1));
+
             let index_of = |back: u64| usize::try_from(have.saturating_sub(back)).unwrap_or(0);
             let samples: Vec<T> = self.range(index_of(from), index_of(to)).collect();
             if from > have && samples.is_empty() { T::default() } else { fold(&samples) }

@@ -7,6 +7,7 @@
 
 use super::{CapturedMessageBody, summary};
 use bytes::Bytes;
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_base::secrets;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
@@ -99,9 +100,11 @@ fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &m
                 range: Some(range),
             });
         };
+
         let count = usize::try_from(header.record_count).unwrap_or(0);
-        let text = format!("{count} record{}, {} bytes", if count == 1 { "" } else { "s" }, end - at);
+        let text = format!("{}, {} bytes", format_counted_noun(count, "record"), end - at);
         field("Batch", text, String::new(), 0, at..end);
+
         let batch = Batch::parse(&Bytes::copy_from_slice(&frame[at..end]), 0).ok();
         let crc = match batch.as_ref().map(Batch::crc_is_valid) {
             Some(true) => "fits",
@@ -110,6 +113,8 @@ fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &m
         };
         let assigned = if header.leader_epoch < 0 { "the leader assigns it" } else { "" };
         let attributes = format_batch_attributes(&header);
+
+        // The last two numbers are the field's bytes in a header of magic 2.
         for (name, value, note, from, to) in [
             ("BaseOffset", header.base_offset.to_string(), assigned, 0, 8),
             ("BatchLength", header.length.to_string(), "", 8, 12),
@@ -127,11 +132,14 @@ fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &m
         ] {
             field(name, value, note.to_owned(), 1, at + from..at + to);
         }
+
         for record in batch.iter().flat_map(records::decode).flatten().take(RECORDS_SHOWN) {
             let key = record.key.as_deref().map_or_else(|| "null".into(), String::from_utf8_lossy);
             let value = record.value.as_deref().map_or_else(|| "null".into(), String::from_utf8_lossy);
             field("Record", truncate_value(&format!("{key}: {value}")), String::new(), 1, at + HEADER_SIZE..end);
         }
+
+        // A damaged length does not show where the next batch starts.
         if header.length <= 0 {
             return;
         }
@@ -164,12 +172,13 @@ fn peer_message_fields(message: &PeerMessage) -> (Vec<NetworkMessageField>, usiz
             format!("{:#?}", secrets::redact_peer_response(response).as_ref().unwrap_or(response))
         }
     };
+
     let mut fields = Vec::new();
     let mut left_out = 0;
     // The first line is the message's own type, which its API already shows.
     for line in text.lines().skip(1) {
         let trimmed = line.trim().trim_end_matches([',', '{', '(', '[', ' ']);
-        let has_more = line.ends_with(['{', '(', '[']);
+        let opens_structure = line.ends_with(['{', '(', '[']);
         if trimmed.is_empty() || trimmed.bytes().all(|byte| b"})]".contains(&byte)) {
             continue;
         }
@@ -177,10 +186,11 @@ fn peer_message_fields(message: &PeerMessage) -> (Vec<NetworkMessageField>, usiz
             left_out += 1;
             continue;
         }
+
         let depth = ((line.len() - line.trim_start().len()) / 4).saturating_sub(1);
         let (name, value) = trimmed.split_once(": ").unwrap_or((trimmed.trim_end_matches(':'), ""));
         // The type of a nested structure is not shown.
-        let value = if has_more { "" } else { value };
+        let value = if opens_structure { "" } else { value };
         let name = name.to_owned();
         let value = truncate_value(value);
         let note = String::new();

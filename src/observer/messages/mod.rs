@@ -149,7 +149,7 @@ impl CapturedMessage {
         let summary = self.summary();
         NetworkMessageRow {
             id: self.id,
-            sent_us: self.sent.0 / 1_000,
+            sent_us: to_micros(self.sent),
             from: self.from.clone(),
             to: self.to.clone(),
             api: summary.api,
@@ -174,8 +174,9 @@ pub struct MessageCaptureRing {
     /// Older messages of clients, without the routine ones.
     older: VecDeque<CapturedMessage>,
     next_id: u64,
-    /// How many messages have arrived, and the last one of them.
-    arrivals: (u64, u64),
+    arrival_count: u64,
+    /// The id of the message that has arrived last.
+    last_arrival: u64,
 }
 
 impl MessageCaptureRing {
@@ -194,6 +195,7 @@ impl MessageCaptureRing {
                 self.older.pop_front();
             }
         }
+
         let recorded = Arc::new(CapturedBodyWithSummary { body, summary: OnceLock::new() });
         let state = NetworkMessageState::InFlight(None);
         self.entries.push_back(CapturedMessage { id: self.next_id, key, sent: at, from, to, state, recorded });
@@ -202,7 +204,7 @@ impl MessageCaptureRing {
 
     /// A message is in flight, and is expected to arrive at that time. False if the ring does not know it.
     pub fn set_arrival_time(&mut self, key: InFlightMessageKey, at: Instant) -> bool {
-        self.set_message_state(key, NetworkMessageState::InFlight(Some(at.0 / 1_000))).is_some()
+        self.set_message_state(key, NetworkMessageState::InFlight(Some(to_micros(at)))).is_some()
     }
 
     /// A link holds a message. False if the ring does not know it.
@@ -212,23 +214,24 @@ impl MessageCaptureRing {
 
     /// A message has arrived. False if the ring does not know it.
     pub fn record_delivered(&mut self, key: InFlightMessageKey, at: Instant) -> bool {
-        let id = self.set_message_state(key, NetworkMessageState::Delivered(at.0 / 1_000));
+        let id = self.set_message_state(key, NetworkMessageState::Delivered(to_micros(at)));
         if let Some(id) = id {
-            self.arrivals = (self.arrivals.0 + 1, id);
+            self.arrival_count += 1;
+            self.last_arrival = id;
         }
         id.is_some()
     }
 
     /// A message will never arrive. False if the ring does not know it.
     pub fn record_dropped(&mut self, key: InFlightMessageKey, at: Instant, reason: &'static str) -> bool {
-        self.set_message_state(key, NetworkMessageState::Dropped(at.0 / 1_000, reason)).is_some()
+        self.set_message_state(key, NetworkMessageState::Dropped(to_micros(at), reason)).is_some()
     }
 
     /// Drops the messages in flight to receivers that are gone.
     pub fn drop_in_flight(&mut self, at: Instant, is_closed: impl Fn(&CapturedMessageEndpoint) -> bool) {
         let all = self.older.iter_mut().chain(&mut self.entries);
         for entry in all.filter(|entry| entry.state.is_in_flight() && is_closed(&entry.to)) {
-            entry.state = NetworkMessageState::Dropped(at.0 / 1_000, "connection reset");
+            entry.state = NetworkMessageState::Dropped(to_micros(at), "connection reset");
         }
     }
 
@@ -265,7 +268,7 @@ impl MessageCaptureRing {
 
     /// How many messages have arrived so far, and the id of the last one.
     pub fn arrival_count_and_last_id(&self) -> (u64, u64) {
-        self.arrivals
+        (self.arrival_count, self.last_arrival)
     }
 
     /// Whether a message matches a filter: see [`NetworkMessagesRequest::filter`].
@@ -280,20 +283,19 @@ impl MessageCaptureRing {
     /// What was sent from one end to another (a broker, or the clients) in the last second and neither lost nor held, as far as the ring goes
     /// back.
     pub fn link_traffic(&self, (from, to): Link, now: Instant) -> LinkTraffic {
-        let since = now.0.saturating_sub(1_000_000_000);
-        let first = self
-            .entries
-            .front()
-            .filter(|_| self.entries.len() == CAPTURED_MESSAGES_MAX)
-            .map_or(0, |entry| entry.sent.0);
+        // A full ring may have evicted messages of that second, so the window starts at its oldest message.
+        let second_ago = Instant(now.0.saturating_sub(Instant::from_millis(1_000).0));
+        let oldest = self.entries.front().filter(|_| self.entries.len() == CAPTURED_MESSAGES_MAX);
+        let window_start = oldest.map_or(second_ago, |entry| entry.sent.max(second_ago));
+        let over_ms = u64::try_from(now.duration_since(window_start).as_millis()).unwrap_or(u64::MAX);
+
         let is = |end: &CapturedMessageEndpoint, broker: BrokerId| match end {
             CapturedMessageEndpoint::Broker(id) => *id == broker,
             CapturedMessageEndpoint::Client(_) => broker == CLIENTS,
         };
-        let mut traffic =
-            LinkTraffic { over_ms: now.0.saturating_sub(since.max(first)) / 1_000_000, ..LinkTraffic::default() };
+        let mut traffic = LinkTraffic { over_ms, ..LinkTraffic::default() };
         let mut messages = 0;
-        for entry in self.entries.iter().rev().take_while(|entry| entry.sent.0 >= since) {
+        for entry in self.entries.iter().rev().take_while(|entry| entry.sent >= second_ago) {
             let passes = !matches!(entry.state, NetworkMessageState::Dropped(..) | NetworkMessageState::Held);
             if passes && is(&entry.from, from) && is(&entry.to, to) {
                 messages += 1;
@@ -312,35 +314,39 @@ impl MessageCaptureRing {
     /// The messages that the console requests. Without a selection it shows the details of the newest, or, while paused, of the next to arrive.
     pub fn messages_view(&self, request: &NetworkMessagesRequest, is_paused: bool) -> NetworkMessagesView {
         let filter = NetworkMessageFilter::parse(&request.filter);
+
         // A fetch is not routine if its response is not.
         let notable: BTreeSet<InFlightMessageKey> = self
             .messages()
             .filter(|entry| !entry.summary().is_routine && entry.summary().is_response)
             .map(|entry| entry.key.counterpart())
             .collect();
+
         let mut messages: Vec<NetworkMessageRow> = Vec::new();
-        // Ids are consecutive, and messages that are not kept have ids too.
-        let mut next = self.messages().next().map_or(0, |entry| entry.id);
+        // Ids are consecutive, so the gap between two rows is the number of hidden messages.
+        let mut next_id = self.messages().next().map_or(0, |entry| entry.id);
         for entry in self.messages() {
             let is_undelivered = matches!(entry.state, NetworkMessageState::Dropped(..) | NetworkMessageState::Held);
             let is_routine = entry.summary().is_routine && !is_undelivered && !notable.contains(&entry.key);
-            let message = entry.to_row(u32::try_from(entry.id - next).unwrap_or(u32::MAX));
+            let message = entry.to_row(u32::try_from(entry.id - next_id).unwrap_or(u32::MAX));
             if (is_routine && !request.routine && !filter.has_routine) || !filter.matches(&message) {
                 continue;
             }
-            next = entry.id + 1;
+            next_id = entry.id + 1;
             messages.push(message);
         }
+
         let find = |id: u64| messages.iter().find(|message| message.id == id);
-        let next = || match is_paused {
+        let next_to_arrive = || match is_paused {
             true => messages.iter().filter(|message| message.state.is_in_flight()).min_by_key(arrival_sort_key),
             false => None,
         };
-        let chosen = request.selected.and_then(find).or_else(next).or(messages.last());
+        let chosen = request.selected.and_then(find).or_else(next_to_arrive).or(messages.last());
         let detail = chosen.and_then(|message| {
             let entry = self.message_by_id(message.id)?;
             Some(fields::message_detail(entry.id, &entry.recorded.body))
         });
+
         NetworkMessagesView {
             messages,
             recorded: self.entries.len() + self.older.len(),
@@ -348,6 +354,11 @@ impl MessageCaptureRing {
             ..NetworkMessagesView::default()
         }
     }
+}
+
+/// Views have times in microseconds.
+fn to_micros(at: Instant) -> u64 {
+    at.0 / 1_000
 }
 
 /// When a message arrives; messages that a link holds come last.

@@ -75,8 +75,11 @@ fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary
     let (frame, tree) = encode_with_field_tree(body, SUMMARY_FIELDS);
     let found = CapturedMessageSummary::from_frame(&frame, tree.as_ref());
     let error = found.error.filter(|_| is_response);
+
+    // Heartbeats and fetches without records flow all the time, so the console hides them unless they fail.
     let is_heartbeat = matches!(api, "Heartbeat" | "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat");
     let is_routine = error.is_none() && (is_heartbeat || api == "Fetch" && !(is_response && found.records > 0));
+
     let mut summary = match (api, is_response) {
         ("Produce", true) => "ack".to_owned(),
         ("Fetch", true) if found.records > 0 => "records".to_owned(),
@@ -86,6 +89,7 @@ fn summarize_client_message(body: &CapturedMessageBody) -> NetworkMessageSummary
     for part in [error.map(str::to_owned), found.subject] {
         summary.extend(part.map(|part| format!(" {part}")));
     }
+
     NetworkMessageSummary {
         api,
         version: Some(header.version),
@@ -116,6 +120,8 @@ impl CapturedMessageSummary {
         let mut partition = None;
         let mut offset = None;
         let mut group = None;
+
+        // The APIs name the same things differently. The first field of each kind describes the message.
         for node in tree.iter().flat_map(|tree| &tree.nodes) {
             let text = || node.format_value(frame);
             match node.name {
@@ -132,6 +138,7 @@ impl CapturedMessageSummary {
                 _ => {}
             }
         }
+
         let location = match (topic.filter(|topic| topic != "null"), partition) {
             (Some(topic), Some(partition)) => Some(format!("{topic}-{partition}")),
             (topic, _) => topic,

@@ -171,6 +171,7 @@ impl ObservedClient {
         if !group.is_empty() && !self.groups.contains(group) {
             self.groups.insert(Arc::clone(group));
         }
+
         for (key, flow) in &counts.flows {
             let stream = self.streams.entry(*key).or_insert_with(|| {
                 // The records of the first report passed before it.
@@ -180,21 +181,31 @@ impl ObservedClient {
             });
             stream.add(flow);
         }
+
         update_recent_max(&mut self.pause, at_ms, counts.pause_ms);
         update_recent_max(&mut self.throttle, at_ms, counts.throttle_ms);
         self.measured = counts.measured.map(|newest| newest.with_previous_means(self.measured)).or(self.measured);
-        for key in &counts.read_replicas {
-            match key.follower {
-                Some(follower) => drop(self.followers.insert(key.partition, (key.leader_epoch, follower))),
-                None => drop(self.followers.remove(&key.partition)),
+
+        for change in &counts.read_replicas {
+            match change.follower {
+                Some(follower) => drop(self.followers.insert(change.partition, (change.leader_epoch, follower))),
+                None => drop(self.followers.remove(&change.partition)),
             }
         }
     }
 }
 
+/// Whether a report shows a producer or a consumer, and not just an open connection.
+fn has_client_data(counts: &ConnectionTrafficReport) -> bool {
+    let has_name = !counts.identity.group.is_empty() || !counts.identity.transactional_id.is_empty();
+    let has_measurements = counts.measured.is_some() || !counts.read_replicas.is_empty() || counts.throttle_ms > 0;
+    !counts.flows.is_empty() || has_name || has_measurements
+}
+
 /// How long the longest pause of a client is kept, in milliseconds.
 const PAUSE_RETENTION_MS: u64 = 15_000;
 
+/// Keeps the longest recent duration in `known`, with the time at which it was measured.
 fn update_recent_max(known: &mut Option<(u64, u64)>, at_ms: u64, new_ms: u64) {
     if known.is_none_or(|(since_ms, longest_ms)| since_ms + PAUSE_RETENTION_MS < at_ms || new_ms >= longest_ms) {
         *known = Some((at_ms, new_ms));
@@ -224,15 +235,14 @@ impl ObservedClientTraffic {
         moment: &ClusterTime,
     ) {
         let at_ms = moment.at_ms;
+
+        // Time also jumps backwards, when a simulated cluster is rewound.
         let is_gap = self.counted.is_none_or(|(_, until_ms)| until_ms + GAP_MS < at_ms || until_ms > at_ms);
         let since_ms = if is_gap { at_ms } else { self.counted.map_or(at_ms, |(since_ms, _)| since_ms) };
         self.counted = Some((since_ms, at_ms));
-        for counts in connections {
-            let ConnectionIdentity { client_id, host, transactional_id, group, .. } = &*counts.identity;
-            let has_measured = counts.measured.is_some() || !counts.read_replicas.is_empty() || counts.throttle_ms > 0;
-            if counts.flows.is_empty() && group.is_empty() && transactional_id.is_empty() && !has_measured {
-                continue;
-            }
+
+        for counts in connections.iter().filter(|counts| has_client_data(counts)) {
+            let ConnectionIdentity { client_id, host, transactional_id, .. } = &*counts.identity;
             let key = ObservedClientKey {
                 client_id: Arc::clone(client_id),
                 host: host.map_or_else(|| Arc::from(""), |host| Arc::from(format!("/{host}"))),
@@ -241,11 +251,21 @@ impl ObservedClientTraffic {
             };
             Arc::make_mut(self.clients.entry(key).or_default()).apply_counts(counts, at_ms);
         }
+
         self.clients.retain(|_, client| client.seen_ms + CLIENT_EXPIRY_MS >= at_ms);
-        for client in self.clients.values_mut().filter(|client| !client.streams.values().all(|stream| stream.is_idle()))
-        {
+        self.sample_rates(at_ms, is_gap);
+        self.evict_oldest_clients();
+    }
+
+    /// Samples the rates of all clients. Idle ones are not touched, so that recorded states keep sharing them.
+    fn sample_rates(&mut self, at_ms: u64, follows_gap: bool) {
+        for client in self.clients.values_mut() {
+            if client.streams.values().all(|stream| stream.is_idle()) {
+                continue;
+            }
+
             for stream in Arc::make_mut(client).streams.values_mut() {
-                if is_gap {
+                if follows_gap {
                     // The records of the gap would count as if they had passed now.
                     stream.records_rate = RateMeter::default();
                     stream.bytes_rate = RateMeter::default();
@@ -253,12 +273,18 @@ impl ObservedClientTraffic {
                 stream.sample_rates(at_ms);
             }
         }
-        if self.clients.len() > CLIENTS_MAX {
-            let mut last_reports: Vec<u64> = self.clients.values().map(|client| client.seen_ms).collect();
-            let beyond = last_reports.len() - CLIENTS_MAX;
-            let oldest = *last_reports.select_nth_unstable(beyond).1;
-            self.clients.retain(|_, client| client.seen_ms > oldest);
+    }
+
+    /// Keeps at most [`CLIENTS_MAX`] clients: those that have reported last.
+    fn evict_oldest_clients(&mut self) {
+        if self.clients.len() <= CLIENTS_MAX {
+            return;
         }
+
+        let mut last_reports: Vec<u64> = self.clients.values().map(|client| client.seen_ms).collect();
+        let excess = last_reports.len() - CLIENTS_MAX;
+        let (_, &mut cutoff_ms, _) = last_reports.select_nth_unstable(excess);
+        self.clients.retain(|_, client| client.seen_ms > cutoff_ms);
     }
 
     /// Drops the traffic of topics that the metadata does not have. Clients that share an id can keep one entry alive forever.
@@ -357,6 +383,7 @@ impl ObservedClientTraffic {
                 + map_bytes(client.followers.len(), size_of::<(PartitionId, (i32, BrokerId))>());
             size_of::<ObservedClient>() + maps + streams.sum::<usize>()
         };
+
         let own: usize = self.clients.iter().filter(is_own).map(|(_, client)| held(client)).sum();
         own + map_bytes(self.clients.len(), size_of::<(ObservedClientKey, Arc<ObservedClient>)>())
     }

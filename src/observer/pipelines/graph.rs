@@ -16,7 +16,6 @@ use super::names::{self, DetectedApplication};
 use crate::client_counters::TopicTrafficDirection;
 use kafkarium_base::groups::lag;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::GroupSnapshot;
 use kafkarium_protocol::ids::TopicId;
 use kafkarium_protocol::telemetry::ClientMetrics;
@@ -32,6 +31,8 @@ use std::sync::Arc;
 const BOTTLENECK_LAG_MIN: u64 = 100;
 /// ... and more than are written in this time, in milliseconds: a batch may be in flight, and offsets are committed only every few seconds.
 const BOTTLENECK_LAG_MS: u64 = 6_000;
+/// A bottleneck reads less than this part of what is written, in percent.
+const BOTTLENECK_RATE_PERCENT: u64 = 90;
 
 /// The lag of a group in a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -64,13 +65,16 @@ impl PipelineConsumerGroup {
         snapshot: &GroupSnapshot,
         high_watermark: impl Fn(&str, i32) -> Option<i64>,
     ) -> PipelineConsumerGroup {
-        let behind = |(topic, offsets): (&Arc<str>, &BTreeMap<i32, _>)| {
-            let behind = offsets.iter().filter_map(|(partition, committed): (&i32, &CommittedOffset)| {
-                Some(lag(committed.offset, high_watermark(topic, *partition)?))
-            });
-            let records = behind.reduce(|one, other| one + other);
-            (Arc::clone(topic), GroupTopicLag { records, ..GroupTopicLag::default() })
-        };
+        let mut waiting = BTreeMap::new();
+        for (topic, offsets) in &snapshot.offsets {
+            let lags = offsets
+                .iter()
+                .filter_map(|(partition, committed)| Some(lag(committed.offset, high_watermark(topic, *partition)?)));
+            // Without a known partition the lag is unknown, not zero.
+            let records = lags.reduce(|sum, lag| sum + lag);
+            waiting.insert(Arc::clone(topic), GroupTopicLag { records, ..GroupTopicLag::default() });
+        }
+
         let owned =
             snapshot.members.iter().flat_map(|member| member.owns.iter().map(|(topic, _)| Arc::from(topic.as_str())));
         let subscribed = snapshot.members.iter().flat_map(|member| member.subscribes.iter().cloned());
@@ -78,7 +82,7 @@ impl PipelineConsumerGroup {
             name: Arc::clone(&snapshot.group),
             members: snapshot.members.iter().map(|one| (Arc::clone(&one.client_id), Arc::clone(&one.host))).collect(),
             topics: owned.chain(subscribed).collect(),
-            waiting: snapshot.offsets.iter().map(behind).collect(),
+            waiting,
         }
     }
 
@@ -115,13 +119,16 @@ struct PipelineApplicationBuilder<'a> {
     guessed: Option<String>,
     reads: BTreeMap<Arc<str>, PipelineEdge>,
     writes: BTreeMap<Arc<str>, PipelineEdge>,
+    /// The traffic of each of its clients that reads, with the topic.
     inputs: Vec<(Arc<str>, &'a ClientTopicTraffic)>,
+    /// When it last wrote to each topic.
     written_ms: BTreeMap<Arc<str>, u64>,
     pause_ms: u64,
     throttle_ms: u64,
     measured: ClientMetrics,
-    /// The rates of its reads and of its writes over the last minute.
-    histories: [Vec<u64>; 2],
+    /// Its rates over the last minute, in records a second.
+    read_history: Vec<u64>,
+    write_history: Vec<u64>,
 }
 
 /// The application of a client.
@@ -167,7 +174,10 @@ pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
         connect_topics: BTreeSet::new(),
         applications: BTreeMap::new(),
     };
+
     input.groups.iter().for_each(|group| builder.add_group(group));
+
+    // A producer is assigned by the groups of its process, so those have to be known before any client is added.
     for (key, client) in input.flows.clients() {
         let Some(process) = &key.process else { continue };
         // Other clients can have the client id of a member.
@@ -175,6 +185,7 @@ pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
         groups.retain(|group| builder.is_group_reader(client, group) && !builder.is_streams_group(group));
         builder.of_process.entry(process.pid).or_default().append(&mut groups);
     }
+
     for (key, client) in input.flows.clients() {
         builder.add_client(key, client);
     }
@@ -200,28 +211,33 @@ impl<'a> PipelineGraphBuilder<'a> {
         (!is_internal(&topic.name)).then(|| Arc::from(topic.name.as_str()))
     }
 
+    /// Adds a group to its application, with an edge for each topic that it reads. A group that no client uses is left out.
     fn add_group(&mut self, group: &'a PipelineConsumerGroup) {
-        let of_flows = self.input.flows.clients().filter(|(_, client)| client.groups.contains(&group.name));
-        let of_flows: Vec<&str> = of_flows.map(|(key, _)| &*key.client_id).collect();
-        if group.members.is_empty() && of_flows.is_empty() {
+        let client_ids = self.input.flows.clients().filter(|(_, client)| client.groups.contains(&group.name));
+        let client_ids: Vec<&str> = client_ids.map(|(key, _)| &*key.client_id).collect();
+        if group.members.is_empty() && client_ids.is_empty() {
             return;
         }
-        let ids = group.members.iter().map(|(client_id, _)| &**client_id).chain(of_flows);
+
+        let ids = group.members.iter().map(|(client_id, _)| &**client_id).chain(client_ids);
         let mut named = names::application_of_group(&group.name, ids.clone());
         if group.members.is_empty() && ids.clone().all(|id| names::is_flink_subtask(id, &group.name)) {
             named.kind = ApplicationFramework::Flink;
         }
         let DetectedApplication { name, kind } = named;
         let name: Arc<str> = Arc::from(name);
+
         let instances = ids.filter_map(names::streams_instance_prefix).map(|instance| (instance, Arc::clone(&name)));
         self.instances.extend(instances);
         self.application_of_group.insert(Arc::clone(&group.name), Arc::clone(&name));
+
         let exists = |topic: &&Arc<str>| !is_internal(topic) && self.input.image.topic_ids.contains_key(&***topic);
         let topics: Vec<Arc<str>> = group.topics.iter().filter(exists).cloned().collect();
         let draft = self.applications.entry(name).or_default();
         draft.kind = kind;
         draft.groups.insert(Arc::clone(&group.name));
         draft.members += group.members.len();
+
         for topic in topics {
             let waiting = group.waiting.get(&topic).copied().unwrap_or_default();
             let edge = draft
@@ -278,6 +294,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         if key.transactional_id.is_empty() { known.into_iter().chain(by_name).collect() } else { known }
     }
 
+    /// Adds the traffic of a client to the edges of its applications.
     fn add_client(&mut self, key: &'a ObservedClientKey, client: &'a ObservedClient) {
         let groups = self.client_groups(key, client);
         for ((id, direction), stream) in &client.streams {
@@ -285,6 +302,7 @@ impl<'a> PipelineGraphBuilder<'a> {
             if self.connect_worker_of(key).is_some() {
                 self.connect_topics.insert(Arc::clone(&topic));
             }
+
             let is_recent =
                 stream.last_transfer_ms().is_some_and(|at_ms| at_ms + CLIENT_EXPIRY_MS >= self.input.moment.at_ms);
             match direction {
@@ -316,12 +334,15 @@ impl<'a> PipelineGraphBuilder<'a> {
         if readers.is_empty() && groups.len() == 1 {
             readers.extend(groups.iter().cloned());
         }
+
+        // The connections do not show for which of the groups the client has read.
         let share = readers.len().max(1) as u64;
         let samples = self.input.samples;
         for group in &readers {
             let owner = PipelineApplicationIdentity::from_known_name(&self.application_of_group[group]);
             self.application_builder_for(owner, key, client).add_read(topic, stream, share, samples);
         }
+
         if readers.is_empty() && !names::is_observer_client(&key.client_id) {
             let owner = self.application_from_client_id(key, client);
             self.application_builder_for(owner, key, client).add_read(topic, stream, 1, samples);
@@ -368,6 +389,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         if let Some(owner) = named {
             return owner;
         }
+
         let only = |groups: &BTreeSet<Arc<str>>| match groups.len() {
             1 => groups.first().and_then(|group| self.application_of_group.get(group)).cloned(),
             _ => None,
@@ -379,6 +401,8 @@ impl<'a> PipelineGraphBuilder<'a> {
         {
             return PipelineApplicationIdentity::from_known_name(&name);
         }
+
+        // Otherwise it is a guess: the only group that its process reads for, or else its client id.
         let beside =
             key.process.as_ref().and_then(|process| Some((process, only(self.of_process.get(&process.pid)?)?)));
         match beside {
@@ -399,6 +423,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         if let Some(owner) = self.application_from_generated_id(key) {
             return owner;
         }
+
         let default = names::match_default_client_id(&key.client_id);
         // A Java producer without a client id gets one from its transactional id.
         let is_unnamed = default.is_some() || key.client_id.strip_prefix("producer-") == Some(&*key.transactional_id);
@@ -407,6 +432,7 @@ impl<'a> PipelineGraphBuilder<'a> {
                 &key.transactional_id,
             )));
         }
+
         let Some(default) = default else { return PipelineApplicationIdentity::from_known_name(&key.client_id) };
         let name = match &key.process {
             Some(process) => Arc::clone(&process.name),
@@ -420,6 +446,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         }
     }
 
+    /// The draft of a client's application, after the client's software, process and measurements were added to it.
     fn application_builder_for(
         &mut self,
         owner: PipelineApplicationIdentity,
@@ -432,12 +459,14 @@ impl<'a> PipelineGraphBuilder<'a> {
             draft.kind = owner.kind;
         }
         draft.guessed = draft.guessed.take().or(owner.guessed);
+
         if !client.software.is_empty() && !draft.software.contains(&client.software) {
             draft.software.insert(Arc::clone(&client.software));
         }
         if let Some(process) = key.process.as_ref().filter(|process| !draft.processes.contains(*process)) {
             draft.processes.insert(process.clone());
         }
+
         draft.pause_ms = draft.pause_ms.max(client.max_fetch_gap_ms());
         draft.throttle_ms = draft.throttle_ms.max(client.max_throttle_ms());
         draft.measured = draft.measured.worst_of(measured);
@@ -446,66 +475,94 @@ impl<'a> PipelineGraphBuilder<'a> {
 
     fn finish(self) -> PipelineGraph {
         let input = self.input;
-        let internal = self.connect_topics;
         let drafts =
             self.applications.into_iter().filter(|(_, draft)| !draft.reads.is_empty() || !draft.writes.is_empty());
         let mut applications: Vec<PipelineApplication> =
             drafts.map(|(name, draft)| draft.finish(name, input)).collect();
-        let mut topics: BTreeMap<Arc<str>, PipelineTopic> = BTreeMap::new();
-        let mut users: BTreeMap<Arc<str>, (BTreeSet<usize>, BTreeSet<usize>)> = BTreeMap::new();
-        for (number, one) in applications.iter().enumerate() {
-            for edge in one.reads.iter().chain(&one.writes) {
-                let name = Arc::clone(&edge.topic);
-                topics.entry(Arc::clone(&name)).or_insert_with(|| {
-                    let partitions = input.image.topic_by_name(&name).map_or(0, |topic| topic.partitions.len());
-                    let known = (input.topic)(&name).unwrap_or_default();
-                    PipelineTopic { name, partitions, ..known }
-                });
-            }
-            for edge in &one.writes {
-                if let Some(topic) = topics.get_mut(&edge.topic).filter(|topic| topic.history.is_empty()) {
-                    topic.records_per_s += edge.records_per_s.unwrap_or(0);
-                }
-                users.entry(Arc::clone(&edge.topic)).or_default().0.insert(number);
-            }
-            for edge in &one.reads {
-                users.entry(Arc::clone(&edge.topic)).or_default().1.insert(number);
-            }
-        }
-        let is_state = |one: &PipelineApplication, topic: &Arc<str>| {
-            one.kind == ApplicationFramework::Streams && names::is_streams_internal_topic(topic, &one.name)
-        };
-        let is_own = |one: &PipelineApplication, topic: &Arc<str>| {
-            let Some((writers, readers)) = users.get(topic) else { return false };
-            // Changelog topics are read only to restore state.
-            let is_alone = writers.len() == 1 && (writers == readers || is_state(one, topic) && readers.is_empty());
-            is_alone || internal.contains(topic)
-        };
-        for one in &mut applications {
-            let of_one = one.reads.iter().chain(&one.writes);
-            let mut own: BTreeSet<Arc<str>> =
-                of_one.map(|edge| &edge.topic).filter(|topic| is_own(one, topic)).cloned().collect();
-            // An application that uses no other topic would not be shown at all.
-            if one.reads.iter().chain(&one.writes).all(|edge| own.contains(&edge.topic)) {
-                own.retain(|topic| internal.contains(topic) || is_state(one, topic));
-            }
-            one.reads.iter_mut().chain(&mut one.writes).for_each(|edge| edge.own = own.contains(&edge.topic));
-        }
-        let topics: Vec<PipelineTopic> = topics.into_values().collect();
+
+        let topics = collect_topics(&applications, input);
+        mark_own_topics(&mut applications, &self.connect_topics);
         PipelineGraph { bottleneck: find_bottleneck(&applications, &topics), applications, topics }
+    }
+}
+
+/// The topics that the applications use, in the order of their names.
+fn collect_topics(applications: &[PipelineApplication], input: &PipelineGraphInput) -> Vec<PipelineTopic> {
+    let mut topics: BTreeMap<Arc<str>, PipelineTopic> = BTreeMap::new();
+    for application in applications {
+        for edge in application.reads.iter().chain(&application.writes) {
+            let name = Arc::clone(&edge.topic);
+            topics.entry(Arc::clone(&name)).or_insert_with(|| {
+                let partitions = input.image.topic_by_name(&name).map_or(0, |topic| topic.partitions.len());
+                let known = (input.topic)(&name).unwrap_or_default();
+                PipelineTopic { name, partitions, ..known }
+            });
+        }
+
+        // A topic without measurements of its own gets the sum of its writers' rates.
+        for edge in &application.writes {
+            if let Some(topic) = topics.get_mut(&edge.topic).filter(|topic| topic.history.is_empty()) {
+                topic.records_per_s += edge.records_per_s.unwrap_or(0);
+            }
+        }
+    }
+    topics.into_values().collect()
+}
+
+/// The applications that use a topic, by their index.
+#[derive(Default)]
+struct TopicUsers {
+    writers: BTreeSet<usize>,
+    readers: BTreeSet<usize>,
+}
+
+/// Marks the edges to topics that are internal to their application, which the console folds into it.
+fn mark_own_topics(applications: &mut [PipelineApplication], connect_topics: &BTreeSet<Arc<str>>) {
+    let mut users: BTreeMap<Arc<str>, TopicUsers> = BTreeMap::new();
+    for (index, application) in applications.iter().enumerate() {
+        for edge in &application.writes {
+            users.entry(Arc::clone(&edge.topic)).or_default().writers.insert(index);
+        }
+        for edge in &application.reads {
+            users.entry(Arc::clone(&edge.topic)).or_default().readers.insert(index);
+        }
+    }
+
+    let is_state = |application: &PipelineApplication, topic: &Arc<str>| {
+        application.kind == ApplicationFramework::Streams && names::is_streams_internal_topic(topic, &application.name)
+    };
+    let is_own = |application: &PipelineApplication, topic: &Arc<str>| {
+        let Some(TopicUsers { writers, readers }) = users.get(topic) else { return false };
+        // Changelog topics are read only to restore state.
+        let has_no_other_reader = writers == readers || is_state(application, topic) && readers.is_empty();
+        writers.len() == 1 && has_no_other_reader || connect_topics.contains(topic)
+    };
+
+    for application in applications {
+        let topics = || application.reads.iter().chain(&application.writes).map(|edge| &edge.topic);
+        let mut own: BTreeSet<Arc<str>> = topics().filter(|topic| is_own(application, topic)).cloned().collect();
+
+        // An application that uses no other topic would not be shown at all.
+        if topics().all(|topic| own.contains(topic)) {
+            own.retain(|topic| connect_topics.contains(topic) || is_state(application, topic));
+        }
+
+        for edge in application.reads.iter_mut().chain(&mut application.writes) {
+            edge.own = own.contains(&edge.topic);
+        }
     }
 }
 
 impl<'a> PipelineApplicationBuilder<'a> {
     fn add_read(&mut self, topic: &Arc<str>, stream: &'a ClientTopicTraffic, share: u64, samples: usize) {
         add_to_edge(&mut self.reads, topic, stream, share);
-        accumulate_rate_history(&mut self.histories[0], stream, share, samples);
+        accumulate_rate_history(&mut self.read_history, stream, share, samples);
         self.inputs.push((Arc::clone(topic), stream));
     }
 
     fn add_write(&mut self, topic: &Arc<str>, stream: &'a ClientTopicTraffic, samples: usize) {
         add_to_edge(&mut self.writes, topic, stream, 1);
-        accumulate_rate_history(&mut self.histories[1], stream, 1, samples);
+        accumulate_rate_history(&mut self.write_history, stream, 1, samples);
         let written_ms = self.written_ms.entry(Arc::clone(topic)).or_default();
         *written_ms = (*written_ms).max(stream.last_transfer_ms().unwrap_or(0));
     }
@@ -513,15 +570,18 @@ impl<'a> PipelineApplicationBuilder<'a> {
     fn finish(self, name: Arc<str>, input: &PipelineGraphInput) -> PipelineApplication {
         let PipelineApplicationBuilder { inputs, written_ms, .. } = self;
         let is_counted = input.flows.counted_since_ms().is_some();
+
         let read = |edge: PipelineEdge| {
             let rate = edge.records_per_s.or(if is_counted { Some(0) } else { edge.commits_per_s });
             let of_topic = inputs.iter().filter(|(topic, _)| *topic == edge.topic);
             let last = of_topic.filter_map(|(_, stream)| stream.last_transfer_before(u64::MAX)).max();
             // Clients fetch ahead, so records of a group that lags are much older when it processes them.
             let behind_ms = edge.age_ms.filter(|behind_ms| *behind_ms >= BOTTLENECK_LAG_MS);
-            let fetched_ms = last.and_then(|mark| age_from_timestamp_ms(input.moment, mark.0, mark.1));
+            let fetched_ms =
+                last.and_then(|(at_ms, timestamp_ms)| age_from_timestamp_ms(input.moment, at_ms, timestamp_ms));
             PipelineEdge { records_per_s: rate, age_ms: behind_ms.or(fetched_ms), ..edge }
         };
+
         let written = |edge: PipelineEdge| {
             // The last written record was made from the last record that was read before it.
             let at_ms = written_ms.get(&edge.topic).copied().unwrap_or(0);
@@ -531,10 +591,10 @@ impl<'a> PipelineApplicationBuilder<'a> {
                 ..edge
             }
         };
-        let [reads, writes] = self.histories;
+
         PipelineApplication {
             name,
-            history: if reads.is_empty() { writes } else { reads },
+            history: if self.read_history.is_empty() { self.write_history } else { self.read_history },
             kind: self.kind,
             groups: self.groups.into_iter().collect(),
             members: self.members,
@@ -588,7 +648,8 @@ fn find_bottleneck(applications: &[PipelineApplication], topics: &[PipelineTopic
         let waits = edge.waits?;
         let takes_per_s = edge.commits_per_s.or(edge.records_per_s)?;
         let behind_ms = (waits * 1_000).checked_div(offered_per_s)?;
-        let is_slow = takes_per_s * 10 < offered_per_s * 9;
+        let is_slow = takes_per_s * 100 < offered_per_s * BOTTLENECK_RATE_PERCENT;
+
         let candidate = PipelineBottleneck {
             application: Arc::clone(&one.name),
             topic: Arc::clone(&edge.topic),

@@ -26,11 +26,13 @@ impl ElectionSafetyChecker {
             EventKind::BecameLeader { partition, leader_epoch, .. } => (partition, leader_epoch),
             _ => return Ok(()),
         };
+
         let leader = *self.known.entry((partition, epoch)).or_insert(broker);
         forget_old_epochs(&mut self.known, (partition, epoch));
         if leader == broker {
             return Ok(());
         }
+
         let what = format!("{leader} and {broker} both lead {partition} in epoch {epoch}");
         Err(InvariantViolation { rule: RULE, what })
     }

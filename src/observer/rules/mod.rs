@@ -88,6 +88,7 @@ pub(crate) fn check_metadata_change(
         leader_in_isr::check(&topic.name, id, before.partition(id), state)?;
         valid_isr_and_elr::check(image, cluster, &topic.name, id, state)
     };
+
     if delta.brokers.is_empty() {
         return delta.partitions.iter().copied().try_for_each(check);
     }

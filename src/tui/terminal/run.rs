@@ -36,6 +36,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
+/// A terminal that takes longer than this to answer a query is remote, in milliseconds.
+const REMOTE_LATENCY_MS: u64 = 80;
+/// The least time between two frames on a remote terminal.
+const REMOTE_FRAME_TIME: Duration = Duration::from_millis(100);
+
 /// How the console is to look and behave.
 #[derive(Debug, Clone)]
 pub struct ConsoleOptions {
@@ -189,13 +194,16 @@ fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalFeatures) {
     let term = variable("TERM");
     let is_basic = matches!(&term[..], "linux" | "dumb" | "");
     let probe = if is_basic { TerminalFeatures::default() } else { terminal::probe_features(terminal::PROBE_TIMEOUT) };
+
     let locale = [variable("LC_ALL"), variable("LC_CTYPE"), variable("LANG")].into_iter().find(|name| !name.is_empty());
     let utf8 = locale.is_none_or(|name| name.to_lowercase().replace('-', "").contains("utf8"));
+
     // GNU screen passes COLORTERM on, but reads colours of 24 bits as other attributes.
     let is_gnu_screen = !variable("STY").is_empty() || term.starts_with("screen") && variable("TMUX").is_empty();
     let colorterm = if is_gnu_screen { String::new() } else { variable("COLORTERM") };
     let is_light = probe.is_light.or((term == "linux").then_some(false));
     let theme = theme::select_theme(options.theme, &variable("NO_COLOR"), &colorterm, &term, is_light);
+
     let ascii = options.ascii.unwrap_or(is_basic || !utf8 || probe.wide_glyphs);
     let theme =
         Theme { ascii, keep_background: options.keep_background, reduced_motion: options.reduced_motion, ..theme };
@@ -206,7 +214,8 @@ fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalFeatures) {
 fn is_terminal_closed(error: &io::Error) -> bool {
     use io::ErrorKind::{BrokenPipe, UnexpectedEof};
     // A terminal whose other end is closed returns EIO.
-    matches!(error.kind(), BrokenPipe | UnexpectedEof) || error.raw_os_error() == Some(5)
+    matches!(error.kind(), BrokenPipe | UnexpectedEof)
+        || error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
 }
 
 /// A terminal to show frames on.
@@ -248,8 +257,10 @@ struct ConsoleApp {
     recording: Option<ScreenRecording>,
     replay: LessonReplayFn,
     quit_flag: Arc<AtomicBool>,
-    /// The file for finished lessons, and what it contains.
-    lessons: (Option<PathBuf>, LessonScores),
+    /// The file for finished lessons. `None`: they are not saved.
+    lessons_file: Option<PathBuf>,
+    /// What that file contains.
+    saved_scores: LessonScores,
 }
 
 impl ConsoleApp {
@@ -262,16 +273,18 @@ impl ConsoleApp {
         let screen = TerminalRenderer::new()?;
         let size = screen.terminal.size()?;
         let mut driver = ConsoleModelDriver::new(backend, theme, size.width, size.height);
-        // A terminal that takes 80 ms to respond is remote: fewer frames, so that keys are not delayed.
-        if probe.latency_ms.is_some_and(|echo| echo > 80) {
-            driver.frame_time = Duration::from_millis(100);
+        // A remote terminal gets fewer frames, so that keys are not delayed.
+        if probe.latency_ms.is_some_and(|echo| echo > REMOTE_LATENCY_MS) {
+            driver.frame_time = REMOTE_FRAME_TIME;
         }
+
         let model = &mut driver.model;
         model.mouse = options.mouse;
         model.legend = options.legend;
         model.is_presenting = options.is_presenting;
         model.learn.course.clone_from(&options.course);
         model.schema_file_topics = options.schema_file_topics.clone();
+
         if let Some((title, text)) = options.start_message {
             show_toast(model, HeadlineSeverity::Notice, title, text);
         }
@@ -285,13 +298,16 @@ impl ConsoleApp {
         if let Some(name) = &options.screen_name {
             model.open_named_screen(name);
         }
+
         model.learn.scores = options.lessons_file.as_deref().map(scores::load).unwrap_or_default();
         model.history = options.history_file.as_deref().map(read_command_history).unwrap_or_default();
+
         let record = options.record.as_deref();
         let recording = record
             .map(|path| ScreenRecording::start(path, (size.width, size.height), &screen.capture, 0))
             .transpose()?;
-        let lessons = (options.lessons_file, model.learn.scores.clone());
+        let saved_scores = model.learn.scores.clone();
+
         Ok(ConsoleApp {
             driver,
             screen,
@@ -300,7 +316,8 @@ impl ConsoleApp {
             recording,
             replay: options.replay,
             quit_flag: options.quit_flag,
-            lessons,
+            lessons_file: options.lessons_file,
+            saved_scores,
         })
     }
 
@@ -324,6 +341,7 @@ impl ConsoleApp {
                     }
                 }
             }
+
             for signal in signals.try_iter() {
                 match signal {
                     UnixSignal::Terminate => return Ok(ConsoleExitReason::Terminated),
@@ -331,6 +349,7 @@ impl ConsoleApp {
                     UnixSignal::Continue => self.reenter_terminal()?,
                 }
             }
+
             self.driver.poll_cluster(backend, self.started_at.elapsed());
             if self.run_terminal_commands(backend)? || self.quit_flag.load(Ordering::Acquire) {
                 return Ok(ConsoleExitReason::Quit);
@@ -472,7 +491,8 @@ impl ConsoleApp {
 
     /// Saves the finished lessons whenever they change.
     fn save_lesson_scores(&mut self) {
-        let (Some(file), saved) = &mut self.lessons else { return };
+        let Some(file) = &self.lessons_file else { return };
+        let saved = &mut self.saved_scores;
         if *saved != self.driver.model.learn.scores {
             saved.clone_from(&self.driver.model.learn.scores);
             // The console does not fail if it cannot save them.
@@ -487,10 +507,12 @@ impl ConsoleApp {
             self.write_to_recording(|recording, now_ms| recording.record_resize(now_ms, width, height));
             self.driver.dispatch_message(backend, Msg::Resize(width, height));
         }
+
         self.driver.refresh_view(backend);
         self.run_terminal_commands(backend)?;
         let model = &self.driver.model;
         self.screen.draw(|area, buffer| draw_console(model, &model.view, &model.theme, area, buffer))?;
+
         let view = Arc::clone(&self.driver.model.view);
         self.write_to_recording(|recording, now_ms| recording.record_frame(now_ms, &view));
         self.save_lesson_scores();
